@@ -251,6 +251,11 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
         age >= u64::from(self.age_ms).saturating_mul(1_000_000)
     }
 
+    /// The entries, oldest first.
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.entries.iter().map(|entry| (&entry.key, &entry.value))
+    }
+
     /// The values, oldest first.
     pub fn values(&self) -> impl Iterator<Item = &V> {
         self.entries.iter().map(|entry| &entry.value)

@@ -99,3 +99,9 @@ pub enum Class {
     /// Control frames, acknowledgements and direct messages. Never dropped.
     Control,
 }
+
+/// The first 8 bytes of an id.
+pub(crate) fn prefix(id: &MessageId) -> u64 {
+    let first = id.as_bytes().first_chunk();
+    first.map_or(0, |first| u64::from_be_bytes(*first))
+}

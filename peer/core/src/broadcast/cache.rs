@@ -7,7 +7,7 @@ use std::time::Duration;
 use easypeers_proto::MessageId;
 
 use crate::expiring_map::ExpiringMap;
-use crate::message::Signed;
+use crate::message::{Signed, prefix};
 use crate::time::Mono;
 
 /// Messages, bytes and age at most.
@@ -20,6 +20,8 @@ struct Entry {
     hops: u8,
     /// It came along the tree, or is ours.
     by_tree: bool,
+    /// A copy of the message's time. With it, a digest need not fetch thousands of messages from memory.
+    time_ms: u64,
     /// `None` if it is of no use to others any more.
     message: Option<Arc<Signed>>,
 }
@@ -61,6 +63,7 @@ impl Cache {
         let entry = Entry {
             hops,
             by_tree,
+            time_ms: message.time_ms,
             message: Some(Arc::clone(message)),
         };
         self.bytes = self.bytes.saturating_add(entry.size());
@@ -99,16 +102,17 @@ impl Cache {
         Some((entry.hops, entry.message.as_ref()?))
     }
 
-    fn within(&self, span: Span) -> impl Iterator<Item = &Signed> {
+    /// Times and ids of the messages in a window.
+    fn within(&self, span: Span) -> impl Iterator<Item = (u64, MessageId)> {
         let times = span.0..span.1;
-        let messages = self.entries.values().filter_map(|it| it.message.as_deref());
-        messages.filter(move |message| times.contains(&message.time_ms))
+        (self.entries.iter())
+            .filter(move |(_, entry)| entry.message.is_some() && times.contains(&entry.time_ms))
+            .map(|(id, entry)| (entry.time_ms, *id))
     }
 
     /// The latest messages of a window, at most this many, and the part of the window that they are from.
     pub(super) fn latest(&self, span: Span, most: usize) -> (Span, Vec<MessageId>) {
-        let within = self.within(span);
-        let mut all: Vec<(u64, MessageId)> = within.map(|it| (it.time_ms, it.id)).collect();
+        let mut all: Vec<(u64, MessageId)> = self.within(span).collect();
         let mut start = span.0;
         if all.len() > most {
             all.sort_unstable_by_key(|(time, _)| Reverse(*time));
@@ -124,11 +128,8 @@ impl Cache {
 
     /// How many messages there are in a window, and the exclusive or of the first 8 bytes of their ids.
     pub(super) fn summary(&self, span: Span) -> (u32, u64) {
-        self.within(span).fold((0, 0), |(count, hash), message| {
-            let (head, _) = (message.id.as_bytes())
-                .split_first_chunk::<8>()
-                .unwrap_or((&[0; 8], &[]));
-            (count.saturating_add(1), hash ^ u64::from_be_bytes(*head))
+        self.within(span).fold((0, 0), |(count, hash), (_, id)| {
+            (count.saturating_add(1), hash ^ prefix(&id))
         })
     }
 }

@@ -120,6 +120,8 @@ pub(super) struct Plumtree {
     /// No announcement is due before this. May be too early, never too late.
     links_due: Mono,
     missing: Map<MessageId, Missing>,
+    /// When the first of them is due. Every input asks for it, and neighbours can announce thousands.
+    missing_due: Option<Mono>,
     /// In the order of being due.
     repairs: VecDeque<Repair>,
     /// When one was last needed.
@@ -138,6 +140,7 @@ impl Plumtree {
             announcements: Map::default(),
             links_due: Mono::MAX,
             missing: Map::default(),
+            missing_due: None,
             repairs: VecDeque::new(),
             late: None,
             flood_until: Mono::ZERO,
@@ -158,14 +161,26 @@ impl Plumtree {
         first.sort_unstable();
         let most = first.chunk_by(|a, b| a == b).map(<[_]>::len).max();
         assert!(most.unwrap_or(0) <= MISSING.per_link, "missing messages");
+        assert_eq!(self.missing_due, self.next_missing_due());
         assert!(self.repairs.len() <= REPAIRS, "repairs");
     }
 
     /// When a missing message is asked for or a repair is due.
     pub(super) fn deadline(&self) -> Option<Mono> {
-        let missing = self.missing.values().map(|missing| missing.next);
         let repair = self.repairs.front().map(|repair| repair.due);
-        missing.chain(repair).min()
+        self.missing_due.into_iter().chain(repair).min()
+    }
+
+    fn next_missing_due(&self) -> Option<Mono> {
+        self.missing.values().map(|missing| missing.next).min()
+    }
+
+    fn remove_missing(&mut self, id: &MessageId) -> Option<Missing> {
+        let missing = self.missing.remove(id)?;
+        if self.missing_due == Some(missing.next) {
+            self.missing_due = self.next_missing_due();
+        }
+        Some(missing)
     }
 
     /// When ids are to be announced, at the earliest.
@@ -197,7 +212,7 @@ impl Plumtree {
 
     /// Stops asking for a message that would not be accepted.
     pub(super) fn give_up(&mut self, id: &MessageId) {
-        self.missing.remove(id);
+        self.remove_missing(id);
     }
 
     pub(super) fn is_missing(&self, id: &MessageId) -> bool {
@@ -304,6 +319,7 @@ impl Plumtree {
             first.insert(*next, count.saturating_add(1));
             count < MISSING.per_link
         });
+        self.missing_due = self.next_missing_due();
     }
 
     /// Makes a link part of the tree, at both its ends. Peers of Easypeers 1 are never part of it.
@@ -329,7 +345,7 @@ impl Plumtree {
                 self.grafted = 0;
             }
         }
-        let missing = self.missing.remove(&message.id);
+        let missing = self.remove_missing(&message.id);
         missing.map_or_else(Vec::new, |missing| missing.sources)
     }
 
@@ -389,11 +405,7 @@ impl Plumtree {
         unknown: Vec<MessageId>,
     ) -> u64 {
         let next = now + patience(neighbors, link);
-        let mut room = self.room(link);
-        let noted = unknown
-            .into_iter()
-            .map(|id| self.miss(id, link, false, next, &mut room));
-        noted.filter(Option::is_none).count() as u64
+        self.miss_all(unknown, link, false, next).1
     }
 
     /// Asks for messages that nobody will send unasked. How many there is no room for.
@@ -406,20 +418,35 @@ impl Plumtree {
         out: &mut Vec<Output>,
     ) -> u64 {
         let next = now + patience(neighbors, link);
+        let (asked, refused) = self.miss_all(ids, link, true, next);
+        for ids in asked.chunks(MAX_MESSAGES) {
+            out.push(send(link, Pull { ids: ids.to_vec() }));
+        }
+        refused
+    }
+
+    /// Notes that a neighbour has these messages. Returns those that can be pulled from it now, and how many there is no room for.
+    fn miss_all(
+        &mut self,
+        ids: Vec<MessageId>,
+        link: LinkId,
+        pull: bool,
+        next: Mono,
+    ) -> (Vec<MessageId>, u64) {
+        let (mut asked, mut refused) = (Vec::new(), 0);
+        if ids.is_empty() {
+            return (asked, refused);
+        }
         let mut room = self.room(link);
-        let mut asked = Vec::new();
-        let mut refused = 0;
         for id in ids {
-            match self.miss(id, link, true, next, &mut room) {
+            match self.miss(id, link, pull, next, &mut room) {
                 Some(true) => asked.push(id),
                 Some(false) => {}
                 None => add(&mut refused, 1),
             }
         }
-        for ids in asked.chunks(MAX_MESSAGES) {
-            out.push(send(link, Pull { ids: ids.to_vec() }));
-        }
-        refused
+        self.missing_due = self.next_missing_due();
+        (asked, refused)
     }
 
     /// How many more missing messages this neighbour may be the first to announce.
@@ -475,12 +502,15 @@ impl Plumtree {
         for link in due.map(|(link, _)| *link).collect::<Vec<_>>() {
             self.tell(link, out);
         }
-        let late: Vec<MessageId> = (self.missing.iter())
-            .filter(|(_, missing)| missing.next <= now)
-            .map(|(id, _)| *id)
-            .collect();
-        for id in late {
-            self.ask_for(now, neighbors, id, out);
+        if self.missing_due.is_some_and(|due| due <= now) {
+            let late: Vec<MessageId> = (self.missing.iter())
+                .filter(|(_, missing)| missing.next <= now)
+                .map(|(id, _)| *id)
+                .collect();
+            for id in late {
+                self.ask_for(now, neighbors, id, out);
+            }
+            self.missing_due = self.next_missing_due();
         }
         let due = (self.repairs).partition_point(|repair| repair.due <= now);
         let due: Vec<LinkId> = (self.repairs.drain(..due))

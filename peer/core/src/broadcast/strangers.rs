@@ -22,7 +22,7 @@ use easypeers_proto::MessageId;
 
 use super::interface::Headline;
 use crate::map::Map;
-use crate::message::LinkId;
+use crate::message::{LinkId, prefix};
 #[cfg(any(test, fuzzing, debug_assertions))]
 use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
@@ -88,7 +88,8 @@ pub(super) struct Context {
 struct Brought {
     refused: TokenBucket,
     near: TokenBucket,
-    waiting: VecDeque<MessageId>,
+    /// Prefixes of refused messages. All of them are searched for each new author.
+    waiting: VecDeque<u64>,
 }
 
 impl Brought {
@@ -167,7 +168,8 @@ impl Strangers {
     /// Whether two neighbours have this message.
     fn is_confirmed(&self, message: &Headline, context: Context) -> bool {
         let mut others = (self.links.iter()).filter(|(link, _)| **link != message.link);
-        context.announced || others.any(|(_, brought)| brought.waiting.contains(&message.id))
+        let id = prefix(&message.id);
+        context.announced || others.any(|(_, brought)| brought.waiting.contains(&id))
     }
 
     /// Whether the neighbour may speak for this author.
@@ -198,6 +200,7 @@ impl Strangers {
 
     /// The neighbours that this message was refused from were right to bring it.
     fn acquit(&mut self, now: Mono, id: MessageId) {
+        let id = prefix(&id);
         for (_, brought) in self.links.iter_mut() {
             if let Some(at) = brought.waiting.iter().position(|waiting| *waiting == id) {
                 brought.waiting.remove(at);
@@ -216,7 +219,7 @@ impl Strangers {
             if brought.waiting.len() >= WAITING {
                 brought.waiting.pop_front();
             }
-            brought.waiting.push_back(message.id);
+            brought.waiting.push_back(prefix(&message.id));
         }
     }
 
