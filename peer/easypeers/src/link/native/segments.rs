@@ -94,9 +94,9 @@ mod tests {
             segment_size: Some(size),
             src_ip: None,
         };
+        let arrivals = Arrivals::new(&to);
         from.writable().await.unwrap();
         assert_eq!(segments.try_send(&from, &what).unwrap(), bytes.len());
-        let arrivals = Arrivals::new(&to);
         let mut datagrams: Vec<Vec<u8>> = Vec::new();
         while datagrams.concat().len() < bytes.len() {
             let mut datagram = vec![0; bytes.len()];
