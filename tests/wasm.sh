@@ -67,7 +67,8 @@ mkdir -p "$package"
 # The first kilobyte of memory is the end of the stack, which nothing else points to: that saves half a percent.
 "$tools/node_modules/.bin/wasm-opt" -Oz --low-memory-unused --const-hoisting --reorder-functions --enable-bulk-memory \
   --enable-nontrapping-float-to-int --enable-sign-ext --enable-mutable-globals --enable-reference-types --enable-multivalue \
-  -o "$package/easypeers.wasm" "$made/wasm_bg.wasm"
+  --minify-imports-and-exports-and-modules -o "$package/easypeers.wasm" "$made/wasm_bg.wasm" >"$made/names.json"
+node tests/wasm-names.mjs "$made/names.json" "$made/wasm.js"
 bundle() { # FILE SOURCE OPTION...
   "$tools/node_modules/.bin/esbuild" "peer/js/$2" --bundle --minify --charset=utf8 --target=es2022 \
     --alias:easypeers-wasm="./$made/wasm.js" --log-level=warning --outfile="$package/$1" "${@:3}"
