@@ -348,7 +348,7 @@ impl Mesh {
                 Wanted::Withdraw(id) => self.out.push_back(Output::Withdraw(id)),
                 Wanted::SameMesh => self.out.push_back(Output::SameMesh),
                 Wanted::MaybeSplit => self.out.push_back(Output::MaybeSplit),
-                Wanted::SignBeacon => self.out.push_back(Output::Beacon),
+                Wanted::SignBeacon => self.sign(Kind::Beacon, &[]),
                 Wanted::SlotStarted => self.expire(now),
                 Wanted::Replaced { old, new } => {
                     self.broadcast_input(now, broadcast::Input::Replaced { old, new });
@@ -423,6 +423,9 @@ impl Mesh {
             Wanted::Published(message) => Output::Published(message),
             Wanted::NotPublished { id, why } => Output::NotPublished { id, why },
             Wanted::Beacon(passing) => return self.on_beacon(now, passing),
+            Wanted::Lookup(message) => {
+                return self.routing_input(now, routing::Input::Lookup(message));
+            }
             Wanted::AuthorSeen {
                 message,
                 link,
@@ -469,6 +472,7 @@ impl Mesh {
                     frame,
                     class: Class::Forwarded,
                 }),
+                Wanted::SignLookup(peer) => self.sign(Kind::Lookup, peer.as_bytes()),
                 Wanted::Keys { peer, keys } => self.out.push_back(Output::Keys { peer, keys }),
                 Wanted::Open { sealed, hops } => self.out.push_back(Output::Open { sealed, hops }),
                 Wanted::CheckAck { id, proof, hops } => {
@@ -576,6 +580,11 @@ impl Mesh {
         if self.neighbors.penalize(now.mono, link, penalty) {
             self.close_link(now, link, Some(Reason::Protocol));
         }
+    }
+
+    fn sign(&mut self, kind: Kind, payload: &[u8]) {
+        let payload = payload.to_vec();
+        self.out.push_back(Output::Sign { kind, payload });
     }
 
     fn send_control(&mut self, links: Vec<LinkId>, frame: Frame) {

@@ -30,7 +30,7 @@ pub struct Signed {
     pub origin: PeerId,
     /// The author's keys.
     pub keys: PublicKeys,
-    /// Broadcast, manifest, bridged message or beacon.
+    /// Broadcast, manifest, bridged message, beacon or lookup.
     pub kind: Kind,
     /// Text or bytes.
     pub content: Content,
@@ -70,6 +70,11 @@ impl Signed {
             payload: envelope.payload_range(),
             bytes,
         }
+    }
+
+    /// Whether it is a lookup for another member than its author.
+    pub(crate) fn is_question(&self) -> bool {
+        self.kind == Kind::Lookup && self.payload() != self.origin.as_bytes()
     }
 
     /// Whether it travels along the tree.

@@ -15,7 +15,6 @@ mod tracker;
 use easypeers_core::mesh::{self, Opened};
 use easypeers_core::message::Class;
 use easypeers_core::signal::{self};
-use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::{OfferId, PeerId};
 
 use crate::check::{self, TurnLinks};
@@ -201,9 +200,9 @@ impl Turn<'_> {
                 broadcasts.count_delivery(p, &message.id, hops, at);
             }
             Output::Published(_) | Output::NotPublished { .. } | Output::ClockOff(_) => {}
-            Output::Beacon => {
+            Output::Sign { kind, payload } => {
                 self.node.work(VERIFY);
-                let message = self.sign(Kind::Beacon, &[]);
+                let message = self.sign(kind, &payload);
                 let chunks = Vec::new();
                 self.mesh(Input::Publish { message, chunks });
             }

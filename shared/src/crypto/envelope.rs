@@ -58,6 +58,9 @@ pub enum Kind {
     /// Tells members of distant parts of the mesh that the author is there. It has no payload and is not
     /// for applications.
     Beacon,
+    /// Asks a member to make itself known. The payload is its address, 20 bytes. It answers with a lookup for its
+    /// own address. Not for applications.
+    Lookup,
 }
 
 /// The type of the payload that the application sent.
@@ -191,6 +194,7 @@ impl<'a> Envelope<'a> {
             3 => Kind::Bridged,
             4 => Kind::Part,
             5 => Kind::Beacon,
+            6 => Kind::Lookup,
             _ => return Err(EnvelopeError::Unknown),
         };
         let content = match reader.u8()? {

@@ -155,6 +155,8 @@ fn envelopes() {
             Kind::Manifest,
             Kind::Bridged,
             Kind::Part,
+            Kind::Beacon,
+            Kind::Lookup,
         ];
         let number = |field: &str| case[field].as_u64().unwrap();
         let draft = Draft {
@@ -185,7 +187,7 @@ fn envelopes() {
                 let part = Part::decode(&payload).unwrap();
                 assert_eq!((part.index, part.count, part.data), (1, 3, &b"piece"[..]));
             }
-            Kind::Broadcast | Kind::Direct | Kind::Beacon => {}
+            Kind::Broadcast | Kind::Direct | Kind::Beacon | Kind::Lookup => {}
         }
     }
 }

@@ -110,6 +110,11 @@ impl Authors {
         self.strangers.is_crowded(now)
     }
 
+    /// Whether the mesh has room for the answer to a lookup.
+    pub(super) fn has_room_for_answer(&self, now: Mono) -> bool {
+        self.strangers.has_room_for_answer(now)
+    }
+
     /// Why another message is not accepted from this author.
     pub(super) fn refusal(
         &self,

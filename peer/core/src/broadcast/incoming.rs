@@ -126,6 +126,9 @@ impl Broadcast {
         match passing.message.kind {
             Kind::Beacon => return self.out.push(Output::Beacon(Box::new(passing))),
             Kind::Manifest => {}
+            Kind::Lookup
+                if passing.message.is_question() && !self.authors.has_room_for_answer(now) => {}
+            Kind::Lookup => self.out.push(Output::Lookup(Arc::clone(&passing.message))),
             _ => {
                 add(&mut self.counters.delivered, 1);
                 self.out.push(Output::Deliver {

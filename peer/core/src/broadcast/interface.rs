@@ -215,6 +215,8 @@ pub enum Output {
     },
     /// A beacon is here. If it is worth passing on, [`Input::PassOn`].
     Beacon(Box<Passing>),
+    /// A signed lookup is here.
+    Lookup(Arc<Signed>),
     /// The author of a message lies behind a link, and has these keys.
     AuthorSeen {
         /// Its message.

@@ -65,7 +65,13 @@ impl Publisher {
 
     /// Queues a message. `false` if too many wait.
     pub(super) fn push(&mut self, now: Mono, message: Arc<Signed>, chunks: Vec<Arc<[u8]>>) -> bool {
-        let room = self.pending.len() < PENDING;
+        // Questions leave room for the application.
+        let most = if message.is_question() {
+            PENDING / 2
+        } else {
+            PENDING
+        };
+        let room = self.pending.len() < most;
         if room {
             self.pending.push_back(Pending {
                 since: now,

@@ -19,6 +19,7 @@
 use std::collections::VecDeque;
 
 use easypeers_proto::MessageId;
+use easypeers_proto::crypto::envelope::Kind;
 
 use super::interface::Headline;
 use crate::map::Map;
@@ -31,6 +32,10 @@ use crate::time::Mono;
 /// New authors from all neighbours together. A mesh in which 1,000 members say hello in the same second
 /// loses nothing. With a larger burst, a liar that finds new neighbours again and again is heard for longer.
 pub(super) const IN_ALL: Rate = Rate::new(40.0, 1200.0);
+
+/// Those of them whose first message is a lookup. One member could make thousands of silent ones answer, so nobody answers once
+/// half of this burst is used. The other half counts the answers that were already on their way.
+const LOOKUPS: Rate = Rate::new(IN_ALL.per_second / 2.0, IN_ALL.burst);
 
 /// Those of them that nobody speaks for.
 const UNKNOWN: Rate = Rate::new(10.0, 500.0);
@@ -110,6 +115,7 @@ pub(super) struct Strangers {
     all: TokenBucket,
     unknown: TokenBucket,
     asked: TokenBucket,
+    lookups: TokenBucket,
 }
 
 impl Strangers {
@@ -119,6 +125,7 @@ impl Strangers {
             all: TokenBucket::full(Mono::ZERO, IN_ALL),
             unknown: TokenBucket::full(Mono::ZERO, UNKNOWN),
             asked: TokenBucket::full(Mono::ZERO, ASKED),
+            lookups: TokenBucket::full(Mono::ZERO, LOOKUPS),
         }
     }
 
@@ -143,6 +150,11 @@ impl Strangers {
     /// Whether many new authors came just now.
     pub(super) fn is_crowded(&self, now: Mono) -> bool {
         self.unknown.level(now, UNKNOWN) < UNKNOWN.burst - CROWD
+    }
+
+    /// Whether the mesh has room for the answer to a lookup, as far as we can tell.
+    pub(super) fn has_room_for_answer(&self, now: Mono) -> bool {
+        self.lookups.level(now, LOOKUPS) > LOOKUPS.burst / 2.0
     }
 
     /// Whether there is room for another new author.
@@ -181,6 +193,9 @@ impl Strangers {
 
     /// A new author is accepted.
     pub(super) fn accept(&mut self, now: Mono, message: &Headline, context: Context) {
+        if message.kind == Kind::Lookup {
+            self.lookups.take(now, LOOKUPS);
+        }
         let takes_unknown = self.takes_unknown(now, context);
         if context.asked {
             self.asked.take(now, ASKED);

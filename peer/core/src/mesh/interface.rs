@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::PublicKeys;
+use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::{Frame, Pushed, Sealed, Signal, SignalKind};
 use easypeers_proto::{MessageId, PeerId};
 
@@ -220,8 +221,13 @@ pub enum Output {
     /// Our wall clock is this many milliseconds ahead of the neighbours', more than a minute. Members refuse
     /// messages that are dated five minutes away. `None`: it is right again.
     ClockOff(Option<i64>),
-    /// Sign a beacon, then [`Input::Publish`].
-    Beacon,
+    /// Sign a message that the mesh itself needs, then [`Input::Publish`].
+    Sign {
+        /// A beacon or a lookup.
+        kind: Kind,
+        /// Its payload, which is binary.
+        payload: Vec<u8>,
+    },
     /// The keys of a member were found, or not in time.
     Keys {
         /// The member.

@@ -6,7 +6,7 @@ use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::wire::frame::{Ack, Frame, Keys, Route, RouteError, Sealed, Who};
 use easypeers_proto::{MessageId, PeerId};
 
-use crate::message::LinkId;
+use crate::message::{LinkId, Signed};
 use crate::neighbors::{Neighbors, Penalty};
 use crate::random::Random;
 
@@ -23,6 +23,8 @@ pub enum Input {
     Who(LinkId, Who),
     /// A member's keys came along this link.
     Keys(LinkId, Keys),
+    /// A signed lookup arrived. Its author's keys and route are already learned.
+    Lookup(Arc<Signed>),
     /// The application wants a member's keys.
     FindKeys(PeerId),
     /// The application sends a sealed message.
@@ -66,6 +68,8 @@ pub enum Output {
     },
     /// Pass on what another member floods. It costs that member little, so it gives way to broadcasts.
     Forward(Vec<LinkId>, Frame),
+    /// Broadcast a signed lookup for this member.
+    SignLookup(PeerId),
     /// A member's keys were found, or not in time.
     Keys {
         /// The member.

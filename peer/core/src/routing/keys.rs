@@ -28,7 +28,10 @@ struct Lookup {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Due {
     /// Ask once more.
-    Ask,
+    Ask {
+        /// An answer should have arrived by now.
+        is_late: bool,
+    },
     /// Nobody has answered in time.
     GiveUp,
 }
@@ -128,7 +131,8 @@ impl KeyBook {
             return Some(Due::GiveUp);
         }
         lookup.next = now + RETRY;
-        Some(Due::Ask)
+        let is_late = now >= lookup.since + RETRY;
+        Some(Due::Ask { is_late })
     }
 }
 
@@ -146,7 +150,7 @@ mod tests {
         assert!(keys.look_for(Mono::ZERO, PEER), "the same one");
         let mut now = Mono::ZERO;
         let mut asked = 0;
-        while let Some(Due::Ask) = keys.retry(now, PEER, PATIENCE) {
+        while let Some(Due::Ask { .. }) = keys.retry(now, PEER, PATIENCE) {
             asked += 1;
             now = keys.deadline().unwrap();
         }

@@ -8,6 +8,7 @@
 //!
 //! - `routes`: behind which link a member is.
 //! - `keys`: the keys of members, known or looked for.
+//! - `signed_lookups`: how a member is found if WHO gets no answer.
 //! - `relay`: what passes through us.
 //! - `detours`: how much of it may go on without a known way.
 //! - `receipts`: our messages that wait for an acknowledgement, and those that arrived here.
@@ -18,6 +19,7 @@ mod keys;
 mod receipts;
 mod relay;
 mod routes;
+mod signed_lookups;
 #[cfg(test)]
 mod tests;
 
@@ -31,13 +33,14 @@ use rand::RngExt;
 use rand::seq::IteratorRandom;
 
 use crate::count::add;
-use crate::message::{HOP_LIMIT, LinkId};
+use crate::message::{HOP_LIMIT, LinkId, Signed};
 use crate::neighbors::{Neighbors, Penalty};
 use crate::time::Mono;
 use detours::Detours;
 use keys::KeyBook;
 use receipts::{End, Receipts};
 use relay::Relay;
+use signed_lookups::SignedLookups;
 
 pub use interface::{Context, Input, Opened, Output};
 pub use receipts::{MAX_SENDS, SHORT};
@@ -76,6 +79,7 @@ pub struct Routing {
     keys: PublicKeys,
     routes: Routes,
     key_book: KeyBook,
+    signed_lookups: SignedLookups,
     relay: Relay,
     detours: Detours,
     receipts: Receipts,
@@ -94,6 +98,7 @@ impl Routing {
             keys,
             routes: Routes::new(),
             key_book: KeyBook::new(),
+            signed_lookups: SignedLookups::default(),
             relay: Relay::new(),
             detours: Detours::default(),
             receipts: Receipts::new(),
@@ -112,6 +117,7 @@ impl Routing {
             Input::RouteError(link, error) => self.on_route_error(now, cx, link, error),
             Input::Who(link, who) => self.on_who(now, cx, link, who),
             Input::Keys(link, keys) => self.on_keys(now, cx, link, keys),
+            Input::Lookup(message) => self.on_lookup(now, cx, &message),
             Input::FindKeys(peer) => self.on_find_keys(now, cx, peer),
             Input::Send(sealed) => self.on_send(now, sealed),
             Input::Acknowledge(opened) => {
@@ -140,6 +146,7 @@ impl Routing {
         self.detours.check(neighbors);
         self.routes.check();
         self.key_book.check();
+        self.signed_lookups.check();
         self.relay.check();
         self.receipts.check();
     }
@@ -238,8 +245,11 @@ impl Routing {
         }
     }
 
-    /// Floods a question for a member.
-    fn ask_who(&mut self, now: Mono, cx: &mut Context<'_>, to: PeerId) {
+    /// Floods a question for a member. If earlier tries should have succeeded by now, it also signs one.
+    fn ask_who(&mut self, now: Mono, cx: &mut Context<'_>, to: PeerId, is_late: bool) {
+        if is_late && cx.neighbors.keys_of(to).is_none() {
+            self.sign_lookup(now, cx, to);
+        }
         let id = MessageId::new(cx.rng.random());
         self.relay.flood(now, id);
         self.key_book.asked(to, id);
@@ -250,6 +260,29 @@ impl Routing {
             hop_limit: HOP_LIMIT,
         };
         self.send(cx.neighbors.others(None), who);
+    }
+
+    fn sign_lookup(&mut self, now: Mono, cx: &Context<'_>, peer: PeerId) {
+        if cx.neighbors.has_mesh_link() && self.signed_lookups.take(now, peer, cx.neighbors.me()) {
+            self.out.push(Output::SignLookup(peer));
+        }
+    }
+
+    fn on_lookup(&mut self, now: Mono, cx: &Context<'_>, message: &Signed) {
+        let me = cx.neighbors.me();
+        if message.payload() == me.as_bytes() {
+            self.sign_lookup(now, cx, me);
+        }
+        self.on_found(now, message.origin, message.keys);
+    }
+
+    /// We know a member's keys and a way to it now.
+    fn on_found(&mut self, now: Mono, peer: PeerId, keys: PublicKeys) {
+        if self.key_book.finish(peer) {
+            let keys = Some(keys);
+            self.out.push(Output::Keys { peer, keys });
+        }
+        self.receipts.retry_to(now, peer);
     }
 
     fn on_who(&mut self, now: Mono, cx: &Context<'_>, link: LinkId, who: Who) {
@@ -284,17 +317,13 @@ impl Routing {
         }
         (self.routes).learn(now, cx.neighbors, (peer, link, hops), Basis::Word);
         self.key_book.learn(now, peer, keys);
-        if self.key_book.finish(peer) {
-            let keys = Some(keys);
-            self.out.push(Output::Keys { peer, keys });
-        }
+        self.on_found(now, peer, keys);
         if let Some(origin) = origin
             && hops < HOP_LIMIT
             && cx.neighbors.is_up(origin.link)
         {
             self.send(vec![origin.link], Keys { id, keys, hops });
         }
-        self.receipts.retry_to(now, peer);
     }
 
     fn on_send(&mut self, now: Mono, sealed: Arc<Sealed>) {
@@ -314,13 +343,13 @@ impl Routing {
     fn on_timeout(&mut self, now: Mono, cx: &mut Context<'_>) {
         let patience = self.patience(now);
         for peer in self.key_book.due(now) {
+            // A broadcast may have brought them meanwhile.
+            if let Some(keys) = self.key_book.get(peer) {
+                self.on_found(now, peer, keys);
+            }
             match self.key_book.retry(now, peer, patience) {
-                Some(keys::Due::Ask) => self.ask_who(now, cx, peer),
-                // A broadcast may have brought them meanwhile.
-                Some(keys::Due::GiveUp) => self.out.push(Output::Keys {
-                    peer,
-                    keys: self.key_book.get(peer),
-                }),
+                Some(keys::Due::Ask { is_late }) => self.ask_who(now, cx, peer, is_late),
+                Some(keys::Due::GiveUp) => self.out.push(Output::Keys { peer, keys: None }),
                 None => {}
             }
         }
@@ -366,7 +395,7 @@ impl Routing {
             self.send(vec![link], route(sealed, 0, HOP_LIMIT, false));
         }
         if way.is_none() || tries > WAYS {
-            self.ask_who(now, cx, to);
+            self.ask_who(now, cx, to, tries > WAYS);
             let most = if tries > FLOODS {
                 0
             } else if tries > WAYS {

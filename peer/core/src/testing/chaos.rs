@@ -299,10 +299,11 @@ impl<'a> Choices<'a> {
 
     /// A broadcast whose signature is taken for checked.
     pub fn signed(&mut self, now: Now) -> Arc<Signed> {
-        let (kind, payload): (_, Arc<[u8]>) = match self.below(5) {
+        let (kind, payload): (_, Arc<[u8]>) = match self.below(6) {
             0 => (Kind::Manifest, Manifest::encode(&[7; CHUNK * 2]).into()),
             1 => (Kind::Beacon, Arc::default()),
             2 => (Kind::Bridged, self.body()),
+            3 => (Kind::Lookup, self.peer().as_ref().into()),
             _ => (Kind::Broadcast, self.body()),
         };
         // An id is a hash, so it belongs to one author.

@@ -174,10 +174,11 @@ pub fn run_routing(bytes: &[u8]) {
             Frame::RouteError(error) => routing::Input::RouteError(link, error),
             Frame::Who(who) => routing::Input::Who(link, who),
             Frame::Keys(keys) => routing::Input::Keys(link, keys),
-            _ => match alone.choices.below(4) {
+            _ => match alone.choices.below(5) {
                 0 => routing::Input::FindKeys(alone.choices.peer()),
                 1 => routing::Input::Acknowledged(alone.choices.message()),
                 2 => routing::Input::LinkUp,
+                3 => routing::Input::Lookup(alone.choices.signed(now)),
                 _ => routing::Input::Timeout,
             },
         };

@@ -139,7 +139,7 @@ impl Easypeers {
 
     /// Sends to one peer that may be of Easypeers 1. A neighbour that is one ([`PeerInfo::compat`]) gets
     /// the message unsealed and does not acknowledge it ([`Receipt::Sent`]), unless a member has the same
-    /// address: then the neighbour is an impostor. To find that out may take two seconds. In all other
+    /// address: then the neighbour is an impostor. To find that out may take three seconds. In all other
     /// cases this is [`send_to`](Self::send_to).
     ///
     /// # Errors

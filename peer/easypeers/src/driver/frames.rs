@@ -107,7 +107,10 @@ fn read_gossip(
         Kind::Broadcast if envelope.payload().len() > CHUNK => {
             return Read::Wrong("large broadcast without a manifest");
         }
-        Kind::Broadcast | Kind::Beacon => {}
+        Kind::Lookup if envelope.payload().len() != size_of::<PeerId>() => {
+            return Read::Wrong("malformed message");
+        }
+        Kind::Broadcast | Kind::Beacon | Kind::Lookup => {}
         Kind::Manifest if Manifest::decode(envelope.payload()).is_err() => {
             return Read::Wrong("malformed manifest");
         }
@@ -295,6 +298,7 @@ mod tests {
             (Kind::Manifest, &b"no manifest"[..]),
             (Kind::Bridged, &[0; 20]),
             (Kind::Beacon, b"hello"),
+            (Kind::Lookup, &[0; 21]),
             (Kind::Broadcast, &[0; CHUNK + 1]),
         ] {
             let frame = gossip(&envelope(kind, payload));

@@ -344,9 +344,9 @@ impl Sender {
     }
 }
 
-/// Signs a beacon, which shows the mesh that this peer is there.
-pub(super) fn beacon(signer: &mut Signer) -> Option<Action> {
-    let signed = signer.sign(Kind::Beacon, Content::Binary, &[], &[]).ok()?;
+/// Signs a message that the mesh itself needs.
+pub(super) fn sign_for_mesh(signer: &mut Signer, kind: Kind, payload: &[u8]) -> Option<Action> {
+    let signed = signer.sign(kind, Content::Binary, &[], payload).ok()?;
     let (message, chunks) = (Arc::new(signed), Vec::new());
     Some(Action::Mesh(Input::Publish { message, chunks }))
 }

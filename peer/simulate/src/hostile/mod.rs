@@ -19,6 +19,7 @@ mod route;
 mod signal;
 mod split;
 mod who;
+mod who_steady;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Debug;
@@ -57,6 +58,8 @@ pub(crate) enum AttackKind {
     Returning,
     /// Some of them, never more than a neighbor puts up with.
     Patient,
+    /// Questions, never more than a neighbor puts up with.
+    WhoSteady,
 }
 
 impl AttackKind {
@@ -76,6 +79,7 @@ impl AttackKind {
             Self::Everything => "everything",
             Self::Returning => "returning",
             Self::Patient => "patient",
+            Self::WhoSteady => "who-steady",
         }
     }
 
@@ -97,6 +101,7 @@ impl AttackKind {
             Self::Patient => {
                 "sends offers, walks, flips and forged messages, each a little less than is allowed"
             }
+            Self::WhoSteady => "asks for the keys of nobody, five times a second along each link",
         }
     }
 
@@ -126,6 +131,7 @@ impl AttackKind {
             Self::Authors => Box::new(authors::Authors),
             Self::Replay => Box::new(replay::Replays::default()),
             Self::Patient => Box::new(patient::Patient::default()),
+            Self::WhoSteady => Box::new(who_steady::SteadyQuestions::default()),
             Self::Everything | Self::Returning => {
                 let all = Self::ALL.map(Self::start).into();
                 Box::new(Everything { all, turn: 0 })

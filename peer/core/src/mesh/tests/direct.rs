@@ -3,10 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::wire::frame::{Frame, Route, Sealed, Who};
+use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::wire::frame::{Frame, Pushed, Route, Sealed, Who};
 use easypeers_proto::{MessageId, PeerId};
+use rand::RngExt;
 
 use super::world::World;
+use crate::broadcast::Arrival;
 use crate::mesh::{Input, Output};
 use crate::message::{Class, HOP_LIMIT};
 
@@ -60,4 +63,91 @@ fn what_other_members_flood_gives_way_to_broadcasts() {
     );
     let ours = sent(&mut world, 1, Input::FindKeys(to));
     assert_eq!(ours, [(Who::KIND, Class::Control)]);
+}
+
+/// A member can make others drop questions without breaking a rule, see the simulator's `hostile-who-steady`.
+#[test]
+fn a_member_is_found_although_every_question_is_dropped() {
+    let mut world = World::new(8, 2, 41);
+    world.drops_questions = true;
+    world.connect_randomly(2);
+    let (wanted, keys) = (world.nodes[4].me, *world.nodes[4].identity.public());
+    world.input(0, Input::FindKeys(wanted));
+    world.run(Duration::from_secs(4));
+    let found = world.nodes[0].events.iter().find_map(|event| match event {
+        Output::Keys { keys, .. } => *keys,
+        _ => None,
+    });
+    assert_eq!(found, Some(keys));
+    assert!(world.nodes[0].way(world.now, wanted).is_some());
+    let mut events = world.nodes.iter().flat_map(|node| &node.events);
+    assert!(!events.any(|event| matches!(event, Output::Deliver { .. })));
+}
+
+/// One node broadcasts a lookup for another.
+fn ask(world: &mut World, from: usize, wanted: usize) {
+    let wanted = world.nodes[wanted].me;
+    let message = world.message(from, Kind::Lookup, wanted.as_bytes());
+    let chunks = Vec::new();
+    world.input(from, Input::Publish { message, chunks });
+}
+
+/// How many lookups this node has broadcast.
+fn lookups(world: &World, at: usize) -> usize {
+    let is_lookup = |event: &&Output| matches!(event, Output::Published(message) if message.kind == Kind::Lookup);
+    world.nodes[at].events.iter().filter(is_lookup).count()
+}
+
+#[test]
+fn nothing_is_signed_if_a_question_is_answered() {
+    let mut world = World::new(8, 2, 42);
+    world.connect_randomly(2);
+    world.input(0, Input::FindKeys(world.nodes[4].me));
+    world.run(Duration::from_secs(12));
+    assert_eq!([lookups(&world, 0), lookups(&world, 4)], [0, 0]);
+}
+
+#[test]
+fn a_member_signs_few_lookups_however_many_it_wants_or_gets() {
+    let mut world = World::new(2, 6, 43);
+    world.link(0, 1);
+    world.run(Duration::from_secs(1));
+    for number in 0..200 {
+        world.input(0, Input::FindKeys(PeerId::new([number; 20])));
+    }
+    world.run(Duration::from_secs(5));
+    assert_eq!(lookups(&world, 0), 32);
+    for _ in 0..30 {
+        ask(&mut world, 1, 0);
+        world.run(Duration::from_millis(100));
+    }
+    assert_eq!(lookups(&world, 0), 32 + 2, "one answer every 2 s");
+}
+
+/// Otherwise one member could use up the room for new authors, by making thousands of others answer.
+#[test]
+fn nobody_answers_while_lookups_bring_many_new_authors() {
+    let mut world = World::new(3, 2, 44);
+    let links = [world.link(0, 1), world.link(0, 2)];
+    world.run(Duration::from_secs(1));
+    for _ in 0..700 {
+        let author = PeerId::new(world.rng.random());
+        let mut message = world.message(1, Kind::Lookup, author.as_bytes());
+        Arc::get_mut(&mut message).unwrap().origin = author;
+        for link in links {
+            let arrival = Arrival {
+                link,
+                hops: 3,
+                pushed: Pushed::Flood,
+                has: vec![world.nodes[1].me, world.nodes[2].me],
+                message: Arc::clone(&message),
+            };
+            world.input(0, Input::Gossip(arrival));
+        }
+    }
+    for answers in [0, 1] {
+        ask(&mut world, 1, 0);
+        world.run(Duration::from_secs(10));
+        assert_eq!(lookups(&world, 0), answers);
+    }
 }

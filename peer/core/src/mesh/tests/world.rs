@@ -78,6 +78,8 @@ pub(super) struct World {
     pub(super) dead: Vec<LinkId>,
     /// Links whose queues are full: broadcasts are dropped.
     pub(super) full: Vec<LinkId>,
+    /// No WHO arrives.
+    pub(super) drops_questions: bool,
     pub(super) queue: BinaryHeap<Reverse<(Mono, u64, usize)>>,
     pub(super) arrivals: BTreeMap<u64, Arrival>,
     pub(super) now: Mono,
@@ -128,6 +130,7 @@ impl World {
             ends: BTreeMap::new(),
             dead: Vec::new(),
             full: Vec::new(),
+            drops_questions: false,
             queue: BinaryHeap::new(),
             arrivals: BTreeMap::new(),
             now: Duration::ZERO,
@@ -222,8 +225,8 @@ impl World {
                 let from = self.nodes.iter().position(|node| node.me == signal.from);
                 self.link(from.unwrap(), at);
             }
-            Output::Beacon => {
-                let message = self.message(at, Kind::Beacon, b"");
+            Output::Sign { kind, payload } => {
+                let message = self.message(at, kind, &payload);
                 let chunks = Vec::new();
                 self.input(at, Input::Publish { message, chunks });
             }
@@ -284,6 +287,7 @@ impl World {
                 };
                 self.input(at, input);
             }
+            Arrival::Frame(_, Frame::Who(_)) if self.drops_questions => {}
             Arrival::Frame(link, frame) => {
                 let all = match &frame {
                     Frame::Who(_) => true,

@@ -105,9 +105,9 @@ impl Membership {
                 self.report.on_clock(ahead_ms);
                 self.tell_status();
             }
-            Output::Beacon => {
-                let beacon = sender::beacon(&mut self.signer);
-                self.perform(beacon);
+            Output::Sign { kind, payload } => {
+                let publish = sender::sign_for_mesh(&mut self.signer, kind, &payload);
+                self.perform(publish);
             }
             Output::Keys { peer, keys } => {
                 let waiting = self.v1.as_mut().map(|bridge| bridge.take_waiting(peer));

@@ -6,6 +6,7 @@ mod direct;
 mod ice;
 #[cfg(feature = "compat")]
 mod impostor;
+mod lookup;
 mod man_in_the_middle;
 mod password;
 mod rogue;

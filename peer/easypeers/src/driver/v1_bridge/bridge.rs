@@ -303,7 +303,7 @@ impl V1Bridge {
         signed: &Signed,
         v1_links: &[(LinkId, PeerId)],
     ) -> Option<Action> {
-        if signed.kind == Kind::Bridged {
+        if matches!(signed.kind, Kind::Bridged | Kind::Lookup) {
             return None;
         }
         let (links, mut has): (Vec<LinkId>, Vec<PeerId>) = v1_links

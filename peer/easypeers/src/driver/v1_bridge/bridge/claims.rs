@@ -13,8 +13,8 @@ use crate::model::{Data, Receipt, SendError};
 /// Direct messages that wait.
 const WAITING: usize = 64;
 
-/// How long a member has to answer to its address. The question floods the mesh.
-pub(super) const LOOK_UP: Duration = Duration::from_secs(2);
+/// How long a member has to answer to its address. It includes a second for the signed lookup, in case WHO is dropped.
+pub(super) const LOOK_UP: Duration = Duration::from_secs(3);
 
 /// Addresses to which no member answered, and how long that counts.
 const UNCLAIMED: u32 = 64;

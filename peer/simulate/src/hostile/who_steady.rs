@@ -1,0 +1,31 @@
+//! WHO for members that do not exist, no faster than an honest member passes questions on. No neighbor can tell the difference,
+//! but it uses up what the mesh has for questions.
+
+use std::collections::HashMap;
+
+use rand::rngs::StdRng;
+
+use super::who::Questions;
+use super::{Attack, Target};
+use crate::packet::Packet;
+use crate::time::{SECOND, Time};
+
+/// Between two questions along one link.
+const PAUSE: Time = SECOND / 5;
+
+#[derive(Debug, Default)]
+pub(super) struct SteadyQuestions {
+    /// When the next one is due, by connection.
+    due: HashMap<u32, Time>,
+}
+
+impl Attack for SteadyQuestions {
+    fn next(&mut self, target: &Target, rng: &mut StdRng) -> Option<Packet> {
+        let due = self.due.entry(target.conn).or_insert(target.now);
+        if target.now < *due {
+            return None;
+        }
+        *due += PAUSE;
+        Questions.next(target, rng)
+    }
+}
