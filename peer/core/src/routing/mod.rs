@@ -395,7 +395,8 @@ impl Routing {
             self.send(vec![link], route(sealed, 0, HOP_LIMIT, false));
         }
         if way.is_none() || tries > WAYS {
-            self.ask_who(now, cx, to, tries > WAYS);
+            // The first flood gets its chance before anything is signed.
+            self.ask_who(now, cx, to, tries > WAYS + 1);
             let most = if tries > FLOODS {
                 0
             } else if tries > WAYS {
