@@ -156,19 +156,20 @@ impl Authors {
         self.strangers.accept(now, message, context);
     }
 
+    /// Remembers that a neighbour has this message of a new author. That counts when others bring it too.
+    pub(super) fn wait_for(&mut self, message: &Headline, context: Context) {
+        self.strangers.wait_for(message, context);
+    }
+
     /// Charges a neighbour for a message that was refused for no fault of its author. `neighbors` is how many
     /// we have. Returns whether this one is to blame for bringing too much.
     pub(super) fn charge(
         &mut self,
         now: Mono,
         message: &Headline,
-        refusal: Refusal,
         context: Context,
         neighbors: usize,
     ) -> bool {
-        if refusal == Refusal::Stranger {
-            self.strangers.wait_for(message, context.up_since);
-        }
         (self.strangers).charge(now, message.link, context.up_since, neighbors)
     }
 }

@@ -44,6 +44,7 @@ impl Broadcast {
             joined: neighbors.is_run_of(message.link, message.origin, message.epoch),
             announced: self.tree.is_announced(&message.id, message.link),
             up_since: link.and_then(|link| link.up_since()).unwrap_or(now),
+            mesh_links: neighbors.mesh_links().count(),
         }
     }
 
@@ -202,6 +203,10 @@ impl Broadcast {
             }
             self.tree.give_up(&message.id);
         }
+        let context = self.context(now.mono, neighbors, message);
+        if refusal == Refusal::Stranger {
+            self.authors.wait_for(message, context);
+        }
         let their_time = || neighbors.wall_ms_at(now, link);
         let penalty = match refusal {
             // Who was away catches up faster than the author may speak.
@@ -219,10 +224,9 @@ impl Broadcast {
             // Its author may have signed two messages with one number. Each neighbour passes on the one that it got first.
             Refusal::Repeated => None,
             Refusal::OtherTime | Refusal::Stranger | Refusal::NoRoom => {
-                let context = self.context(now.mono, neighbors, message);
                 let neighbors = neighbors.up_links().count();
                 (self.authors)
-                    .charge(now.mono, message, refusal, context, neighbors)
+                    .charge(now.mono, message, context, neighbors)
                     .then_some(Penalty::OverRate)
             }
         };

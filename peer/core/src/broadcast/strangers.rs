@@ -5,6 +5,8 @@
 //!
 //! - Two neighbours bring the same message. What a real member says comes along several links. A liar would need
 //!   two links to us, and two to each member further on.
+//! - We pulled the message from most of our neighbours, one after the other. Two are not enough here: given minutes,
+//!   invented authors would spread through the whole mesh that way, and take all places.
 //! - The neighbour says that the author is near itself, and has not said so of more authors than there can be.
 //!   This takes a message as far as the members around its author, and from there on most have two neighbours
 //!   that have it.
@@ -75,6 +77,9 @@ const _: () = assert!(
 /// Refused messages of one neighbour that another one may still bring. An honest one brings few.
 const WAITING: usize = 128;
 
+/// Messages that we pulled from one neighbour and then refused. One comparison of digests can bring hundreds.
+const PULLED: usize = 1024;
+
 /// What we know of a message besides what it says.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Context {
@@ -86,6 +91,8 @@ pub(super) struct Context {
     pub(super) announced: bool,
     /// Since when the link is up.
     pub(super) up_since: Mono,
+    /// How many neighbours could have it.
+    pub(super) mesh_links: usize,
 }
 
 /// What one neighbour brought lately.
@@ -95,6 +102,8 @@ struct Brought {
     near: TokenBucket,
     /// Prefixes of refused messages. All of them are searched for each new author.
     waiting: VecDeque<u64>,
+    /// Prefixes of refused messages that we had asked for.
+    pulled: VecDeque<u64>,
 }
 
 impl Brought {
@@ -103,6 +112,7 @@ impl Brought {
             refused: TokenBucket::full(up_since, FIRST),
             near: TokenBucket::empty(up_since),
             waiting: VecDeque::new(),
+            pulled: VecDeque::new(),
         }
     }
 }
@@ -135,11 +145,15 @@ impl Strangers {
         assert!(neighbors.have(self.links.keys()), "bringers of new authors");
         let waiting = self.links.values().map(|brought| brought.waiting.len());
         assert!(waiting.max().unwrap_or(0) <= WAITING, "refused messages");
+        let pulled = self.links.values().map(|brought| brought.pulled.len());
+        assert!(pulled.max().unwrap_or(0) <= PULLED, "refused pulls");
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
         (self.links).retain(|_, brought| {
-            !brought.refused.is_full(now, PER_LINK) || !brought.near.is_full(now, NEAR)
+            !brought.pulled.is_empty()
+                || !brought.refused.is_full(now, PER_LINK)
+                || !brought.near.is_full(now, NEAR)
         });
     }
 
@@ -177,11 +191,14 @@ impl Strangers {
         }
     }
 
-    /// Whether two neighbours have this message.
+    /// Whether enough neighbours have this message.
     fn is_confirmed(&self, message: &Headline, context: Context) -> bool {
-        let mut others = (self.links.iter()).filter(|(link, _)| **link != message.link);
+        let others = || (self.links.iter()).filter(|(link, _)| **link != message.link);
         let id = prefix(&message.id);
-        context.announced || others.any(|(_, brought)| brought.waiting.contains(&id))
+        let pulled_from = others().filter(|(_, brought)| brought.pulled.contains(&id));
+        context.announced
+            || others().any(|(_, brought)| brought.waiting.contains(&id))
+            || (context.asked && pulled_from.count() >= (context.mesh_links / 2).max(1))
     }
 
     /// Whether the neighbour may speak for this author.
@@ -229,13 +246,23 @@ impl Strangers {
     }
 
     /// Another neighbour may bring this message, which is refused now.
-    pub(super) fn wait_for(&mut self, message: &Headline, up_since: Mono) {
-        if let Some(brought) = self.brought(message.link, up_since) {
-            if brought.waiting.len() >= WAITING {
-                brought.waiting.pop_front();
-            }
-            brought.waiting.push_back(prefix(&message.id));
+    pub(super) fn wait_for(&mut self, message: &Headline, context: Context) {
+        let Some(brought) = self.brought(message.link, context.up_since) else {
+            return;
+        };
+        let id = prefix(&message.id);
+        if context.asked && brought.pulled.contains(&id) {
+            return;
         }
+        let (list, most) = if context.asked {
+            (&mut brought.pulled, PULLED)
+        } else {
+            (&mut brought.waiting, WAITING)
+        };
+        if list.len() >= most {
+            list.pop_front();
+        }
+        list.push_back(id);
     }
 
     /// Charges a neighbour for a refused message. `neighbors` is how many we have. Returns whether this one is

@@ -241,6 +241,27 @@ fn catch_up(member: &mut Member, link: LinkId, messages: &[Arc<Signed>]) -> usiz
     count
 }
 
+/// Each neighbour compares its digest at a time of its own, and has invented authors to offer as well.
+#[test]
+fn a_new_author_is_caught_up_with_once_most_neighbours_have_offered_it() {
+    let mut member = Member::new(5, 16);
+    member.pass(Duration::from_secs(600));
+    let missed = [member.message(0, 1, 1)];
+    let mut authors = 1..;
+    let copies = [0, 0, 1, 2].map(|at| {
+        let link = member.links[at];
+        member.pass(Duration::from_secs(10));
+        member.handle(Input::Timeout);
+        // More than there is room for: 500 at first, and then 100 in ten seconds.
+        let count = if authors.start == 1 { 600 } else { 200 };
+        let junk = authors.by_ref().take(count);
+        let junk: Vec<_> = junk.map(|author| member.message(author, 1, 1)).collect();
+        assert!(catch_up(&mut member, link, &junk) < count);
+        catch_up(&mut member, link, &missed)
+    });
+    assert_eq!(copies, [0, 0, 0, 1]);
+}
+
 #[test]
 fn what_an_author_said_in_minutes_is_caught_up_with_at_once() {
     let mut member = Member::new(1, 7);
