@@ -1,5 +1,5 @@
 //! Ed25519 verification for a key that signs many messages. With tables of multiples of the key and of the base point, it needs
-//! next to no doublings, and takes half the time.
+//! next to no doublings, and takes a third of the time.
 //!
 //! Invariant: it accepts exactly what `verify_strict` of ed25519-dalek accepts, which is the equation without the cofactor (RFC 8032,
 //! section 5.1.7). Checking signatures in batches would accept more. Everything here is public, so its time may vary.
@@ -15,37 +15,47 @@ use super::Signature;
 
 static BASE: LazyLock<Multiples> = LazyLock::new(|| Multiples::of(ED25519_BASEPOINT_POINT));
 
-/// For each byte of a scalar, its weight times 1 to 8 times a point: 40 KiB.
+/// A scalar is below 2^253. It is read as this many pairs of digits of 6 bits, which run from -32 to 31.
+const PAIRS: usize = 22;
+const BITS: usize = 6;
+const HALF: usize = 1 << (BITS - 1);
+
+/// For each pair of digits, its weight times 1 to 32 times a point: 110 KiB.
 #[derive(Debug)]
 struct Multiples(Vec<EdwardsPoint>);
 
-fn times_16(point: EdwardsPoint) -> EdwardsPoint {
-    (point + point).mul_by_cofactor()
+fn times_64(point: EdwardsPoint) -> EdwardsPoint {
+    point.mul_by_cofactor().mul_by_cofactor()
+}
+
+/// The digit at this place, from 0 to 63.
+fn digit(scalar: &Scalar, place: usize) -> usize {
+    let byte = |at: usize| scalar.as_bytes().get(at).copied().unwrap_or(0);
+    let (at, shift) = (place * BITS / 8, place * BITS % 8);
+    usize::from(u16::from_le_bytes([byte(at), byte(at + 1)]) >> shift) % (2 * HALF)
 }
 
 impl Multiples {
     fn of(mut weight: EdwardsPoint) -> Self {
-        let mut all = Vec::with_capacity(32 * 8);
-        for _ in 0..32 {
-            all.extend(std::iter::successors(Some(weight), |it| Some(it + weight)).take(8));
-            weight = times_16(times_16(weight));
+        let mut all = Vec::with_capacity(PAIRS * HALF);
+        for _ in 0..PAIRS {
+            all.extend(std::iter::successors(Some(weight), |it| Some(it + weight)).take(HALF));
+            weight = times_64(times_64(weight));
         }
         Self(all)
     }
 
-    /// Adds the point times the low digit of each byte to the first sum, and times the high digit to the second.
+    /// Adds the point times the low digit of each pair to the first sum, and times the high digit to the second.
     fn add_to(&self, sums: &mut [EdwardsPoint; 2], scalar: &Scalar) {
-        // Digits run from -8 to 7. A scalar is below 2^253, so the last one carries nothing.
         let mut carry = 0;
-        for (row, byte) in self.0.chunks(8).zip(scalar.as_bytes()) {
-            for (sum, nibble) in sums.iter_mut().zip([byte & 15, byte >> 4]) {
-                let digit = usize::from(nibble) + carry;
-                carry = usize::from(digit >= 8);
-                match digit {
-                    1..8 => *sum += row[digit - 1],
-                    8..16 => *sum -= row[15 - digit],
-                    _ => {}
-                }
+        for place in 0..2 * PAIRS {
+            let (sum, row) = (&mut sums[place % 2], &self.0[place / 2 * HALF..]);
+            let digit = digit(scalar, place) + carry;
+            carry = usize::from(digit >= HALF);
+            match digit {
+                1..HALF => *sum += &row[digit - 1],
+                HALF..64 => *sum -= &row[63 - digit],
+                _ => {}
             }
         }
     }
@@ -80,7 +90,7 @@ impl BusyKey {
         let mut sums = [EdwardsPoint::default(); 2];
         BASE.add_to(&mut sums, &s);
         self.multiples.add_to(&mut sums, &k);
-        let r = sums[0] + times_16(sums[1]);
+        let r = sums[0] + times_64(sums[1]);
         !r.is_small_order() && r.compress().as_bytes() == signature.r_bytes()
     }
 }
