@@ -6,10 +6,10 @@
 use futures_util::FutureExt;
 use js_sys::{Array, Error, Function, Reflect, Uint8Array};
 use wasm_bindgen::prelude::*;
-use wasm_bindgen_futures::future_to_promise;
+use wasm_bindgen_futures::{future_to_promise, spawn_local};
 
 use crate::binding::{self, Batch, Binding, Entries, Failure, Outcome};
-use crate::{Allow, Data, rt};
+use crate::{Allow, Data};
 
 /// A peer.
 #[wasm_bindgen]
@@ -40,7 +40,8 @@ impl Peer {
         // In a page, joining waits for nothing.
         let joined = Binding::join(topic, options, seed, allow).now_or_never();
         let (binding, entries) = joined.ok_or_else(|| Error::new("not ready"))??;
-        rt::spawn(forward(entries, listener));
+        // Not `rt::spawn`, whose clocks stand still during a turn: listeners may take long.
+        spawn_local(forward(entries, listener));
         Ok(Self(binding))
     }
 

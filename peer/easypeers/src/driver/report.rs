@@ -215,6 +215,11 @@ impl Report {
         self.view_due
     }
 
+    /// Whether the view is written in this turn. A little early, a busy peer needs no timer for it.
+    pub(super) fn is_due(&self, now: Mono) -> bool {
+        self.view_due.is_some_and(|due| due <= now + VIEW_AGE / 2)
+    }
+
     pub(super) fn write_view(&mut self, snapshot: Snapshot) {
         let lost = snapshot.mesh.lost.saturating_sub(self.lost);
         self.lost = snapshot.mesh.lost;

@@ -3,9 +3,9 @@
 //! A hidden page's timers fire once a second, a frozen page's when it is shown again. So after
 //! waiting, look at the clock: more time may have passed than asked for.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ extern "C" {
     #[wasm_bindgen(js_name = clearTimeout)]
     fn clear_timeout(timer: &JsValue);
     #[wasm_bindgen(js_namespace = performance, js_name = now)]
-    fn performance_now() -> f64;
+    fn read_clock() -> f64;
 
     type Document;
     #[wasm_bindgen(thread_local_v2, js_name = document)]
@@ -52,7 +52,38 @@ pub(crate) type Boxed<T> = Pin<Box<dyn Future<Output = T>>>;
 
 /// Runs a future as a task. Nothing ever aborts it.
 pub(crate) fn spawn(future: impl Future<Output = ()> + MaybeSend + 'static) {
-    wasm_bindgen_futures::spawn_local(future);
+    spawn_boxed(Box::pin(future));
+}
+
+fn spawn_boxed(mut future: Boxed<()>) {
+    wasm_bindgen_futures::spawn_local(poll_fn(move |context| {
+        TURN.set(Some(Turn::default()));
+        let polled = future.as_mut().poll(context);
+        SLEEPS.with_borrow_mut(Sleeps::set_timer);
+        TURN.set(None);
+        polled
+    }));
+}
+
+/// What both clocks said during this turn of a task. Each reading crosses into the browser, and a message needs a dozen.
+#[derive(Clone, Copy, Default)]
+struct Turn([Option<f64>; 2]);
+
+thread_local! {
+    static TURN: Cell<Option<Turn>> = const { Cell::new(None) };
+}
+
+fn once_a_turn(clock: usize, read: fn() -> f64) -> f64 {
+    let Some(mut turn) = TURN.get() else {
+        return read();
+    };
+    let time = *turn.0[clock].get_or_insert_with(read);
+    TURN.set(Some(turn));
+    time
+}
+
+fn performance_now() -> f64 {
+    once_a_turn(0, read_clock)
 }
 
 /// When a sleep ends, in whole milliseconds of `performance.now()`, and a number that no other has.
@@ -60,6 +91,9 @@ type Key = (u64, u64);
 
 /// The longest that the page's timer waits, in milliseconds.
 const LONGEST: u64 = i32::MAX as u64;
+
+/// Milliseconds within which a timer that no sleep needs any more is cleared.
+const SOON: u64 = 100;
 
 /// All sleeps share one timer of the page. Most are dropped long before they end, once for each message, and setting and
 /// clearing a timer for each would cost as much as the message.
@@ -82,13 +116,18 @@ thread_local! {
 }
 
 impl Sleeps {
-    fn fire_by(&mut self, due: u64, now: f64) {
+    /// Sets the timer for the first sleep. One that is too early stays until it is about to wake the page for nothing.
+    fn set_timer(&mut self) {
+        let Some((&(due, _), _)) = self.waiting.first_key_value() else {
+            return;
+        };
+        let now = || performance_now() as u64;
         match &self.timer {
-            Some((set, _)) if *set <= due => return,
+            Some((set, _)) if *set == due || (*set < due && *set > now() + SOON) => return,
             Some((_, id)) => clear_timeout(id),
             None => {}
         }
-        let now = now.ceil() as u64;
+        let now = now();
         let due = due.min(now + LONGEST);
         let id = set_timeout(&self.on_timer, due.saturating_sub(now) as i32);
         self.timer = Some((due, id));
@@ -101,10 +140,9 @@ fn on_timer() {
         let set = sleeps.timer.take().map_or(0, |(set, _)| set);
         // The timer may fire a little before `performance.now()` says so, or much later.
         let later = sleeps.waiting.split_off(&(set.max(now as u64) + 1, 0));
-        if let Some(((due, _), _)) = later.first_key_value() {
-            sleeps.fire_by(*due, now);
-        }
-        std::mem::replace(&mut sleeps.waiting, later)
+        let ended = std::mem::replace(&mut sleeps.waiting, later);
+        sleeps.set_timer();
+        ended
     });
     drop(ended);
 }
@@ -159,13 +197,15 @@ pub(crate) async fn sleep(time: Duration) {
         let _ = ended.await;
         return;
     }
-    let now = performance_now();
     // Rounded up: after a timer that fires early, the caller would have to wait again. The cast saturates.
-    let due = (now.ceil() + (time.as_secs_f64() * 1000.0).ceil()) as u64;
+    let due = (performance_now() + time.as_secs_f64() * 1000.0).ceil() as u64;
     let _sleeping = SLEEPS.with_borrow_mut(|sleeps| {
         sleeps.count += 1;
         sleeps.waiting.insert((due, sleeps.count), end);
-        sleeps.fire_by(due, now);
+        // A task's turn ends with that.
+        if TURN.get().is_none() {
+            sleeps.set_timer();
+        }
         Sleeping((due, sleeps.count))
     });
     let _ = ended.await;
@@ -191,7 +231,7 @@ impl Clock {
         Duration::from_secs_f64(((performance_now() - self.start) / 1000.0).max(0.0))
     }
 
-    /// Milliseconds since 1970. Read anew each time: `performance.now()` may stop while a laptop sleeps,
+    /// Milliseconds since 1970. Not derived from the other clock: `performance.now()` may stop while a laptop sleeps,
     /// and the wall clock may be corrected while the page is open.
     #[expect(clippy::unused_self, reason = "so that one clock gives both times")]
     pub(crate) fn wall_ms(&self) -> u64 {
@@ -214,7 +254,7 @@ impl Clock {
 
 fn wall_ms() -> u64 {
     // Saturates: a date before 1970 is 0.
-    Date::now() as u64
+    once_a_turn(1, Date::now) as u64
 }
 
 /// Runs work that takes long. There is no other thread, so the page gets a turn first, and then
