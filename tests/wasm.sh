@@ -64,7 +64,9 @@ install_tools() {
 
 compile() {
   use_target "$target"
-  local flags=(-Ctarget-feature=+simd128) folder
+  # LLVM inlines a function of any size into its only caller. With ten times the usual costs it stops at small ones, which compresses
+  # 6 % better, and a browser does not optimise 20 KB of code for a few hot lines.
+  local flags=(-Ctarget-feature=+simd128 -Cllvm-args=-inline-instr-cost=50 -Cllvm-args=-inline-call-penalty=250) folder
   # A panic names its file. The folders of the machine that built it are left out.
   for folder in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/* "$(realpath -m "$("${RUSTC:-rustc}" --print sysroot)/lib/rustlib/src/rust")" \
     "$("${RUSTC:-rustc}" --print sysroot)/lib/rustlib/src/rust"; do
@@ -92,7 +94,8 @@ build() { # small|names
     cp "$made/wasm_bg.wasm" "$package/easypeers.wasm"
   else
     # Functions with similar names have similar code, and compress better next to each other.
-    "$tools/node_modules/.bin/wasm-opt" -Oz --reorder-functions-by-name --strip-producers -o "$package/easypeers.wasm" "$made/wasm_bg.wasm"
+    "$tools/node_modules/.bin/wasm-opt" -Oz --one-caller-inline-max-function-size 20 --reorder-functions-by-name --strip-producers \
+      -o "$package/easypeers.wasm" "$made/wasm_bg.wasm"
   fi
   bundle easypeers.mjs module.js --format=esm
   # Given its bytes, it needs no address of its own.
