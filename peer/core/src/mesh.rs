@@ -43,6 +43,7 @@ pub use crate::broadcast::{Delivered, Headline, Refusal, Unsent};
 pub use crate::message::LinkId;
 pub use crate::neighbors::{Goodbye, NeighborView, Reason};
 pub use crate::routing::{MAX_SENDS, Opened, SHORT};
+pub use crate::tree::pace::Pace;
 pub use additions::{Effect, Neighbor};
 pub use interface::{Counters, Input, Output, Settings};
 

@@ -53,16 +53,20 @@ impl Packet {
         }
     }
 
-    /// Whether a peer sends this packet on behalf of other peers. `is_ours` says whether a broadcast is its own.
-    pub(crate) fn is_relayed_by(&self, me: PeerId, is_ours: impl Fn(&MessageId) -> bool) -> bool {
+    /// Whether a peer sends this packet on behalf of other peers. `is_ours` says whether the broadcast whose id
+    /// begins with these bytes is its own.
+    pub(crate) fn is_relayed_by(&self, me: PeerId, is_ours: impl Fn(&[u8]) -> bool) -> bool {
         let frame = match self {
             Self::Gossip { message, .. } => return message.origin != me,
-            Self::Addition(frame) => return matches!(frame, Addition::Summary(it) if !it.asks),
+            Self::Addition(Addition::Summary(it)) => {
+                return !it.asks && !it.ids.iter().any(|prefix| is_ours(prefix));
+            }
+            Self::Addition(_) => return false,
             Self::Frame(frame) => frame,
         };
         match frame {
-            Frame::IHave(IHave { ids, .. }) => !ids.iter().any(is_ours),
-            Frame::Chunk(chunk) => !is_ours(&chunk.message),
+            Frame::IHave(IHave { ids, .. }) => !ids.iter().any(|id| is_ours(id.as_bytes())),
+            Frame::Chunk(chunk) => !is_ours(chunk.message.as_bytes()),
             Frame::Who(_) | Frame::Keys(_) => true,
             Frame::Route(route) => route.sealed.from != me,
             Frame::Ack(ack) => ack.from != me,

@@ -96,7 +96,10 @@ pub(crate) fn wake(world: &mut World, p: u32) {
     }
     let due = node.deadline();
     if due <= world.now {
-        take(world, p, |turn| turn.mesh(mesh::Input::Timeout));
+        take(world, p, |turn| {
+            turn.mesh(mesh::Input::Timeout);
+            turn.release();
+        });
     } else if let Some(mut node) = world.peers[p].node.take() {
         plan_wake(world, p, &mut node, due);
         world.peers[p].node = Some(node);

@@ -172,6 +172,8 @@ pub struct Broadcast {
     additions: Additions,
     /// When we last published a message.
     spoke: Option<Mono>,
+    /// The message that we passed on last, if it came from our parent.
+    from_parent: Option<MessageId>,
 }
 
 impl Broadcast {
@@ -201,6 +203,7 @@ impl Broadcast {
             out: Vec::new(),
             additions: Vec::new(),
             spoke: None,
+            from_parent: None,
         }
     }
 
@@ -436,11 +439,6 @@ impl Broadcast {
     #[must_use]
     pub fn is_eager(&self, link: LinkId) -> bool {
         self.tree.has(link) || self.grafts.has(link)
-    }
-
-    /// How long small broadcasts may wait for others, to share a packet with them.
-    pub(crate) fn tick(&self, now: Mono) -> Duration {
-        self.traffic.tick(now)
     }
 
     fn on_digest(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId, digest: Digest) {

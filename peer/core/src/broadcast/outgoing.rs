@@ -17,6 +17,7 @@ use crate::count::add;
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
+use crate::tree::pace::{Pace, Way};
 
 /// After a pause this long, our next message goes to all neighbours. Members may have joined that have not heard of us.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -53,6 +54,25 @@ impl Broadcast {
                     .announced(now, neighbors, id, message, floods)
                     .is_none()
         })
+    }
+
+    /// When a small broadcast that we send on just now leaves, or else a summary. `None` is at once.
+    pub(crate) fn pace(
+        &self,
+        now: Mono,
+        me: PeerId,
+        link: LinkId,
+        message: Option<&Signed>,
+    ) -> Option<Pace> {
+        let is_covered = self.traffic.is_covered();
+        let way = match (self.tree.parent(), message) {
+            (_, Some(message)) if is_covered && message.origin == me => Way::Direct,
+            (parent, _) if is_covered || parent.is_none() => Way::Leading,
+            (parent, _) if parent == Some(link) => Way::ToParent,
+            (_, Some(message)) if self.from_parent == Some(message.id) => Way::FromParent,
+            _ => Way::Sideways,
+        };
+        self.traffic.is_busy(now).then(|| way.into())
     }
 
     /// Whether a message goes to all neighbours. An author's first one does, so that several neighbours speak for the author.
@@ -169,6 +189,7 @@ impl Broadcast {
     ) {
         let large = message.is_large();
         let floods = if let Some(source) = &source {
+            self.from_parent = (self.tree.parent() == Some(source.link)).then_some(message.id);
             self.floods(now, message, source.is_first)
         } else {
             self.traffic.note(now, false);

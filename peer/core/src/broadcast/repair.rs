@@ -11,6 +11,7 @@ use crate::count::add;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::Mono;
+use crate::tree::pace;
 
 /// Time for an announced message to come, on top of what the links take. With less, messages that are on their way are pulled.
 const GRACE: Duration = Duration::from_millis(200);
@@ -213,7 +214,7 @@ impl Broadcast {
             // The other members' links are taken to be like ours.
             let all: Duration = neighbors.mesh_links().map(|(id, _)| round_trip(id)).sum();
             let way = all / 2 / neighbors.mesh_links().count().max(1) as u32;
-            let hop = way + self.tick(now);
+            let hop = way + pace::UPWARD * u32::from(self.traffic.is_busy(now));
             hop * self.tree.distance(link).min(HOPS) as u32 + GRACE
         };
         Patience { unasked, asked }

@@ -16,9 +16,6 @@ const BUSY_FOR: Duration = Duration::from_secs(15);
 /// Our links nearly cover a room in which less than this share of the broadcasts is by members that are no neighbours.
 const FAR_SHARE: f32 = 0.3;
 
-/// The time between two packets with broadcasts along one link of a busy room. Each hop adds half of it to the delay at most, on average.
-const TICK: Duration = Duration::from_millis(30);
-
 /// A machine is full if its timers are this late on average, and counts as full for some time after that.
 const FULL: Duration = Duration::from_millis(10);
 const FULL_FOR: Duration = Duration::from_secs(8);
@@ -54,14 +51,6 @@ impl Traffic {
     /// Whether our own links reach nearly everybody who speaks.
     pub(super) fn is_covered(&self) -> bool {
         self.far < self.rate * FAR_SHARE
-    }
-
-    pub(super) fn tick(&self, now: Mono) -> Duration {
-        if self.is_busy(now) && !self.is_covered() {
-            TICK
-        } else {
-            Duration::ZERO
-        }
     }
 
     /// A timer that was due at this time has fired.

@@ -1,14 +1,14 @@
 //! What a driver can ask and tell about broadcasts, apart from [`Input`](super::Input) and [`Output`](super::Output).
 
-use std::time::Duration;
-
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::Capabilities;
 
 use super::Mesh;
 use crate::broadcast::{Arrival, Delivered};
+use crate::message::{LinkId, Signed};
 use crate::time::{Mono, Now};
+use crate::tree::pace::Pace;
 
 impl Mesh {
     /// Whether a broadcast that was just delivered is out of order: a later one of its author was delivered before it.
@@ -30,11 +30,12 @@ impl Mesh {
         links.any(|(_, link)| link.can(Capabilities::BROADCASTS))
     }
 
-    /// How long a driver may hold small broadcasts, so that several share a packet. Zero unless the room is busy.
+    /// When a small broadcast that this mesh has just put out for a link leaves, or else a summary. `None` is at once: the room
+    /// is not busy.
     #[doc(hidden)]
     #[must_use]
-    pub fn tick(&self, now: Mono) -> Duration {
-        self.broadcast.tick(now)
+    pub fn pace(&self, now: Mono, link: LinkId, message: Option<&Signed>) -> Option<Pace> {
+        self.broadcast.pace(now, self.neighbors.me(), link, message)
     }
 
     /// This peer leaves: delivers the broadcasts that wait for earlier ones, and sends its last ones to all neighbours.

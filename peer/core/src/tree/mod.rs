@@ -9,6 +9,7 @@
 //! flood each other. Only a change of links changes the tree, and load never does.
 
 mod grafts;
+pub(crate) mod pace;
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -91,6 +92,10 @@ impl Tree {
             let agrees = rank(theirs).is_some() && rank(theirs) == rank(&self.ours);
             !agrees || is_child || self.parent == Some(link)
         })
+    }
+
+    pub(crate) const fn parent(&self) -> Option<LinkId> {
+        self.parent
     }
 
     /// Links along the tree between this neighbour and us, at most.

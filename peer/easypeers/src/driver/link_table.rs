@@ -268,9 +268,9 @@ impl LinkTable {
         self.links.values().any(|entry| entry.outbox.is_held())
     }
 
-    /// Lets held frames go out.
-    pub(super) fn release(&self) {
-        self.links.values().for_each(|entry| entry.outbox.release());
+    /// Lets held frames go out. Returns whether there were any.
+    pub(super) fn release(&self, link: LinkId) -> bool {
+        (self.links.get(&link)).is_some_and(|entry| entry.outbox.release())
     }
 
     /// Whether broadcasts of our own were dropped for a slow neighbour since the last call.

@@ -6,12 +6,16 @@
 
 use std::time::Duration;
 
+use easypeers_core::mesh::{LinkId, Pace};
 use easypeers_core::time::Mono;
 
 use crate::rt;
 
 /// How long a receipt waits for the answer to its request, or for the next request.
 const ANSWER: Duration = Duration::from_millis(25);
+
+/// How long one waits for the listeners in a conversation. A timer that is cleared costs less than waiting for the end of the task.
+const REPLY: Duration = Duration::from_millis(2);
 
 /// What a frame waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,63 +25,94 @@ pub(super) enum Hold {
     Listeners,
     /// The answer to a request.
     Answer,
-    /// This time since held frames last went out.
-    Tick(Duration),
+    /// The next packet of a busy room.
+    Pace(Pace),
+}
+
+/// Frames that leave together.
+#[derive(Debug, Default)]
+struct Held {
+    links: Vec<LinkId>,
+    due: Option<Mono>,
+    /// When the last ones left.
+    released: Mono,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Pacer {
-    released: Mono,
-    due: Option<Mono>,
+    /// Broadcasts away from the root, those towards it, and receipts.
+    held: [Held; 3],
     /// Frames wait until the browser's task has ended.
     awaits_task: bool,
+    /// The last receipt has left with a reply.
+    is_conversation: bool,
 }
 
+const RECEIPTS: usize = 2;
+
 impl Pacer {
-    /// Returns whether a frame is to be held.
-    pub(super) fn hold(&mut self, now: impl FnOnce() -> Mono, hold: Hold) -> bool {
-        let due = match hold {
-            Hold::Nothing | Hold::Tick(Duration::ZERO) => return false,
-            Hold::Listeners => {
-                self.awaits_task = rt::HAS_TASKS;
-                return self.awaits_task;
+    /// Returns whether a frame for these links is to be held.
+    pub(super) fn hold(
+        &mut self,
+        now: impl FnOnce() -> Mono,
+        links: &[LinkId],
+        hold: Hold,
+    ) -> bool {
+        let (at, due) = match hold {
+            Hold::Listeners if rt::HAS_TASKS => {
+                self.awaits_task |= !self.is_conversation;
+                (RECEIPTS, now() + REPLY)
             }
-            Hold::Answer => now() + ANSWER,
-            Hold::Tick(tick) => self.released + tick,
+            Hold::Nothing | Hold::Listeners => return false,
+            Hold::Answer => (RECEIPTS, now() + ANSWER),
+            Hold::Pace(Pace { gap, is_upward }) => {
+                let at = usize::from(is_upward);
+                (at, self.held[at].released + gap)
+            }
         };
-        self.awaits_task |= self.due.is_none() && rt::is_throttled();
-        self.due = Some(self.due.map_or(due, |other| other.min(due)));
+        let held = &mut self.held[at];
+        self.awaits_task |= held.due.is_none() && rt::is_throttled();
+        held.due = Some(held.due.map_or(due, |other| other.min(due)));
+        for link in links {
+            if !held.links.contains(link) {
+                held.links.push(*link);
+            }
+        }
         true
     }
 
     /// A wait of no time ends with the browser's task.
-    pub(super) const fn deadline(&self) -> Option<Mono> {
-        if self.awaits_task {
-            Some(Mono::ZERO)
-        } else {
-            self.due
-        }
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        let due = self.held.iter().filter_map(|held| held.due).min()?;
+        Some(if self.awaits_task { Mono::ZERO } else { due })
     }
 
-    /// All held frames have left with urgent ones, so their time must not cut the next one's short.
-    pub(super) const fn forget(&mut self) {
-        self.due = None;
+    /// All held frames have left with urgent ones, so their time must not cut the next receipt's short.
+    pub(super) fn forget(&mut self) {
+        self.held[RECEIPTS] = Held::default();
     }
 
     /// The loop has waited for its deadline.
     pub(super) fn on_timer(&mut self) {
         if std::mem::take(&mut self.awaits_task) {
-            self.due = Some(Mono::ZERO);
+            for held in &mut self.held {
+                held.due = held.due.map(|_| Mono::ZERO);
+            }
         }
     }
 
-    /// Returns whether the held frames go out now.
-    pub(super) fn release(&mut self, now: Mono) -> bool {
-        let is_due = self.due.take_if(|due| *due <= now).is_some();
-        if is_due {
-            (self.released, self.awaits_task) = (now, false);
+    /// Names the links whose held frames go out now. `release` returns whether they had not left yet.
+    pub(super) fn release(&mut self, now: Mono, mut release: impl FnMut(LinkId) -> bool) {
+        for (at, held) in self.held.iter_mut().enumerate() {
+            if held.due.take_if(|due| *due <= now).is_some() {
+                held.released = now;
+                let waited = held.links.drain(..).filter(|link| release(*link)).count();
+                if at == RECEIPTS {
+                    self.is_conversation = waited == 0;
+                }
+            }
         }
-        is_due
+        self.awaits_task &= self.held.iter().any(|held| held.due.is_some());
     }
 }
 
@@ -85,22 +120,47 @@ impl Pacer {
 mod tests {
     use super::*;
 
-    const TICK: Duration = Duration::from_millis(20);
+    const GAP: Duration = Duration::from_millis(20);
+    const NOW: Mono = Duration::from_secs(1);
+
+    /// Holds a frame for a link, and returns the links that are released then.
+    fn send(pacer: &mut Pacer, now: Mono, link: u64, gap: Duration, is_upward: bool) -> Vec<u64> {
+        let hold = Hold::Pace(Pace { gap, is_upward });
+        assert!(pacer.hold(|| now, &[LinkId(link)], hold));
+        released(pacer, now)
+    }
+
+    fn released(pacer: &mut Pacer, now: Mono) -> Vec<u64> {
+        let mut links = Vec::new();
+        pacer.release(now, |link| {
+            links.push(link.0);
+            true
+        });
+        links
+    }
 
     #[test]
     fn the_first_frame_after_a_pause_goes_at_once_and_the_next_ones_together() {
-        let (mut pacer, now) = (Pacer::default(), Duration::from_secs(1));
-        assert!(
-            !pacer.hold(|| now, Hold::Tick(Duration::ZERO)),
-            "a quiet room"
-        );
-        assert!(pacer.hold(|| now, Hold::Tick(TICK)) && pacer.release(now));
+        let mut pacer = Pacer::default();
+        assert_eq!(send(&mut pacer, NOW, 1, GAP, false), [1]);
         for part in 1..4 {
-            let now = now + TICK / 4 * part;
-            assert!(pacer.hold(|| now, Hold::Tick(TICK)) && !pacer.release(now));
+            let now = NOW + GAP / 4 * part;
+            assert!(send(&mut pacer, now, (part % 2).into(), GAP, false).is_empty());
         }
-        assert_eq!(pacer.deadline(), Some(now + TICK));
-        assert!(pacer.release(now + TICK));
+        assert_eq!(pacer.deadline(), Some(NOW + GAP));
+        assert_eq!(released(&mut pacer, NOW + GAP), [1, 0]);
         assert_eq!(pacer.deadline(), None);
+    }
+
+    #[test]
+    fn a_frame_with_a_shorter_gap_takes_along_those_of_its_direction() {
+        let mut pacer = Pacer::default();
+        for is_upward in [false, true] {
+            assert_eq!(send(&mut pacer, NOW, 1, GAP, is_upward), [1]);
+        }
+        assert!(send(&mut pacer, NOW, 1, 3 * GAP, true).is_empty());
+        assert!(send(&mut pacer, NOW, 2, 3 * GAP, false).is_empty());
+        assert_eq!(send(&mut pacer, NOW + GAP, 3, GAP, false), [2, 3]);
+        assert_eq!(pacer.deadline(), Some(NOW + 3 * GAP));
     }
 }

@@ -348,10 +348,8 @@ impl Membership {
         }
         self.advance_app();
         self.advance_directs();
-        if self.pacer.release(now) {
-            self.links.release();
-        }
-        if self.report.deadline().is_some_and(|due| due <= now) {
+        self.pacer.release(now, |link| self.links.release(link));
+        if self.report.is_due(now) {
             self.write_view();
         }
     }
@@ -548,7 +546,7 @@ impl Membership {
                 frame,
                 class,
                 source,
-            } => self.queue(links, &frame, (class, source), Hold::Nothing),
+            } => self.queue(&links, &frame, (class, source), Hold::Nothing),
             Action::Deliver(message) if !self.shared.allows(message.from) => {}
             Action::Deliver(message) => self.report.deliver(message),
             Action::Count(count) => self.report.count(count),

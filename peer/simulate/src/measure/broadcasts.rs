@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use easypeers_proto::MessageId;
+use easypeers_proto::wire::frame::Prefix;
 
 use super::{Measures, float, highest, mean, percent};
 use crate::index::{IndexSet, index};
@@ -43,6 +44,7 @@ pub(crate) struct Newcomer {
 pub(crate) struct Broadcasts {
     all: Vec<Broadcast>,
     by_id: HashMap<MessageId, u32>,
+    origins: HashMap<Prefix, u32>,
 }
 
 impl Broadcasts {
@@ -57,6 +59,7 @@ impl Broadcasts {
         depth: usize,
     ) {
         self.by_id.insert(id, index(self.all.len()));
+        (self.origins).extend(id.as_bytes().first_chunk().map(|prefix| (*prefix, origin)));
         self.all.push(Broadcast {
             step,
             origin,
@@ -79,9 +82,9 @@ impl Broadcasts {
         last.map(|it| it.origin)
     }
 
-    pub(crate) fn origin(&self, id: &MessageId) -> Option<u32> {
-        let broadcast = *self.by_id.get(id)?;
-        Some(self.all[broadcast as usize].origin)
+    /// The author of the broadcast whose id begins with these bytes.
+    pub(crate) fn origin(&self, id: &[u8]) -> Option<u32> {
+        self.origins.get(id.first_chunk::<4>()?).copied()
     }
 
     /// A copy arrived at any peer.
@@ -119,7 +122,15 @@ impl Broadcasts {
         all: &mut Measures,
     ) {
         let of_step = || self.all.iter().filter(|it| it.step == step);
-        let reached = of_step().map(|it| it.reached(live));
+        let is_orphan = |it: &&Broadcast| it.died_with_author(live);
+        all.add(
+            label,
+            "died_with_author",
+            float(of_step().filter(is_orphan).count()),
+        );
+        let reached = of_step()
+            .filter(|it| !is_orphan(it))
+            .map(|it| it.reached(live));
         let (expected, got) = reached.fold((0, 0), |(e, g), (x, y)| (e + x, g + y));
         all.add(label, "messages", float(of_step().count()));
         all.add(label, "delivered_percent", percent(got, expected));
@@ -161,6 +172,12 @@ impl Broadcasts {
 }
 
 impl Broadcast {
+    /// Its author is dead, and no living peer has had it. So nobody can pass it on.
+    fn died_with_author(&self, live: &[u32]) -> bool {
+        live.iter()
+            .all(|p| *p != self.origin && !self.got.contains(*p))
+    }
+
     /// How many of the living peers should have got it, and how many did.
     fn reached(&self, live: &[u32]) -> (u64, u64) {
         let mut counts = (0, 0);
@@ -178,6 +195,24 @@ impl Broadcast {
 mod tests {
     use super::*;
     use crate::time::SECOND;
+
+    #[test]
+    fn a_broadcast_is_missed_unless_it_has_died_with_its_author() {
+        let mut broadcasts = Broadcasts::default();
+        // Peer 9 is dead, and its second message has reached a living peer.
+        for (number, origin) in [(1, 9), (2, 9), (3, 3)] {
+            let mut expected = IndexSet::default();
+            expected.insert(1);
+            expected.insert(2);
+            broadcasts.follow(0, origin, MessageId::new([number; 20]), 0, expected, 1);
+        }
+        broadcasts.count_delivery(1, &MessageId::new([2; 20]), 1, SECOND);
+        let mut all = Measures::default();
+        broadcasts.measure(0, "x", &[1, 2, 3], &[], 0, &mut all);
+        let values = all.into_values();
+        assert_eq!(values["x.died_with_author"], 1.0);
+        assert_eq!(values["x.missed"], 3.0);
+    }
 
     #[test]
     fn a_broadcast_is_measured_at_the_members_and_its_history_at_the_newcomers() {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use easypeers_core::broadcast::Arrival;
 use easypeers_core::direct::{self, Directs, Outlet, Ticket};
 use easypeers_core::members::{self, Members};
-use easypeers_core::mesh::{self, Headline, LinkId, Mesh, Refusal};
+use easypeers_core::mesh::{self, Headline, LinkId, Mesh, Pace, Refusal};
 use easypeers_core::message::Signed;
 use easypeers_core::schedule::Deficit;
 use easypeers_core::signal::{self, AttemptId, Signal};
@@ -26,9 +26,11 @@ use easypeers_proto::wire::frame::{Addition, Pushed};
 use easypeers_proto::{MessageId, PeerId};
 
 pub(crate) use links::Links;
+pub(crate) use packing::Frame as HeldFrame;
 use packing::Packing;
 pub(crate) use tracker_client::{Due, TrackerClient};
 
+use crate::packet::Packet;
 use crate::time::{Time, from_duration, to_duration};
 
 /// The tracker, as the cores name it.
@@ -224,9 +226,13 @@ impl Node {
         self.mesh.is_late(id)
     }
 
-    /// How long small broadcasts may wait for others.
-    pub(crate) fn tick(&self) -> Time {
-        from_duration(self.mesh.tick(self.now()))
+    /// When a frame for this link leaves, if it waits for others.
+    pub(crate) fn pace(&self, link: LinkId, packet: &Packet) -> Option<Pace> {
+        let message = match packet {
+            Packet::Gossip { message, .. } => Some(&**message),
+            _ => None,
+        };
+        self.mesh.pace(self.now(), link, message)
     }
 
     /// Whether a broadcast is accepted before its signature is checked.
@@ -245,7 +251,7 @@ impl Node {
         let cores = cores.map_or(Time::MAX, |due| {
             self.born.saturating_add(from_duration(due))
         });
-        cores.min(self.tracker.due(self.born))
+        (cores.min(self.tracker.due(self.born))).min(self.packing.deadline())
     }
 
     /// Plans a wake-up. Returns false if an earlier one is planned: that one plans the next.

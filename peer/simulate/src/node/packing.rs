@@ -1,23 +1,59 @@
-//! Which frames of one peer share a packet: those of one moment, and those that wait for the same tick.
+//! Which frames of one peer share a packet: those of one moment, and those that are held together.
 
-use crate::time::Time;
+use easypeers_core::mesh::{LinkId, Pace};
+use easypeers_core::message::Class;
+
+use crate::packet::Packet;
+use crate::time::{Time, from_duration};
+
+/// A frame that waits for others.
+pub(crate) type Frame = (LinkId, Packet, Class);
+
+/// What waits in one direction.
+#[derive(Debug, Default)]
+struct Held {
+    frames: Vec<Frame>,
+    due: Option<Time>,
+    released: Time,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Packing {
-    /// When held frames last left or are to leave, and the moment of the run at which that was decided.
-    release: (Time, Time),
-    /// For each connection and direction, what names its last packet.
+    held: [Held; 2],
+    /// For each connection and direction, when its last packet was.
     last: Vec<((u32, bool), Time)>,
 }
 
 impl Packing {
-    /// When a frame leaves that may wait for this tick. `moment` is the time of the run, and `clock` that of the peer.
-    pub(crate) fn release(&mut self, moment: Time, clock: Time, tick: Time) -> Time {
-        let (release, decided) = self.release;
-        if release < clock && decided != moment {
-            self.release = (clock.max(release + tick), moment);
+    pub(crate) fn hold(&mut self, frame: Frame, pace: Pace) {
+        let held = &mut self.held[usize::from(pace.is_upward)];
+        let due = held.released + from_duration(pace.gap);
+        held.due = Some(held.due.map_or(due, |other| other.min(due)));
+        held.frames.push(frame);
+    }
+
+    pub(crate) fn deadline(&self) -> Time {
+        let dues = self.held.iter().filter_map(|held| held.due);
+        dues.min().unwrap_or(Time::MAX)
+    }
+
+    /// The frames that are due.
+    pub(crate) fn release(&mut self, now: Time) -> Vec<Frame> {
+        let mut frames = Vec::new();
+        for held in &mut self.held {
+            if held.due.take_if(|due| *due <= now).is_some() {
+                held.released = now;
+                frames.append(&mut held.frames);
+            }
         }
-        self.release.0
+        frames
+    }
+
+    /// The frames that an urgent one along one of these links takes with it.
+    pub(crate) fn take(&mut self, links: &[LinkId]) -> Vec<Frame> {
+        let held = self.held.iter_mut().map(|held| &mut held.frames);
+        held.flat_map(|frames| frames.extract_if(.., |(link, ..)| links.contains(link)))
+            .collect()
     }
 
     /// Whether a frame begins a new packet. Frames with the same `time` share one.
@@ -35,15 +71,27 @@ impl Packing {
 
 #[cfg(test)]
 mod tests {
+    use easypeers_proto::wire::frame::Graft;
+
     use super::*;
+    use crate::time::to_duration;
 
     #[test]
-    fn the_first_frames_leave_at_once_and_later_ones_at_the_next_tick() {
+    fn the_first_frames_leave_at_once_and_later_ones_after_the_gap_or_with_an_urgent_one() {
         let mut packing = Packing::default();
-        assert_eq!(packing.release(100, 100, 20), 100);
-        assert_eq!(packing.release(100, 101, 20), 100, "of the same packet");
-        assert_eq!(packing.release(105, 105, 20), 120);
-        assert_eq!(packing.release(119, 119, 20), 120);
-        assert_eq!(packing.release(150, 150, 20), 150);
+        let frame = |link| (LinkId(link), Packet::Frame(Graft.into()), Class::Own);
+        let pace = Pace {
+            gap: to_duration(20),
+            is_upward: false,
+        };
+        packing.hold(frame(1), pace);
+        assert_eq!(packing.release(100).len(), 1);
+        for link in [1, 2, 2] {
+            packing.hold(frame(link), pace);
+        }
+        assert!(packing.release(119).is_empty());
+        assert_eq!(packing.take(&[LinkId(2)]).len(), 2);
+        assert_eq!(packing.deadline(), 120);
+        assert_eq!(packing.release(120).len(), 1);
     }
 }

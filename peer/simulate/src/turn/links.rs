@@ -85,6 +85,7 @@ impl Turn<'_> {
     /// The mesh closes a link. The peer's own side ends a little later.
     pub(super) fn close(&mut self, link: LinkId, goodbye: Option<&Goodbye>) {
         self.changed = true;
+        self.flush(&[link]);
         if goodbye.is_some() {
             self.node.note_goodbye(link);
         }

@@ -3,7 +3,6 @@
 use easypeers_core::broadcast::Arrival;
 use easypeers_core::mesh::{self, LinkId};
 use easypeers_core::message::Class;
-use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::Frame;
 
 use super::{Turn, VERIFY};
@@ -12,7 +11,9 @@ use crate::event::Event;
 use crate::index::index;
 use crate::measure::Costs;
 use crate::network::{Departure, Sent, Stage};
+use crate::node::HeldFrame;
 use crate::packet::Packet;
+use crate::time::Time;
 
 impl Turn<'_> {
     /// Sends what the mesh wants sent.
@@ -40,10 +41,46 @@ impl Turn<'_> {
     }
 
     pub(super) fn transmit(&mut self, links: &[LinkId], packet: Packet, class: Class) {
-        let is_ours = |id: &MessageId| self.world.broadcasts.origin(id) == Some(self.p);
+        let is_ours = |id: &[u8]| self.world.broadcasts.origin(id) == Some(self.p);
         if self.peer().dropper && packet.is_relayed_by(self.me(), is_ours) {
             return;
         }
+        // A hidden tab holds nothing.
+        let may_wait = packet.may_wait() && self.peer().timer_grid == 0 && !self.peer().hostile;
+        let mut urgent = Vec::new();
+        for link in links {
+            match may_wait.then(|| self.node.pace(*link, &packet)).flatten() {
+                Some(pace) => (self.node.packing).hold((*link, packet.clone(), class), pace),
+                None => urgent.push(*link),
+            }
+        }
+        if !urgent.is_empty() {
+            let at = self.node.clock();
+            self.flush(&urgent);
+            self.depart(at, &urgent, packet, class);
+        }
+    }
+
+    /// Sends what is held for these links.
+    pub(super) fn flush(&mut self, links: &[LinkId]) {
+        let frames = self.node.packing.take(links);
+        self.depart_all(frames);
+    }
+
+    /// Sends the held frames that are due. Only a wake-up does that, so all frames of a packet that arrives leave together.
+    pub(super) fn release(&mut self) {
+        let frames = self.node.packing.release(self.node.clock());
+        self.depart_all(frames);
+    }
+
+    fn depart_all(&mut self, frames: Vec<HeldFrame>) {
+        let at = self.node.clock();
+        for (link, packet, class) in frames {
+            self.depart(at, &[link], packet, class);
+        }
+    }
+
+    fn depart(&mut self, at: Time, links: &[LinkId], packet: Packet, class: Class) {
         let honest = !self.peer().hostile;
         let world = &mut *self.world;
         let bytes = world.packets.frame_len(&packet);
@@ -51,15 +88,8 @@ impl Turn<'_> {
             world.directs.count_sends(&route.sealed.id, links.len());
         }
         let control = packet.is_control();
-        // A hidden tab holds nothing.
-        let is_held = packet.may_wait() && world.peers[self.p].timer_grid == 0 && honest;
-        let (clock, tick) = (
-            self.node.clock(),
-            if is_held { self.node.tick() } else { 0 },
-        );
-        let release = (tick > 0).then(|| self.node.packing.release(world.now, clock, tick));
         let departure = Departure {
-            at: release.unwrap_or(clock),
+            at,
             bytes,
             may_drop: class != Class::Control,
             is_gossip: matches!(packet, Packet::Gossip { .. }),
@@ -86,7 +116,7 @@ impl Turn<'_> {
             if world.packet_cost > 0 {
                 let load = &mut world.peers[self.p].load;
                 load.bytes_sent += bytes;
-                if (self.node.packing).is_new(conn, true, release.unwrap_or(world.now)) {
+                if (self.node.packing).is_new(conn, true, world.now) {
                     load.packets += 1;
                     self.node.work(world.packet_cost);
                 }

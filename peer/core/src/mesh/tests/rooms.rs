@@ -8,7 +8,8 @@ use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::frame::Mute;
 
 use super::world::{Arrival, Costs, World};
-use crate::mesh::{Input, Output};
+use crate::mesh::{Input, Output, Pace};
+use crate::message::Signed;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -78,6 +79,36 @@ fn in_a_busy_room_each_receiver_gets_one_copy() {
 }
 
 #[test]
+fn in_a_busy_room_the_root_sets_the_pace_and_the_others_pass_its_packets_on() {
+    let mut world = room(20, &[], 56);
+    talk(&mut world, 5, 3);
+    world.run(SECOND);
+    let paces = |world: &World, at: usize, message: &Signed| -> Vec<Pace> {
+        let node = &world.nodes[at];
+        let pace = |link| node.mesh.pace(world.now, link, Some(message)).unwrap();
+        node.links().into_iter().map(pace).collect()
+    };
+    let own: Vec<_> = (0..20)
+        .map(|at| world.message(at, Kind::Broadcast, b"own"))
+        .collect();
+    let leads = |at: &usize| paces(&world, *at, &own[*at]).iter().all(|it| !it.is_upward);
+    let [root] = (0..20).filter(leads).collect::<Vec<_>>()[..] else {
+        panic!("not one root");
+    };
+    let tick = paces(&world, root, &own[root])[0].gap;
+    let (message, chunks) = (own[root].clone(), Vec::new());
+    world.input(root, Input::Publish { message, chunks });
+    world.run(SECOND);
+    for at in (0..20).filter(|at| *at != root) {
+        assert!(paces(&world, at, &own[root]).iter().all(|it| it.gap < tick));
+        let (up, down): (Vec<Pace>, Vec<Pace>) =
+            (paces(&world, at, &own[at]).iter()).partition(|it| it.is_upward);
+        assert!(up.len() == 1 && up[0].gap < tick);
+        assert!(down.iter().all(|it| it.gap > tick));
+    }
+}
+
+#[test]
 fn in_a_room_that_its_links_cover_an_author_sends_directly_and_at_once() {
     let mut world = World::new(4, 6, 55);
     for (a, b) in [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)] {
@@ -85,7 +116,12 @@ fn in_a_room_that_its_links_cover_an_author_sends_directly_and_at_once() {
     }
     world.run(5 * SECOND);
     let sent = talk(&mut world, 60, 5);
-    assert!((world.nodes.iter()).all(|it| it.mesh.tick(world.now).is_zero()));
+    for at in 0..4 {
+        let own = world.message(at, Kind::Broadcast, b"own");
+        let node = &world.nodes[at];
+        let gap = |link| node.mesh.pace(world.now, link, Some(&own)).map(|it| it.gap);
+        assert!((node.links().into_iter()).all(|link| gap(link) == Some(Duration::ZERO)));
+    }
     world.run(SECOND);
     let events = world.nodes.iter().flat_map(|node| &node.events);
     let direct = events.filter(|it| matches!(it, Output::Deliver { hops: 1, .. }));

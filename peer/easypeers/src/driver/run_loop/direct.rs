@@ -107,7 +107,7 @@ impl Membership {
                     _ => (None, Hold::Listeners),
                 };
                 let frame = frames::encode_addition(&frame);
-                self.queue(vec![link], &frame, (Class::Control, source), hold);
+                self.queue(&[link], &frame, (Class::Control, source), hold);
             }
             Output::Deliver(delivery) if delivery.stream != 0 => {
                 let origin = Origin {

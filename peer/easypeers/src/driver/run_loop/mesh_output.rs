@@ -27,12 +27,13 @@ impl Membership {
                 frame,
                 class,
             } => {
-                let hold = match &frame {
-                    Addition::Summary(summary) if !summary.asks => self.tick(),
-                    _ => Hold::Nothing,
-                };
+                let may_wait = matches!(&frame, Addition::Summary(summary) if !summary.asks);
                 let frame = frames::encode_addition(&self.links.with_capabilities(frame));
-                self.queue(links, &frame, (class, None), hold);
+                if may_wait {
+                    self.queue_paced(&links, &frame, class, None);
+                } else {
+                    self.queue(&links, &frame, (class, None), Hold::Nothing);
+                }
             }
             Effect::Members(from, frame) => self.on_members_frame(from, frame),
             Effect::Direct(from, _) if !self.shared.allows(from.peer) => self.refuse(from.link),
@@ -84,14 +85,12 @@ impl Membership {
                     envelope: Arc::clone(&message.bytes),
                 };
                 let source = message.is_large().then_some(*message.origin.as_bytes());
-                let may_wait = source.is_none() && pushed != Pushed::Pulled;
-                let hold = if may_wait { self.tick() } else { Hold::Nothing };
-                self.queue(
-                    links,
-                    &frames::encode(&gossip.into()),
-                    (class, source),
-                    hold,
-                );
+                let frame = frames::encode(&gossip.into());
+                if source.is_none() && pushed != Pushed::Pulled {
+                    self.queue_paced(&links, &frame, class, Some(&message));
+                } else {
+                    self.queue(&links, &frame, (class, source), Hold::Nothing);
+                }
             }
             Output::Close { link, goodbye } => {
                 if goodbye.is_some() {
@@ -182,37 +181,49 @@ impl Membership {
 
     pub(super) fn send(&mut self, links: Vec<LinkId>, frame: &Frame, class: Class, source: Source) {
         self.queue(
-            links,
+            &links,
             &frames::encode(frame),
             (class, source),
             Hold::Nothing,
         );
     }
 
-    fn tick(&self) -> Hold {
-        Hold::Tick(self.mesh.tick(self.clock.now()))
+    /// Queues a small broadcast, or else a summary. In a busy room it waits for others.
+    fn queue_paced(
+        &mut self,
+        links: &[LinkId],
+        frame: &Arc<Vec<u8>>,
+        class: Class,
+        message: Option<&Signed>,
+    ) {
+        let now = self.clock.now();
+        for link in links {
+            let pace = self.mesh.pace(now, *link, message);
+            let hold = pace.map_or(Hold::Nothing, Hold::Pace);
+            self.queue(&[*link], frame, (class, None), hold);
+        }
     }
 
     /// Queues a frame on each of these links. One that is held has no source.
     pub(super) fn queue(
         &mut self,
-        links: Vec<LinkId>,
+        links: &[LinkId],
         frame: &Arc<Vec<u8>>,
         (class, source): (Class, Source),
         hold: Hold,
     ) {
-        if hold == Hold::Answer && !self.links.holds_any() {
+        if matches!(hold, Hold::Answer | Hold::Listeners) && !self.links.holds_any() {
             self.pacer.forget();
         }
-        let dropped = if self.pacer.hold(|| self.clock.now(), hold) {
-            self.links.hold(&links, frame, class)
+        let dropped = if self.pacer.hold(|| self.clock.now(), links, hold) {
+            self.links.hold(links, frame, class)
         } else {
-            self.links.send(&links, frame, class, source)
+            self.links.send(links, frame, class, source)
         };
         self.report.count(Count::Dropped(dropped));
-        for link in links.into_iter().filter(|_| dropped > 0) {
-            if self.links.has_lost_own(link) {
-                self.tell_mesh(Input::Dropped(link));
+        for link in links.iter().filter(|_| dropped > 0) {
+            if self.links.has_lost_own(*link) {
+                self.tell_mesh(Input::Dropped(*link));
             }
         }
     }

@@ -166,11 +166,13 @@ impl Outbox {
         self.lock().is_held
     }
 
-    /// Lets held frames go out.
-    pub(crate) fn release(&self) {
-        if std::mem::take(&mut self.lock().is_held) {
+    /// Lets held frames go out. Returns whether there were any.
+    pub(crate) fn release(&self) -> bool {
+        let was_held = std::mem::take(&mut self.lock().is_held);
+        if was_held {
             self.changed.notify_one();
         }
+        was_held
     }
 
     fn enqueue(&self, class: Class, source: Source, frame: Arc<Vec<u8>>, holds: bool) -> u64 {
