@@ -1,6 +1,7 @@
 //! The order in which the application gets an author's broadcasts.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
@@ -10,6 +11,7 @@ use rand::RngExt;
 
 use super::world::World;
 use crate::mesh::{Input, LinkId};
+use crate::message::Signed;
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -48,7 +50,7 @@ fn small_and_large_broadcasts_keep_their_order_also_through_old_relays() {
 fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
     const NODES: usize = 12;
     let (mut all, mut late) = (0, 0);
-    for seed in 100..124 {
+    for seed in 100..148 {
         let mut world = World::new(NODES, 4, seed);
         let has_old = seed % 3 == 0;
         for node in &mut world.nodes {
@@ -60,6 +62,9 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
         for step in 0..300 {
             let from = world.rng.random_range(0..3);
             let size = SIZES[world.rng.random_range(0..SIZES.len())];
+            // Members keep 1 MiB for each other, and nothing older can be repaired.
+            let kept: usize = sent.iter().map(|it: &Arc<Signed>| it.bytes.len()).sum();
+            let size = if kept < 1_000_000 { size } else { 1 };
             let key = [None, None, Some("a"), Some("b")][world.rng.random_range(0..4)];
             sent.push(world.say(from, size, key));
             if step % 40 == 39 {
