@@ -1,6 +1,6 @@
 //! How busy the room is, going by the broadcasts that this member sees, and whether its machine keeps up.
 //!
-//! Invariant: a room stays busy through a stall, so overload never makes a member flood.
+//! Invariant: a room stays busy and uncovered through a stall, so overload never makes a member flood.
 
 use std::time::Duration;
 
@@ -16,16 +16,21 @@ const BUSY_FOR: Duration = Duration::from_secs(15);
 /// Our links nearly cover a room in which less than this share of the broadcasts is by members that are no neighbours.
 const FAR_SHARE: f32 = 0.3;
 
+/// Broadcasts over which that share is taken. Over a time, a stall would leave only our own.
+const SAMPLE: u16 = 512;
+
 /// A machine is full if its timers are this late on average, and counts as full for some time after that.
 const FULL: Duration = Duration::from_millis(10);
 const FULL_FOR: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
-    /// Broadcasts a second at the time `at`: all of them, and those of members that are no neighbours.
+    /// Broadcasts a second at the time `at`.
     rate: f32,
-    far: f32,
     at: Mono,
+    /// The share of members that are no neighbours in this many broadcasts.
+    far: f32,
+    sample: u16,
     busy_until: Mono,
     /// How late our last timers were on average.
     lateness: Duration,
@@ -37,7 +42,8 @@ impl Traffic {
     pub(super) fn note(&mut self, now: Mono, is_far: bool) {
         let kept = MEMORY_S / (MEMORY_S + now.saturating_sub(self.at).as_secs_f32());
         self.rate = self.rate * kept + 1.0 / MEMORY_S;
-        self.far = self.far * kept + f32::from(is_far) / MEMORY_S;
+        self.sample = self.sample.saturating_add(1).min(SAMPLE);
+        self.far += (f32::from(is_far) - self.far) / f32::from(self.sample);
         self.at = now;
         if self.rate >= BUSY_RATE {
             self.busy_until = now + BUSY_FOR;
@@ -50,7 +56,7 @@ impl Traffic {
 
     /// Whether our own links reach nearly everybody who speaks.
     pub(super) fn is_covered(&self) -> bool {
-        self.far < self.rate * FAR_SHARE
+        self.far < FAR_SHARE
     }
 
     /// A timer that was due at this time has fired.
@@ -64,5 +70,22 @@ impl Traffic {
     /// Whether more copies would only make us slower.
     pub(super) fn is_overloaded(&self, now: Mono) -> bool {
         now < self.full_until && self.is_busy(now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_room_of_12_stays_uncovered_while_only_our_own_broadcasts_come() {
+        let (mut traffic, gap) = (Traffic::default(), Duration::from_millis(50));
+        for at in 0..1200 {
+            traffic.note(gap * at / 12, at % 12 < 5);
+        }
+        for at in 100..200 {
+            traffic.note(gap * at, false);
+            assert!(traffic.is_busy(gap * at) && !traffic.is_covered());
+        }
     }
 }

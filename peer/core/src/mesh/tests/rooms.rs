@@ -1,5 +1,6 @@
 //! What broadcasts cost in small rooms, and kinds that only some members can pass on.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
@@ -96,7 +97,7 @@ fn in_a_busy_room_the_root_sets_the_pace_and_the_others_pass_its_packets_on() {
         panic!("not one root");
     };
     let tick = paces(&world, root, &own[root])[0].gap;
-    let (message, chunks) = (own[root].clone(), Vec::new());
+    let (message, chunks) = (Arc::clone(&own[root]), Vec::new());
     world.input(root, Input::Publish { message, chunks });
     world.run(SECOND);
     for at in (0..20).filter(|at| *at != root) {
