@@ -51,7 +51,7 @@ pub enum LinkError {
     #[error("session description refused: {0}")]
     Sdp(#[from] SdpError),
     /// No candidate was found, for example because only relayed ones may be used.
-    #[error("no ICE candidate found: no TURN server answered, or none took the credential")]
+    #[error("no ICE candidate found: there is no network, or no TURN server took the credential")]
     NoCandidate,
     /// The other side did not open the channel in time.
     #[error("channel did not open in time")]
