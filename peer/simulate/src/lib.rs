@@ -72,13 +72,18 @@ pub fn run(
     progress: &mut dyn FnMut(Progress),
     heap: Option<fn() -> usize>,
 ) -> Report {
-    let calm = scenario.without_attack().map(|calm| {
-        let mut run = run::Run::new(&calm, peers, seed);
+    let mut once = |seed| {
+        let calm = scenario.without_attack().map(|calm| {
+            let mut run = run::Run::new(&calm, peers, seed);
+            run.run(progress);
+            run.connections()
+        });
+        let before = heap.map(|heap| heap());
+        let mut run = run::Run::new(scenario, peers, seed);
         run.run(progress);
-        run.connections()
-    });
-    let before = heap.map(|heap| heap());
-    let mut run = run::Run::new(scenario, peers, seed);
-    run.run(progress);
-    run.report(scenario, peers, seed, calm, before.zip(heap))
+        run.report(scenario, peers, seed, calm, before.zip(heap))
+    };
+    let first = once(seed);
+    let seeds = (1..=scenario.repeats).map(|repeat| network::mix(seed, repeat, 0));
+    first.mean_with(scenario, &seeds.map(once).collect::<Vec<_>>())
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::measure::Measures;
+use crate::measure::{Measures, mean};
 use crate::scenario::{Bar, Limit, Scenario};
 
 /// A measure and its bar.
@@ -70,7 +70,7 @@ pub struct Report {
     pub seed: u64,
     /// The number of events.
     pub events: u64,
-    /// A hash of all events, in 16 hex digits. Runs with equal digests were equal.
+    /// A hash of all events of the first run, in 16 hex digits. Runs with equal digests were equal.
     pub digest: String,
     /// The measures that have a bar.
     pub figures: Vec<Figure>,
@@ -84,7 +84,7 @@ impl Report {
         peers: usize,
         seed: u64,
         events: u64,
-        digest: u64,
+        digest: String,
         measures: Measures,
     ) -> Self {
         let measures = measures.into_values();
@@ -98,10 +98,23 @@ impl Report {
             peers,
             seed,
             events,
-            digest: format!("{digest:016x}"),
+            digest,
             figures: scenario.bars.iter().map(figure).collect(),
             measures,
         }
+    }
+
+    /// The means of this run and of others of its scenario. A measure that one of them lacks is left out.
+    pub(crate) fn mean_with(self, scenario: &Scenario, others: &[Self]) -> Self {
+        let all = || others.iter().chain([&self]);
+        let mut means = Measures::default();
+        for name in self.measures.keys() {
+            let values = all().map(|it| it.measures.get(name).map_or(f64::NAN, |value| *value));
+            means.add("", name, mean(values));
+        }
+        let events = all().map(|it| it.events).sum();
+        let digest = self.digest;
+        Self::new(scenario, self.peers, self.seed, events, digest, means)
     }
 
     /// Whether all bars are kept.
@@ -160,7 +173,7 @@ mod tests {
         let kept = |peers: usize, x: f64| {
             let mut measures = Measures::default();
             measures.add("x", "s", x);
-            let report = Report::new(&scenario, peers, 1, 0, 0, measures);
+            let report = Report::new(&scenario, peers, 1, 0, String::new(), measures);
             let kept: Vec<_> = report.figures.iter().map(|figure| figure.kept).collect();
             kept
         };
@@ -168,5 +181,19 @@ mod tests {
         assert_eq!(kept(1_000, 10.0), [true, false]);
         assert_eq!(kept(1_000, 11.0), [false, false]);
         assert_eq!(kept(10_000, 11.0), [true, true]);
+    }
+
+    #[test]
+    fn repeated_runs_give_the_mean_of_what_all_of_them_measured() {
+        let scenario: Scenario = toml::from_str("title = ''\nrun_s = 1").unwrap();
+        let report = |x: f64, y: f64| {
+            let mut measures = Measures::default();
+            measures.add("x", "s", x);
+            measures.add("y", "s", y);
+            Report::new(&scenario, 10, 1, 0, String::new(), measures)
+        };
+        let others = [report(2.0, f64::NAN), report(6.0, 1.0)];
+        let means = report(1.0, 1.0).mean_with(&scenario, &others).measures;
+        assert_eq!(means, BTreeMap::from([("x.s".to_owned(), 3.0)]));
     }
 }

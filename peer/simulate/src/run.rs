@@ -250,7 +250,8 @@ impl Run {
             all.add("memory", "bytes_per_peer", float(taken) / living);
             all.add("memory", "core_bytes_per_peer", float(cores) / living);
         }
-        Report::new(scenario, peers, seed, self.events, self.digest, all)
+        let digest = format!("{:016x}", self.digest);
+        Report::new(scenario, peers, seed, self.events, digest, all)
     }
 }
 

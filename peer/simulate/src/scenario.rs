@@ -37,6 +37,9 @@ pub struct Scenario {
     pub(crate) attack: Option<AttackKind>,
     /// Seconds of the measured part, after the start.
     pub(crate) run_s: f64,
+    /// Further runs with other seeds. Each measure is then the mean of all runs.
+    #[serde(default)]
+    pub(crate) repeats: u64,
     /// Seconds between two looks at the graph.
     #[serde(default = "quarter")]
     pub(crate) look_s: f64,
