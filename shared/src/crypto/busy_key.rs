@@ -1,5 +1,5 @@
 //! Ed25519 verification for a key that signs many messages. With tables of multiples of the key and of the base point, it needs
-//! next to no doublings, and takes a third of the time.
+//! next to no doublings.
 //!
 //! Invariant: it accepts exactly what `verify_strict` of ed25519-dalek accepts, which is the equation without the cofactor (RFC 8032,
 //! section 5.1.7). Checking signatures in batches would accept more. Everything here is public, so its time may vary.

@@ -26,7 +26,7 @@ pub const SIGNATURE_LEN: usize = 64;
 /// Keys that are kept decoded. Then it starts anew.
 const RECENT_KEYS: usize = 64;
 
-/// Signatures after which a key gets tables. These take as long as four checks, and 110 KiB.
+/// Signatures after which a key gets tables. These take 110 KiB.
 const BUSY: u8 = 16;
 
 const TEXT_PREFIX: &str = "easypeers-identity-1:";
