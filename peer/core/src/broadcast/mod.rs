@@ -252,6 +252,7 @@ impl Broadcast {
                 }
             }
             Input::Answered(link, token) => {
+                self.on_round_trip(now, neighbors, link);
                 self.handover.on_answer(now, link, token);
                 if neighbors.is_up(link) {
                     self.offer_stranded(now, neighbors, link);

@@ -48,6 +48,13 @@ impl Broadcast {
         self.on_new_ways(now, neighbors, None);
     }
 
+    /// A neighbour has answered a PING.
+    pub(super) fn on_round_trip(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
+        if self.tree.on_round_trip(now, neighbors, link) {
+            self.on_new_ways(now, neighbors, None);
+        }
+    }
+
     /// A MUTE, TREE or SUMMARY came along a link that is up.
     pub(crate) fn on_addition(
         &mut self,

@@ -146,7 +146,8 @@ impl<'a> Choices<'a> {
                 let path = self.list(|it| prefix(it.peer().as_bytes()));
                 let path = path.into_iter().take(Tree::MAX_PATH).collect();
                 let generation = [0, 1, 2, u64::MAX][usize::from(self.below(4))];
-                Tree::new(generation, path).into()
+                let cost = [0, 4, 9, u32::MAX][usize::from(self.below(4))];
+                Tree::new(generation, cost, path).into()
             }
             8 => Summary::new(self.list(|it| prefix(&it.id())), self.flag()).into(),
             4 => Mute::new(self.peer(), self.flag()).into(),

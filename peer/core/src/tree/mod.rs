@@ -1,12 +1,12 @@
 //! The tree that a room's broadcasts share: shortest paths from one member, its root. Each member tells its neighbours its path
-//! from the root (TREE), and takes the neighbour with the shortest one for its parent. A path never has a member twice, which keeps
-//! loops out as in BGP (RFC 4271, section 9.1.2).
+//! from the root and what that costs (TREE), and takes the neighbour with the cheapest way for its parent. A link costs by the
+//! shortest round trip that it has had. A path never has a member twice, which keeps loops out as in BGP (RFC 4271, section 9.1.2).
 //!
 //! The highest generation wins, and within it the root with the lowest address. A member that loses the root, or finds no way to it
 //! for a second, starts the next generation with itself as the root.
 //!
 //! Invariants: a link is outside the tree only if both its ends have said that they are in the same tree. So parts that disagree
-//! flood each other. Only a change of links changes the tree, and load never does.
+//! flood each other. The cost of a link never rises, so load never takes a link out of the tree.
 
 mod grafts;
 pub(crate) mod pace;
@@ -32,6 +32,13 @@ const UNSETTLED: Duration = Duration::from_millis(700);
 /// A path that has grown by more members than this most likely leads to a root that is gone.
 const DETOUR: usize = 6;
 
+/// The round trip for which a link costs 1.
+const STEP_MS: u128 = 16;
+
+/// The least and the most that a link costs. Links as fast as the first are all alike, which keeps the tree of nearby members shallow.
+/// The second is also the cost of a link that has not been measured.
+const COSTS: (u32, u32) = (4, 32);
+
 /// How often we tell our place. It costs the neighbours a twelfth of our points, however often a liar changes the tree.
 const UPDATES: Rate = Rate::new(10.0, 20.0);
 
@@ -42,19 +49,33 @@ fn rank(place: &Place) -> Option<Rank> {
     Some((place.generation, Reverse(*place.path.first()?)))
 }
 
-/// Whether a member has lost its way to the root. One that has found a shorter way has not.
+/// Whether a member has lost its way to the root. One that has found a cheaper way has not.
 fn is_loss(old: &Place, new: &Place) -> bool {
-    old != new && old.path.len() > 1 && !(1..old.path.len()).contains(&new.path.len())
+    old != new && old.path.len() > 1 && (new.path.is_empty() || new.cost >= old.cost)
+}
+
+/// A neighbour's place, and the cost of our link to it.
+#[derive(Debug)]
+struct Offer {
+    place: Place,
+    link_cost: u32,
+}
+
+impl Offer {
+    /// Of the way from the root through this neighbour to us.
+    const fn cost(&self) -> u32 {
+        self.place.cost.saturating_add(self.link_cost)
+    }
 }
 
 /// Our place in the tree, and those of the neighbours.
 #[derive(Debug)]
 pub(crate) struct Tree {
     ours: Place,
-    theirs: Map<LinkId, Place>,
+    theirs: Map<LinkId, Offer>,
     parent: Option<LinkId>,
-    /// The tree that we are in or were in last, and the shortest path that we have had in it.
-    last: Option<(Rank, usize)>,
+    /// The tree that we are in or were in last, and the cost and the members of the cheapest path that we have had in it.
+    last: Option<(Rank, (u32, usize))>,
     /// While we have no way to the root: when we give it up.
     gives_up: Option<Mono>,
     /// The neighbours have not heard of our place yet.
@@ -87,11 +108,13 @@ impl Tree {
 
     /// Whether broadcasts go along this link in whole.
     pub(crate) fn has(&self, link: LinkId) -> bool {
-        self.theirs.get(&link).is_some_and(|theirs| {
-            let is_child = theirs.path.iter().nth_back(1) == self.ours.path.last();
-            let agrees = rank(theirs).is_some() && rank(theirs) == rank(&self.ours);
-            !agrees || is_child || self.parent == Some(link)
-        })
+        self.theirs
+            .get(&link)
+            .is_some_and(|Offer { place: theirs, .. }| {
+                let is_child = theirs.path.iter().nth_back(1) == self.ours.path.last();
+                let agrees = rank(theirs).is_some() && rank(theirs) == rank(&self.ours);
+                !agrees || is_child || self.parent == Some(link)
+            })
     }
 
     pub(crate) const fn parent(&self) -> Option<LinkId> {
@@ -100,7 +123,7 @@ impl Tree {
 
     /// Links along the tree between this neighbour and us, at most.
     pub(crate) fn distance(&self, link: LinkId) -> usize {
-        let theirs = self.theirs.get(&link).map_or(0, |it| it.path.len());
+        let theirs = self.theirs.get(&link).map_or(0, |it| it.place.path.len());
         (theirs.saturating_add(self.ours.path.len())).saturating_sub(2)
     }
 
@@ -114,7 +137,8 @@ impl Tree {
             self.take_root(neighbors, 0);
             self.is_news = false;
         }
-        self.theirs.insert(link, Place::default());
+        let (place, link_cost) = (Place::default(), COSTS.1);
+        self.theirs.insert(link, Offer { place, link_cost });
         Some(self.ours.clone())
     }
 
@@ -126,13 +150,26 @@ impl Tree {
         link: LinkId,
         new: Place,
     ) -> bool {
-        let Some(place) = self.theirs.get_mut(&link) else {
+        let Some(Offer { place, .. }) = self.theirs.get_mut(&link) else {
             return false;
         };
         let has_lost = is_loss(place, &new);
         *place = new;
         self.choose(now, neighbors, None);
         has_lost
+    }
+
+    /// A link's round trip may have been measured. Returns whether it costs less now.
+    pub(crate) fn on_round_trip(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) -> bool {
+        let round_trip = neighbors.get(link).and_then(|it| it.rtt());
+        let steps = round_trip.and_then(|it| u32::try_from(it.as_millis() / STEP_MS).ok());
+        let cost = steps.unwrap_or(COSTS.1).max(COSTS.0);
+        let Some(offer) = self.theirs.get_mut(&link).filter(|it| cost < it.link_cost) else {
+            return false;
+        };
+        offer.link_cost = cost;
+        self.choose(now, neighbors, None);
+        true
     }
 
     /// Whether we have lost our way just now.
@@ -150,7 +187,7 @@ impl Tree {
     ) {
         let lost = self.theirs.remove(&link);
         if self.parent == Some(link) {
-            let peer = lost.and_then(|it| it.path.last().copied());
+            let peer = lost.and_then(|it| it.place.path.last().copied());
             self.choose(now, neighbors, peer.filter(|_| !is_replaced));
         }
     }
@@ -166,37 +203,39 @@ impl Tree {
     /// Takes the best parent whose path does not lead through `lost`.
     fn take_parent(&mut self, now: Mono, neighbors: &Neighbors, lost: Option<Prefix>) {
         let me = prefix_of(neighbors.me().as_bytes());
-        let Some((current, shortest)) = self.last else {
+        let Some((current, cheapest)) = self.last else {
             return;
         };
         let is_usable = |path: &[Prefix]| path.iter().all(|it| *it != me && Some(*it) != lost);
-        let offers = self.theirs.iter().filter(|(_, it)| is_usable(&it.path));
-        let offers = offers.filter_map(|(link, it)| Some((*link, rank(it)?, &it.path)));
-        let best = offers.max_by_key(|(link, rank, path)| {
+        let offers = self
+            .theirs
+            .iter()
+            .filter(|(_, it)| is_usable(&it.place.path));
+        let offers = offers.filter_map(|(link, it)| Some((*link, rank(&it.place)?, it)));
+        let best = offers.max_by_key(|(link, rank, offer)| {
             let round_trip = neighbors.get(*link).and_then(|it| it.rtt());
             let is_other = self.parent != Some(*link);
-            let cost = (path.len(), is_other, round_trip.unwrap_or(Duration::MAX));
+            let cost = (offer.cost(), is_other, round_trip.unwrap_or(Duration::MAX));
             (*rank, Reverse(cost))
         });
         let root = current.1.0;
         match best.filter(|(_, rank, _)| *rank >= current) {
-            Some((_, rank, path))
-                if rank == current && path.len() >= shortest.saturating_add(DETOUR) =>
-            {
-                self.take_root(neighbors, current.0.saturating_add(1));
-            }
-            Some((link, rank, path)) => {
-                let mut path = [path, &[me][..]].concat();
+            Some((link, rank, offer)) => {
+                let mut path = [&offer.place.path, &[me][..]].concat();
+                let way = (offer.cost(), path.len());
+                let cheapest = if rank == current {
+                    cheapest.min(way)
+                } else {
+                    way
+                };
+                if path.len() > cheapest.1.saturating_add(DETOUR) {
+                    return self.take_root(neighbors, current.0.saturating_add(1));
+                }
                 if path.len() > Place::MAX_PATH {
                     path.remove(1);
                 }
-                let shortest = if rank == current {
-                    shortest
-                } else {
-                    usize::MAX
-                };
-                self.last = Some((rank, shortest.min(path.len())));
-                self.settle(Some(link), Place::new(rank.0, path));
+                self.last = Some((rank, cheapest));
+                self.settle(Some(link), Place::new(rank.0, offer.cost(), path));
             }
             None if root == me => {}
             None if lost == Some(root) || self.gives_up.is_some_and(|end| end <= now) => {
@@ -204,15 +243,15 @@ impl Tree {
             }
             None => {
                 let end = self.gives_up.unwrap_or(now + DETACHED);
-                self.settle(None, Place::new(current.0, Vec::new()));
+                self.settle(None, Place::new(current.0, 0, Vec::new()));
                 self.gives_up = Some(end);
             }
         }
     }
 
     fn take_root(&mut self, neighbors: &Neighbors, generation: u64) {
-        let place = Place::new(generation, vec![prefix_of(neighbors.me().as_bytes())]);
-        self.last = rank(&place).map(|rank| (rank, 1));
+        let place = Place::new(generation, 0, vec![prefix_of(neighbors.me().as_bytes())]);
+        self.last = rank(&place).map(|rank| (rank, (0, 1)));
         self.settle(None, place);
     }
 

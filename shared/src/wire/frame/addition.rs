@@ -221,8 +221,8 @@ mod tests {
                 }
                 .into(),
             ),
-            ("tree", Tree::new(300, vec![[1; 4], [2; 4]]).into()),
-            ("tree_detached", Tree::new(1, Vec::new()).into()),
+            ("tree", Tree::new(300, 7, vec![[1; 4], [2; 4]]).into()),
+            ("tree_detached", Tree::new(1, 0, Vec::new()).into()),
             ("summary", Summary::new(vec![[3; 4], [4; 4]], false).into()),
             ("summary_asks", Summary::new(vec![[3; 4]], true).into()),
         ]

@@ -1,6 +1,8 @@
 //! Frames of the tree that a room's broadcasts share. They need [`Capabilities::TREE`](super::Capabilities::TREE).
 
-use super::{FrameError, FrameFields, HEADER_LEN, U64_LEN, list_len, read_list, write_numbers};
+use super::{
+    FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, list_len, read_list, write_numbers,
+};
 use crate::wire::varint::Reader;
 
 /// The first 4 bytes of an address or of a message's id.
@@ -21,6 +23,8 @@ fn write_prefixes(prefixes: &[Prefix], out: &mut Vec<u8>) {
 pub struct Tree {
     /// A tree of a higher generation replaces others.
     pub generation: u64,
+    /// The sum of the costs of the links from the root to the sender.
+    pub cost: u32,
     /// The members from the root to the sender, at most [`Tree::MAX_PATH`]. Empty while the sender has no way to a root.
     pub path: Vec<Prefix>,
 }
@@ -31,23 +35,28 @@ impl Tree {
 
     /// A frame with these fields.
     #[must_use]
-    pub const fn new(generation: u64, path: Vec<Prefix>) -> Self {
-        Self { generation, path }
+    pub const fn new(generation: u64, cost: u32, path: Vec<Prefix>) -> Self {
+        Self {
+            generation,
+            cost,
+            path,
+        }
     }
 }
 
 impl FrameFields for Tree {
     const KIND: u8 = 0x2a;
-    const MAX_LEN: usize = HEADER_LEN + U64_LEN + list_len(Self::MAX_PATH, size_of::<Prefix>());
+    const MAX_LEN: usize =
+        HEADER_LEN + U64_LEN + U32_LEN + list_len(Self::MAX_PATH, size_of::<Prefix>());
 
     fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
-        let generation = reader.u64()?;
+        let (generation, cost) = (reader.u64()?, reader.u32()?);
         let path = read_prefixes(reader, Self::MAX_PATH)?;
-        Ok(Self { generation, path })
+        Ok(Self::new(generation, cost, path))
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        write_numbers(&[self.generation], out);
+        write_numbers(&[self.generation, self.cost.into()], out);
         write_prefixes(&self.path, out);
     }
 }

@@ -96,6 +96,29 @@ fn whichever_member_is_lost_the_others_have_one_tree_again() {
     }
 }
 
+/// Four members with every pair linked. The links of their ring take 10 ms, and the two across it `across_ms`. Returns how many of
+/// these two are in the tree.
+fn links_across(seed: u64, across_ms: u64) -> usize {
+    let mut world = World::new(4, 3, seed);
+    world.drops_walks = true;
+    let across = [0, 1].map(|at| world.link_with_latency(at, at + 2, across_ms));
+    for at in 0..4 {
+        world.link_with_latency(at, (at + 1) % 4, 10);
+    }
+    world.run(Duration::from_secs(3));
+    let tree = tree(&world);
+    assert_eq!(tree.len(), 3);
+    across.iter().filter(|link| tree.contains(link)).count()
+}
+
+#[test]
+fn the_tree_avoids_a_slow_link_and_stays_shallow_if_all_are_fast() {
+    for seed in 72..80 {
+        assert_eq!(links_across(seed, 99), 0);
+        assert_eq!(links_across(seed, 30), 1);
+    }
+}
+
 #[test]
 fn a_ring_that_is_longer_than_any_path_settles() {
     let mut world = World::new(90, 2, 70);

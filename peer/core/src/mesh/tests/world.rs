@@ -132,6 +132,11 @@ pub(super) struct World {
     pub(super) busy: BTreeMap<(LinkId, usize), Mono>,
 }
 
+/// How long a frame takes along a link.
+const fn latency(link: LinkId) -> Duration {
+    Duration::from_millis(10 + link.0 * 7 % 90)
+}
+
 impl World {
     pub(super) fn new(count: usize, max_peers: usize, seed: u64) -> Self {
         println!("seed {seed}");
@@ -210,6 +215,14 @@ impl World {
             self.input(at, input);
         }
         id
+    }
+
+    /// A link whose frames take this long, from 10 to 99 ms.
+    pub(super) fn link_with_latency(&mut self, a: usize, b: usize, ms: u64) -> LinkId {
+        while latency(LinkId(self.serial + 1 - self.additions)) != Duration::from_millis(ms) {
+            self.serial += 1;
+        }
+        self.link(a, b)
     }
 
     pub(super) fn input(&mut self, at: usize, input: Input) {
@@ -327,7 +340,7 @@ impl World {
         self.serial += 1;
         self.additions += u64::from(matches!(arrival, Arrival::Addition(..)));
         // The latency of a link never changes: it keeps the order.
-        let latency = Duration::from_millis(10 + link.0 * 7 % 90);
+        let latency = latency(link);
         let mut sent = self.now;
         if matches!(&arrival, Arrival::Gossip(it) if it.message.origin != self.nodes[from].me) {
             sent += self.nodes[from].delay;
