@@ -25,17 +25,18 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// When we leave, our messages of this many milliseconds go to all neighbours. They could not pull them from us any more.
 const LAST_MS: u64 = 2000;
 
-/// The neighbours that may still need a message, going by what came with it.
+/// The neighbours that a message is for.
 fn receivers<'a>(
     neighbors: &'a Neighbors,
     message: &'a Signed,
-    has: &'a [PeerId],
 ) -> impl Iterator<Item = (LinkId, PeerId)> {
     let links = neighbors.mesh_links().map(|(id, link)| (id, link.peer));
-    links.filter(|(id, peer)| {
-        let is_named = has.contains(peer) || has.contains(&Gossip::short(*peer));
-        *peer != message.origin && !is_named && may_have(neighbors, *id, message)
-    })
+    links.filter(|(id, peer)| *peer != message.origin && may_have(neighbors, *id, message))
+}
+
+/// Whether a message says that it was sent to this member.
+fn is_named(has: &[PeerId], peer: PeerId) -> bool {
+    has.contains(&peer) || has.contains(&Gossip::short(peer))
 }
 
 /// Whether this neighbour can take a message of this kind.
@@ -48,8 +49,9 @@ impl Broadcast {
     pub(crate) fn would_relay(&self, now: Mono, neighbors: &Neighbors, arrival: &Arrival) -> bool {
         let message = &arrival.message;
         let floods = self.floods(now, message, false);
-        receivers(neighbors, message, &arrival.has).any(|(id, _)| {
+        receivers(neighbors, message).any(|(id, peer)| {
             id != arrival.link
+                && !is_named(&arrival.has, peer)
                 && self
                     .announced(now, neighbors, id, message, floods)
                     .is_none()
@@ -99,13 +101,22 @@ impl Broadcast {
         if (has_tree && floods) || self.is_eager(link) {
             return None;
         }
-        // A manifest that has to wait for room is known by its whole id.
-        let is_busy = has_tree && self.traffic.is_busy(now) && message.kind != Kind::Manifest;
-        Some(if is_busy {
+        Some(if self.is_summarized(now, neighbors, link, message) {
             Announced::Busy
         } else {
             Announced::Lazy
         })
+    }
+
+    /// Whether this neighbour would hear of a message by a summary. A manifest that has to wait for room is known by its whole id.
+    fn is_summarized(
+        &self,
+        now: Mono,
+        neighbors: &Neighbors,
+        link: LinkId,
+        message: &Signed,
+    ) -> bool {
+        has_tree(neighbors, link) && self.traffic.is_busy(now) && message.kind != Kind::Manifest
     }
 
     pub(super) fn publish(
@@ -202,8 +213,19 @@ impl Broadcast {
         };
         let asked = source.as_ref().is_some_and(|source| source.asked);
         let (mut whole, mut told) = (Vec::new(), Vec::new());
-        for (id, peer) in receivers(neighbors, message, &has) {
+        for (id, peer) in receivers(neighbors, message) {
             if source.as_ref().is_some_and(|source| source.knows(id)) {
+                continue;
+            }
+            if is_named(&has, peer) {
+                // Its copy may get lost with a link. A summary goes there anyway.
+                let is_kept = message.kind != Kind::Beacon;
+                if is_kept
+                    && !self.traffic.is_covered()
+                    && self.is_summarized(now, neighbors, id, message)
+                {
+                    self.announce(now, id, message.id, Announced::Busy);
+                }
                 continue;
             }
             // What was missed once is passed on to those that miss it too, and only to them.

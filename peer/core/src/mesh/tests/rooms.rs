@@ -185,6 +185,24 @@ fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
 }
 
 #[test]
+fn a_member_whose_copy_is_lost_hears_of_it_although_the_message_names_it() {
+    for lost in 0..6 {
+        let mut world = room(20, &[], 59);
+        talk(&mut world, 5, 3);
+        // After a pause, an author sends to all its neighbours and names them.
+        world.run(11 * SECOND);
+        world.dead = vec![world.nodes[7].links()[lost]];
+        let id = world.say(7, 50, None).id;
+        world.dead.clear();
+        world.run(2 * SECOND);
+        assert!(
+            (0..20).all(|at| at == 7 || world.delivered(at, id) == 1),
+            "link {lost}"
+        );
+    }
+}
+
+#[test]
 fn the_last_words_of_a_member_get_past_a_parent_that_drops_them() {
     let mut world = room(20, &[], 58);
     talk(&mut world, 5, 3);
