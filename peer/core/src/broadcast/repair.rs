@@ -30,7 +30,7 @@ const HOPS: usize = 16;
 
 impl Broadcast {
     pub(super) fn add_link(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        if let Some(place) = self.tree.add_link(neighbors, link) {
+        if let Some(place) = self.tree.add_link(now, neighbors, link) {
             self.additions.push((vec![link], place.into()));
         } else if neighbors.mesh_links().any(|(id, _)| id == link) {
             self.graft(now, neighbors, link);

@@ -36,8 +36,11 @@ const DETOUR: usize = 6;
 const STEP_MS: u128 = 16;
 
 /// The least and the most that a link costs. Links as fast as the first are all alike, which keeps the tree of nearby members shallow.
-/// The second is also the cost of a link that has not been measured.
 const COSTS: (u32, u32) = (4, 32);
+
+/// How long a new link costs the most. It knows nothing of the messages that were on their way when it came up, so the old way must
+/// still bring those.
+const NEW: Duration = Duration::from_secs(1);
 
 /// How often we tell our place. It costs the neighbours a twelfth of our points, however often a liar changes the tree.
 const UPDATES: Rate = Rate::new(10.0, 20.0);
@@ -59,9 +62,22 @@ fn is_loss(old: &Place, new: &Place) -> bool {
 struct Offer {
     place: Place,
     link_cost: u32,
+    is_new_until: Option<Mono>,
 }
 
 impl Offer {
+    /// Returns whether the link costs less now.
+    fn measure(&mut self, neighbors: &Neighbors, link: LinkId) -> bool {
+        let round_trip = neighbors.get(link).and_then(|it| it.rtt());
+        let steps = round_trip.and_then(|it| u32::try_from(it.as_millis() / STEP_MS).ok());
+        let cost = steps.unwrap_or(COSTS.1).max(COSTS.0);
+        let is_less = self.is_new_until.is_none() && cost < self.link_cost;
+        if is_less {
+            self.link_cost = cost;
+        }
+        is_less
+    }
+
     /// Of the way from the root through this neighbour to us.
     const fn cost(&self) -> u32 {
         self.place.cost.saturating_add(self.link_cost)
@@ -128,7 +144,12 @@ impl Tree {
     }
 
     /// Our place, for a new neighbour.
-    pub(crate) fn add_link(&mut self, neighbors: &Neighbors, link: LinkId) -> Option<Place> {
+    pub(crate) fn add_link(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        link: LinkId,
+    ) -> Option<Place> {
         neighbors
             .get(link)
             .filter(|it| it.can(Capabilities::TREE))?;
@@ -137,8 +158,12 @@ impl Tree {
             self.take_root(neighbors, 0);
             self.is_news = false;
         }
-        let (place, link_cost) = (Place::default(), COSTS.1);
-        self.theirs.insert(link, Offer { place, link_cost });
+        let offer = Offer {
+            place: Place::default(),
+            link_cost: COSTS.1,
+            is_new_until: Some(now + NEW),
+        };
+        self.theirs.insert(link, offer);
         Some(self.ours.clone())
     }
 
@@ -161,15 +186,11 @@ impl Tree {
 
     /// A link's round trip may have been measured. Returns whether it costs less now.
     pub(crate) fn on_round_trip(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) -> bool {
-        let round_trip = neighbors.get(link).and_then(|it| it.rtt());
-        let steps = round_trip.and_then(|it| u32::try_from(it.as_millis() / STEP_MS).ok());
-        let cost = steps.unwrap_or(COSTS.1).max(COSTS.0);
-        let Some(offer) = self.theirs.get_mut(&link).filter(|it| cost < it.link_cost) else {
-            return false;
-        };
-        offer.link_cost = cost;
-        self.choose(now, neighbors, None);
-        true
+        let is_less = (self.theirs.get_mut(&link)).is_some_and(|it| it.measure(neighbors, link));
+        if is_less {
+            self.choose(now, neighbors, None);
+        }
+        is_less
     }
 
     /// Whether we have lost our way just now.
@@ -262,7 +283,8 @@ impl Tree {
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let update = self.is_news.then(|| self.updates.next(UPDATES));
-        update.into_iter().chain(self.gives_up).min()
+        let new = self.theirs.values().filter_map(|it| it.is_new_until);
+        new.chain(update).chain(self.gives_up).min()
     }
 
     /// Our place and whom to tell, if it has changed.
@@ -271,7 +293,13 @@ impl Tree {
         now: Mono,
         neighbors: &Neighbors,
     ) -> Option<(Vec<LinkId>, Place)> {
-        if self.gives_up.is_some_and(|end| end <= now) {
+        let mut is_due = self.gives_up.is_some_and(|end| end <= now);
+        for (link, offer) in self.theirs.iter_mut() {
+            if offer.is_new_until.take_if(|end| *end <= now).is_some() {
+                is_due |= offer.measure(neighbors, *link);
+            }
+        }
+        if is_due {
             self.choose(now, neighbors, None);
         }
         (self.is_news && self.updates.take(now, UPDATES)).then(|| {

@@ -120,6 +120,21 @@ fn the_tree_avoids_a_slow_link_and_stays_shallow_if_all_are_fast() {
 }
 
 #[test]
+fn a_faster_link_joins_the_tree_when_what_was_on_its_way_has_arrived() {
+    let mut world = World::new(4, 3, 80);
+    world.drops_walks = true;
+    for at in 0..3 {
+        world.link_with_latency(at, at + 1, 80);
+    }
+    world.run(Duration::from_secs(3));
+    let link = world.link_with_latency(0, 3, 10);
+    world.run(Duration::from_millis(900));
+    assert!(!tree(&world).contains(&link));
+    world.run(Duration::from_secs(1));
+    assert!(tree(&world).contains(&link));
+}
+
+#[test]
 fn a_ring_that_is_longer_than_any_path_settles() {
     let mut world = World::new(90, 2, 70);
     world.drops_walks = true;
