@@ -13,6 +13,8 @@ cd "$(dirname "$0")/.." || exit
 
 default_steps=(build format clippy javascript wasm rust simulator deploy browser packages network readme)
 full_steps=(crates semver wasm-build slow reach simulator-1000 fuzz windows readme-release install static)
+# These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
+idle_steps=(clippy simulator)
 
 declare -A about=(
   [build]='the workspace with all its tests; meanwhile, Debian and npm packages are installed'
@@ -344,14 +346,19 @@ for argument in "$@"; do
       ;;
   esac
 done
-[ ${#steps[@]} -gt 0 ] || steps=("${all[@]}")
+if [ ${#steps[@]} -gt 0 ]; then idle_steps=(); else steps=("${all[@]}"); fi
 # These are large, and only one step needs them.
 [[ " ${steps[*]} " != *' slow '* ]] || debian+=([WebKitWebDriver]=webkit2gtk-driver [Xvfb]=xvfb)
 has cargo || { echo 'tests/run.sh: cargo is missing; install Rust with rustup' >&2 && exit 2; }
 
 scratch=$(mktemp -d)
-notes=$scratch/notes failures=$scratch/failures
-trap 'rm -rf "$scratch"' EXIT
+declare -A idle_jobs=()
+finish() {
+  local job
+  for job in "${idle_jobs[@]}"; do kill -- "-$job" 2>/dev/null; done
+  rm -rf "$scratch"
+}
+trap finish EXIT
 # Where a tracker with --turn keeps its secret.
 export XDG_STATE_HOME=$scratch/state
 trap 'exit 130' INT TERM
@@ -359,31 +366,57 @@ trap 'exit 130' INT TERM
 
 clock() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 
-table=() failed=()
-for step in "${steps[@]}"; do
+# Leaves its row of the table in a file, and another file unless it has failed.
+run_step() { # STEP
+  local step=$1 began=$SECONDS result=ok status
   printf '\n== %s: %s (after %s)\n' "$step" "${about[$step]}" "$(clock "$SECONDS")"
+  notes=$scratch/$step.notes failures=$scratch/$step.failures
   : >"$notes"
   : >"$failures"
-  began=$SECONDS
   # Not in a condition, where bash would ignore `set -e`.
   (
     set -e
     "step_$step"
   )
   status=$?
-  result=ok
   [ ! -s "$notes" ] || result="SKIPPED $(paste -sd ';' "$notes")"
   if [ "$status" -ne 0 ] || [ -s "$failures" ]; then
     result="FAILED $(paste -sd ';' "$failures")"
-    failed+=("$step")
-  elif [ -s "$notes" ] && [ -z "$may_skip" ]; then
-    failed+=("$step")
+  elif [ ! -s "$notes" ] || [ -n "$may_skip" ]; then
+    : >"$scratch/$step.passed"
   fi
-  table+=("$(printf '%-16s%6s  %s' "$step" "$(clock $((SECONDS - began)))" "$result")")
+  printf '%-16s%6s  %s\n' "$step" "$(clock $((SECONDS - began)))" "$result" >"$scratch/$step.row"
+}
+
+start_idle_step() { # STEP
+  # A process group, so that it can be ended as a whole.
+  set -m
+  (
+    job=$BASHPID
+    chrt --idle --pid 0 "$job" || renice -n 19 -p "$job"
+    # Cargo locks the folder in which it compiles, and the other steps need theirs.
+    [ "$1" != clippy ] || export CARGO_TARGET_DIR=$target/clippy
+    run_step "$1"
+  ) </dev/null >"$scratch/$1.log" 2>&1 &
+  idle_jobs[$1]=$!
+  set +m
+}
+
+for step in "${steps[@]}"; do
+  if [[ " ${idle_steps[*]} " == *" $step "* ]]; then start_idle_step "$step"; else run_step "$step"; fi
+done
+for step in "${!idle_jobs[@]}"; do
+  wait "${idle_jobs[$step]}"
+  unset "idle_jobs[$step]"
+  cat "$scratch/$step.log"
 done
 
+failed=()
 printf '\n%-16s%6s  %s\n' step time result
-printf '%s\n' "${table[@]}"
+for step in "${steps[@]}"; do
+  cat "$scratch/$step.row"
+  [ -e "$scratch/$step.passed" ] || failed+=("$step")
+done
 printf '%-16s%6s\n\n' total "$(clock "$SECONDS")"
 if [ ${#failed[@]} -gt 0 ]; then
   echo "Failed. To run these steps again: bash tests/run.sh ${failed[*]}"
