@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use e2e::TestServer;
-use easypeers::{Easypeers, Event, Events, IceServers, Limits, Options, Receipt};
+use easypeers::{Easypeers, Event, Events, IceServers, Limits, Options, Receipt, Status};
 use futures_util::StreamExt;
 use tokio::time::Instant;
 
@@ -65,8 +65,21 @@ impl Peer {
         panic!("the peer ended");
     }
 
+    // What these two wait for may have happened before the events were asked for.
+
     async fn connected(&mut self) {
-        self.until(|event| matches!(event, Event::Connect(_))).await;
+        if self.handle.peers().is_empty() {
+            self.until(|event| matches!(event, Event::Connect(_))).await;
+        }
+    }
+
+    /// It has announced: whoever comes finds it.
+    async fn announced(&mut self) {
+        let is_alone = |status: &Status| status.reason.contains("nobody");
+        if !is_alone(&self.handle.status()) {
+            self.until(|event| matches!(event, Event::State(status) if is_alone(status)))
+                .await;
+        }
     }
 }
 
@@ -91,12 +104,7 @@ async fn joins(server: &TestServer, count: usize) {
     for number in 0..count {
         let topic = format!("join {number}");
         let mut first = Peer::join(server, &topic).await;
-        // It has announced: whoever comes finds it.
-        first
-            .until(
-                |event| matches!(event, Event::State(status) if status.reason.contains("nobody")),
-            )
-            .await;
+        first.announced().await;
         let (before, start) = (cpu(), Instant::now());
         let mut second = Peer::join(server, &topic).await;
         second.connected().await;
