@@ -11,7 +11,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-default_steps=(build format clippy javascript wasm rust simulator deploy browser packages network readme)
+default_steps=(build format clippy simulator javascript wasm rust deploy browser packages network readme)
 full_steps=(crates semver wasm-build slow reach simulator-1000 fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator)
