@@ -65,7 +65,7 @@ impl Peer {
         panic!("the peer ended");
     }
 
-    // What these two wait for may have happened before the events were asked for.
+    // Both check the current state first, because the event may have fired before we subscribed.
 
     async fn connected(&mut self) {
         if self.handle.peers().is_empty() {
@@ -73,7 +73,7 @@ impl Peer {
         }
     }
 
-    /// It has announced: whoever comes finds it.
+    /// Waits until the tracker knows this peer, so that the next one can find it.
     async fn announced(&mut self) {
         let is_alone = |status: &Status| status.reason.contains("nobody");
         if !is_alone(&self.handle.status()) {

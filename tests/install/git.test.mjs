@@ -109,10 +109,10 @@ test('npm install gives a peer for Node', async () => {
 
 test('cargo install gives a tracker and a peer', async () => {
   const folder = await emptyFolder('programs')
-  // Cargo takes a checkout from git for unchanged, and would install what an earlier build has left.
+  // Cargo assumes that a git checkout never changes, so it would install the programs of an earlier build.
   const ours = ['easypeers-proto', 'easypeers-core', 'easypeers', 'tracker', 'peer']
   await run(root, ['cargo', 'clean', '--release', ...ours.flatMap(name => ['--package', name])])
-  const { stderr } = await run(folder, command('cargo install'), { CARGO_INSTALL_ROOT: folder })
+  const { stderr } = await run(folder, command('cargo install'), { CARGO_INSTALL_ROOT: folder, CARGO_TERM_COLOR: 'never' })
   for (const name of ours) assert.match(stderr, new RegExp(`Compiling ${name} v`))
   await run(root, ['node', 'tests/smoke.mjs', path.join(folder, 'bin')])
 })

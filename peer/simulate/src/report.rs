@@ -104,7 +104,7 @@ impl Report {
         }
     }
 
-    /// The means of this run and of others of its scenario. A measure that one of them lacks is left out.
+    /// Averages this run with `others`. Drops any measure that is missing from one of the runs.
     pub(crate) fn mean_with(self, scenario: &Scenario, others: &[Self]) -> Self {
         let all = || others.iter().chain([&self]);
         let mut means = Measures::default();
