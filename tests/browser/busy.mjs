@@ -1,5 +1,5 @@
 // How long a page answers nothing while its peer works on something large: node busy.mjs. Not part of the tests; results go
-// to docs/measurements/browser.md.
+// to docs/internals/measurements/browser.md.
 import { Lab, hex20, until } from './harness.mjs'
 
 const MIB = 1 << 20

@@ -1,5 +1,5 @@
 // How long the tracker's page takes on a slow line, from the request to a running peer: node first-load.mjs. Not part of the
-// tests; results go to docs/measurements/browser.md.
+// tests; results go to docs/internals/measurements/browser.md.
 import { launch, startTracker, until } from './harness.mjs'
 
 const MBIT = 1.6

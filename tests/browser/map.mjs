@@ -1,5 +1,5 @@
 // What the page costs a browser, with figures: node map.mjs [MESSAGES]. Not part of the tests; results go to
-// docs/measurements/browser.md.
+// docs/internals/measurements/browser.md.
 import { setTimeout as delay } from 'node:timers/promises'
 import { inventCrowd } from './crowd.mjs'
 import { Lab, hex20, startPeer, until } from './harness.mjs'

@@ -1,4 +1,4 @@
-//! The tracker's parts import each other as the picture in docs/architecture.md says.
+//! The tracker's parts import each other as the picture in docs/internals/architecture.md says.
 
 use std::collections::HashMap;
 use std::fs;
@@ -37,7 +37,7 @@ fn imports_are_found_however_they_are_written() {
 #[test]
 fn each_part_of_the_tracker_imports_only_parts_below_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let manual = fs::read_to_string(root.join("docs/architecture.md")).unwrap();
+    let manual = fs::read_to_string(root.join("docs/internals/architecture.md")).unwrap();
     let (_, picture) = manual.split_once("### The parts\n\n```\n").unwrap();
     let rows = picture.lines().take_while(|line| *line != "```").zip(0..);
     let row_of: HashMap<&str, u32> = rows
@@ -53,7 +53,7 @@ fn each_part_of_the_tracker_imports_only_parts_below_it() {
             continue;
         }
         let row = row_of.get(part);
-        let row = row.unwrap_or_else(|| panic!("docs/architecture.md has no row for {part}"));
+        let row = row.unwrap_or_else(|| panic!("docs/internals/architecture.md has no row for {part}"));
         let depth = name.iter().filter(|folder| *folder != "mod").count();
         for import in imports(&fs::read_to_string(&file).unwrap(), depth) {
             seen += 1;

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Peers on networks that are slow, lossy, behind NATs or interrupted, all on this machine. Needs root. See README.md.
 #
-#   run.sh            everything; takes more than an hour and writes docs/measurements/network.md
+#   run.sh            everything; takes more than an hour and writes docs/internals/measurements/network.md
 #   run.sh --small    a little of everything, with small messages, in about 2 minutes
 #
 # Any of these runs only the cells that it names, and prints them. Each takes a list, with commas:
@@ -233,7 +233,7 @@ case $what in
       a_little
     else
       everything
-      document=(docs/measurements/network.md)
+      document=(docs/internals/measurements/network.md)
     fi
     ;;
 esac

@@ -2,7 +2,7 @@
 # How fast native peers move large data, next to the kernel's TCP with BBR on the same path. Needs root. See README.md.
 #
 #   speed.sh [--mb N] [--mbit N] [--seed N] [--no-quic] [ROW...]    these rows, or all of them in about 6 minutes
-#   speed.sh --write                                                all rows, into docs/measurements/network.md
+#   speed.sh --write                                                all rows, into docs/internals/measurements/network.md
 #   speed.sh --small                                                only whether QUIC works through NATs and TURN
 #
 #   RTT-LOSS           TCP, a file and direct messages, at a round trip in ms and a loss in percent. `1-0` is a LAN
@@ -22,7 +22,7 @@ while [ $# -gt 0 ]; do
   case $1 in
     # As tests/run.sh has built its programs already, with the features of `it`.
     --small) rows=(stun turn) mb=8 profile=debug build=(--test it) ;;
-    --write) document=(docs/measurements/network.md) ;;
+    --write) document=(docs/internals/measurements/network.md) ;;
     --no-quic) options=(--no-quic) ;;
     --mb) mb=$2 && shift ;;
     --mbit) mbit=$2 && shift ;;

@@ -3,7 +3,7 @@
 //! A message's way: `server::accept`, `http::upgrade` (who) -> `session::driver` (WebSocket frames) ->
 //! `easypeers_proto::tracker` (decode) -> `session::protocols::webtorrent`, `core::client` (may they) ->
 //! `core::swarms` (to whom) -> encode once -> outbox -> socket.
-//! docs/architecture.md explains the choices.
+//! docs/internals/architecture.md explains the choices.
 
 pub mod cli;
 mod clock;

@@ -32,7 +32,7 @@ const BUSY: &str = "another receiver is fetching this offer, and a code works on
 const ENDED: &str = "the offer has ended";
 const CUT_SHORT: &str = "the stream was cut short, and its input cannot be read again";
 
-/// A request. docs/peer-protocol.md describes them.
+/// A request. docs/internals/peer-protocol.md describes them.
 enum Asked {
     /// The receiver has compared the file with this index with its own.
     Compared(usize),
