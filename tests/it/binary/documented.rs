@@ -1,4 +1,4 @@
-//! docs/reference.md has every option of both programs, as they print them; man pages and
+//! docs/reference.md has every option of both programs, as their help has them; man pages and
 //! completions are made from the same definition. `UPDATE_DOCS=1` writes the options anew.
 
 use std::fs;
@@ -21,13 +21,35 @@ fn help(program: &'static str) -> String {
     stdout
 }
 
+/// The help without most of its white space. `all_have_variables` leaves out the variables that are named like their options.
+fn compact(help: &str, all_have_variables: bool) -> String {
+    let (mut lines, mut variable) = (Vec::new(), String::new());
+    for line in help.lines().filter(|line| !line.trim().is_empty()) {
+        let text = line.trim();
+        if line.starts_with("        ") {
+            if !all_have_variables || text.trim_end_matches(['=', ']']) != variable {
+                lines.push(format!("  {text}"));
+            }
+        } else if let Some((_, option)) = text.split_once("--").filter(|_| text.starts_with('-')) {
+            let name = option.split(' ').next().unwrap().replace('-', "_");
+            variable = format!("[env: EASYPEERS_{}", name.to_uppercase());
+            lines.push(text.to_owned());
+        } else if line.starts_with(' ') || lines.is_empty() {
+            lines.push(line.to_owned());
+        } else {
+            lines.push(format!("\n{line}"));
+        }
+    }
+    lines.join("\n") + "\n"
+}
+
 #[test]
 fn the_manual_has_the_options_that_there_are() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference.md");
     let mut text = fs::read_to_string(&path).unwrap();
     for program in ["tracker", "peer"] {
         let (start, end) = block(&text, &format!("{program} --help"));
-        let help = help(program);
+        let help = compact(&help(program), program == "tracker");
         if std::env::var_os("UPDATE_DOCS").is_some() {
             text.replace_range(start..end, &help);
             fs::write(&path, &text).unwrap();
