@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Peers on networks that are slow, lossy, behind NATs or interrupted, all on this machine. Needs root. See README.md.
 #
-#   run.sh            everything; takes more than an hour and writes docs/internals/measurements/network.md
+#   run.sh            everything; takes more than an hour
 #   run.sh --small    a little of everything, with small messages, in about 2 minutes
 #
 # Any of these runs only the cells that it names, and prints them. Each takes a list, with commas:
@@ -223,7 +223,6 @@ a_little() {
 }
 
 echo "seed $seed" >&2
-document=()
 case $what in
   links) links "$from to $to" "$rtts" "$losses" "$queues" "$modes" ;;
   nats) nats "$pairs" "$servers" ;;
@@ -233,8 +232,7 @@ case $what in
       a_little
     else
       everything
-      document=(docs/internals/measurements/network.md)
     fi
     ;;
 esac
-node tests/net/table.mjs "$results" "${document[@]}"
+node tests/net/table.mjs "$results"

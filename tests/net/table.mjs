@@ -1,13 +1,11 @@
-// Prints the results of run.sh as Markdown tables: table.mjs RESULTS [DOCUMENT]. Results are JSON objects, one a line,
-// each with its table, row and column. With a document, the tables also replace what is between its marks.
+// Prints the results of run.sh as Markdown tables: table.mjs RESULTS. Results are JSON objects, one a line,
+// each with its table, row and column.
 // Fails if anything did not arrive, arrived twice or was damaged, or if joining took too many round trips.
-import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 
-const [file, document] = process.argv.slice(2)
+const [file] = process.argv.slice(2)
 const results = readFileSync(file, 'utf8').trim().split('\n').map(line => JSON.parse(line))
 
-const MARKS = ['<!-- measured -->\n', '<!-- /measured -->']
 const unique = values => [...new Set(values)]
 const sum = counts => Object.values(counts).reduce((a, b) => a + b, 0)
 const median = values => values.toSorted((a, b) => a - b)[values.length >> 1]
@@ -48,15 +46,6 @@ for (const table of unique(results.map(result => result.table))) {
   text += '\n'
 }
 process.stdout.write(text)
-
-if (document) {
-  const git = (...options) => execFileSync('git', options, { encoding: 'utf8' }).trim()
-  const changed = git('status', '--porcelain', '--untracked-files=no') && ', with changes'
-  const [before, rest] = readFileSync(document, 'utf8').split(MARKS[0])
-  const after = rest.slice(rest.indexOf(MARKS[1]))
-  const head = `Commit \`${git('rev-parse', '--short', 'HEAD')}\`${changed}, ${new Date().toISOString().slice(0, 10)}.\n\n`
-  writeFileSync(document, before + MARKS[0] + head + text + after)
-}
 
 // Joining takes 10 round trips. On a path this long, the others are slack for what a busy machine adds.
 const [LONG, TRIPS] = [300, 12]

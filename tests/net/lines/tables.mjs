@@ -1,0 +1,55 @@
+// Prints the results of lines.sh as Markdown tables: tables.mjs RESULTS [DOCUMENT]. With a document, the tables also replace what is
+// between its marks.
+import { execFileSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+
+const [file, document] = process.argv.slice(2)
+const results = readFileSync(file, 'utf8').split('\n').filter(Boolean).map(line => JSON.parse(line))
+
+const MARKS = ['<!-- lines -->\n', '<!-- /lines -->']
+
+/** The least rate of a file, as a multiple of that of one bare connection, by the loss in percent. */
+const GAINS = { 0.1: 3, 1: 7 }
+
+/** What TCP alone gets of each Mbit/s, in MB/s. */
+const TCP = 1448 / 1514 / 8
+
+const mark = (text, isMissed) => isMissed ? `**${text}**` : String(text)
+const isBare = ({ way }) => way.includes('bare')
+const beside = (run, way) => results.find(it => it.way === way && ['kind', 'mbit', 'loss'].every(name => it[name] === run[name]))
+const lineOf = ({ mbit, loss }) => `${mbit} Mbit/s, ${loss} %`
+const senderOf = ({ way }) => ({ page: 'a page', native: 'a native peer', 'bare-1': '1 bare connection' })[way] ?? `${way.slice(5)} bare connections`
+
+const tables = {
+  alone: ['Positions alone', ['loss', 'way', 'age, median', '99 %', 'of a bare unreliable channel', 'freezes'], run => {
+    const bare = beside(run, 'a bare unreliable channel')
+    const ratio = run.p99 / bare.p99
+    return [`${run.loss} %`, run.way, run.median, run.p99, mark(ratio.toFixed(2), !isBare(run) && ratio > 1.1),
+      mark(run.freezes, !isBare(run) && run.freezes > bare.freezes + 2)]
+  }],
+  file: ['Positions next to a file', ['line', 'from', 'MB/s', 'of one bare connection', 'age, median', '99 %'], run => {
+    const gain = run.rate / beside(run, 'bare-1')?.rate
+    const [median, p99] = isBare(run) ? [] : run.mbit <= 5 ? [100, 200] : [149]
+    return [lineOf(run), senderOf(run), run.rate.toFixed(2), isNaN(gain) ? '' : mark(gain.toFixed(1), !isBare(run) && gain < GAINS[run.loss]),
+      mark(run.median, run.median > median), mark(run.p99, run.p99 > p99)]
+  }],
+  cubic: ['TCP with Cubic next to a file for a page', ['line', 'from', 'file, MB/s', 'TCP, MB/s', 'of the line'], run => {
+    const share = run.tcp / (TCP * run.mbit)
+    return [lineOf(run), senderOf(run), run.rate.toFixed(2), run.tcp.toFixed(2), mark(share.toFixed(2), share < 0.25)]
+  }]
+}
+
+let text = ''
+for (const [kind, [title, columns, cells]] of Object.entries(tables)) {
+  const rows = results.filter(run => run.kind === kind).map(cells)
+  const lines = [columns, columns.map((_, at) => at < 2 ? '---' : '---:'), ...rows].map(row => `| ${row.join(' | ')} |\n`)
+  if (rows.length > 0) text += `### ${title}\n\n${lines.join('')}\n`
+}
+process.stdout.write(text)
+
+if (document) {
+  const commit = execFileSync('git', ['describe', '--always', '--dirty=, with changes'], { encoding: 'utf8' }).trim()
+  const [before, rest] = readFileSync(document, 'utf8').split(MARKS[0])
+  const head = `Commit ${commit}, ${new Date().toISOString().slice(0, 10)}.\n\n`
+  writeFileSync(document, before + MARKS[0] + head + text + rest.slice(rest.indexOf(MARKS[1])))
+}
