@@ -2,7 +2,8 @@
 # Builds the browser package, `easypeers` for WebAssembly with its JavaScript, into tracker/web/pkg/. The package is committed, so
 # the tracker builds with cargo alone.
 #
-#   bash tests/wasm.sh          after a change to shared, peer/core, peer/easypeers or peer/js
+#   bash tests/wasm.sh          after a change to the code of shared, peer/core or peer/easypeers
+#   bash tests/wasm.sh js       after a change to peer/js. It compiles no Rust.
 #   bash tests/wasm.sh names    keeps the names of functions, for profiles and stack traces. It is quicker. Do not commit it.
 #   bash tests/wasm.sh check    fails if the package was not built from today's inputs, or if it is too large
 #   bash tests/wasm.sh lint     clippy for the code that only a page runs
@@ -16,27 +17,28 @@ cd "$(dirname "$0")/.."
 target=wasm32-unknown-unknown
 package=${PACKAGE:-tracker/web/pkg}
 tools=target/wasm-tools
-esbuild=0.28.2
 binaryen=132.0.0
+with_names='built with names'
 crate=(--locked -p easypeers --features javascript --target "$target")
 
 # Bytes that a page downloads, with brotli.
 download_limit=450000
 
 digest() { printf '%s  %s\n' "$(sha256sum | cut -d ' ' -f 1)" "$1"; }
-digest_files() { find "$@" -print0 | LC_ALL=C sort -z | xargs -0 sha256sum; }
 
-# Everything that the package is made of. Tests and native code are not part of it.
+# Everything that the WebAssembly is made of. Comments, tests and native code are not part of it.
 inputs() {
-  digest_files peer/{core,easypeers}/{src,Cargo.toml} shared/{src,Cargo.toml} peer/js LICENSE tests/{wasm,target}.sh -type f \
-    ! -path '*/tests/*' ! -name tests.rs ! -path '*/native/*' ! -name native.rs ! -path '*/node_modules/*'
+  find peer/{core,easypeers}/{src,Cargo.toml} shared/{src,Cargo.toml} tests/{wasm,target}.sh -type f \
+    ! -path '*/tests/*' ! -name tests.rs ! -path '*/native/*' ! -name native.rs -print0 |
+    LC_ALL=C sort -z | xargs -0 node tests/js/code.mjs | digest 'the code of shared, peer/core and peer/easypeers, and this script'
   awk '/^\[/ { wanted = /^\[(workspace\.package|profile\.(release|wasm))/ } wanted && /^[^#]/' Cargo.toml |
     digest 'Cargo.toml: edition and profiles'
   cargo tree --quiet --color never "${crate[@]}" --edges normal,build --prefix none --format '{p} {f}' |
     sed 's/ ([^)]*)//g' | LC_ALL=C sort -u | digest 'Cargo.lock: versions and features of the dependencies in a page'
 }
 
-outputs() { (cd "$package" && digest_files . -type f ! -name sources.sha256 ! -name easypeers.node); }
+# wasm.js is the glue that wasm-bindgen writes for this very WebAssembly.
+outputs() { (cd "$package" && sha256sum easypeers.wasm wasm.js); }
 
 check_size() {
   node - "$download_limit" "$package"/easypeers.{wasm,mjs} <<'END'
@@ -56,9 +58,8 @@ install_tools() {
     # Without TLS, which only its test runner needs. It runs for seconds, so optimising it would not pay.
     cargo install wasm-bindgen-cli --version "$version" --root "$tools" --no-default-features --bin wasm-bindgen --debug
   fi
-  if ! grep -qs "\"version\": \"$esbuild\"" "$tools/node_modules/esbuild/package.json" ||
-    ! grep -qs "\"version\": \"$binaryen\"" "$tools/node_modules/binaryen/package.json"; then
-    npm install --prefix "$tools" --no-save --no-audit --no-fund --loglevel=error "esbuild@$esbuild" "binaryen@$binaryen"
+  if ! grep -qs "\"version\": \"$binaryen\"" "$tools/node_modules/binaryen/package.json"; then
+    npm install --prefix "$tools" --no-save --no-audit --no-fund --loglevel=error "binaryen@$binaryen"
   fi
 }
 
@@ -75,13 +76,16 @@ compile() {
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") cargo rustc "${crate[@]}" --lib --crate-type cdylib --profile wasm
 }
 
-bundle() { # FILE SOURCE OPTION...
-  "$tools/node_modules/.bin/esbuild" "peer/js/$2" --bundle --minify="$minify" --charset=utf8 --target=es2022 \
-    --alias:easypeers-wasm="./$made/wasm.js" --log-level=warning --outfile="$package/$1" "${@:3}"
+bundle() { # write|check
+  cmp -s tests/js/{package-lock.json,node_modules/.installed} ||
+    (cd tests/js && npm ci --no-audit --no-fund && cp package-lock.json node_modules/.installed)
+  local form=small
+  ! grep -qx "$with_names" "$package/sources.sha256" || form=names
+  node tests/js/library.mjs "$1" "$package" "$form"
 }
 
 build() { # small|names
-  local made=$tools/made minify=true built_from
+  local made=$tools/made built_from
   built_from=$(inputs)
   (compile)
   install_tools
@@ -90,23 +94,16 @@ build() { # small|names
     "${CARGO_TARGET_DIR:-target}/$target/wasm/easypeers.wasm"
   mkdir -p "$package"
   if [ "$1" = names ]; then
-    minify=false built_from='built with names'
+    built_from=$with_names
     cp "$made/wasm_bg.wasm" "$package/easypeers.wasm"
   else
     # Functions with similar names have similar code, and compress better next to each other.
     "$tools/node_modules/.bin/wasm-opt" -Oz --one-caller-inline-max-function-size 20 --reorder-functions-by-name --strip-producers \
       -o "$package/easypeers.wasm" "$made/wasm_bg.wasm"
   fi
-  bundle easypeers.mjs module.js --format=esm
-  # Given its bytes, it needs no address of its own.
-  bundle easypeers.js script.js --format=iife --define:import.meta.url=undefined
-  # For Node, with readable stack traces. The native peer is added by peer/node/build.sh.
-  bundle node.cjs node.cjs --format=cjs --platform=node --minify=false
-  bundle yjs.js yjs.js --format=esm --packages=external --minify=false
-  cp peer/js/{node.mjs,node.d.cts,easypeers.d.ts,yjs.d.ts,package.json,README.md} LICENSE "$package/"
-  cp peer/js/{react.js,react.d.ts,media.d.ts} "$package/"
-  cp peer/js/media.js "$package/easypeers-media.mjs"
+  cp "$made/wasm.js" "$package/"
   printf '%s\n' "$built_from" "$(outputs)" >"$package/sources.sha256"
+  bundle write
 }
 
 case ${1:-} in
@@ -114,6 +111,7 @@ case ${1:-} in
     build small
     check_size
     ;;
+  js) bundle write ;;
   names) build names ;;
   check)
     today=$(inputs && outputs)
@@ -121,6 +119,7 @@ case ${1:-} in
       echo "$package is out of date: run bash tests/wasm.sh and commit what it makes" >&2
       exit 1
     fi
+    bundle check
     check_size
     ;;
   lint)
@@ -128,7 +127,7 @@ case ${1:-} in
     "${clippy[@]}" "${crate[@]}" --lib -- -D warnings
     ;;
   *)
-    echo "tests/wasm.sh: no command \"$1\"; there are names, check and lint" >&2
+    echo "tests/wasm.sh: no command \"$1\"; there are js, names, check and lint" >&2
     exit 2
     ;;
 esac

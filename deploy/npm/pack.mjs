@@ -9,6 +9,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import * as peer from './peer.mjs'
 
 const root = path.resolve(import.meta.dirname, '../..')
 const [folder, addon, tracker] = process.argv.slice(2)
@@ -71,9 +72,7 @@ const natives = (prefix, platforms) => Object.fromEntries(platforms.map(platform
 const folderOf = (source, names) => Object.fromEntries(names.map(name => [name, path.join(source, name)]))
 
 mkdirSync(folder, { recursive: true })
-const peer = read('tracker/web/pkg/package.json')
-const files = peer.files.filter(name => name !== 'easypeers.node')
-pack({ ...peer, files, optionalDependencies: natives('', platforms) }, folderOf('tracker/web/pkg', [...files, 'README.md']))
+pack({ ...peer.manifest, optionalDependencies: natives('', platforms) }, peer.files)
 packNative(`@easypeers/${platform}`, platform, 'easypeers.node', addon)
 
 const server = read('deploy/npm/tracker/package.json')

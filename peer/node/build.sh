@@ -16,7 +16,5 @@ if [ -z "$addon" ]; then
     [ ! -f "$built" ] || addon=$built
   done
 fi
-mkdir -p "$package"
-cp tracker/web/pkg/* "$package/"
-cp "$addon" "$package/easypeers.node"
+node --input-type=module -e 'import { assemble } from "./deploy/npm/peer.mjs"; assemble(...process.argv.slice(1))' "$package" "$addon"
 echo "$package"

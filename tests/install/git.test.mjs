@@ -64,19 +64,13 @@ after(async () => {
   await rm(scratch, { recursive: true, force: true })
 })
 
-test('the manifest for git has the version and the entries of the published one', async () => {
-  const [forGit, published] = await Promise.all(['package.json', 'peer/js/package.json'].map(file => readFile(path.join(root, file), 'utf8')))
-  const shared = text => {
-    const { name, version, exports, types, engines, dependencies, peerDependencies } = JSON.parse(text.replaceAll('./tracker/web/pkg/', './'))
-    return { name, version, exports, types, engines, dependencies, peerDependencies }
-  }
-  assert.deepEqual(shared(forGit), shared(published))
-})
-
 test('npm install without the native peer gives a package for pages', async () => {
   const folder = await emptyFolder('page')
   await run(folder, command('npm install'), { EASYPEERS_NATIVE: '0', npm_config_cache: path.join(scratch, 'npm-for-pages') })
   await assert.rejects(run(folder, ['node', '-e', "new (require('easypeers'))('topic')"]), /no native peer for Node/)
+  const installed = path.join(folder, 'node_modules/easypeers')
+  const { exports } = JSON.parse(await readFile(path.join(installed, 'package.json'), 'utf8'))
+  for (const [file] of JSON.stringify(exports).matchAll(/(?<=:")\.\/[^"]+/g)) assert.ok(existsSync(path.join(installed, file)), file)
 
   const topic = hex20()
   const site = createServer(async (request, response) => {

@@ -49,33 +49,33 @@ struct File {
 }
 
 macro_rules! files {
-    ($($name:literal $folder:literal $mime:ident),* $(,)?) => {
+    ($($name:literal $path:literal $mime:ident),* $(,)?) => {
         &[$(File {
             name: $name,
             mime: $mime,
-            plain: include_bytes!(concat!("../../web/", $folder, $name)),
+            plain: include_bytes!(concat!("../../web/", $path)),
             gzip: include_bytes!(concat!(env!("OUT_DIR"), "/", $name, ".gz")),
             brotli: include_bytes!(concat!(env!("OUT_DIR"), "/", $name, ".br")),
         }),*]
     };
 }
 
-/// Every file but the page.
+/// Every file but the page, with its path from `tracker/web`.
 const FILES: &[File] = files![
-    "favicon.ico" "" ICON,
-    "style.css" "" CSS,
-    "page.css" "" CSS,
-    "app.js" "dist/" SCRIPT,
-    "editor.js" "dist/" SCRIPT,
-    "licenses.txt" "dist/" TEXT,
-    "easypeers.mjs" "pkg/" SCRIPT,
-    "easypeers.js" "pkg/" SCRIPT,
-    "easypeers-media.mjs" "pkg/" SCRIPT,
-    "easypeers.wasm" "pkg/" WASM,
-    "easypeers.d.ts" "pkg/" TEXT,
-    "check.css" "" CSS,
-    "check.js" "" SCRIPT,
-    "check-probes.js" "" SCRIPT,
+    "favicon.ico" "favicon.ico" ICON,
+    "style.css" "style.css" CSS,
+    "page.css" "page.css" CSS,
+    "app.js" "dist/app.js" SCRIPT,
+    "editor.js" "dist/editor.js" SCRIPT,
+    "licenses.txt" "dist/licenses.txt" TEXT,
+    "easypeers.mjs" "pkg/easypeers.mjs" SCRIPT,
+    "easypeers.js" "pkg/easypeers.js" SCRIPT,
+    "easypeers-media.mjs" "../../peer/js/media.js" SCRIPT,
+    "easypeers.wasm" "pkg/easypeers.wasm" WASM,
+    "easypeers.d.ts" "../../peer/js/easypeers.d.ts" TEXT,
+    "check.css" "check.css" CSS,
+    "check.js" "check.js" SCRIPT,
+    "check-probes.js" "check-probes.js" SCRIPT,
 ];
 
 const PAGE: &str = include_str!("../../web/index.html");

@@ -1,4 +1,7 @@
-import Easypeers from './node.cjs'
-
-export { Easypeers }
-export default Easypeers
+// peer/js/node.mjs
+import Easypeers from "./node.cjs";
+var node_default = Easypeers;
+export {
+  Easypeers,
+  node_default as default
+};
