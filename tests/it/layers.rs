@@ -53,7 +53,8 @@ fn each_part_of_the_tracker_imports_only_parts_below_it() {
             continue;
         }
         let row = row_of.get(part);
-        let row = row.unwrap_or_else(|| panic!("docs/internals/architecture.md has no row for {part}"));
+        let row =
+            row.unwrap_or_else(|| panic!("docs/internals/architecture.md has no row for {part}"));
         let depth = name.iter().filter(|folder| *folder != "mod").count();
         for import in imports(&fs::read_to_string(&file).unwrap(), depth) {
             seen += 1;

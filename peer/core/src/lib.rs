@@ -30,6 +30,8 @@ pub mod members;
 pub mod mesh;
 pub mod message;
 pub mod neighbors;
+#[doc(hidden)]
+pub mod peer;
 pub mod random {
     //! Random choices of a core.
 

@@ -58,6 +58,11 @@ impl Mesh {
         self.neighbors.view()
     }
 
+    /// The links that are up, with the peers at their other ends.
+    pub(crate) fn up_links(&self) -> impl Iterator<Item = (LinkId, PeerId)> {
+        self.neighbors.up_links().map(|(id, link)| (id, link.peer))
+    }
+
     /// Whether there is a link to this member, up or being accepted.
     #[must_use]
     pub fn is_neighbor(&self, peer: PeerId) -> bool {

@@ -11,7 +11,7 @@ use easypeers_proto::wire::item::{Item, ItemKind, MAX_NAME};
 use futures_util::{Stream, StreamExt};
 
 use super::{Easypeers, Events};
-use crate::driver::{AppCommand, Command, Encoded};
+use crate::driver::{AppCommand, Command, Encoded, with_value};
 use crate::event_queue::Wanted;
 use crate::model::{
     AppError, ChannelBatch, ChannelOptions, Event, Payload, Receipt, Received, SendError, within,
@@ -136,7 +136,7 @@ impl<T: Payload> Channel<T> {
     fn encode(&self, value: &T, options: &ChannelOptions) -> Result<Encoded, AppError> {
         let mut item = Item::new(ItemKind::Message, &self.name);
         item.meta = options.checked_meta()?;
-        Encoded::with_value(item, &value.to_value()?)
+        with_value(item, &value.to_value()?)
     }
 }
 

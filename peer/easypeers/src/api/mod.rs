@@ -152,7 +152,7 @@ impl Easypeers {
         let (reply, receipts) = oneshot::channel();
         let told = self.commands.send(Command::FlushDirect { reply }).await;
         told.map_err(|_| SendError::Closed)?;
-        receipts.await.map_err(|_| SendError::Closed)?;
+        receipts.await.map_err(|_| SendError::Closed)??;
         answer.await.map_err(|_| SendError::Closed)?
     }
 

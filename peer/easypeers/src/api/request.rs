@@ -9,7 +9,7 @@ use easypeers_proto::wire::item::{Item, ItemKind, MAX_NAME};
 use futures_util::FutureExt;
 
 use super::Easypeers;
-use crate::driver::{AppCommand, Command, Encoded};
+use crate::driver::{AppCommand, Command, with_value};
 use crate::model::{
     AppError, Handler, LONGEST_REQUEST, Payload, REQUEST_TIMEOUT, Request, RequestError, SendError,
     Target, within,
@@ -142,7 +142,7 @@ impl Easypeers {
         let timeout = timeout.min(LONGEST_REQUEST);
         let mut item = Item::new(ItemKind::Request, name);
         (item.id, item.number) = (self.next_request(), timeout.as_millis() as u64);
-        let (id, message) = (item.id, Encoded::with_value(item, &question.to_value()?)?);
+        let (id, message) = (item.id, with_value(item, &question.to_value()?)?);
         let mut cancel = Cancel(Some((self, id)));
         let answer = self.ask(|reply| {
             Command::App(AppCommand::Request {

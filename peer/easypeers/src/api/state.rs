@@ -193,7 +193,7 @@ impl SharedState {
     fn announce(&self) {
         let states = self.peer.states();
         states.notify();
-        if !std::mem::replace(&mut states.lock().is_driver_called, true) {
+        if !std::mem::replace(&mut states.lock().is_peer_called, true) {
             // With a full queue the driver has a turn anyway, and looks in each.
             let _ = self.peer.tell(Command::App(AppCommand::LookAtStates));
         }

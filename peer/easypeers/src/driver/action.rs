@@ -11,7 +11,6 @@ use easypeers_proto::wire::frame::Addition;
 use easypeers_proto::{OfferId, PeerId};
 
 use super::keyed::KeyedLink;
-use crate::link::framed::Source;
 use crate::model::Message;
 
 /// What a part wants done, in the order in which it returns it.
@@ -21,8 +20,12 @@ pub(super) enum Action {
     Mesh(mesh::Input),
     /// A frame for the mesh that not every peer knows.
     Addition(LinkId, Addition),
-    /// The application waits until a neighbour has its broadcasts.
-    Hurry,
+    /// Sign and publish this message of Easypeers 1.
+    #[cfg_attr(
+        not(feature = "compat"),
+        expect(dead_code, reason = "only a bridge does")
+    )]
+    Bridge(Vec<u8>),
     /// The neighbour has said goodbye.
     Goodbye(LinkId),
     /// An input for the signalling.
@@ -51,7 +54,6 @@ pub(super) enum Action {
         links: Vec<LinkId>,
         frame: Arc<Vec<u8>>,
         class: Class,
-        source: Source,
     },
     /// Give a message to the application.
     Deliver(Message),

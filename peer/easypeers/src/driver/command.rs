@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use easypeers_core::peer::Encoded;
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 use tokio::sync::oneshot;
 
-use super::items::Encoded;
 use crate::model::{Data, IceServer, Receipt, RequestError, SendError, SendOptions, Value};
 
 /// Carries the answer to a command. It may be dropped: the caller may have stopped waiting.
@@ -45,7 +45,7 @@ pub(crate) enum Command {
     },
     /// Answers once every direct message so far has its receipt.
     FlushDirect {
-        reply: Reply<()>,
+        reply: Reply<Result<(), SendError>>,
     },
     Direct {
         to: PeerId,

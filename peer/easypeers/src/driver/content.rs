@@ -1,15 +1,17 @@
 //! The application's data as the content of an envelope, and back.
 
+use easypeers_core::direct::{Delivery, Payload};
 use easypeers_core::message::Signed;
+use easypeers_core::peer;
 use easypeers_proto::crypto::envelope::{Content, Kind};
 
 use crate::model::{Data, Message};
 
-/// How an envelope marks this data.
-pub(super) const fn content(data: &Data) -> Content {
+/// The data as the peer takes it, without a copy.
+pub(super) fn of(data: Data) -> peer::Data {
     match data {
-        Data::Text(_) => Content::Text,
-        Data::Binary(_) => Content::Binary,
+        Data::Text(text) => (Content::Text, text.into()),
+        Data::Binary(bytes) => (Content::Binary, bytes),
     }
 }
 
@@ -35,6 +37,23 @@ pub(super) fn broadcast(signed: &Signed, hops: u8, late: bool, bytes: Vec<u8>) -
     })
 }
 
+/// A direct message as the application gets it.
+pub(super) fn direct(delivery: Delivery) -> Message {
+    Message {
+        id: delivery.id,
+        from: delivery.from,
+        data: match delivery.payload {
+            Payload::Text(text) => text.into(),
+            bytes => bytes.as_bytes().into(),
+        },
+        direct: true,
+        verified: true,
+        hops: delivery.hops.into(),
+        time_ms: delivery.time_ms,
+        late: delivery.is_late,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -42,8 +61,8 @@ mod tests {
     #[test]
     fn data_keeps_its_kind() {
         for data in [Data::from("hello"), Data::from(vec![0xff])] {
-            let bytes = data.as_bytes().to_vec();
-            assert_eq!(to_data(content(&data), bytes), Some(data));
+            let (content, bytes) = of(data.clone());
+            assert_eq!(to_data(content, bytes.to_vec()), Some(data));
         }
         assert_eq!(to_data(Content::Text, vec![0xff]), None);
     }

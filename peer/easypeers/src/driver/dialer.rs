@@ -10,7 +10,6 @@ use easypeers_core::mesh;
 use easypeers_core::session::Credentials;
 use easypeers_core::signal::{AttemptId, Input, Output, Via};
 use easypeers_core::time::Mono;
-use easypeers_proto::wire::description::Hello;
 use easypeers_proto::wire::frame::SignalKind;
 use easypeers_proto::{MessageId, OfferId, PeerId};
 use tokio::sync::{mpsc, watch};
@@ -32,11 +31,6 @@ const ICE_RETRY: Duration = Duration::from_secs(10);
 /// How long the first descriptions wait for the servers that trackers name. Most trackers answer that request as
 /// fast as they accept a WebSocket. When one names servers later, the offers are made again.
 const ICE_PATIENCE: Duration = Duration::from_secs(1);
-
-/// Whether a description says that it is a member's. It proves nothing: AUTH on the link does.
-pub(super) fn is_from_member(sdp: &str) -> bool {
-    matches!(Hello::read(sdp), Ok(Some(_)))
-}
 
 /// What a task of the dialer brings.
 #[derive(Debug)]

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use easypeers_core::broadcast::Arrival;
-use easypeers_core::mesh::{Goodbye, Headline, Input, LinkId, Mesh, Reason, SHORT};
+use easypeers_core::mesh::{Goodbye, Headline, Input, LinkId, Mesh, Reason};
 use easypeers_core::message::Signed;
 use easypeers_core::time::Now;
 use easypeers_proto::PeerId;
@@ -15,7 +15,6 @@ use easypeers_proto::wire::frame::{self, Addition, Chunk, Frame, GoodbyeReason, 
 
 use super::bridged::is_bridged;
 use super::signatures::Signatures;
-use crate::link::framed::Source;
 
 /// What a frame of a neighbour is.
 #[derive(Debug)]
@@ -163,36 +162,6 @@ fn read_chunk(link: LinkId, chunk: Chunk, mesh: &Mesh) -> Read {
         index,
         data,
     })
-}
-
-/// What a frame takes turns with others for; `None` for those that go first.
-pub(super) fn source(frame: &Frame) -> Source {
-    match frame {
-        Frame::Chunk(chunk) => Some(*chunk.message.as_bytes()),
-        Frame::Route(route) if !route.flood => {
-            let is_large = route.sealed.body.len() > SHORT;
-            Some(direct_source(route.sealed.from, is_large))
-        }
-        _ => None,
-    }
-}
-
-/// What a member's direct messages take turns as. A line of chat does not wait for a file of the same sender.
-pub(super) const fn direct_source(from: PeerId, is_large: bool) -> [u8; 20] {
-    let mut source = *from.as_bytes();
-    source[0] ^= is_large as u8;
-    source
-}
-
-/// What our direct messages to a neighbour take turns as. DIRECT frames of one stream share a queue whatever their size, and so
-/// keep their order. Sealed ones do not show their stream.
-pub(super) fn own_source(me: PeerId, stream: u32, takes_frames: bool) -> [u8; 20] {
-    let mut source = direct_source(me, true);
-    let stream = if takes_frames { stream } else { 0 };
-    for (byte, bits) in source[16..].iter_mut().zip(stream.to_be_bytes()) {
-        *byte ^= bits;
-    }
-    source
 }
 
 /// Encodes a frame, once for all links.

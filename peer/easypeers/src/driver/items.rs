@@ -1,46 +1,18 @@
 //! Items of channels and requests as bytes, and the messages of a channel as events.
 
-use std::sync::Arc;
-
+use easypeers_core::peer::{Encoded, Origin};
 use easypeers_proto::wire::item::Item;
-use easypeers_proto::{MessageId, PeerId};
 
 use crate::model::{AppError, ChannelBatch, MAX_MESSAGE, Received, SendError, Value, checked_json};
 
-/// An item that is ready to be sent.
-#[derive(Debug)]
-pub(crate) struct Encoded {
-    /// The stream whose order it keeps.
-    pub(crate) stream: u32,
-    pub(crate) item: Arc<[u8]>,
-}
-
-impl Encoded {
-    pub(super) fn new(item: &Item<'_>) -> Self {
-        Self {
-            stream: item.stream(),
-            item: item.encode().into(),
-        }
-    }
-
-    pub(crate) fn with_value<'a>(mut item: Item<'a>, value: &'a Value) -> Result<Self, AppError> {
-        value.write(&mut item)?;
-        // The first test refuses a huge value before it is copied.
-        let encoded = (item.body.len() <= MAX_MESSAGE).then(|| Self::new(&item));
-        let length = encoded.as_ref().map_or(item.body.len(), |it| it.item.len());
-        let fitting = encoded.filter(|_| length <= MAX_MESSAGE);
-        fitting.ok_or(AppError::Send(SendError::TooLong(length)))
-    }
-}
-
-/// How items arrived.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Origin {
-    /// The broadcast or the direct message that carried them.
-    pub(super) id: MessageId,
-    pub(super) from: PeerId,
-    pub(super) is_direct: bool,
-    pub(super) is_late: bool,
+/// An item with this value, ready to be sent.
+pub(crate) fn with_value<'a>(mut item: Item<'a>, value: &'a Value) -> Result<Encoded, AppError> {
+    value.write(&mut item)?;
+    // The first test refuses a huge value before it is copied.
+    let encoded = (item.body.len() <= MAX_MESSAGE).then(|| Encoded::new(&item));
+    let length = encoded.as_ref().map_or(item.body.len(), |it| it.item.len());
+    let fitting = encoded.filter(|_| length <= MAX_MESSAGE);
+    fitting.ok_or(AppError::Send(SendError::TooLong(length)))
 }
 
 /// Messages of one channel as one event. `None` without any.

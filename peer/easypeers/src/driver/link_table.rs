@@ -78,7 +78,7 @@ impl LinkTable {
         }
     }
 
-    /// Is notified when a neighbour may take more after [`has_room`](Self::has_room) said no.
+    /// Is notified when a neighbour may take more after its outbox had no room.
     pub(super) fn room(&self) -> Arc<Notify> {
         Arc::clone(&self.room)
     }
@@ -264,37 +264,19 @@ impl LinkTable {
         (entries.map(|entry| entry.outbox.hold(class, Arc::clone(frame)))).sum()
     }
 
-    pub(super) fn holds_any(&self) -> bool {
-        self.links.values().any(|entry| entry.outbox.is_held())
+    /// Lets held frames go out.
+    pub(super) fn release(&self, link: LinkId) {
+        self.outbox(link).map(Outbox::release);
     }
 
-    /// Lets held frames go out. Returns whether there were any.
-    pub(super) fn release(&self, link: LinkId) -> bool {
-        (self.links.get(&link)).is_some_and(|entry| entry.outbox.release())
+    pub(super) fn outbox(&self, link: LinkId) -> Option<&Outbox> {
+        self.links.get(&link).map(|entry| &*entry.outbox)
     }
 
     /// Whether broadcasts of our own were dropped for a slow neighbour since the last call.
     pub(super) fn has_lost_own(&self, link: LinkId) -> bool {
         let entry = self.links.get(&link);
         entry.is_some_and(|entry| entry.outbox.has_lost_own())
-    }
-
-    /// Bytes of our own direct messages of a stream that wait for the link to this neighbour; `None` if there is no such link.
-    pub(super) fn waiting_for(&self, peer: PeerId, stream: u32, mesh: &Mesh) -> Option<usize> {
-        let entry = self.links.get(&self.link_to(peer, mesh)?)?;
-        let source = frames::own_source(
-            self.credentials.address,
-            stream,
-            mesh.direct_neighbor(peer).is_some(),
-        );
-        Some(entry.outbox.direct_bytes(source))
-    }
-
-    /// Whether a neighbour takes another broadcast of this size without delay. `None` without a neighbour.
-    pub(super) fn has_room(&self, mesh: &Mesh, size: usize) -> Option<bool> {
-        let up = (self.links.iter()).filter(|(link, _)| mesh.up_peer(**link).is_some());
-        let room = up.map(|(_, entry)| entry.outbox.has_room(size));
-        room.reduce(|some, other| some || other)
     }
 
     /// Closes a link and tells the mesh at once. The neighbour is told the reason, if there is one.
@@ -406,12 +388,6 @@ impl LinkTable {
             (Addition::Capabilities(ours), Some(more)) => (ours | more).into(),
             (frame, _) => frame,
         }
-    }
-
-    /// Whether the link to this neighbour paces direct messages itself.
-    pub(super) fn is_paced(&self, peer: PeerId, mesh: &Mesh) -> bool {
-        let entry = (self.link_to(peer, mesh)).and_then(|link| self.links.get(&link));
-        entry.is_some_and(|entry| entry.outbox.is_paced())
     }
 }
 

@@ -1,41 +1,33 @@
-//! The driver of the pure cores: a task that owns a peer's mesh, signalling and links, and feeds them
-//! with what links, trackers, timers and the application bring.
+//! The driver: a task that runs a pure [`Peer`](easypeers_core::peer::Peer). It moves bytes, timers and calls, and holds no rule
+//! of the protocol.
 //!
 //! Each part is a struct that owns its fields. What it wants from the others it returns as a value,
 //! an [`Action`](action::Action), and the loop carries that out.
 //!
 //! - `run_loop`: one membership of one swarm: its parts and the loop that runs them.
-//! - `link_table`: the links. `pacer`: when frames go out that may share a packet. `frames`: what
-//!   arrives on links as checked inputs for the mesh. `signatures`: checks that can wait.
+//! - `link_table`: the links. `frames`: what arrives on links as checked inputs. `signatures`: checks that can wait.
 //! - `dialer`: offers, answers and new connections. `keyed` gives each its topic key. `ice_list`: their servers.
-//! - `signer`: signs what this peer sends.
-//! - `sender`: broadcasts of this peer. `content`: the application's data as content of envelopes.
-//! - `direct`: the callers that wait for receipts of direct messages.
-//! - `items`: what channels and requests send. `requests`: those that wait, and those that handlers work on.
-//!   `early`: items that wait for the `join` of their sender.
+//! - `calls`: the callers that wait. `handlers`: the tasks that answer requests.
+//! - `content`, `items`: the application's data as messages and items, and back.
 //! - `report`: the view, events and counts. `tracker_status`: the state in words.
 //! - `bridged`: messages of Easypeers 1 in the mesh. `v1_bridge`: links to peers of Easypeers 1. Only
 //!   this module depends on the feature `compat`.
 
 mod action;
 mod bridged;
+mod calls;
 mod command;
 mod content;
 mod dialer;
-mod direct;
-mod early;
 mod frames;
+mod handlers;
 mod ice_list;
 mod items;
 mod keyed;
 mod link_table;
-mod pacer;
 mod report;
-mod requests;
 mod run_loop;
-mod sender;
 mod signatures;
-mod signer;
 #[cfg(test)]
 mod tests;
 mod tracker_status;
@@ -53,7 +45,8 @@ use easypeers_proto::{InfoHash, PeerId};
 use tokio::sync::mpsc;
 
 pub(crate) use command::{AppCommand, Change, Command};
-pub(crate) use items::Encoded;
+pub(crate) use easypeers_core::peer::Encoded;
+pub(crate) use items::with_value;
 
 use crate::event_queue::EventSender;
 use crate::link::{LinkOptions, Transport};

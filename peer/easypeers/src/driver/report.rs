@@ -3,7 +3,6 @@
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
-use easypeers_core::members::Census;
 use easypeers_core::mesh::Counters;
 use easypeers_core::session::SessionError;
 use easypeers_core::time::Mono;
@@ -152,8 +151,8 @@ impl Report {
         self.trackers.members()
     }
 
-    pub(super) fn census(&self, is_linked: bool) -> Census {
-        self.trackers.census(is_linked)
+    pub(super) fn census(&self) -> (Option<usize>, bool) {
+        self.trackers.census()
     }
 
     pub(super) fn is_lost(&self, tracker: TrackerId) -> bool {

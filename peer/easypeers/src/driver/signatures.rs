@@ -60,17 +60,20 @@ impl Signatures {
 
 #[cfg(test)]
 mod tests {
+    use easypeers_core::peer::{Ed25519, Signer};
     use easypeers_proto::crypto::Identity;
     use easypeers_proto::crypto::envelope::{Content, Kind};
 
-    use super::super::signer::Signer;
     use super::*;
-    use crate::rt::Clock;
 
     #[test]
     fn a_false_signature_is_found_however_many_messages_came_since() {
-        let mut signer = Signer::new(Arc::new(Identity::from_seed(&[1; 32])), Clock::start());
-        let good = signer.sign(Kind::Broadcast, Content::Text, b"hello");
+        let mut signer = Signer::new(
+            Arc::new(Identity::from_seed(&[1; 32])),
+            1,
+            Box::new(Ed25519),
+        );
+        let good = signer.sign(1, Kind::Broadcast, Content::Text, b"hello");
         let good = Arc::new(good.unwrap());
         let mut bytes = good.bytes.to_vec();
         *bytes.last_mut().unwrap() ^= 1;

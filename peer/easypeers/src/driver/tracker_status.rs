@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use easypeers_core::members::Census;
 use easypeers_proto::tracker::server::PEER_ID_IN_USE;
 
 use crate::model::{State, Status, TrackerInfo, TrackerUrl};
@@ -169,14 +168,11 @@ impl TrackerStatus {
         Some(usize::try_from(others).unwrap_or(usize::MAX))
     }
 
-    pub(super) fn census(&self, is_linked: bool) -> Census {
+    /// The other members, and whether every tracker has answered or failed.
+    pub(super) fn census(&self) -> (Option<usize>, bool) {
         let has_ended =
             |it: &Known| it.members.is_some() || it.lost.is_some() || it.failure.is_some();
-        Census {
-            others: self.others(),
-            is_complete: self.all.iter().all(has_ended),
-            is_linked,
-        }
+        (self.others(), self.all.iter().all(has_ended))
     }
 
     /// The most pressing part of the reason, as a word.

@@ -15,7 +15,7 @@ use super::states::States;
 use crate::files::Files;
 
 /// Requests that wait for their answers at once, and requests that handlers work on at once.
-pub const MAX_REQUESTS: usize = 1024;
+pub const MAX_REQUESTS: usize = easypeers_core::peer::MAX_REQUESTS;
 
 /// How long a request waits for its answer by default.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);

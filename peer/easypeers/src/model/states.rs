@@ -1,50 +1,30 @@
 //! The shared states of a peer, which the application and the driver both read and write. They outlast memberships.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::MutexGuard;
 
-use easypeers_core::state::Tables;
+use easypeers_core::peer::{Documents, SharedDocuments};
 use tokio::sync::Notify;
 
 use super::app::checked_json;
 
 #[derive(Debug)]
-pub(crate) struct Replica {
-    pub(crate) tables: Tables,
-    /// The application has opened a state.
-    pub(crate) is_open: bool,
-    pub(crate) is_loaded: bool,
-    /// The peer has ended, so a write would reach nobody.
-    pub(crate) is_closed: bool,
-    /// A command is on its way that makes the driver look. One is enough for a burst of writes.
-    pub(crate) is_driver_called: bool,
-}
-
-#[derive(Debug)]
 pub(crate) struct States {
-    replica: Mutex<Replica>,
+    pub(crate) documents: SharedDocuments,
     changed: Notify,
 }
 
 impl Default for States {
     fn default() -> Self {
-        let replica = Replica {
-            tables: Tables::new(|text| checked_json(text).is_ok()),
-            is_open: false,
-            is_loaded: false,
-            is_closed: false,
-            is_driver_called: false,
-        };
         Self {
-            replica: Mutex::new(replica),
+            documents: SharedDocuments::new(|text| checked_json(text).is_ok()),
             changed: Notify::new(),
         }
     }
 }
 
 impl States {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Replica> {
-        // Nothing panics while it holds the lock.
-        self.replica.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Documents> {
+        self.documents.lock()
     }
 
     /// Call it after a change, to wake [`until`](Self::until).
@@ -64,7 +44,10 @@ impl States {
     }
 
     /// Waits until `look` finds something. `None` if the peer ends first. Nothing is lost if the future is dropped.
-    pub(crate) async fn until<T>(&self, mut look: impl FnMut(&Replica) -> Option<T>) -> Option<T> {
+    pub(crate) async fn until<T>(
+        &self,
+        mut look: impl FnMut(&Documents) -> Option<T>,
+    ) -> Option<T> {
         loop {
             let changed = self.changed.notified();
             {

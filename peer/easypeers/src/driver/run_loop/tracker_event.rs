@@ -1,25 +1,26 @@
 //! Handles the events of trackers, and tells trackers how many links are missing.
 
-use easypeers_core::mesh::Input;
+use easypeers_core::peer::is_from_member;
 use easypeers_core::session::SessionError;
 use easypeers_core::signal::{self, Via};
 
 use super::Membership;
-use crate::driver::dialer;
 use crate::tracker::{Deficit, TrackerEvent};
 
 impl Membership {
     pub(super) fn on_tracker(&mut self, event: TrackerEvent) {
         if self.is_useless(&event) {
-            self.report.on_refused(SessionError::NoCommonExtension);
+            self.io.report.on_refused(SessionError::NoCommonExtension);
             return self.tell_status();
         }
-        let was_connected = self.report.is_connected(event.tracker());
-        let was_lost = self.report.is_lost(event.tracker());
-        self.report.on_tracker(&event);
-        while let Some((tracker, is_redundant)) = self.report.next_redundant() {
+        let was_connected = self.io.report.is_connected(event.tracker());
+        let was_lost = self.io.report.is_lost(event.tracker());
+        self.io.report.on_tracker(&event);
+        while let Some((tracker, is_redundant)) = self.io.report.next_redundant() {
             self.trackers.set_redundant(tracker, is_redundant);
         }
+        let (others, is_complete) = self.io.report.census();
+        self.peer.set_census(others, is_complete);
         let via = Via::Tracker(event.tracker());
         match event {
             TrackerEvent::Connected(tracker) => {
@@ -32,27 +33,24 @@ impl Membership {
                 tracing::info!(tracker = tracker.index(), %error, "tracker lost");
                 self.tell_signal(signal::Input::TrackerLost(tracker));
                 // When the links are lost as well, this device may have changed networks.
-                if was_connected && self.mesh.neighbors().count() == 0 {
+                if was_connected && self.peer.mesh().neighbors().count() == 0 {
                     self.tell_signal(signal::Input::OffersOutdated);
                 }
             }
             TrackerEvent::Failure { tracker, reason } => {
                 tracing::warn!(tracker = tracker.index(), %reason, "tracker refused");
             }
-            TrackerEvent::Due(tracker) => self.tell_signal(signal::Input::Due {
-                tracker,
-                offers_to_publish: self.mesh.offers_to_publish(),
-                open_links: self.mesh.neighbors().count(),
-            }),
+            TrackerEvent::Due(tracker) => {
+                (self.peer).on_announce_due(self.clock.both(), tracker, &self.io);
+            }
             TrackerEvent::Announced {
                 tracker,
                 complete,
                 incomplete,
             } => {
                 let size = complete.saturating_add(incomplete) as usize;
-                self.tell_mesh(Input::SwarmSize(size));
+                (self.peer).on_swarm_size(self.clock.both(), tracker, size, &self.io);
                 self.tell_trackers_need();
-                self.tell_signal(signal::Input::SwarmSize { tracker, size });
             }
             TrackerEvent::Offer {
                 peer,
@@ -64,7 +62,7 @@ impl Membership {
                 peer,
                 offer_id,
                 sdp,
-                acceptable_links: self.mesh.acceptable_links(),
+                acceptable_links: self.peer.mesh().acceptable_links(),
             }),
             TrackerEvent::Answer {
                 peer,
@@ -85,7 +83,7 @@ impl Membership {
     fn is_useless(&self, event: &TrackerEvent) -> bool {
         match event {
             TrackerEvent::Offer { sdp, .. } | TrackerEvent::Answer { sdp, .. } => {
-                !self.credentials.accepts_v1 && !dialer::is_from_member(sdp)
+                !self.credentials.accepts_v1 && !is_from_member(sdp)
             }
             _ => false,
         }
@@ -93,10 +91,10 @@ impl Membership {
 
     /// How many links are missing decides how soon trackers are asked for more.
     pub(super) fn tell_trackers_need(&self) {
-        let links = self.mesh.neighbors().count();
+        let links = self.peer.mesh().neighbors().count();
         // Trackers may know different numbers of members. The largest decides.
-        let members = self.report.members().unwrap_or(0) as usize;
-        let deficit = Deficit::new(links, self.mesh.max_peers(), members);
+        let members = self.io.report.members().unwrap_or(0) as usize;
+        let deficit = Deficit::new(links, self.peer.mesh().max_peers(), members);
         self.trackers.set_deficit(deficit);
     }
 }

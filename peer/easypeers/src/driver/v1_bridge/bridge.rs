@@ -34,7 +34,6 @@ use tokio::sync::mpsc;
 use crate::driver::action::{Action, Count};
 use crate::driver::bridged::{self, FRACTION, is_from_bridge, v1_payload};
 use crate::driver::command::Reply;
-use crate::driver::signer::Signer;
 use crate::model::{Data, Options, Receipt, SendError};
 use crate::rt::{self, Clock};
 use certificates::Work;
@@ -194,12 +193,9 @@ impl V1Bridge {
         done: Done,
         v1_links: &[(LinkId, PeerId)],
         knows: impl Fn(&MessageId) -> bool,
-        signer: &mut Signer,
     ) -> Vec<Action> {
         match done {
-            Done::Checked { link, payload } => {
-                self.on_checked(link, &payload, v1_links, knows, signer)
-            }
+            Done::Checked { link, payload } => self.on_checked(link, &payload, v1_links, knows),
             // The link stays: v1 peers do the same.
             Done::Refused { link } => {
                 tracing::debug!(link = link.0, "refused");
@@ -216,7 +212,6 @@ impl V1Bridge {
         payload: &[u8],
         v1_links: &[(LinkId, PeerId)],
         knows: impl Fn(&MessageId) -> bool,
-        signer: &mut Signer,
     ) -> Vec<Action> {
         let Ok(read) = message::Message::decode(payload) else {
             return Vec::new();
@@ -240,12 +235,7 @@ impl V1Bridge {
         }
         actions.extend(self.forward(Some(link), &read, v1_links));
         let body = [id.as_bytes().as_slice(), payload].concat();
-        let signed = signer.sign(Kind::Bridged, Content::Binary, &body);
-        actions.push(signed.map_or(Action::Count(Count::Dropped(1)), |signed| {
-            let message = Arc::new(signed);
-            let chunks = Vec::new();
-            Action::Mesh(Input::Publish { message, chunks })
-        }));
+        actions.push(Action::Bridge(body));
         actions
     }
 
@@ -293,7 +283,6 @@ impl V1Bridge {
             links,
             frame: payload.into(),
             class: Class::Forwarded,
-            source: None,
         })
     }
 
@@ -438,7 +427,6 @@ fn made(done: Done) -> Option<Action> {
         links,
         frame: payload,
         class,
-        source: None,
     })
 }
 

@@ -15,7 +15,6 @@ use easypeers_proto::{MessageId, PeerId};
 
 use crate::driver::action::Action;
 use crate::driver::command::Reply;
-use crate::driver::signer::Signer;
 use crate::model::{Data, Options, Receipt, SendError};
 use crate::rt::Clock;
 
@@ -76,7 +75,6 @@ impl V1Bridge {
         _done: Done,
         _v1_links: &[(LinkId, PeerId)],
         _knows: impl Fn(&MessageId) -> bool,
-        _signer: &mut Signer,
     ) -> Vec<Action> {
         match self.0 {}
     }

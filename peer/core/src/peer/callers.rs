@@ -1,17 +1,12 @@
-//! Who waits for the receipts of direct messages, and what the core delivers as messages of the API.
+//! Who waits for the receipts of direct messages.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use easypeers_core::direct::{Delivery, Outcome, Payload, Ticket};
-use easypeers_core::map::Map;
 use easypeers_proto::PeerId;
 
-use super::command::Reply;
-use super::items::Encoded;
-use crate::model::{Data, Message, Receipt, SendError};
-
-pub(super) type Answer = Reply<Result<Receipt, SendError>>;
+use super::interface::{Answer, Call, Encoded, Output};
+use crate::direct::Ticket;
+use crate::map::Map;
 
 /// A receiver, a stream, and a key of which only the newest message counts.
 pub(super) type LatestKey = (PeerId, u32, String);
@@ -24,16 +19,16 @@ const IN_FLIGHT: usize = 8;
 struct Latest {
     in_flight: usize,
     /// The newest one that waits for its turn, with its caller and those of the messages that it replaced.
-    waiting: Option<(Encoded, Vec<Answer>)>,
+    waiting: Option<(Encoded, Vec<Call>)>,
 }
 
 /// Who wants the receipt of a message.
 #[derive(Debug)]
 pub(super) enum Waiter {
     Nobody,
-    Caller(Answer),
+    Caller(Call),
     /// The callers of a message with a key, and of those that it replaced.
-    Latest(LatestKey, Vec<Answer>),
+    Latest(LatestKey, Vec<Call>),
     /// The request with this id.
     Request(u64),
 }
@@ -44,7 +39,7 @@ struct Flush {
     last: Ticket,
     /// Messages with a key were waiting behind those, and have no ticket yet.
     has_more: bool,
-    caller: Reply<()>,
+    caller: Call,
 }
 
 #[derive(Debug, Default)]
@@ -71,7 +66,7 @@ impl Callers {
         &mut self,
         key: LatestKey,
         message: Encoded,
-        caller: Answer,
+        caller: Call,
     ) -> Option<(Encoded, Waiter)> {
         let mut latest = self.latest.remove(&key).unwrap_or_default();
         let mut callers = latest.waiting.take().map_or_else(Vec::new, |(_, it)| it);
@@ -83,13 +78,13 @@ impl Callers {
     /// A message with this key has ended. Returns the one that has waited for it.
     pub(super) fn next_latest(&mut self, key: LatestKey) -> Option<(Encoded, Waiter)> {
         let mut latest = self.latest.remove(&key)?;
-        latest.in_flight -= 1;
+        latest.in_flight = latest.in_flight.saturating_sub(1);
         self.advance_latest(key, latest)
     }
 
     fn advance_latest(&mut self, key: LatestKey, mut latest: Latest) -> Option<(Encoded, Waiter)> {
         let next = latest.waiting.take_if(|_| latest.in_flight < IN_FLIGHT);
-        latest.in_flight += usize::from(next.is_some());
+        latest.in_flight = latest.in_flight.saturating_add(next.is_some().into());
         if latest.in_flight > 0 {
             self.latest.insert(key.clone(), latest);
         }
@@ -97,16 +92,14 @@ impl Callers {
     }
 
     /// Answers once every message so far has its receipt.
-    pub(super) fn flush(&mut self, caller: Reply<()>) {
+    pub(super) fn flush(&mut self, caller: Call, out: &mut VecDeque<Output>) {
         let has_more = self.latest.values().any(|it| it.waiting.is_some());
-        self.wait_for_all(has_more, caller);
+        self.wait_for_all(has_more, caller, out);
     }
 
-    fn wait_for_all(&mut self, has_more: bool, caller: Reply<()>) {
+    fn wait_for_all(&mut self, has_more: bool, caller: Call, out: &mut VecDeque<Output>) {
         let Some(&(last, _)) = self.waiters.back() else {
-            // The caller may have stopped waiting.
-            let _ = caller.send(());
-            return;
+            return out.push_back(Output::Answer(caller, Ok(Answer::Flushed)));
         };
         self.flushes.push_back(Flush {
             last,
@@ -116,52 +109,16 @@ impl Callers {
     }
 
     /// Answers the flushes whose messages have all ended.
-    pub(super) fn answer_flushes(&mut self) {
+    pub(super) fn answer_flushes(&mut self, out: &mut VecDeque<Output>) {
         let oldest = self.waiters.front().map(|(ticket, _)| *ticket);
         let is_done = |flush: &Flush| oldest.is_none_or(|oldest| flush.last < oldest);
         let done = self.flushes.partition_point(is_done);
         for flush in self.flushes.drain(..done).collect::<Vec<_>>() {
             if flush.has_more {
-                self.wait_for_all(false, flush.caller);
+                self.wait_for_all(false, flush.caller, out);
             } else {
-                let _ = flush.caller.send(());
+                out.push_back(Output::Answer(flush.caller, Ok(Answer::Flushed)));
             }
         }
-    }
-}
-
-pub(super) const fn receipt(outcome: Outcome) -> Receipt {
-    match outcome {
-        Outcome::Delivered { hops, rtt } => Receipt::Delivered {
-            hops: hops as u32,
-            rtt,
-        },
-        Outcome::Unreachable => Receipt::Unreachable,
-        _ => Receipt::Timeout,
-    }
-}
-
-/// The bytes of a message, without a copy.
-pub(super) fn bytes(data: Data) -> Arc<[u8]> {
-    match data {
-        Data::Text(text) => text.into(),
-        Data::Binary(bytes) => bytes,
-    }
-}
-
-/// A direct message as the application gets it.
-pub(super) fn message(delivery: Delivery) -> Message {
-    Message {
-        id: delivery.id,
-        from: delivery.from,
-        data: match delivery.payload {
-            Payload::Text(text) => text.into(),
-            bytes => bytes.as_bytes().into(),
-        },
-        direct: true,
-        verified: true,
-        hops: delivery.hops.into(),
-        time_ms: delivery.time_ms,
-        late: delivery.is_late,
     }
 }

@@ -5,11 +5,15 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use easypeers_core::time::Mono;
+use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::crypto::place::Lane;
 
-use super::{Answer, Flushed, WHOLE, answer};
-use crate::model::{Data, MAX_MESSAGE, SendError};
+use crate::direct::MAX_MESSAGE;
+use crate::peer::interface::{Call, Data, Failure};
+use crate::time::Mono;
+
+/// Largest broadcast that travels in one message; the size of a piece of a larger one.
+pub(super) const WHOLE: usize = easypeers_proto::crypto::manifest::CHUNK;
 
 /// Bytes that wait: four of the largest messages.
 const BYTES: usize = 4 * MAX_MESSAGE;
@@ -28,12 +32,12 @@ pub(super) struct Queued {
     pub(super) lane: Lane,
     /// A newer message with the same key takes its place.
     pub(super) latest: Option<String>,
-    pub(super) callers: Vec<Answer>,
+    pub(super) callers: Vec<Call>,
 }
 
 impl Queued {
     pub(super) fn size(&self) -> usize {
-        self.data.as_bytes().len()
+        self.data.1.len()
     }
 
     fn weight(&self) -> usize {
@@ -51,7 +55,7 @@ impl Queued {
 pub(super) enum Waiting {
     Message(Queued),
     /// Somebody wants to know when everything before it has arrived.
-    Flush(Flushed),
+    Flush(Call),
 }
 
 impl Waiting {
@@ -76,7 +80,7 @@ pub(super) struct Queue {
 
 impl Queue {
     /// Queues a message, or lets it take the place of one with its key.
-    pub(super) fn push(&mut self, new: Queued) {
+    pub(super) fn push(&mut self, new: Queued) -> Result<(), Failure> {
         let all = self.parked.iter_mut().chain(&mut self.waiting);
         let same = all.take_while(|_| new.latest.is_some());
         let older = same
@@ -87,26 +91,27 @@ impl Queue {
             .find(|old| {
                 (old.lane, &old.latest) == (new.lane, &new.latest) && old.callers.len() < CALLERS
             });
-        let bytes = self.bytes - older.as_ref().map_or(0, |old| old.weight()) + new.weight();
+        let replaced = older.as_ref().map_or(0, |old| old.weight());
+        let bytes = (self.bytes.saturating_sub(replaced)).saturating_add(new.weight());
         if bytes > BYTES {
-            let error = if new.size() > LEAST_BYTES {
-                SendError::Busy
-            } else {
-                SendError::TooFast
-            };
-            return answer(new.callers, &Err(error));
+            return Err(match new.size() > LEAST_BYTES {
+                true => Failure::Busy,
+                false => Failure::TooFast,
+            });
         }
         self.bytes = bytes;
         if let Some(old) = older {
             old.data = new.data;
-            return old.callers.extend(new.callers);
+            old.callers.extend(new.callers);
+        } else {
+            self.apart = self.apart.saturating_add(new.is_apart().into());
+            self.waiting.push_back(Waiting::Message(new));
         }
-        self.apart += usize::from(new.is_apart());
-        self.waiting.push_back(Waiting::Message(new));
+        Ok(())
     }
 
-    pub(super) fn push_flush(&mut self, reply: Flushed) {
-        self.waiting.push_back(Waiting::Flush(reply));
+    pub(super) fn push_flush(&mut self, call: Call) {
+        self.waiting.push_back(Waiting::Flush(call));
     }
 
     /// The first in line, if that is a message.
@@ -115,8 +120,8 @@ impl Queue {
     }
 
     fn forget(&mut self, message: &Queued) {
-        self.bytes -= message.weight();
-        self.apart -= usize::from(message.is_apart());
+        self.bytes = self.bytes.saturating_sub(message.weight());
+        self.apart = self.apart.saturating_sub(message.is_apart().into());
     }
 
     pub(super) fn pop(&mut self) -> Option<Waiting> {
@@ -132,19 +137,19 @@ impl Queue {
         if first.lane == Lane::PLAIN || first.latest.is_some() || first.size() > WHOLE {
             return;
         }
-        let mut bytes = first.data.as_bytes().to_vec();
+        let mut bytes = first.data.1.to_vec();
         let mut passed = Vec::new();
         while self.apart > 0
             && let Some(waiting) = self.waiting.pop_front()
         {
             match waiting {
                 Waiting::Message(next) if next.lane == first.lane && next.latest.is_none() => {
-                    if bytes.len() + next.size() > WHOLE {
+                    if bytes.len().saturating_add(next.size()) > WHOLE {
                         passed.push(Waiting::Message(next));
                         break;
                     }
                     self.forget(&next);
-                    bytes.extend_from_slice(next.data.as_bytes());
+                    bytes.extend_from_slice(&next.data.1);
                     first.callers.extend(next.callers);
                 }
                 other => passed.push(other),
@@ -153,7 +158,7 @@ impl Queue {
         for waiting in passed.into_iter().rev() {
             self.waiting.push_front(waiting);
         }
-        first.data = bytes.into();
+        first.data = (Content::Binary, bytes.into());
     }
 
     /// Moves a small message to the front that follows none of those before it. Returns whether there was one.
@@ -195,7 +200,7 @@ impl Queue {
         &mut self,
         now: Mono,
         end: impl Fn(&Queued) -> Mono,
-        error: impl Fn() -> SendError,
+        mut fail: impl FnMut(Vec<Call>),
     ) -> Option<Mono> {
         loop {
             match self.parked.pop_front()? {
@@ -206,7 +211,7 @@ impl Queue {
                 }
                 Waiting::Message(message) => {
                     self.forget(&message);
-                    answer(message.callers, &Err(error()));
+                    fail(message.callers);
                 }
                 // What was before it has left, so its place among the others does not matter.
                 flush @ Waiting::Flush(_) => self.waiting.push_front(flush),

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use easypeers_core::time::Mono;
 use easypeers_proto::PeerId;
 
-use super::items::Origin;
-use crate::model::MAX_MESSAGE;
+use super::interface::Origin;
+use crate::direct::MAX_MESSAGE;
+use crate::time::Mono;
 
 /// Time for a record to arrive. It never does from an author in the history, or across peers without a member list.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -39,7 +39,7 @@ impl Early {
     pub(super) fn hold(&mut self, now: Mono, origin: Origin, items: &[u8], is_gone: bool) -> bool {
         let bytes: usize = self.held.iter().map(|it| it.items.len()).sum();
         let may_wait = self.held.len() < MESSAGES
-            && bytes + items.len() <= MAX_MESSAGE
+            && bytes.saturating_add(items.len()) <= MAX_MESSAGE
             && !self.strangers.contains(&origin.from);
         if may_wait {
             self.held.push(Held {

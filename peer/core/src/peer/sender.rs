@@ -5,35 +5,24 @@
 
 mod queue;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_core::mesh::{Input, Mesh};
-use easypeers_core::message::Signed;
-use easypeers_core::time::Mono;
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::crypto::manifest::{CHUNK, HASH_LEN, Manifest};
 use easypeers_proto::crypto::place::Lane;
-use tokio::sync::mpsc;
 
-use super::action::{Action, Count};
-use super::command::Reply;
-use super::content::content;
+use super::interface::{Answer, Call, Data, Failure};
 use super::signer::Signer;
-use crate::model::{Data, SendError};
-use crate::rt;
-use queue::{Queue, Queued, Waiting};
-
-/// Largest broadcast that travels in one message; the size of a piece of a larger one.
-const WHOLE: usize = CHUNK;
+use crate::mesh::Mesh;
+use crate::message::Signed;
+use crate::time::{Mono, Now};
+use queue::{Queue, Queued, WHOLE, Waiting};
 
 /// The kind of the extension that carries the items of channels.
-pub(super) const CHANNEL: u8 = 7;
-
-/// Why items of channels cannot be sent.
-pub(super) const NO_CHANNELS: &str = "all neighbours run a release without channels";
+pub const CHANNEL: u8 = 7;
 
 /// Between two looks whether the mesh has room for a large broadcast.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
@@ -47,43 +36,43 @@ const NO_LINK: Duration = Duration::from_secs(10);
 /// Time without progress after which messages count as lost.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-type Answer = Reply<Result<MessageId, SendError>>;
-type Flushed = Reply<Result<(), SendError>>;
-
 /// Bytes that a broadcast of this size sends to neighbours unasked: itself, or the hashes of its pieces.
 const fn unasked(size: usize) -> usize {
     if size <= WHOLE {
         size
     } else {
-        size.div_ceil(CHUNK) * HASH_LEN
+        size.div_ceil(CHUNK).saturating_mul(HASH_LEN)
     }
 }
 
 /// A large broadcast, cut and hashed.
 #[derive(Debug)]
-pub(super) struct Pieces {
+pub struct Pieces {
     content: Content,
     manifest: Vec<u8>,
     chunks: Vec<Arc<[u8]>>,
 }
 
 impl Pieces {
-    fn new(data: &Data) -> Self {
-        let bytes = data.as_bytes();
+    #[must_use]
+    pub fn new((content, bytes): &Data) -> Self {
         Self {
-            content: content(data),
+            content: *content,
             manifest: Manifest::encode(bytes),
             chunks: bytes.chunks(CHUNK).map(Arc::from).collect(),
         }
     }
 }
 
-/// Why this peer has no link.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Unlinked<'a> {
-    pub(super) reason: &'a str,
-    /// No other member is known, and the trackers count none.
-    pub(super) is_alone: bool,
+/// What the sender wants done or known.
+#[derive(Debug)]
+pub(super) enum Event {
+    /// A message for the mesh, with its pieces.
+    Publish(Arc<Signed>, Vec<Arc<[u8]>>),
+    /// The application waits until a neighbour has its broadcasts.
+    Hurry,
+    Cut(Data),
+    Answer(Call, Result<Answer, Failure>),
 }
 
 /// The broadcast that the mesh has not sent yet.
@@ -93,24 +82,21 @@ struct Current {
     id: Option<MessageId>,
     lane: Lane,
     latest: Option<String>,
-    callers: Vec<Answer>,
+    callers: Vec<Call>,
 }
 
-fn answer(callers: Vec<Answer>, result: &Result<MessageId, SendError>) {
-    for caller in callers {
-        // The caller may have stopped waiting.
-        let _ = caller.send(result.clone());
-    }
+fn answer(out: &mut VecDeque<Event>, calls: Vec<Call>, result: &Result<MessageId, Failure>) {
+    let answer = |call| Event::Answer(call, result.clone().map(Answer::Sent));
+    out.extend(calls.into_iter().map(answer));
 }
 
 /// Broadcasts of this peer that are not sent yet.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Sender {
     queue: Queue,
     current: Option<Current>,
     /// Messages that are to arrive at a neighbour, and who wants to know.
-    flushes: Vec<(Vec<MessageId>, Flushed)>,
-    pieces: mpsc::Sender<Pieces>,
+    flushes: Vec<(Vec<MessageId>, Call)>,
     /// The last broadcast passed others, so it is their turn.
     has_passed: bool,
     /// When there was a link last.
@@ -120,25 +106,12 @@ pub(super) struct Sender {
     had_channels: Mono,
     /// When [`next`](Self::next) may have something to do without anything else happening.
     due: Option<Mono>,
+    out: VecDeque<Event>,
 }
 
 impl Sender {
-    /// The receiver gets what [`on_pieces`](Self::on_pieces) takes.
-    pub(super) fn new() -> (Self, mpsc::Receiver<Pieces>) {
-        // One broadcast is cut at a time.
-        let (pieces, cut) = mpsc::channel(1);
-        let sender = Self {
-            queue: Queue::default(),
-            current: None,
-            flushes: Vec::new(),
-            pieces,
-            has_passed: false,
-            linked: Mono::ZERO,
-            uses_channels: false,
-            had_channels: Mono::ZERO,
-            due: None,
-        };
-        (sender, cut)
+    pub(super) fn poll_event(&mut self) -> Option<Event> {
+        self.out.pop_front()
     }
 
     pub(super) const fn deadline(&self) -> Option<Mono> {
@@ -153,16 +126,17 @@ impl Sender {
         data: Data,
         lane: Lane,
         latest: Option<String>,
-        caller: Answer,
+        call: Call,
     ) {
         self.uses_channels |= lane != Lane::PLAIN;
-        self.queue.push(Queued {
+        let pushed = self.queue.push(Queued {
             data,
             since: now,
             lane,
             latest,
-            callers: vec![caller],
+            callers: vec![call],
         });
+        (self.out).extend(pushed.err().map(|why| Event::Answer(call, Err(why))));
     }
 
     /// Whether the application uses channels, and no neighbour takes them.
@@ -171,20 +145,22 @@ impl Sender {
     }
 
     /// Answers once a neighbour has all broadcasts so far, or none of them makes progress.
-    pub(super) fn flush(&mut self, reply: Flushed) {
-        self.queue.push_flush(reply);
+    pub(super) fn flush(&mut self, call: Call) {
+        self.queue.push_flush(call);
     }
 
-    /// The next broadcast for the mesh, if it has sent the one before. `has_room` says whether a neighbour would take
-    /// this many bytes now, and is `None` if this peer has no neighbour.
+    /// Gives the mesh the next broadcast, if it has sent the one before, and returns whether more may follow. `has_room` says
+    /// whether a neighbour would take this many bytes now, and is `None` if this peer has no neighbour. `is_alone`: no other
+    /// member is known, and the trackers count none.
     pub(super) fn next(
         &mut self,
-        now: Mono,
+        clocks: Now,
         mesh: &Mesh,
         has_room: impl Fn(usize) -> Option<bool>,
-        unlinked: Unlinked<'_>,
+        is_alone: bool,
         signer: &mut Signer,
-    ) -> Vec<Action> {
+    ) -> bool {
+        let now = clocks.mono;
         self.due = None;
         let is_linked = has_room(0).is_some();
         if is_linked {
@@ -197,31 +173,31 @@ impl Sender {
             self.had_channels = now;
         }
         self.expire_parked(now);
-        let actions = self.next_in_line(now, mesh, has_room, unlinked, signer);
+        let is_sent = self.next_in_line(clocks, mesh, has_room, is_alone, signer);
         // More may have been set aside since.
         let parked = self.expire_parked(now);
         self.due = self.due.into_iter().chain(parked).min();
-        actions
+        is_sent
     }
 
     fn expire_parked(&mut self, now: Mono) -> Option<Mono> {
         let end = |item: &Queued| self.had_channels.max(item.since) + NO_LINK;
-        let error = || SendError::NotConnected(NO_CHANNELS.to_owned());
-        self.queue.expire_parked(now, end, error)
+        let fail = |calls| answer(&mut self.out, calls, &Err(Failure::NoChannels));
+        self.queue.expire_parked(now, end, fail)
     }
 
     fn next_in_line(
         &mut self,
-        now: Mono,
+        clocks: Now,
         mesh: &Mesh,
         has_room: impl Fn(usize) -> Option<bool>,
-        unlinked: Unlinked<'_>,
+        is_alone: bool,
         signer: &mut Signer,
-    ) -> Vec<Action> {
-        let is_linked = has_room(0).is_some();
+    ) -> bool {
+        let (now, is_linked) = (clocks.mono, has_room(0).is_some());
         let lacks_room = |first: &Queued| first.size() > WHOLE && !mesh.has_room(now, first.size());
         // The first person in a room is no error. Plain broadcasts wait for a link all the same, as they were released.
-        let is_for_nobody = |first: &Queued| unlinked.is_alone && first.lane != Lane::PLAIN;
+        let is_for_nobody = |first: &Queued| is_alone && first.lane != Lane::PLAIN;
         while self.current.is_none() {
             if let Some(first) = self.queue.front()
                 && has_room(0) == Some(true)
@@ -254,18 +230,18 @@ impl Sender {
             }
             match self.queue.pop() {
                 None => break,
-                Some(Waiting::Flush(reply)) => {
+                Some(Waiting::Flush(call)) => {
                     let ids = mesh.unconfirmed().map(|(id, _)| id);
-                    self.flushes.push((ids.collect(), reply));
-                    return vec![Action::Hurry];
+                    self.flushes.push((ids.collect(), call));
+                    self.out.push_back(Event::Hurry);
+                    return true;
                 }
                 Some(Waiting::Message(first)) if !is_linked && is_for_nobody(&first) => {
                     // Channels show no ids.
-                    answer(first.callers, &Ok(MessageId::new([0; 20])));
+                    answer(&mut self.out, first.callers, &Ok(MessageId::new([0; 20])));
                 }
                 Some(Waiting::Message(first)) if !is_linked => {
-                    let error = SendError::NotConnected(unlinked.reason.to_owned());
-                    answer(first.callers, &Err(error));
+                    answer(&mut self.out, first.callers, &Err(Failure::NoLink));
                 }
                 Some(Waiting::Message(mut first)) => {
                     self.queue.fill(&mut first);
@@ -276,84 +252,58 @@ impl Sender {
                         latest: first.latest,
                         callers: first.callers,
                     });
-                    if data.as_bytes().len() > WHOLE {
-                        self.cut(data);
+                    if data.1.len() > WHOLE {
+                        self.out.push_back(Event::Cut(data));
                         break;
                     }
-                    let signed =
-                        self.sign(signer, Kind::Broadcast, content(&data), data.as_bytes());
-                    return self.publish(signed, Vec::new());
+                    let whole = (Kind::Broadcast, data.0, &*data.1);
+                    self.publish(clocks, whole, Vec::new(), signer);
+                    return true;
                 }
             }
         }
         self.answer_flushes(now, mesh);
-        Vec::new()
-    }
-
-    /// Signs the current broadcast.
-    fn sign(
-        &self,
-        signer: &mut Signer,
-        kind: Kind,
-        content: Content,
-        payload: &[u8],
-    ) -> Result<Signed, SendError> {
-        let current = self.current.as_ref();
-        let (lane, latest) =
-            current.map_or((Lane::PLAIN, None), |it| (it.lane, it.latest.as_deref()));
-        signer.sign_in(lane, latest, kind, content, payload)
-    }
-
-    fn cut(&self, data: Data) {
-        let pieces = self.pieces.clone();
-        rt::spawn(async move {
-            let cut = rt::blocking(move || Pieces::new(&data)).await;
-            // Nobody takes it if this peer has left.
-            let _ = pieces.send(cut).await;
-        });
+        false
     }
 
     /// The current broadcast is cut.
-    pub(super) fn on_pieces(&mut self, pieces: Pieces, signer: &mut Signer) -> Vec<Action> {
-        let signed = self.sign(signer, Kind::Manifest, pieces.content, &pieces.manifest);
-        self.publish(signed, pieces.chunks)
+    pub(super) fn on_pieces(&mut self, now: Now, pieces: Pieces, signer: &mut Signer) {
+        let manifest = (Kind::Manifest, pieces.content, &*pieces.manifest);
+        self.publish(now, manifest, pieces.chunks, signer);
     }
 
+    /// Signs the current broadcast.
     fn publish(
         &mut self,
-        signed: Result<Signed, SendError>,
+        now: Now,
+        (kind, content, payload): (Kind, Content, &[u8]),
         chunks: Vec<Arc<[u8]>>,
-    ) -> Vec<Action> {
-        match signed {
-            Ok(message) => {
-                if let Some(current) = &mut self.current {
-                    current.id = Some(message.id);
-                }
-                let message = Arc::new(message);
-                vec![
-                    Action::Count(Count::Sent),
-                    Action::UpdateView,
-                    Action::Mesh(Input::Publish { message, chunks }),
-                ]
+        signer: &mut Signer,
+    ) {
+        let Some(current) = &mut self.current else {
+            return;
+        };
+        let order = (current.lane, current.latest.as_deref());
+        match signer.sign_in(now.wall_ms, order, kind, content, payload) {
+            Some(message) => {
+                current.id = Some(message.id);
+                self.out.push_back(Event::Publish(message.into(), chunks));
             }
-            Err(error) => {
-                self.answer(&Err(error));
-                Vec::new()
-            }
+            None => self.answer(&Err(Failure::TooLong(payload.len()))),
         }
     }
 
     /// The mesh has sent a broadcast, or given up on it. It may have been a bridge's.
-    pub(super) fn on_published(&mut self, id: MessageId, result: Result<(), SendError>) {
+    pub(super) fn on_published(&mut self, id: MessageId, result: Result<(), Failure>) {
         let is_ours = |current: &Current| current.id == Some(id);
         if self.current.as_ref().is_some_and(is_ours) {
             self.answer(&result.map(|()| id));
         }
     }
 
-    fn answer(&mut self, result: &Result<MessageId, SendError>) {
+    fn answer(&mut self, result: &Result<MessageId, Failure>) {
         if let Some(current) = self.current.take() {
-            answer(current.callers, result);
+            answer(&mut self.out, current.callers, result);
         }
     }
 
@@ -362,48 +312,35 @@ impl Sender {
             return;
         }
         let waiting: HashMap<MessageId, Mono> = mesh.unconfirmed().collect();
-        for (mut ids, reply) in std::mem::take(&mut self.flushes) {
-            // The caller waits no longer.
-            if reply.is_closed() {
-                continue;
-            }
+        for (mut ids, call) in std::mem::take(&mut self.flushes) {
             ids.retain(|id| waiting.contains_key(id));
             let moved = ids.iter().filter_map(|id| waiting.get(id)).max();
             let result = match moved.map(|moved| *moved + PATIENCE) {
-                None => Ok(()),
+                None => Ok(Answer::Flushed),
                 Some(end) if now < end => {
-                    self.flushes.push((ids, reply));
+                    self.flushes.push((ids, call));
                     self.due = Some(self.due.map_or(end, |due| due.min(end)));
                     continue;
                 }
-                Some(_) => Err(SendError::NotReceived(ids)),
+                Some(_) => Err(Failure::NotReceived(ids)),
             };
-            let _ = reply.send(result);
+            self.out.push_back(Event::Answer(call, result));
         }
     }
 
     /// This peer leaves: nothing more is sent.
     pub(super) fn give_up(&mut self) {
-        let error = SendError::NotConnected("this peer left the swarm".to_owned());
-        self.answer(&Err(error.clone()));
+        let mut calls: Vec<_> = self.flushes.drain(..).map(|(_, call)| call).collect();
+        calls.extend(self.current.take().into_iter().flat_map(|it| it.callers));
         self.queue.unpark();
         while let Some(waiting) = self.queue.pop() {
             match waiting {
-                Waiting::Message(message) => answer(message.callers, &Err(error.clone())),
-                Waiting::Flush(reply) => drop(reply.send(Err(error.clone()))),
+                Waiting::Message(message) => calls.extend(message.callers),
+                Waiting::Flush(call) => calls.push(call),
             }
         }
-        for (_, reply) in self.flushes.drain(..) {
-            let _ = reply.send(Err(error.clone()));
-        }
+        answer(&mut self.out, calls, &Err(Failure::Ended));
     }
-}
-
-/// Signs a message that the mesh itself needs.
-pub(super) fn sign_for_mesh(signer: &mut Signer, kind: Kind, payload: &[u8]) -> Option<Action> {
-    let signed = signer.sign(kind, Content::Binary, payload).ok()?;
-    let (message, chunks) = (Arc::new(signed), Vec::new());
-    Some(Action::Mesh(Input::Publish { message, chunks }))
 }
 
 #[cfg(test)]

@@ -1,42 +1,37 @@
 //! Broadcasts on their way to a mesh that has nothing but itself.
 
-use easypeers_core::mesh::{LinkId, Settings};
-use easypeers_core::rate::AUTHOR_RATE;
-use easypeers_core::time::Now;
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::place::Place;
 use easypeers_proto::wire::frame::{Capabilities, Neighbor};
-use futures_util::FutureExt;
-use tokio::sync::oneshot;
 
 use super::*;
-use crate::link::framed::Outbox;
-use crate::model::MAX_MESSAGE;
-use crate::rt::Clock;
-
-const UNLINKED: Unlinked<'_> = Unlinked {
-    reason: "alone",
-    is_alone: false,
-};
+use crate::direct::MAX_MESSAGE;
+use crate::mesh::{Input, LinkId, Settings};
+use crate::peer::Ed25519;
+use crate::rate::AUTHOR_RATE;
+use crate::testing::clocks;
 
 /// A sender, and a mesh that has nothing but itself.
 struct Test {
     sender: Sender,
-    cut: mpsc::Receiver<Pieces>,
     signer: Signer,
     mesh: Mesh,
     now: Mono,
     has_room: Option<bool>,
     is_alone: bool,
+    calls: u64,
+    answers: HashMap<Call, Result<Answer, Failure>>,
+    cut: Option<Data>,
 }
 
 impl Test {
     fn new() -> Self {
         let identity = Arc::new(Identity::from_seed(&[1; 32]));
-        let (sender, cut) = Sender::new();
         Self {
-            sender,
-            cut,
+            sender: Sender::default(),
+            calls: 0,
+            answers: HashMap::new(),
+            cut: None,
             mesh: Mesh::new(Settings {
                 me: identity.address(),
                 keys: *identity.public(),
@@ -47,33 +42,49 @@ impl Test {
                 flip_interval: Duration::from_secs(1200),
                 seed: 1,
             }),
-            signer: Signer::new(identity, Clock::start()),
+            signer: Signer::new(identity, 1, Box::new(Ed25519)),
             now: Mono::ZERO,
             has_room: Some(true),
             is_alone: false,
         }
     }
 
-    fn send(
-        &mut self,
-        data: impl Into<Data>,
-        latest: Option<&str>,
-    ) -> oneshot::Receiver<Result<MessageId, SendError>> {
-        let (reply, answer) = oneshot::channel();
-        let latest = latest.map(str::to_owned);
-        (self.sender).broadcast(self.now, data.into(), Lane::PLAIN, latest, reply);
-        answer
+    fn call(&mut self) -> Call {
+        self.calls += 1;
+        Call(self.calls)
     }
 
-    fn publish(
-        &mut self,
-        stream: u32,
-        item: impl Into<Data>,
-    ) -> oneshot::Receiver<Result<MessageId, SendError>> {
-        let (reply, answer) = oneshot::channel();
-        let lane = Lane::new(CHANNEL, stream);
-        (self.sender).broadcast(self.now, item.into(), lane, None, reply);
-        answer
+    fn queue(&mut self, bytes: Arc<[u8]>, lane: Lane, latest: Option<&str>) -> Call {
+        let (call, latest) = (self.call(), latest.map(str::to_owned));
+        (self.sender).broadcast(self.now, (Content::Binary, bytes), lane, latest, call);
+        call
+    }
+
+    fn send(&mut self, data: impl AsRef<[u8]>, latest: Option<&str>) -> Call {
+        self.queue(data.as_ref().into(), Lane::PLAIN, latest)
+    }
+
+    fn publish(&mut self, stream: u32, item: &str) -> Call {
+        self.queue(item.as_bytes().into(), Lane::new(CHANNEL, stream), None)
+    }
+
+    /// Takes the sender's events. Returns what the mesh is given, with its number of pieces.
+    fn published(&mut self) -> Option<(Arc<Signed>, usize)> {
+        let mut published = None;
+        while let Some(event) = self.sender.poll_event() {
+            match event {
+                Event::Publish(message, chunks) => published = Some((message, chunks.len())),
+                Event::Answer(call, result) => assert!(self.answers.insert(call, result).is_none()),
+                Event::Cut(data) => self.cut = Some(data),
+                Event::Hurry => {}
+            }
+        }
+        published
+    }
+
+    fn answer(&mut self, call: Call) -> Option<Result<Answer, Failure>> {
+        self.published();
+        self.answers.get(&call).cloned()
     }
 
     /// The mesh gets a neighbour with these capabilities.
@@ -103,14 +114,9 @@ impl Test {
 
     /// What the mesh is given next, with its number of pieces.
     fn next(&mut self) -> Option<(Arc<Signed>, usize)> {
-        let has_room = self.has_room;
-        let (mesh, signer) = (&self.mesh, &mut self.signer);
-        let unlinked = Unlinked {
-            is_alone: self.is_alone,
-            ..UNLINKED
-        };
-        let actions = (self.sender).next(self.now, mesh, |_| has_room, unlinked, signer);
-        published(actions)
+        let (now, has_room, signer) = (clocks(self.now), self.has_room, &mut self.signer);
+        (self.sender).next(now, &self.mesh, |_| has_room, self.is_alone, signer);
+        self.published()
     }
 
     /// The texts that go out, each as soon as the mesh has sent the one before.
@@ -124,59 +130,57 @@ impl Test {
     }
 }
 
-fn published(actions: Vec<Action>) -> Option<(Arc<Signed>, usize)> {
-    actions.into_iter().find_map(|action| match action {
-        Action::Mesh(Input::Publish { message, chunks }) => Some((message, chunks.len())),
-        _ => None,
-    })
-}
-
 #[test]
 fn a_caller_is_answered_when_its_broadcast_is_sent() {
     let mut test = Test::new();
-    let mut answer = test.send("hello", None);
+    let answer = test.send("hello", None);
     let (message, chunks) = test.next().unwrap();
     assert_eq!((message.kind, chunks), (Kind::Broadcast, 0));
-    assert!(answer.try_recv().is_err(), "the mesh has not sent it");
+    assert!(test.answer(answer).is_none(), "the mesh has not sent it");
     test.sender.on_published(message.id, Ok(()));
-    assert_eq!(answer.try_recv().unwrap(), Ok(message.id));
+    assert_eq!(test.answer(answer).unwrap(), Ok(Answer::Sent(message.id)));
 }
 
 /// Hashing a large one takes longer than sending the small ones after it.
-#[tokio::test]
-async fn broadcasts_go_out_in_the_order_of_their_calls() {
+#[test]
+fn broadcasts_go_out_in_the_order_of_their_calls() {
     let mut test = Test::new();
     let sizes = [10, 2 * WHOLE + 1, 20, 16 << 20, 30, WHOLE + 1, 40, 50];
     let answers = sizes.map(|size| test.send(vec![7; size], None));
     let mut sent = Vec::new();
-    for mut answer in answers {
+    for answer in answers {
         let next = match test.next() {
             Some(next) => next,
             None => {
                 assert!(test.next().is_none(), "the others wait");
-                let pieces = test.cut.recv().await.unwrap();
-                published(test.sender.on_pieces(pieces, &mut test.signer)).unwrap()
+                let pieces = Pieces::new(&test.cut.take().unwrap());
+                (test.sender).on_pieces(clocks(test.now), pieces, &mut test.signer);
+                test.published().unwrap()
             }
         };
         sent.push(next.1);
-        assert!(answer.try_recv().is_err(), "the mesh has not sent it");
-        (test.sender).on_published(next.0.id, Err(SendError::TooFast));
-        assert_eq!(answer.try_recv().unwrap(), Err(SendError::TooFast));
+        assert!(test.answer(answer).is_none(), "the mesh has not sent it");
+        (test.sender).on_published(next.0.id, Err(Failure::TooFast));
+        assert_eq!(test.answer(answer).unwrap(), Err(Failure::TooFast));
     }
     assert_eq!(sent, [0, 3, 0, 1024, 0, 2, 0, 0]);
 }
 
 /// Its pieces go out when neighbours ask for them.
-#[tokio::test]
-async fn an_idle_link_takes_the_largest_broadcast() {
-    let outbox = Outbox::default();
+#[test]
+fn the_largest_broadcast_needs_room_only_for_its_manifest() {
     for size in [1, WHOLE, WHOLE + 1, 5 << 20, MAX_MESSAGE] {
         let mut test = Test::new();
         let _answer = test.send(vec![7; size], None);
-        let (sender, signer) = (&mut test.sender, &mut test.signer);
-        let has_room = |size| Some(outbox.has_room(size));
-        let whole = sender.next(test.now, &test.mesh, has_room, UNLINKED, signer);
-        let is_out = !whole.is_empty() || test.cut.recv().await.is_some();
+        let has_room = |size| Some(size <= 2 * WHOLE);
+        (test.sender).next(
+            clocks(test.now),
+            &test.mesh,
+            has_room,
+            false,
+            &mut test.signer,
+        );
+        let is_out = test.published().is_some() || test.cut.is_some();
         assert!(
             is_out && test.sender.queue.front().is_none(),
             "{size} bytes"
@@ -197,8 +201,8 @@ fn the_latest_takes_the_place_of_those_that_wait() {
     assert_eq!(test.texts(), [""; 0], "the neighbours take nothing");
     test.has_room = Some(true);
     assert_eq!(test.texts(), ["first", "cursor 99", "typing 99", "last"]);
-    let ids: Vec<_> = (answers.iter_mut())
-        .map(|answer| answer.try_recv().unwrap().unwrap())
+    let ids: Vec<_> = (answers.iter())
+        .map(|call| test.answer(*call).unwrap().unwrap())
         .collect();
     assert_eq!(ids[1], ids[199], "the one that went out");
 }
@@ -223,11 +227,11 @@ fn the_latest_takes_turns_with_a_long_queue() {
 #[test]
 fn thousands_of_broadcasts_wait_and_another_lane_passes_them_in_its_own_order() {
     let mut test = Test::new();
-    let mut answers: Vec<_> = (0..5000).map(|_| test.send("plain", None)).collect();
+    let answers: Vec<_> = (0..5000).map(|_| test.send("plain", None)).collect();
     for (stream, item) in [(1, "1"), (2, "a"), (1, "2")] {
         test.publish(stream, item);
     }
-    assert!(answers.iter_mut().all(|answer| answer.try_recv().is_err()));
+    assert!(answers.iter().all(|call| test.answer(*call).is_none()));
     test.now += HELD_UP;
     for expected in ["12", "plain", "a", "plain", "plain"] {
         let (message, _) = test.next().unwrap();
@@ -240,13 +244,13 @@ fn thousands_of_broadcasts_wait_and_another_lane_passes_them_in_its_own_order() 
 fn a_burst_of_items_shares_a_few_envelopes() {
     let mut test = Test::new();
     let items: Vec<String> = (0..1000).map(|number| format!("{number:40}")).collect();
-    let answers: Vec<_> = items.iter().map(|it| test.publish(1, &**it)).collect();
+    let answers: Vec<_> = items.iter().map(|it| test.publish(1, it)).collect();
     let envelopes = test.texts();
     assert_eq!((envelopes.len(), envelopes.concat()), (3, items.concat()));
     assert!(
         answers
             .into_iter()
-            .all(|mut it| it.try_recv().unwrap().is_ok())
+            .all(|it| test.answer(it).unwrap().is_ok())
     );
 }
 
@@ -254,63 +258,63 @@ fn a_burst_of_items_shares_a_few_envelopes() {
 fn items_wait_for_a_neighbour_that_takes_them_and_plain_broadcasts_go_on() {
     let mut test = Test::new();
     test.link(2, Capabilities::default());
-    let mut early = test.publish(1, "early");
+    let early = test.publish(1, "early");
     let _plain = test.send("plain", None);
     assert_eq!(test.texts(), ["plain"]);
     assert!(test.sender.lacks_channels(&test.mesh));
     test.now = NO_LINK / 2;
     let _late = test.publish(1, "late");
-    let (reply, mut flushed) = oneshot::channel();
-    test.sender.flush(reply);
+    let flushed = test.call();
+    test.sender.flush(flushed);
     assert_eq!(test.texts(), [""; 0]);
     test.now = test.sender.deadline().unwrap();
     assert_eq!((test.now, test.texts()), (NO_LINK, Vec::new()));
-    let error = SendError::NotConnected(NO_CHANNELS.to_owned());
-    assert_eq!(early.try_recv().unwrap(), Err(error));
-    assert!(flushed.try_recv().is_err(), "one item still waits");
+    let error = Failure::NoChannels;
+    assert_eq!(test.answer(early).unwrap(), Err(error));
+    assert!(test.answer(flushed).is_none(), "one item still waits");
     test.link(3, Capabilities::BROADCASTS);
     assert_eq!(test.texts(), ["late"]);
     test.next();
-    assert_eq!(flushed.try_recv().unwrap(), Ok(()));
+    assert_eq!(test.answer(flushed).unwrap(), Ok(Answer::Flushed));
 }
 
 #[test]
 fn a_broadcast_waits_for_a_link_but_not_for_ever() {
     let mut test = Test::new();
     test.has_room = None;
-    let mut early = test.send("early", None);
+    let early = test.send("early", None);
     test.now = NO_LINK / 2;
     let late = test.send("late", None);
     assert!(test.next().is_none());
     test.now = test.sender.deadline().unwrap();
     assert_eq!(test.now, NO_LINK);
     assert!(test.next().is_none());
-    let error = SendError::NotConnected("alone".to_owned());
-    assert_eq!(early.try_recv().unwrap(), Err(error));
+    let error = Failure::NoLink;
+    assert_eq!(test.answer(early).unwrap(), Err(error));
     test.has_room = Some(true);
     assert_eq!(test.texts(), ["late"]);
-    assert!(late.now_or_never().unwrap().unwrap().is_ok());
+    assert!(test.answer(late).unwrap().is_ok());
 }
 
 #[test]
 fn an_item_waits_for_a_link_unless_nobody_else_is_here() {
     let mut test = Test::new();
     test.has_room = None;
-    let mut item = test.publish(1, "item");
-    let mut plain = test.send("plain", None);
+    let item = test.publish(1, "item");
+    let plain = test.send("plain", None);
     assert!(test.next().is_none());
-    assert!(item.try_recv().is_err(), "others may be here");
+    assert!(test.answer(item).is_none(), "others may be here");
     test.is_alone = true;
     assert!(test.next().is_none());
-    assert!(item.try_recv().unwrap().is_ok());
-    assert!(plain.try_recv().is_err(), "it still waits");
+    assert!(test.answer(item).unwrap().is_ok());
+    assert!(test.answer(plain).is_none(), "it still waits");
 }
 
 #[test]
 fn a_broadcast_that_waited_for_others_outlives_a_short_loss_of_all_links() {
     let mut test = Test::new();
     test.has_room = Some(false);
-    let mut waiting = test.send("after a long queue", None);
+    let waiting = test.send("after a long queue", None);
     test.now = NO_LINK * 2;
     assert!(test.next().is_none());
     test.has_room = None;
@@ -318,19 +322,21 @@ fn a_broadcast_that_waited_for_others_outlives_a_short_loss_of_all_links() {
     assert_eq!(test.sender.deadline(), Some(NO_LINK * 3));
     test.now += NO_LINK / 2;
     assert!(test.next().is_none());
-    assert!(waiting.try_recv().is_err(), "it still waits");
+    assert!(test.answer(waiting).is_none(), "it still waits");
     test.has_room = Some(true);
     assert_eq!(test.texts(), ["after a long queue"]);
 }
 
 #[test]
 fn what_is_too_much_is_refused_and_not_lost() {
-    let large: Data = vec![0; MAX_MESSAGE].into();
-    for (data, error) in [(large, SendError::Busy), ("a".into(), SendError::TooFast)] {
-        let mut test = Test::new();
+    for (size, error) in [(MAX_MESSAGE, Failure::Busy), (1, Failure::TooFast)] {
+        let (mut test, data) = (Test::new(), Arc::<[u8]>::from(vec![0; size]));
         test.has_room = Some(false);
-        let mut answers = (0..).map(|_| test.send(data.clone(), None).try_recv());
-        let refused = answers.find_map(Result::ok).unwrap();
+        let answer = |_| {
+            let call = test.queue(Arc::clone(&data), Lane::PLAIN, None);
+            test.answer(call)
+        };
+        let refused = (0..100_000).find_map(answer).unwrap();
         assert_eq!(refused, Err(error));
     }
 }
@@ -343,19 +349,21 @@ fn the_place_of_a_small_message_has_room_for_a_large_one_only_if_there_is_any() 
     for key in keys {
         test.send("small", Some(key));
     }
-    let large: Data = vec![0; MAX_MESSAGE].into();
-    let refused = keys.map(|key| test.send(large.clone(), Some(key)).try_recv().is_ok());
+    let refused = keys.map(|key| {
+        let call = test.send(vec![0; MAX_MESSAGE], Some(key));
+        test.answer(call).is_some()
+    });
     assert_eq!(refused, [false, false, false, true, true, true]);
 }
 
-#[tokio::test]
-async fn callers_that_still_wait_learn_that_the_peer_left() {
+#[test]
+fn callers_that_still_wait_learn_that_the_peer_left() {
     let mut test = Test::new();
     let answers = [10, WHOLE + 1, 10].map(|size| test.send(vec![7; size], None));
     test.next();
     test.sender.give_up();
-    for mut answer in answers {
-        let answer = answer.try_recv().unwrap();
-        assert!(matches!(answer, Err(SendError::NotConnected(_))));
+    for answer in answers {
+        let answer = test.answer(answer).unwrap();
+        assert!(matches!(answer, Err(Failure::Ended)));
     }
 }

@@ -6,10 +6,9 @@
 
 use std::time::Duration;
 
-use easypeers_core::mesh::{LinkId, Pace};
-use easypeers_core::time::Mono;
-
-use crate::rt;
+use super::interface::Surroundings;
+use crate::mesh::{LinkId, Pace};
+use crate::time::Mono;
 
 /// How long a receipt waits for the answer to its request, or for the next request.
 const ANSWER: Duration = Duration::from_millis(25);
@@ -20,7 +19,6 @@ const REPLY: Duration = Duration::from_millis(2);
 /// What a frame waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hold {
-    Nothing,
     /// What a page's listeners send at once.
     Listeners,
     /// The answer to a request.
@@ -51,32 +49,31 @@ pub(super) struct Pacer {
 const RECEIPTS: usize = 2;
 
 impl Pacer {
-    /// Returns whether a frame for these links is to be held.
+    /// Returns whether a frame for this link is to be held.
     pub(super) fn hold(
         &mut self,
-        now: impl FnOnce() -> Mono,
-        links: &[LinkId],
+        now: Mono,
+        link: LinkId,
         hold: Hold,
+        around: &dyn Surroundings,
     ) -> bool {
-        let (at, due) = match hold {
-            Hold::Listeners if rt::HAS_TASKS => {
+        let [downward, upward, receipts] = &mut self.held;
+        let (due, held) = match hold {
+            Hold::Listeners if around.shares_task() => {
                 self.awaits_task |= !self.is_conversation;
-                (RECEIPTS, now() + REPLY)
+                (now + REPLY, receipts)
             }
-            Hold::Nothing | Hold::Listeners => return false,
-            Hold::Answer => (RECEIPTS, now() + ANSWER),
+            Hold::Listeners => return false,
+            Hold::Answer => (now + ANSWER, receipts),
             Hold::Pace(Pace { gap, is_upward }) => {
-                let at = usize::from(is_upward);
-                (at, self.held[at].released + gap)
+                let held = if is_upward { upward } else { downward };
+                (held.released + gap, held)
             }
         };
-        let held = &mut self.held[at];
-        self.awaits_task |= held.due.is_none() && rt::is_throttled();
+        self.awaits_task |= held.due.is_none() && around.is_throttled();
         held.due = Some(held.due.map_or(due, |other| other.min(due)));
-        for link in links {
-            if !held.links.contains(link) {
-                held.links.push(*link);
-            }
+        if !held.links.contains(&link) {
+            held.links.push(link);
         }
         true
     }
@@ -120,13 +117,16 @@ impl Pacer {
 mod tests {
     use super::*;
 
+    struct Plain;
+    impl Surroundings for Plain {}
+
     const GAP: Duration = Duration::from_millis(20);
     const NOW: Mono = Duration::from_secs(1);
 
     /// Holds a frame for a link, and returns the links that are released then.
     fn send(pacer: &mut Pacer, now: Mono, link: u64, gap: Duration, is_upward: bool) -> Vec<u64> {
         let hold = Hold::Pace(Pace { gap, is_upward });
-        assert!(pacer.hold(|| now, &[LinkId(link)], hold));
+        assert!(pacer.hold(now, LinkId(link), hold, &Plain));
         released(pacer, now)
     }
 

@@ -1,78 +1,108 @@
 //! Signs the broadcasts of this peer. All kinds share one sequence of numbers. The application's broadcasts also get their
 //! place in its order.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 
-use easypeers_core::message::Signed;
+use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind};
 use easypeers_proto::crypto::place::{Lane, Places};
+use easypeers_proto::crypto::record::Record;
 
-use crate::model::SendError;
-use crate::rt::{self, Clock};
+use crate::message::Signed;
+
+/// The signatures that a peer makes and checks most. A simulation leaves the arithmetic out.
+pub trait Crypto: Debug + Send {
+    /// Signs a draft, as an extension of this kind unless that is 0. `None` if it is above a limit.
+    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed>;
+
+    /// Whether a record's signature fits.
+    fn verify(&self, record: &Record, topic: &InfoHash) -> bool;
+}
+
+/// Real signatures.
+#[derive(Debug)]
+pub struct Ed25519;
+
+impl Crypto for Ed25519 {
+    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed> {
+        let bytes = draft.sign_extension(extension, identity);
+        let bytes: Arc<[u8]> = bytes.unwrap_or_else(|| draft.sign(identity)).into();
+        let envelope = Envelope::decode_any(&bytes).ok()?;
+        Some(Signed::new(&envelope, Arc::clone(&bytes)))
+    }
+
+    fn verify(&self, record: &Record, topic: &InfoHash) -> bool {
+        record.verify(topic)
+    }
+}
 
 /// The keys of this peer, and the number of its last message.
 #[derive(Debug)]
-pub(super) struct Signer {
+pub struct Signer {
     identity: Arc<Identity>,
-    clock: Clock,
+    epoch: u64,
+    crypto: Box<dyn Crypto>,
     sequence: u64,
     places: Places,
 }
 
 impl Signer {
-    pub(super) fn new(identity: Arc<Identity>, clock: Clock) -> Self {
+    /// `epoch` is the start of the mesh in milliseconds since 1970.
+    #[must_use]
+    pub fn new(identity: Arc<Identity>, epoch: u64, crypto: Box<dyn Crypto>) -> Self {
         Self {
             identity,
-            clock,
+            epoch,
+            crypto,
             sequence: 0,
             places: Places::default(),
         }
     }
 
+    pub(super) fn crypto(&self) -> &dyn Crypto {
+        &*self.crypto
+    }
+
     /// Signs a message under the next number.
-    pub(super) fn sign(
+    pub fn sign(
         &mut self,
+        time_ms: u64,
         kind: Kind,
         content: Content,
         payload: &[u8],
-    ) -> Result<Signed, SendError> {
-        self.sign_in(Lane::PLAIN, None, kind, content, payload)
+    ) -> Option<Signed> {
+        self.sign_in(time_ms, (Lane::PLAIN, None), kind, content, payload)
     }
 
     /// The same in any lane. A broadcast with a key for `latest` stays out of the order of the others.
     pub(super) fn sign_in(
         &mut self,
-        lane: Lane,
-        latest: Option<&str>,
+        time_ms: u64,
+        (lane, latest): (Lane, Option<&str>),
         kind: Kind,
         content: Content,
         payload: &[u8],
-    ) -> Result<Signed, SendError> {
-        self.sequence += 1;
-        let (sequence, time_ms) = (self.sequence, self.clock.wall_ms());
+    ) -> Option<Signed> {
+        self.sequence = self.sequence.saturating_add(1);
+        let sequence = self.sequence;
         let nonce = match kind {
             Kind::Broadcast | Kind::Manifest => self.places.next(lane, sequence, time_ms, latest),
-            _ => rt::random(),
+            // The epoch and the number already make it unique.
+            _ => [0; 8],
         };
         let draft = Draft {
             kind,
             content,
-            epoch: self.clock.started_ms(),
+            epoch: self.epoch,
             sequence,
             time_ms,
             recipients: &[],
             nonce,
             payload,
         };
-        let extension = draft.sign_extension(lane.kind, &self.identity);
-        let bytes: Arc<[u8]> = extension
-            .unwrap_or_else(|| draft.sign(&self.identity))
-            .into();
-        // The handle has checked the size, so every draft is within the limits.
-        let envelope =
-            Envelope::decode_any(&bytes).map_err(|_| SendError::TooLong(payload.len()))?;
-        Ok(Signed::new(&envelope, Arc::clone(&bytes)))
+        self.crypto.sign(&self.identity, &draft, lane.kind)
     }
 }
 
@@ -85,9 +115,9 @@ mod tests {
     #[test]
     fn a_broadcast_follows_the_last_one_of_its_lane() {
         let identity = Arc::new(Identity::from_seed(&[1; 32]));
-        let mut signer = Signer::new(identity, Clock::start());
+        let mut signer = Signer::new(identity, 1, Box::new(Ed25519));
         let mut distance = |lane, kind| {
-            let signed = signer.sign_in(lane, None, kind, Content::Text, b"hello");
+            let signed = signer.sign_in(1, (lane, None), kind, Content::Text, b"hello");
             let signed = signed.unwrap();
             Envelope::decode_any(&signed.bytes)
                 .unwrap()

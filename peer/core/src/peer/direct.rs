@@ -1,0 +1,207 @@
+//! Direct messages and requests: what the application sends goes to their core, and what that core wants is carried out.
+
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::wire::frame::Addition;
+
+use super::callers::Waiter;
+use super::effects::direct_source;
+use super::pacer::Hold;
+use super::{
+    Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn,
+};
+use crate::direct::{self, Busy, Outcome, Outlet, Payload, Ticket};
+use crate::message::Class;
+use crate::time::Now;
+
+impl Peer {
+    /// Sends a plain message to one member.
+    pub fn send_to(&mut self, now: Now, to: PeerId, (content, bytes): Data, call: Call) {
+        self.now = now;
+        let accepted = self.directs.send(now.mono, to, content, bytes);
+        self.wait_for(accepted, Waiter::Caller(call));
+    }
+
+    /// Sends an item of a channel or a file to one member. If one with the same key for `latest` still waits, the new one takes
+    /// its place.
+    pub fn send_item_to(
+        &mut self,
+        now: Now,
+        to: PeerId,
+        message: Encoded,
+        latest: Option<String>,
+        call: Call,
+    ) {
+        self.now = now;
+        let next = match latest {
+            Some(key) => (self.callers).add_latest((to, message.stream, key), message, call),
+            None => Some((message, Waiter::Caller(call))),
+        };
+        if let Some((message, waiter)) = next {
+            self.send_item(to, message, waiter);
+        }
+    }
+
+    /// Sends the request with this id, and waits for its answer.
+    pub fn request(
+        &mut self,
+        now: Now,
+        (to, id): (PeerId, u64),
+        message: Encoded,
+        timeout: Duration,
+        call: Call,
+    ) {
+        self.now = now;
+        let added = match self.members.is_gone(to) {
+            true => Err(Failure::Left),
+            false => (self.requests).add((to, id, message.stream), now.mono + timeout, call),
+        };
+        match added {
+            Ok(()) => self.send_item(to, message, Waiter::Request(id)),
+            Err(failure) => self.out.push_back(Output::Answer(call, Err(failure))),
+        }
+    }
+
+    /// Nobody waits for the answer to our request any more.
+    pub fn cancel(&mut self, now: Now, id: u64) {
+        self.now = now;
+        if let Some((to, cancel)) = self.requests.cancel(id, &mut self.out) {
+            self.send_item(to, cancel, Waiter::Nobody);
+        }
+    }
+
+    /// The handler of an [`Output::Request`] has ended, with an answer unless its time was up.
+    pub fn respond(&mut self, now: Now, (to, id): (PeerId, u64), answer: Option<Encoded>) {
+        self.now = now;
+        if self.requests.on_handled(to, id)
+            && let Some(answer) = answer
+        {
+            self.send_item(to, answer, Waiter::Nobody);
+        }
+    }
+
+    /// Answers once every direct message so far has its receipt.
+    pub fn flush_directs(&mut self, call: Call) {
+        self.callers.flush(call, &mut self.out);
+    }
+
+    pub(super) fn send_item(&mut self, to: PeerId, message: Encoded, waiter: Waiter) {
+        let Encoded { stream, item } = message;
+        if to == self.me {
+            return self.on_own_request(&item);
+        }
+        let accepted = self.directs.send_items(self.now.mono, to, stream, item);
+        self.wait_for(accepted, waiter);
+    }
+
+    fn wait_for(&mut self, accepted: Result<Ticket, Busy>, waiter: Waiter) {
+        let Ok(ticket) = accepted else {
+            return self.tell_waiter(waiter, Err(Failure::Busy));
+        };
+        self.callers.add(ticket, waiter);
+        self.out.push_back(Output::Sent);
+    }
+
+    fn tell_waiter(&mut self, waiter: Waiter, result: Result<Outcome, Failure>) {
+        let answer = |call| Output::Answer(call, result.clone().map(Answer::Receipt));
+        match (waiter, &result) {
+            (Waiter::Caller(call), _) => self.out.push_back(answer(call)),
+            (Waiter::Latest(key, calls), _) => {
+                self.out.extend(calls.into_iter().map(answer));
+                let to = key.0;
+                if let Some((message, waiter)) = self.callers.next_latest(key) {
+                    self.send_item(to, message, waiter);
+                }
+            }
+            (Waiter::Request(id), Err(failure)) => {
+                (self.requests).finish(id, Err(failure.clone()), &mut self.out);
+            }
+            (Waiter::Request(id), Ok(Outcome::Unreachable)) => {
+                (self.requests).finish(id, Err(Failure::Unreachable), &mut self.out);
+            }
+            (Waiter::Request(_) | Waiter::Nobody, _) => {}
+        }
+    }
+
+    /// Acknowledges, and sends what there is room for. Returns whether there was anything.
+    pub(super) fn advance_directs(&mut self, around: &dyn Surroundings) -> bool {
+        let (mesh, me) = (&self.mesh, self.me);
+        let outlet = |peer, stream| {
+            let (link, _) = mesh.up_links().find(|(_, other)| *other == peer)?;
+            let neighbor = mesh.direct_neighbor(peer);
+            // Sealed messages do not show their stream.
+            let source = own_source(me, if neighbor.is_some() { stream } else { 0 });
+            Some(Outlet::new(neighbor, around.queued(link, source)).paced(around.is_paced(link)))
+        };
+        self.directs.advance(self.now, around.unread(), outlet);
+        let Some(first) = self.directs.poll_output() else {
+            self.requests.end_turn();
+            return false;
+        };
+        self.on_direct_output(first, around);
+        true
+    }
+
+    pub(super) fn on_direct_output(&mut self, output: direct::Output, around: &dyn Surroundings) {
+        match output {
+            direct::Output::Mesh(input) => self.tell_mesh(input),
+            direct::Output::Send(link, frame) => {
+                let turn = match &frame {
+                    Addition::Direct(direct) => Turn::Source(own_source(self.me, direct.stream)),
+                    _ => {
+                        // The caller of a request waits for the answer, not for the receipt.
+                        let hold = match &frame {
+                            Addition::Receipt(it) if self.requests.is_busy(it.stream) => {
+                                Hold::Answer
+                            }
+                            _ => Hold::Listeners,
+                        };
+                        if !self.mesh.up_links().any(|(link, _)| around.is_held(link)) {
+                            self.pacer.forget();
+                        }
+                        match self.pacer.hold(self.now.mono, link, hold, around) {
+                            true => Turn::Held,
+                            false => Turn::First,
+                        }
+                    }
+                };
+                self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
+            }
+            direct::Output::Deliver(delivery) if delivery.stream != 0 => {
+                let origin = Origin {
+                    id: delivery.id,
+                    from: delivery.from,
+                    is_direct: true,
+                    is_late: delivery.is_late,
+                };
+                let bytes = match delivery.payload {
+                    Payload::Text(text) => text.into_bytes(),
+                    Payload::Binary(bytes) => bytes,
+                };
+                self.requests.note_arrival(delivery.stream, &bytes);
+                self.on_items(origin, Body::Bytes(bytes), around);
+            }
+            direct::Output::Deliver(delivery) => self.out.push_back(Output::Direct(delivery)),
+            direct::Output::Finished(ticket, outcome) => {
+                let is_delivered = matches!(outcome, Outcome::Delivered { .. });
+                self.room.on_receipt(self.now.mono, ticket, is_delivered);
+                if let Some(waiter) = self.callers.take(ticket) {
+                    self.tell_waiter(waiter, Ok(outcome));
+                }
+                self.callers.answer_flushes(&mut self.out);
+            }
+            direct::Output::Rejected => self.out.push_back(Output::Rejected),
+        }
+    }
+}
+
+/// What our direct messages to a neighbour take turns as. Those of one stream share a queue whatever their size, and so keep
+/// their order.
+fn own_source(me: PeerId, stream: u32) -> [u8; 20] {
+    let mut source = direct_source(me, true);
+    for (byte, bits) in source[16..].iter_mut().zip(stream.to_be_bytes()) {
+        *byte ^= bits;
+    }
+    source
+}

@@ -1,0 +1,252 @@
+//! What the mesh wants: frames to be sent, messages to be delivered, neighbours to be told of.
+
+use std::sync::Arc;
+
+use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::wire::frame::{self, Addition, Frame, Pushed, SignalKind};
+use easypeers_proto::{OfferId, PeerId};
+
+use super::pacer::Hold;
+use super::{Body, CHANNEL, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn};
+use crate::mesh::{self, Effect, Goodbye, Input, LinkId, Reason, SHORT, Unsent};
+use crate::message::{Class, Signed};
+use crate::signal::{self, Via};
+
+impl Peer {
+    pub(super) fn on_effect(&mut self, effect: Effect, around: &dyn Surroundings) {
+        match effect {
+            Effect::Output(output) => self.on_mesh(output, around),
+            Effect::Send {
+                links,
+                frame,
+                class,
+            } => {
+                if matches!(&frame, Addition::Summary(summary) if !summary.asks) {
+                    self.send_paced(links, Outgoing::Addition(frame), class, around);
+                } else {
+                    self.send(links, Outgoing::Addition(frame), class, Turn::First);
+                }
+            }
+            Effect::Members(from, frame) => {
+                let (signer, topic) = (&self.signer, &self.topic);
+                let verify = |record: &_| signer.crypto().verify(record, topic);
+                self.members.on_frame(self.now.mono, from, frame, verify);
+            }
+            Effect::Direct(from, _) if !around.allows(from.peer) => self.refuse(from.link),
+            Effect::Direct(from, frame) => {
+                (self.directs).on_frame(self.now, from, &frame, around.unread());
+            }
+        }
+    }
+
+    fn on_mesh(&mut self, output: mesh::Output, around: &dyn Surroundings) {
+        use mesh::Output as Mesh;
+        let now = self.now;
+        match output {
+            Mesh::Send {
+                links,
+                frame,
+                class,
+            } => {
+                let source = match frame {
+                    // It is not to overtake the broadcasts that it asks about.
+                    Frame::Ping(_) if class == Class::OwnBulk => Some(*self.me.as_bytes()),
+                    _ => source(&frame),
+                };
+                let turn = source.map_or(Turn::First, Turn::Source);
+                self.send(links, Outgoing::Frame(frame), class, turn);
+            }
+            Mesh::Relay { from, to, frame } => {
+                let turn = source(&frame).map_or(Turn::First, |it| Turn::Relayed(from, it));
+                self.send(vec![to], Outgoing::Frame(frame), Class::Control, turn);
+            }
+            Mesh::SendGossip {
+                links,
+                hops,
+                pushed,
+                has,
+                message,
+                class,
+            } => {
+                let turn = match message.is_large() {
+                    true => Turn::Source(*message.origin.as_bytes()),
+                    false => Turn::First,
+                };
+                let frame = Outgoing::Gossip {
+                    hops,
+                    pushed,
+                    has,
+                    message,
+                };
+                if turn == Turn::First && pushed != Pushed::Pulled {
+                    self.send_paced(links, frame, class, around);
+                } else {
+                    self.send(links, frame, class, turn);
+                }
+            }
+            Mesh::Close { link, goodbye } => {
+                if goodbye.is_some() {
+                    self.members.on_goodbye(link);
+                }
+                self.out.push_back(Output::Close(link, goodbye));
+            }
+            Mesh::Invite { id, peer } => {
+                let offer_id = OfferId::new(*id.as_bytes());
+                self.handle_signal(now, signal::Input::Invite { peer, offer_id }, around);
+            }
+            Mesh::Signal(description) => self.on_description(&description, around),
+            Mesh::Withdraw(id) => {
+                let offer_id = OfferId::new(*id.as_bytes());
+                self.handle_signal(now, signal::Input::Withdraw(offer_id), around);
+            }
+            Mesh::SameMesh => self.handle_signal(now, signal::Input::SameMesh, around),
+            Mesh::MaybeSplit => self.handle_signal(now, signal::Input::MaybeSplit, around),
+            Mesh::Connect(peer) => self.out.push_back(Output::Connect(peer)),
+            Mesh::Disconnect(peer) => self.out.push_back(Output::Disconnect(peer)),
+            Mesh::Deliver { message, hops } => self.deliver(message, hops, None, around),
+            Mesh::DeliverLarge {
+                message,
+                hops,
+                data,
+            } => self.deliver(message, hops, Some(data), around),
+            Mesh::Published(message) => {
+                self.sender.on_published(message.id, Ok(()));
+                self.out.push_back(Output::Published(message));
+            }
+            Mesh::NotPublished { id, why } => {
+                let failure = match why {
+                    Unsent::NoLink => Failure::NoLink,
+                    Unsent::TooFast => Failure::TooFast,
+                };
+                self.sender.on_published(id, Err(failure));
+            }
+            Mesh::ClockOff(ahead_ms) => self.out.push_back(Output::ClockOff(ahead_ms)),
+            Mesh::Sign { kind, payload } => self.publish(now, kind, &payload),
+            Mesh::Keys { peer, keys } => {
+                self.directs.on_keys(peer, keys);
+                self.out.push_back(Output::Keys(peer, keys));
+            }
+            Mesh::Open { sealed, .. } if !around.allows(sealed.from) => {}
+            Mesh::Open { sealed, hops } => {
+                self.directs.on_sealed(now, &sealed, hops, around.unread());
+            }
+            Mesh::CheckAck { id, proof, hops } => self.directs.on_proof(now.mono, id, proof, hops),
+            Mesh::Undelivered { id, reachable } => self.directs.on_undelivered(id, reachable),
+        }
+    }
+
+    pub(super) fn send(&mut self, links: Vec<LinkId>, frame: Outgoing, class: Class, turn: Turn) {
+        self.out.push_back(Output::Send {
+            links,
+            frame,
+            class,
+            turn,
+        });
+    }
+
+    /// Sends a small broadcast, or else a summary. In a busy room it waits for others.
+    fn send_paced(
+        &mut self,
+        mut links: Vec<LinkId>,
+        frame: Outgoing,
+        class: Class,
+        around: &dyn Surroundings,
+    ) {
+        let message = match &frame {
+            Outgoing::Gossip { message, .. } => Some(&**message),
+            _ => None,
+        };
+        let is_held = |link: &mut LinkId| {
+            let pace = self.mesh.pace(self.now.mono, *link, message);
+            pace.is_some_and(|it| (self.pacer).hold(self.now.mono, *link, Hold::Pace(it), around))
+        };
+        let held: Vec<_> = links.extract_if(.., is_held).collect();
+        if held.is_empty() {
+            return self.send(links, frame, class, Turn::First);
+        }
+        if !links.is_empty() {
+            self.send(links, frame.clone(), class, Turn::First);
+        }
+        self.send(held, frame, class, Turn::Held);
+    }
+
+    /// Ends a link to a member that the application does not allow.
+    pub(super) fn refuse(&mut self, link: LinkId) {
+        self.members.on_goodbye(link);
+        let goodbye = Goodbye {
+            reason: Reason::Full,
+            peers: Vec::new(),
+        };
+        self.out.push_back(Output::Close(link, Some(goodbye)));
+        self.tell_mesh(Input::LinkClosed(link));
+    }
+
+    /// A session description arrived over the mesh.
+    fn on_description(&mut self, description: &frame::Signal, around: &dyn Surroundings) {
+        let offer_id = OfferId::new(*description.id.as_bytes());
+        let peer = description.from;
+        // Descriptions are ASCII. Any other fails its check where it is used.
+        let sdp = String::from_utf8_lossy(&description.sdp).into_owned();
+        let input = match description.kind {
+            SignalKind::Offer => signal::Input::Offer {
+                via: Via::Mesh,
+                peer,
+                offer_id,
+                sdp,
+                acceptable_links: self.mesh.acceptable_links(),
+            },
+            SignalKind::Answer | SignalKind::Refusal => signal::Input::Answer {
+                peer,
+                offer_id,
+                sdp,
+            },
+        };
+        self.handle_signal(self.now, input, around);
+    }
+
+    /// Gives a broadcast to the application.
+    fn deliver(
+        &mut self,
+        message: Arc<Signed>,
+        hops: u8,
+        data: Option<Vec<u8>>,
+        around: &dyn Surroundings,
+    ) {
+        let is_late = self.mesh.is_late(&message.id);
+        if message.kind == Kind::Bridged || message.extension() != Some(CHANNEL) {
+            return self.out.push_back(Output::Broadcast {
+                message,
+                hops,
+                is_late,
+                data,
+            });
+        }
+        let origin = Origin {
+            id: message.id,
+            from: message.origin,
+            is_direct: false,
+            is_late,
+        };
+        let body = data.map_or_else(|| Body::Payload(message), Body::Bytes);
+        self.on_items(origin, body, around);
+    }
+}
+
+/// What a frame takes turns with others as. `None` for those that go first.
+fn source(frame: &Frame) -> Option<[u8; 20]> {
+    match frame {
+        Frame::Chunk(chunk) => Some(*chunk.message.as_bytes()),
+        Frame::Route(route) if !route.flood => {
+            let is_large = route.sealed.body.len() > SHORT;
+            Some(direct_source(route.sealed.from, is_large))
+        }
+        _ => None,
+    }
+}
+
+/// What a member's direct messages take turns as. A line of chat does not wait for a file of the same sender.
+pub(super) const fn direct_source(from: PeerId, is_large: bool) -> [u8; 20] {
+    let mut source = *from.as_bytes();
+    source[0] ^= is_large as u8;
+    source
+}

@@ -1,0 +1,144 @@
+//! The members as the application sees them, and the items that they send.
+
+use std::sync::Arc;
+
+use easypeers_proto::crypto::record::Record;
+use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::item::{Item, ItemKind};
+use easypeers_proto::{MessageId, PeerId};
+
+use super::callers::Waiter;
+use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
+use crate::members;
+use crate::message::Class;
+use crate::time::{Mono, Now};
+
+/// What answers to an INDEX take turns as. They can be large, and must not hold up control frames.
+const LIST_SOURCE: [u8; 20] = *b"the list of members.";
+
+impl Peer {
+    pub fn set_profile(&mut self, name: &str, profile: &str) {
+        self.members.set_profile(name, profile);
+    }
+
+    /// [`Surroundings::allows`] has other answers.
+    pub fn check_members(&mut self, now: Now, around: &dyn Surroundings) {
+        self.now = now;
+        self.room.look_again();
+        for record in self.members.list().cloned().collect::<Vec<_>>() {
+            self.show(record, around);
+        }
+        for (link, peer) in self.mesh.up_links().collect::<Vec<_>>() {
+            if !around.allows(peer) {
+                self.refuse(link);
+            }
+        }
+    }
+
+    /// Items arrived in a broadcast or a direct message.
+    pub(super) fn on_items(&mut self, origin: Origin, body: Body, around: &dyn Surroundings) {
+        if !around.allows(origin.from) {
+            return;
+        }
+        let is_listed = self.members.get(origin.from).is_some();
+        if (!is_listed || self.hidden.contains(&origin.from)) && !self.members.is_partial() {
+            let is_gone = self.members.is_gone(origin.from);
+            if (self.early).hold(self.now.mono, origin, body.as_bytes(), is_gone) {
+                return;
+            }
+        }
+        self.release(origin.from, around);
+        self.deliver_items(origin, body);
+    }
+
+    /// Delivers the items that have waited for the `join` of this member.
+    fn release(&mut self, from: PeerId, around: &dyn Surroundings) {
+        while let Some(held) = self.early.take(from) {
+            if around.allows(from) {
+                self.deliver_items(held.origin, Body::Bytes(held.items));
+            }
+        }
+    }
+
+    /// Delivers the items whose wait is over at this time.
+    pub(super) fn release_early(&mut self, now: Mono, around: &dyn Surroundings) {
+        while let Some(from) = self.early.overdue(now) {
+            self.release(from, around);
+        }
+    }
+
+    /// This peer is the host and asks itself, or answers or cancels such a request.
+    pub(super) fn on_own_request(&mut self, item: &[u8]) {
+        let origin = Origin {
+            id: MessageId::new([0; 20]),
+            from: self.me,
+            is_direct: true,
+            is_late: false,
+        };
+        self.deliver_items(origin, Body::Bytes(item.to_vec()));
+    }
+
+    fn deliver_items(&mut self, origin: Origin, body: Body) {
+        let mut is_for_application = false;
+        for item in Item::decode_all(body.as_bytes()) {
+            match item {
+                Ok(item) if item.kind == ItemKind::Message => is_for_application = true,
+                Ok(item) if item.kind == ItemKind::State => self.on_state_item(origin, &item),
+                Ok(item) if origin.is_direct && item.kind == ItemKind::File => {
+                    is_for_application = true;
+                }
+                Ok(item) if origin.is_direct => {
+                    if let Some(no) = self.requests.on_item(origin.from, &item, &mut self.out) {
+                        self.send_item(origin.from, no, Waiter::Nobody);
+                    }
+                }
+                _ => self.out.push_back(Output::Rejected),
+            }
+        }
+        if is_for_application {
+            self.out.push_back(Output::Items(origin, body));
+        }
+    }
+
+    pub(super) fn on_members_output(&mut self, output: members::Output, around: &dyn Surroundings) {
+        match output {
+            members::Output::Send(link, frame) => {
+                let turn = match &frame {
+                    Addition::Members(it) if !it.is_news => Turn::Source(LIST_SOURCE),
+                    _ => Turn::First,
+                };
+                self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
+            }
+            members::Output::Join(record) | members::Output::Update(record) => {
+                self.show(record, around);
+            }
+            members::Output::Leave(record) => {
+                self.hidden.retain(|it| *it != record.address());
+                self.hide(record.address());
+            }
+            members::Output::BrokenRule(link) => self.broken_rule(link),
+        }
+    }
+
+    /// Puts a member on the application's list, if it is allowed.
+    fn show(&mut self, record: Arc<Record>, around: &dyn Surroundings) {
+        let address = record.address();
+        self.hidden.retain(|it| *it != address);
+        if !around.allows(address) {
+            self.hidden.push(address);
+            return self.hide(address);
+        }
+        self.out.push_back(Output::Listed(record));
+        self.early.on_listed(address);
+        self.release(address, around);
+    }
+
+    fn hide(&mut self, address: PeerId) {
+        self.requests.on_left(address, &mut self.out);
+        self.out.push_back(Output::Unlisted(address));
+        // An application that hears of the leave finds the new host.
+        if self.host() == Some(address) {
+            self.find_host();
+        }
+    }
+}

@@ -1,0 +1,412 @@
+//! One membership of one swarm, without I/O. The library and the simulator both run it. It is no part of this crate's API, and
+//! changes without notice.
+//!
+//! A driver hands over what has happened, and then takes outputs until there are none. It ends each turn with [`Peer::advance`],
+//! and begins one at [`Peer::poll_timeout`] at the latest. The peer works only while its outputs are taken, so what it asks its
+//! [`Surroundings`] includes the effects of all earlier outputs.
+//!
+//! - `effects`: what the mesh wants. `pacer`: when frames go out that may share a packet.
+//! - `sender`, `signer`: our broadcasts. `direct`, `callers`: our direct messages, and who waits for their receipts.
+//! - `items`, `early`, `requests`: members, and what arrives for channels and handlers.
+//! - `room`, `documents`: the host and the shared states.
+
+mod callers;
+mod direct;
+mod documents;
+mod early;
+mod effects;
+mod interface;
+mod items;
+mod pacer;
+mod requests;
+mod room;
+mod sender;
+mod signer;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use easypeers_proto::crypto::envelope::{Content, Kind};
+use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::wire::description::Hello;
+use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::{InfoHash, MessageId, PeerId};
+
+use self::callers::Callers;
+pub use self::documents::{Documents, SharedDocuments};
+use self::early::Early;
+pub use self::interface::{
+    Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Settings, Surroundings,
+    Turn,
+};
+use self::pacer::Pacer;
+use self::requests::Requests;
+pub use self::requests::{MAX_REQUESTS, Refusal};
+use self::room::Room;
+pub use self::sender::{CHANNEL, Pieces};
+use self::sender::{Event, Sender};
+pub use self::signer::{Crypto, Ed25519, Signer};
+use crate::direct::Directs;
+use crate::members::{Census, Members};
+use crate::mesh::{Delivered, Input, LinkId, Mesh};
+use crate::signal::{self, Signal};
+use crate::time::{Mono, Now};
+use crate::tracker::TrackerId;
+
+/// The steps that end a turn, in their order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Members,
+    Enter,
+    Room,
+    Directs,
+    Done,
+}
+
+/// A peer's membership of one swarm.
+#[derive(Debug)]
+pub struct Peer {
+    /// The time of the last input.
+    now: Now,
+    /// In compatibility mode, this may be another address than that of the identity.
+    me: PeerId,
+    topic: InfoHash,
+    mesh: Mesh,
+    signal: Signal,
+    directs: Directs,
+    members: Members,
+    census: Census,
+    signer: Signer,
+    sender: Sender,
+    callers: Callers,
+    requests: Requests,
+    early: Early,
+    room: Room,
+    pacer: Pacer,
+    /// Listed members that the application does not allow.
+    hidden: Vec<PeerId>,
+    /// The sender has its turn before the next step.
+    is_sending: bool,
+    step: Step,
+    out: VecDeque<Output>,
+}
+
+impl Peer {
+    /// `delivered` is what the application got in an earlier membership of this swarm.
+    #[must_use]
+    pub fn new(now: Now, settings: Settings<'_>, delivered: &Delivered) -> Self {
+        let Settings {
+            identity,
+            topic,
+            name,
+            profile,
+            ..
+        } = settings;
+        let (me, epoch, seed) = (
+            settings.mesh.me,
+            settings.mesh.started_ms,
+            settings.mesh.seed,
+        );
+        let mut mesh = Mesh::new(settings.mesh);
+        mesh.listen(CHANNEL);
+        mesh.resume(delivered);
+        Self {
+            now,
+            me,
+            topic,
+            mesh,
+            signal: Signal::new(signal::Settings {
+                me,
+                has_password: settings.has_password,
+                seed: !seed,
+            }),
+            directs: Directs::new(Arc::clone(&identity), epoch, settings.seed),
+            members: Members::new(now, Arc::clone(&identity), topic, name, profile),
+            census: Census::default(),
+            signer: Signer::new(identity, epoch, settings.crypto),
+            sender: Sender::default(),
+            callers: Callers::default(),
+            requests: Requests::default(),
+            early: Early::default(),
+            room: Room::new(settings.documents),
+            pacer: Pacer::default(),
+            hidden: Vec::new(),
+            is_sending: false,
+            step: Step::Done,
+            out: VecDeque::new(),
+        }
+    }
+
+    #[must_use]
+    pub const fn mesh(&self) -> &Mesh {
+        &self.mesh
+    }
+
+    #[must_use]
+    pub const fn members(&self) -> &Members {
+        &self.members
+    }
+
+    /// Takes a checked frame, news of a link, or a setting.
+    pub fn handle(&mut self, now: Now, input: Input) {
+        self.now = now;
+        self.mesh.handle(now, input);
+    }
+
+    pub fn handle_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
+        self.now = now;
+        self.mesh.handle_addition(now, link, frame);
+    }
+
+    /// The neighbour has said goodbye, so the end of this link says nothing about it.
+    pub fn on_goodbye(&mut self, link: LinkId) {
+        self.members.on_goodbye(link);
+    }
+
+    /// The signature of a broadcast that came along its author's link does not fit.
+    pub fn discard(&mut self, id: &MessageId, author: LinkId) {
+        self.mesh.discard(id);
+        self.broken_rule(author);
+    }
+
+    fn broken_rule(&mut self, link: LinkId) {
+        self.out.push_back(Output::Rejected);
+        self.tell_mesh(Input::BrokenRule(link));
+    }
+
+    fn tell_mesh(&mut self, input: Input) {
+        self.mesh.handle(self.now, input);
+    }
+
+    /// Takes news of an offer, an answer or an attempt to connect.
+    pub fn handle_signal(&mut self, now: Now, input: signal::Input, around: &dyn Surroundings) {
+        self.now = now;
+        // A link to a peer of Easypeers 1 is reason enough to refuse it another one. It is no reason to
+        // refuse the member whose address that peer may claim.
+        let is_from_v1 = match &input {
+            signal::Input::Offer { sdp, .. } | signal::Input::Answer { sdp, .. } => {
+                !is_from_member(sdp)
+            }
+            _ => false,
+        };
+        let mesh = &self.mesh;
+        self.signal.handle(now.mono, input, |peer| {
+            mesh.is_neighbor(*peer)
+                || mesh.is_banned(*peer)
+                || !around.allows(*peer)
+                || (is_from_v1 && mesh.is_v1_neighbor(*peer))
+        });
+    }
+
+    /// A tracker may be sent an announce.
+    pub fn on_announce_due(&mut self, now: Now, tracker: TrackerId, around: &dyn Surroundings) {
+        let due = signal::Input::Due {
+            tracker,
+            offers_to_publish: self.mesh.offers_to_publish(),
+            open_links: self.mesh.neighbors().count(),
+        };
+        self.handle_signal(now, due, around);
+    }
+
+    /// A tracker counts this many members.
+    pub fn on_swarm_size(
+        &mut self,
+        now: Now,
+        tracker: TrackerId,
+        size: usize,
+        around: &dyn Surroundings,
+    ) {
+        self.handle(now, Input::SwarmSize(size));
+        self.handle_signal(now, signal::Input::SwarmSize { tracker, size }, around);
+    }
+
+    /// What all trackers together say now.
+    pub const fn set_census(&mut self, others: Option<usize>, is_complete: bool) {
+        (self.census.others, self.census.is_complete) = (others, is_complete);
+    }
+
+    /// Queues a broadcast: a plain one, or with a stream an item of a channel. If one with the same key for `latest` still waits,
+    /// the new one takes its place.
+    pub fn broadcast(
+        &mut self,
+        now: Now,
+        stream: Option<u32>,
+        data: Data,
+        latest: Option<String>,
+        call: Call,
+    ) {
+        self.now = now;
+        let lane = stream.map_or(Lane::PLAIN, |stream| Lane::new(CHANNEL, stream));
+        self.sender.broadcast(now.mono, data, lane, latest, call);
+        // Items wait for the end of the turn, because they share envelopes.
+        self.is_sending |= stream.is_none();
+    }
+
+    /// Answers once a neighbour has all broadcasts and writes so far, or none of them makes progress.
+    pub fn flush(&mut self, now: Now, call: Call) {
+        self.now = now;
+        self.broadcast_writes();
+        self.sender.flush(call);
+        self.is_sending = true;
+    }
+
+    /// Takes what [`Output::Cut`] has asked for.
+    pub fn on_pieces(&mut self, now: Now, pieces: Pieces) {
+        self.now = now;
+        self.sender.on_pieces(now, pieces, &mut self.signer);
+    }
+
+    /// Signs and sends a message that is not the application's.
+    pub fn publish(&mut self, now: Now, kind: Kind, payload: &[u8]) {
+        if let Some(signed) = (self.signer).sign(now.wall_ms, kind, Content::Binary, payload) {
+            let (message, chunks) = (Arc::new(signed), Vec::new());
+            self.handle(now, Input::Publish { message, chunks });
+        }
+    }
+
+    /// Whether the application uses channels, and no neighbour takes them.
+    #[must_use]
+    pub fn lacks_channels(&self) -> bool {
+        self.sender.lacks_channels(&self.mesh)
+    }
+
+    /// The time of [`poll_timeout`](Self::poll_timeout) has come.
+    pub fn on_timeout(&mut self, now: Now) {
+        self.pacer.on_timer();
+        self.handle(now, Input::Timeout);
+    }
+
+    /// Ends a turn: runs the timers, and sends what has gathered.
+    pub fn advance(&mut self, now: Now, around: &dyn Surroundings) {
+        self.now = now;
+        if (self.signal.poll_timeout()).is_some_and(|due| due <= now.mono) {
+            self.handle_signal(now, signal::Input::Timeout, around);
+        }
+        (self.is_sending, self.step) = (true, Step::Members);
+    }
+
+    /// The next thing to be done or known.
+    pub fn poll_output(&mut self, around: &dyn Surroundings) -> Option<Output> {
+        loop {
+            if let Some(output) = self.out.pop_front() {
+                return Some(output);
+            } else if let Some(effect) = self.mesh.poll_effect() {
+                self.on_effect(effect, around);
+            } else if let Some(output) = self.directs.poll_output() {
+                self.on_direct_output(output, around);
+            } else if let Some(output) = self.members.poll_output() {
+                self.on_members_output(output, around);
+            } else if let Some(output) = self.signal.poll_output() {
+                return Some(Output::Signal(output));
+            } else if let Some(event) = self.sender.poll_event() {
+                self.on_sender_event(event);
+            } else if self.is_sending {
+                self.is_sending = self.send_next(around);
+            } else if self.step == Step::Done {
+                return None;
+            } else {
+                self.step = self.take_step(around);
+            }
+        }
+    }
+
+    /// Returns the next step.
+    fn take_step(&mut self, around: &dyn Surroundings) -> Step {
+        match self.step {
+            Step::Members => {
+                self.requests.expire(self.now.mono, &mut self.out);
+                (self.members).advance(self.now.mono, &self.mesh.member_neighbors());
+                Step::Enter
+            }
+            Step::Enter => {
+                self.enter();
+                Step::Room
+            }
+            Step::Room => {
+                self.advance_room(around);
+                Step::Directs
+            }
+            Step::Directs | Step::Done => {
+                if self.advance_directs(around) {
+                    return Step::Directs;
+                }
+                let out = &mut self.out;
+                self.pacer.release(self.now.mono, |link| {
+                    let is_held = around.is_held(link);
+                    out.extend(is_held.then_some(Output::Release(link)));
+                    is_held
+                });
+                Step::Done
+            }
+        }
+    }
+
+    /// Gives the mesh the next broadcast of the application. Returns whether there was one.
+    fn send_next(&mut self, around: &dyn Surroundings) -> bool {
+        let mesh = &self.mesh;
+        let has_room = |size| {
+            let room = mesh.up_links().map(|(link, _)| around.has_room(link, size));
+            room.reduce(|some, other| some || other)
+        };
+        let is_alone = self.census.others == Some(0) && self.members.list().next().is_none();
+        (self.sender).next(self.now, mesh, has_room, is_alone, &mut self.signer)
+    }
+
+    fn on_sender_event(&mut self, event: Event) {
+        match event {
+            Event::Publish(message, chunks) => {
+                self.out.push_back(Output::Sent);
+                self.tell_mesh(Input::Publish { message, chunks });
+            }
+            Event::Hurry => self.mesh.hurry(self.now),
+            Event::Cut(data) => self.out.push_back(Output::Cut(data)),
+            Event::Answer(room::WRITES, _) => self.room.on_writes_sent(),
+            Event::Answer(call, result) => self.out.push_back(Output::Answer(call, result)),
+        }
+    }
+
+    /// When the next turn is due, if nothing else happens before.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Mono> {
+        let deadlines = [
+            self.mesh.poll_timeout(),
+            self.signal.poll_timeout(),
+            self.directs.poll_timeout(),
+            self.members.poll_timeout(),
+            self.requests.deadline(),
+            self.early.deadline(),
+            self.room.deadline(),
+            self.sender.deadline(),
+            self.pacer.deadline(),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    /// The first step of leaving: the last writes go out, and items that wait are delivered. Turns may follow.
+    pub fn finish(&mut self, now: Now, around: &dyn Surroundings) {
+        self.now = now;
+        self.broadcast_writes();
+        self.release_early(Mono::MAX, around);
+        self.step = Step::Directs;
+    }
+
+    /// The second step: delivers what has waited for its order, and acknowledges it. Returns what the application has had.
+    pub fn deliver_rest(&mut self, now: Now) -> Delivered {
+        self.now = now;
+        self.directs.leave();
+        self.mesh.release_held(now);
+        self.mesh.delivered()
+    }
+
+    /// The last step: says goodbye to the members, and fails what is not sent. The driver then closes the links.
+    pub fn leave(&mut self) {
+        self.members.leave();
+        self.sender.give_up();
+    }
+}
+
+/// Whether a description says that it is a member's. It proves nothing: AUTH on the link does.
+#[must_use]
+pub fn is_from_member(sdp: &str) -> bool {
+    matches!(Hello::read(sdp), Ok(Some(_)))
+}

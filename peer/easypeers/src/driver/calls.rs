@@ -1,0 +1,91 @@
+//! The callers that wait for the peer's answers, and those answers in the types of the API.
+
+use std::collections::HashMap;
+
+use easypeers_core::direct::Outcome;
+use easypeers_core::peer::{Answer, Call, Failure};
+use easypeers_proto::{MessageId, PeerId};
+
+use super::command::Reply;
+use super::handlers::read_response;
+use crate::model::{AppError, Receipt, RequestError, SendError, Value};
+
+/// Why items of channels cannot be sent.
+pub(super) const NO_CHANNELS: &str = "all neighbours run a release without channels";
+
+#[derive(Debug)]
+pub(super) enum Caller {
+    Broadcast(Reply<Result<MessageId, SendError>>),
+    Flush(Reply<Result<(), SendError>>),
+    Direct(Reply<Result<Receipt, SendError>>),
+    Request(PeerId, Reply<Result<Value, RequestError>>),
+}
+
+/// The peer's own limits bound them.
+#[derive(Debug, Default)]
+pub(super) struct Calls {
+    last: u64,
+    waiting: HashMap<u64, Caller>,
+}
+
+impl Calls {
+    pub(super) fn add(&mut self, caller: Caller) -> Call {
+        self.last += 1;
+        self.waiting.insert(self.last, caller);
+        Call(self.last)
+    }
+
+    /// `unlinked` says why this peer has no link. A caller may have stopped waiting.
+    pub(super) fn answer(&mut self, call: Call, result: Result<Answer, Failure>, unlinked: &str) {
+        let Some(caller) = self.waiting.remove(&call.0) else {
+            return;
+        };
+        match (caller, result) {
+            (Caller::Broadcast(reply), Ok(Answer::Sent(id))) => drop(reply.send(Ok(id))),
+            (Caller::Flush(reply), Ok(_)) => drop(reply.send(Ok(()))),
+            (Caller::Direct(reply), Ok(Answer::Receipt(it))) => drop(reply.send(Ok(receipt(it)))),
+            (Caller::Request(to, reply), Ok(Answer::Response(item))) => {
+                drop(reply.send(read_response(to, &item)));
+            }
+            (Caller::Broadcast(reply), Err(why)) => drop(reply.send(Err(unsent(why, unlinked)))),
+            (Caller::Flush(reply), Err(why)) => drop(reply.send(Err(unsent(why, unlinked)))),
+            (Caller::Direct(reply), Err(why)) => drop(reply.send(Err(unsent(why, unlinked)))),
+            (Caller::Request(_, reply), Err(why)) => drop(reply.send(Err(unanswered(why).into()))),
+            (caller, answer) => tracing::error!(?caller, ?answer, "an answer of the wrong kind"),
+        }
+    }
+}
+
+const fn receipt(outcome: Outcome) -> Receipt {
+    match outcome {
+        Outcome::Delivered { hops, rtt } => Receipt::Delivered {
+            hops: hops as u32,
+            rtt,
+        },
+        Outcome::Unreachable => Receipt::Unreachable,
+        _ => Receipt::Timeout,
+    }
+}
+
+fn unsent(why: Failure, unlinked: &str) -> SendError {
+    let reason = match why {
+        Failure::TooFast => return SendError::TooFast,
+        Failure::Busy => return SendError::Busy,
+        Failure::TooLong(bytes) => return SendError::TooLong(bytes),
+        Failure::NotReceived(ids) => return SendError::NotReceived(ids),
+        Failure::NoChannels => NO_CHANNELS,
+        Failure::Ended => "this peer left the swarm",
+        _ => unlinked,
+    };
+    SendError::NotConnected(reason.to_owned())
+}
+
+fn unanswered(why: Failure) -> AppError {
+    match why {
+        Failure::Timeout | Failure::Cancelled => AppError::Timeout,
+        Failure::Left => AppError::Left,
+        Failure::Unreachable => AppError::Unreachable,
+        Failure::TooManyRequests => AppError::TooManyRequests,
+        other => unsent(other, "").into(),
+    }
+}

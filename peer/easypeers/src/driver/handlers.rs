@@ -1,0 +1,127 @@
+//! The application's handlers of requests, each in a task, and their answers as items and back.
+
+use std::collections::HashMap;
+use std::panic::AssertUnwindSafe;
+use std::time::Duration;
+
+use easypeers_core::peer::{Encoded, Refusal};
+use easypeers_proto::PeerId;
+use easypeers_proto::wire::item::{Item, ItemKind, MAX_META};
+use futures_util::FutureExt;
+use tokio::sync::{mpsc, oneshot};
+
+use super::items::with_value;
+use crate::model::{AppError, LONGEST_REQUEST, MAX_REQUESTS, Request, RequestError, Shared, Value};
+use crate::rt;
+
+/// Characters of a handler's error that are sent.
+const MAX_REASON: usize = 1024;
+
+/// A handler has ended: its requester, the request's id, and what to send back.
+pub(super) type Handled = (PeerId, u64, Option<Encoded>);
+
+#[derive(Debug)]
+pub(super) struct Handlers {
+    /// Dropping a sender stops its handler. The peer bounds their number.
+    running: HashMap<(PeerId, u64), oneshot::Sender<()>>,
+    handled: mpsc::Sender<Handled>,
+}
+
+impl Handlers {
+    pub(super) fn new() -> (Self, mpsc::Receiver<Handled>) {
+        let (handled, results) = mpsc::channel(MAX_REQUESTS);
+        let running = HashMap::new();
+        (Self { running, handled }, results)
+    }
+
+    pub(super) fn stop(&mut self, from: PeerId, id: u64) {
+        self.running.remove(&(from, id));
+    }
+
+    /// Starts the handler that a request names. If it cannot, returns the request's id and the refusal.
+    pub(super) fn start(
+        &mut self,
+        from: PeerId,
+        request: &[u8],
+        shared: &Shared,
+    ) -> Option<(u64, Encoded)> {
+        let item = Item::decode_all(request).next()?.ok()?;
+        let refusal = self.spawn(from, &item, shared).err()?;
+        Some((item.id, failure(item.name, item.id, &refusal.into())))
+    }
+
+    fn spawn(&mut self, from: PeerId, item: &Item<'_>, shared: &Shared) -> Result<(), AppError> {
+        let (name, id) = (item.name.to_owned(), item.id);
+        let handler = shared.lock().handlers.get(item.name).cloned();
+        let handler = handler.ok_or_else(|| AppError::NoHandler(name.clone()))?;
+        let value = Value::read(item)?;
+        let timeout = Duration::from_millis(item.number).min(LONGEST_REQUEST);
+        let (stop, stopped) = oneshot::channel();
+        self.running.insert((from, id), stop);
+        let handled = self.handled.clone();
+        rt::spawn(async move {
+            let work = AssertUnwindSafe(async { handler(value, Request { from }).await });
+            let result = tokio::select! {
+                biased;
+                result = rt::timeout(timeout, work.catch_unwind()) => result,
+                _ = stopped => return,
+            };
+            let answer = result.map(|result| {
+                let result =
+                    result.unwrap_or_else(|_| Err(AppError::Handler("it panicked".into()).into()));
+                let mut response = Item::new(ItemKind::Response, &name);
+                response.id = id;
+                let encoded = result.and_then(|value| Ok(with_value(response, &value)?));
+                encoded.unwrap_or_else(|error| failure(&name, id, &error))
+            });
+            // Nobody takes it if this peer has left.
+            let _ = handled.send((from, id, answer)).await;
+        });
+        Ok(())
+    }
+}
+
+fn failure(name: &str, id: u64, failed: &RequestError) -> Encoded {
+    let (refusal, reason) = match &failed.error {
+        AppError::NoHandler(_) => (Refusal::NoHandler, String::new()),
+        AppError::TooManyRequests => (Refusal::TooMany, String::new()),
+        AppError::BadValue { reason, .. } => (Refusal::BadValue, reason.clone()),
+        AppError::Handler(reason) => (Refusal::Failed, reason.clone()),
+        other => (Refusal::Failed, other.to_string()),
+    };
+    let reason: String = reason.chars().take(MAX_REASON).collect();
+    let mut item = refusal.item(name, id);
+    item.body = reason.as_bytes();
+    let mut cause = failed.cause.to_string();
+    if cause.len() > MAX_META {
+        cause = ["{\"code\":", &failed.cause["code"].to_string(), "}"].concat();
+    }
+    if !failed.cause.is_null() && cause.len() <= MAX_META {
+        item.meta = &cause;
+    }
+    Encoded::new(&item)
+}
+
+/// What a member has answered to a request.
+pub(super) fn read_response(from: PeerId, bytes: &[u8]) -> Result<Value, RequestError> {
+    let item = Item::decode_all(bytes).flatten().next().unwrap_or_default();
+    match item.kind {
+        ItemKind::Response => Ok(Value::read(&item).map_err(|it| it.sent_by(from))?),
+        _ => Err(read_failure(&item)),
+    }
+}
+
+fn read_failure(item: &Item<'_>) -> RequestError {
+    let reason = String::from_utf8_lossy(item.body)
+        .chars()
+        .take(MAX_REASON)
+        .collect();
+    let error = match Refusal::of(item) {
+        Refusal::NoHandler => AppError::NoHandler(item.name.to_owned()),
+        Refusal::TooMany => AppError::TooManyRequests,
+        Refusal::BadValue => AppError::BadValue { from: None, reason },
+        Refusal::Failed => AppError::Handler(reason),
+    };
+    let cause = serde_json::from_str(item.meta).unwrap_or_default();
+    RequestError { error, cause }
+}

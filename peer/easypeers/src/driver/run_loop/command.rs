@@ -1,0 +1,145 @@
+//! Hands the application's commands to the peer.
+
+use easypeers_core::mesh::{Delivered, Input};
+use easypeers_proto::PeerId;
+use easypeers_proto::crypto::envelope::Content;
+
+use super::{End, Membership};
+use crate::driver::calls::Caller;
+use crate::driver::command::{AppCommand, Command, Reply};
+use crate::driver::content;
+use crate::model::{Data, Receipt, SendError};
+
+impl Membership {
+    /// Returns `Some` if the command ends this membership. A caller may have stopped waiting for its reply.
+    pub(super) fn on_command(&mut self, command: Command) -> Option<End> {
+        let now = self.clock.both();
+        match command {
+            Command::Broadcast {
+                data,
+                options,
+                reply,
+            } => {
+                let call = self.calls.add(Caller::Broadcast(reply));
+                (self.peer).broadcast(now, None, content::of(data), options.latest, call);
+            }
+            Command::Publish {
+                stream,
+                item,
+                latest,
+                reply,
+            } => {
+                let call = self.calls.add(Caller::Broadcast(reply));
+                (self.peer).broadcast(now, Some(stream), (Content::Binary, item), latest, call);
+                if self.peer.lacks_channels() {
+                    self.tell_status();
+                }
+            }
+            Command::App(command) => self.on_app_command(command),
+            Command::Flush { reply } => self.peer.flush(now, self.calls.add(Caller::Flush(reply))),
+            Command::FlushDirect { reply } => {
+                (self.peer).flush_directs(self.calls.add(Caller::Flush(reply)));
+            }
+            Command::Direct {
+                to,
+                data,
+                to_v1,
+                reply,
+            } => self.send_direct(to, data, to_v1, reply),
+            Command::SetMaxPeers { max_peers, reply } => {
+                self.tell_mesh(Input::SetMaxPeers(max_peers));
+                self.settle();
+                self.tell_trackers_need();
+                self.write_view();
+                let _ = reply.send(());
+            }
+            Command::SetTimeout { timeout, reply } => {
+                self.io.report.set_timeout(timeout);
+                self.trackers.set_interval(timeout);
+                self.write_view();
+                let _ = reply.send(());
+            }
+            Command::Disconnect { peer, reply } => {
+                let link = self.io.links.link_to(peer, self.peer.mesh());
+                self.perform(link.map(|link| self.io.links.close(link, None)));
+                let _ = reply.send(link.is_some());
+            }
+            Command::UseTrackers { use_them, reply } => {
+                self.trackers.use_them(use_them);
+                let _ = reply.send(());
+            }
+            Command::Close { reply } => return Some(End::Closed(Some(reply))),
+            Command::Rejoin { change, reply } => match change.address {
+                Some(address) if !self.credentials.accepts_v1 && !self.is_ours(address) => {
+                    let _ = reply.send(Err(SendError::ForeignAddress(address)));
+                }
+                _ => {
+                    return Some(End::Rejoin {
+                        change,
+                        use_trackers: self.trackers.are_used(),
+                        delivered: Delivered::default(),
+                        reply,
+                    });
+                }
+            },
+        }
+        None
+    }
+
+    fn on_app_command(&mut self, command: AppCommand) {
+        let now = self.clock.both();
+        match command {
+            AppCommand::Send {
+                to,
+                message,
+                latest,
+                reply,
+            } => {
+                let call = self.calls.add(Caller::Direct(reply));
+                self.peer.send_item_to(now, to, message, latest, call);
+            }
+            AppCommand::Request {
+                to,
+                id,
+                message,
+                timeout,
+                reply,
+            } => {
+                let call = self.calls.add(Caller::Request(to, reply));
+                self.peer.request(now, (to, id), message, timeout, call);
+            }
+            AppCommand::Cancel(id) => self.peer.cancel(now, id),
+            AppCommand::NewProfile => {
+                let about = self.io.shared.lock().about.clone();
+                self.peer.set_profile(&about.name, &about.profile);
+            }
+            AppCommand::CheckMembers => self.peer.check_members(now, &self.io),
+            // Every turn does.
+            AppCommand::LookAtStates => {}
+            AppCommand::IceServers(reply) => self.ice_list.tell(reply),
+        }
+    }
+
+    /// Sends to one member. With `to_v1`, a v1 neighbour with this address may get the message instead.
+    pub(super) fn send_direct(
+        &mut self,
+        to: PeerId,
+        data: Data,
+        to_v1: bool,
+        reply: Reply<Result<Receipt, SendError>>,
+    ) {
+        if let Some(bridge) = self.v1.as_mut().filter(|_| to_v1) {
+            let mut links = self.io.links.v1_links(self.peer.mesh()).into_iter();
+            if let Some((link, _)) = links.find(|(_, peer)| *peer == to) {
+                let actions = bridge.send_direct(link, to, data, reply);
+                return self.perform(actions);
+            }
+        }
+        let call = self.calls.add(Caller::Direct(reply));
+        (self.peer).send_to(self.clock.both(), to, content::of(data), call);
+    }
+
+    fn is_ours(&self, address: PeerId) -> bool {
+        address == self.credentials.address || address == self.credentials.identity.address()
+    }
+}

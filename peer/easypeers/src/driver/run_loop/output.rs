@@ -1,0 +1,215 @@
+//! Carries out what the peer wants: frames go to links, and everything else to the application.
+
+use std::sync::Arc;
+
+use easypeers_core::mesh::{Input, LinkId};
+use easypeers_core::message::{Class, Signed};
+use easypeers_core::peer::{Origin, Outgoing, Output, Pieces, Turn};
+use easypeers_proto::PeerId;
+use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::crypto::record::Record;
+use easypeers_proto::wire::file::FileMessage;
+use easypeers_proto::wire::frame::Gossip;
+use easypeers_proto::wire::item::{Item, ItemKind};
+
+use super::Membership;
+use crate::driver::action::{Action, Count};
+use crate::driver::v1_bridge::Waiting;
+use crate::driver::{bridged, content, frames, items};
+use crate::link::framed::relayed;
+use crate::model::{Event, Member};
+use crate::rt;
+
+impl Membership {
+    pub(super) fn on_output(&mut self, output: Output) {
+        match output {
+            Output::Send {
+                links,
+                frame,
+                class,
+                turn,
+            } => {
+                if let Some(frame) = self.encode(frame) {
+                    self.queue(&links, &frame, class, turn);
+                }
+            }
+            Output::Release(link) => self.io.links.release(link),
+            Output::Close(link, goodbye) => self.io.links.say_goodbye(link, goodbye.as_ref()),
+            Output::Signal(output) => {
+                let action = self.dialer.on_output(output);
+                self.perform(action);
+            }
+            Output::Cut(data) => {
+                let pieces = self.pieces.clone();
+                rt::spawn(async move {
+                    let cut = rt::blocking(move || Pieces::new(&data)).await;
+                    // Nobody takes it if this peer has left.
+                    let _ = pieces.send(cut).await;
+                });
+            }
+            Output::Answer(call, result) => {
+                self.calls.answer(call, result, self.io.report.reason())
+            }
+            Output::Broadcast { message, hops, .. } if message.kind == Kind::Bridged => {
+                self.on_bridged(&message, hops);
+            }
+            Output::Broadcast {
+                message,
+                hops,
+                is_late,
+                data,
+            } => {
+                let data = data.unwrap_or_else(|| {
+                    self.bridge(&message);
+                    message.payload().to_vec()
+                });
+                let message = content::broadcast(&message, hops, is_late, data);
+                self.act(message.map_or(Action::Count(Count::Rejected), Action::Deliver));
+            }
+            Output::Direct(delivery) => self.io.report.deliver(content::direct(delivery)),
+            Output::Items(origin, body) => self.deliver_items(origin, body.as_bytes()),
+            Output::Request(from, item) => {
+                if let Some((id, refusal)) = self.handlers.start(from, &item, &self.io.shared) {
+                    (self.peer).respond(self.clock.both(), (from, id), Some(refusal));
+                }
+            }
+            Output::StopHandler(from, id) => self.handlers.stop(from, id),
+            Output::Connect(peer) => self.on_neighbors(Event::Connect(peer)),
+            Output::Disconnect(peer) => self.on_neighbors(Event::Disconnect(peer)),
+            Output::Listed(record) => self.show(&record),
+            Output::Unlisted(address) => {
+                let mut state = self.io.shared.lock();
+                state.host = self.peer.host();
+                if let Some(member) = state.members.remove(&address) {
+                    self.io.report.tell(Event::Leave(member));
+                }
+            }
+            Output::Host => {
+                self.io.shared.lock().host = self.peer.host();
+                if let Some(host) = self.peer.host() {
+                    self.io.report.tell(Event::Host(host));
+                }
+            }
+            Output::Documents => self.io.shared.states.notify(),
+            Output::ClockOff(ahead_ms) => {
+                self.io.report.on_clock(ahead_ms);
+                self.tell_status();
+            }
+            Output::Sent => self.perform([Action::Count(Count::Sent), Action::UpdateView]),
+            Output::Rejected => self.io.report.count(Count::Rejected),
+            Output::Published(message) => self.bridge(&message),
+            Output::Keys(peer, _) => {
+                let waiting = self.v1.as_mut().map(|bridge| bridge.take_waiting(peer));
+                for Waiting { data, reply, .. } in waiting.unwrap_or_default() {
+                    self.send_direct(peer, data, false, reply);
+                }
+            }
+        }
+    }
+
+    /// `None` for a broadcast whose signature was not checked yet, and does not fit.
+    fn encode(&mut self, frame: Outgoing) -> Option<Arc<Vec<u8>>> {
+        Some(match frame {
+            Outgoing::Frame(frame) => frames::encode(&frame),
+            Outgoing::Addition(frame) => {
+                frames::encode_addition(&self.io.links.with_capabilities(frame))
+            }
+            Outgoing::Gossip {
+                hops,
+                pushed,
+                has,
+                message,
+            } => {
+                if let Err(author) = self.io.links.signatures().check(&message) {
+                    self.peer.discard(&message.id, author);
+                    return None;
+                }
+                let gossip = Gossip {
+                    hops,
+                    pushed,
+                    has,
+                    envelope: Arc::clone(&message.bytes),
+                };
+                frames::encode(&gossip.into())
+            }
+        })
+    }
+
+    pub(super) fn queue(&mut self, to: &[LinkId], frame: &Arc<Vec<u8>>, class: Class, turn: Turn) {
+        let links = &self.io.links;
+        let dropped = match turn {
+            Turn::First => links.send(to, frame, class, None),
+            Turn::Source(source) => links.send(to, frame, class, Some(source)),
+            Turn::Relayed(from, it) => links.send(to, frame, class, Some(relayed(from, it))),
+            Turn::Held => links.hold(to, frame, class),
+        };
+        self.io.report.count(Count::Dropped(dropped));
+        for link in to.iter().filter(|_| dropped > 0) {
+            if self.io.links.has_lost_own(*link) {
+                self.tell_mesh(Input::Dropped(*link));
+            }
+        }
+    }
+
+    fn deliver_items(&mut self, origin: Origin, bytes: &[u8]) {
+        let mut messages = Vec::new();
+        for item in Item::decode_all(bytes).flatten() {
+            match item.kind {
+                ItemKind::Message => messages.push(item),
+                ItemKind::File if origin.is_direct => self.on_file_item(origin.from, &item),
+                _ => {}
+            }
+        }
+        let channels = messages.chunk_by(|a, b| a.name == b.name);
+        for batch in channels.filter_map(|items| items::batch(items, origin)) {
+            self.io.report.deliver_batch(batch);
+        }
+    }
+
+    fn on_file_item(&mut self, from: PeerId, item: &Item<'_>) {
+        let Ok(message) = FileMessage::decode(item.body) else {
+            return self.io.report.count(Count::Rejected);
+        };
+        let files = &self.io.shared.files;
+        if let Some(offer) = message.and_then(|it| files.on_message(from, item.id, it)) {
+            self.io.report.tell(Event::File(offer));
+        }
+    }
+
+    fn show(&self, record: &Record) {
+        let member = Member::of(record);
+        let old = (self.io.shared.lock().members).insert(member.address, member.clone());
+        match old {
+            None => self.io.report.tell(Event::Join(member)),
+            Some(old) if old != member => self.io.report.tell(Event::Update(member)),
+            Some(_) => {}
+        }
+    }
+
+    /// Sends a member's broadcast to v1 neighbours too.
+    fn bridge(&mut self, message: &Signed) {
+        if let Some(bridge) = &self.v1 {
+            let action = bridge.bridge(message, &self.io.links.v1_links(self.peer.mesh()));
+            self.perform(action);
+        }
+    }
+
+    fn on_bridged(&mut self, message: &Signed, hops: u8) {
+        if let Some(bridge) = &mut self.v1 {
+            let links = self.io.links.v1_links(self.peer.mesh());
+            let actions = bridge.on_bridged(message, hops, &links);
+            self.perform(actions);
+        } else if self.accepts_bridged {
+            let message = bridged::read(self.credentials.address, self.clock, message, hops);
+            self.perform(message.map(Action::Deliver));
+        }
+    }
+
+    fn on_neighbors(&mut self, event: Event) {
+        // The application finds what it hears of in the view.
+        self.write_view();
+        self.io.report.tell(event);
+        self.tell_trackers_need();
+        self.tell_status();
+    }
+}
