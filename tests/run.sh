@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Every kind of test, from one build, on a Debian with Rust and Node. It installs what is missing.
 #
-#   bash tests/run.sh             the default steps
+#   bash tests/run.sh quick       what the last change concerns
+#   bash tests/run.sh             the tracker and the peer in Rust, a terminal, Node and a page
+#   bash tests/run.sh --ci        also the slower steps, which every change must pass
 #   bash tests/run.sh --full      also those that need other builds or long runs
 #   bash tests/run.sh STEP...     only these steps
 #   bash tests/run.sh --list      names the steps
@@ -11,12 +13,19 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-default_steps=(build format clippy simulator javascript wasm rust deploy browser packages network readme)
+default_steps=(build format javascript wasm rust browser readme)
+ci_steps=(clippy simulator deploy browser-rest packages network)
 full_steps=(crates semver wasm-build slow reach simulator-1000 fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator)
 
+# The files of tests/browser for the step `browser`. All others are in `browser-rest`.
+main_browser_tests=(api app bittorrent-tracker errors files mesh node page room)
+# These fill the machine with pages. Beside another file, the clients' own handshakes time out.
+crowded_browser_tests=(rooms trystero yjs)
+
 declare -A about=(
+  [quick]='format, lints and tests of the files that are not committed, or else of the last commit'
   [build]='the workspace with all its tests; meanwhile, Debian and npm packages are installed'
   [format]='rustfmt and shellcheck'
   [clippy]='lints, and what each library may depend on'
@@ -25,7 +34,8 @@ declare -A about=(
   [rust]='unit, property and integration tests, doctests, and the fuzz corpus'
   [simulator]='meshes in virtual time, also with hostile members'
   [deploy]='the files of deploy/ and the workflows, then real proxies, Prometheus and coturn'
-  [browser]='peers and real clients in Chromium, Firefox and Node'
+  [browser]="peers in Chromium and Node, and the tracker's page"
+  [browser-rest]='all other tests/browser/*.test.mjs: Firefox, real clients, releases and crowds'
   [packages]='the npm packages as their users get them'
   [network]='peers over slow and lossy links, and behind NATs'
   [readme]="the README's first commands, with the programs of this build"
@@ -71,15 +81,20 @@ declare -A debian=(
   [unzip]=unzip
 )
 
+# The default steps run without these.
+for_slower_steps=("${FIREFOX:-/usr/bin/firefox-esr}" /usr/sbin/nginx /usr/share/doc/busybox-static c++ caddy certutil ensurepip faketime
+  mkfs.exfat mount.exfat-fuse pebble promtool)
+nextest_version=0.9.143
+
 target=${CARGO_TARGET_DIR:-target}
 [[ $target == /* ]] || target=$PWD/$target
 browsers=("${CHROMIUM:-/usr/bin/chromium}" "${FIREFOX:-/usr/bin/firefox-esr}")
 
 # Debian leaves this out for users who are not root.
-export PATH=$PATH:/usr/sbin
+export PATH=$PATH:/usr/sbin:$target/nextest-tool/bin
 
-# Optimised as a whole, what is released behaves the same, some minutes later.
-export CARGO_PROFILE_RELEASE_LTO=off
+# Optimised as a whole, what is published behaves the same, some minutes later.
+export CARGO_PROFILE_DIST_LTO=off
 
 # ---------------------------------------------------------------- what steps need
 
@@ -102,7 +117,7 @@ missing() {
 
 install_debian_packages() {
   local packages root=()
-  read -ra packages <<<"$(missing "${!debian[@]}")"
+  read -ra packages <<<"$(missing "${wanted[@]}")"
   [ ${#packages[@]} -gt 0 ] || return 0
   if ! has apt-get || ! may_be_root; then
     echo "cannot install ${packages[*]}: tests that need them will be skipped"
@@ -139,9 +154,36 @@ part() { "$@" || echo "${*:1:12}" >>"$failures"; }
 # Takes no time when nothing has changed. Other packages or targets would have other features, and build the dependencies again.
 build() { cargo build --locked --workspace --all-targets "$@"; }
 
+# .config/nextest.toml says which tests run side by side.
+nextest() { # ARGUMENT...
+  has cargo-nextest || CARGO_PROFILE_DEV_DEBUG=false cargo install cargo-nextest --version "$nextest_version" --locked --debug \
+    --root "$target/nextest-tool" || return
+  cargo nextest run --locked --workspace --test-threads "${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}" "$@"
+}
+
+# Runs those of the chosen tests that this machine can run.
+rust_tests() { # FILTERSET OPTION...
+  local chosen="($1)"
+  can_run 'tests with Redis' redis-server || chosen+=' - test(cluster::) - test(redis)'
+  can_run 'tests of self-signed certificates' openssl || chosen+=' - test(self_signed::)'
+  nextest -E "$chosen" "${@:2}"
+}
+
+is_among() { [[ " ${*:2} " == *" $1 "* ]]; }
+
 browser_tests() { # FILE...
+  [ $# -gt 0 ] || return 0
   node_modules tests/browser
   (cd tests/browser && node --test --test-concurrency="${BROWSER_JOBS:-2}" --test-reporter=spec "${@#tests/browser/}")
+}
+
+named_browser_tests() { # NAME...
+  local name together=() alone=()
+  for name in "$@"; do
+    if is_among "$name" "${crowded_browser_tests[@]}"; then alone+=("$name.test.mjs"); else together+=("$name.test.mjs"); fi
+  done
+  part browser_tests "${together[@]}"
+  BROWSER_JOBS=1 part browser_tests "${alone[@]}"
 }
 
 package_tests() { # TRACKER
@@ -150,12 +192,15 @@ package_tests() { # TRACKER
   (cd tests/packages && PACKAGES=$target/packages npm test)
 }
 
-# ---------------------------------------------------------------- default steps
+# ---------------------------------------------------------------- steps of every change
+
+# shellcheck source=tests/quick.sh
+. tests/quick.sh
 
 step_build() {
   {
     install_debian_packages
-    ! has npm || node_modules tests/{js,browser,packages,net}
+    ! has npm || node_modules "${npm_folders[@]}"
   } >"$scratch/install" 2>&1 &
   part build
   wait $! || { cat "$scratch/install" && false; }
@@ -186,13 +231,11 @@ step_wasm() {
 }
 
 step_rust() {
-  local without=()
-  can_run 'tests with Redis' redis-server || without+=(--skip cluster:: --skip redis)
-  can_run 'tests of self-signed certificates' openssl || without+=(--skip self_signed::)
   # These leave themselves out.
   can_run 'tests of relays' turnserver || true
   is_root || skipped 'tests with several hosts, because only root may make network namespaces'
-  cargo test --locked --workspace --no-fail-fast -- "${without[@]}"
+  part rust_tests 'all()'
+  part cargo test --locked --workspace --no-fail-fast --doc
 }
 
 step_simulator() { bash tests/simulate.sh; }
@@ -202,20 +245,25 @@ step_deploy() {
     part bash tests/deploy/files.sh
   fi
   if can_run 'tests with real servers' /usr/sbin/nginx caddy curl faketime promtool systemd-analyze turnserver; then
-    part cargo test --locked --workspace --test it -- --ignored deploy::
+    part nextest --test it --run-ignored only deploy::
   fi
 }
 
 step_browser() {
+  can_run all npm "${browsers[0]}" || return 0
+  build --quiet
+  named_browser_tests "${main_browser_tests[@]}"
+}
+
+step_browser-rest() {
   can_run all npm "${browsers[@]}" certutil redis-server turnserver || return 0
   build --quiet
-  # These fill the machine with pages. Beside another file, the clients' own handshakes time out.
-  local file others=() crowds=(tests/browser/rooms.test.mjs tests/browser/trystero.test.mjs tests/browser/yjs.test.mjs)
+  local file name names=()
   for file in tests/browser/*.test.mjs; do
-    [[ " ${crowds[*]} " == *" $file "* ]] || others+=("$file")
+    name=$(basename "$file" .test.mjs)
+    is_among "$name" "${main_browser_tests[@]}" || names+=("$name")
   done
-  part browser_tests "${others[@]}"
-  BROWSER_JOBS=1 part browser_tests "${crowds[@]}"
+  named_browser_tests "${names[@]}"
 }
 
 step_packages() {
@@ -329,11 +377,14 @@ list() {
 steps=() all=("${default_steps[@]}") may_skip=yes
 for argument in "$@"; do
   case $argument in
-    --full) all=("${default_steps[@]}" "${full_steps[@]}") ;;
+    --ci) all=("${default_steps[@]}" "${ci_steps[@]}") ;;
+    --full) all=("${default_steps[@]}" "${ci_steps[@]}" "${full_steps[@]}") ;;
     --no-skip) may_skip= ;;
     --list | --help | -h)
-      echo 'usage: bash tests/run.sh [--full] [--no-skip] [STEP...]'
+      echo 'usage: bash tests/run.sh [--ci|--full] [--no-skip] [STEP...]'
+      echo 'While you work:' && list quick
       echo 'Default steps:' && list "${default_steps[@]}"
+      echo 'With --ci also:' && list "${ci_steps[@]}"
       echo 'With --full also:' && list "${full_steps[@]}"
       exit 0
       ;;
@@ -348,7 +399,12 @@ for argument in "$@"; do
 done
 if [ ${#steps[@]} -gt 0 ]; then idle_steps=(); else steps=("${all[@]}"); fi
 # These are large, and only one step needs them.
-[[ " ${steps[*]} " != *' slow '* ]] || debian+=([WebKitWebDriver]=webkit2gtk-driver [Xvfb]=xvfb)
+! is_among slow "${steps[@]}" || debian+=([WebKitWebDriver]=webkit2gtk-driver [Xvfb]=xvfb)
+wanted=() npm_folders=(tests/{js,browser})
+for step in "${steps[@]}"; do
+  is_among "$step" quick "${default_steps[@]}" || for_slower_steps=() npm_folders=(tests/{js,browser,packages,net})
+done
+for program in "${!debian[@]}"; do is_among "$program" "${for_slower_steps[@]}" || wanted+=("$program"); done
 has cargo || { echo 'tests/run.sh: cargo is missing; install Rust with rustup' >&2 && exit 2; }
 
 scratch=$(mktemp -d)
@@ -403,7 +459,11 @@ start_idle_step() { # STEP
 }
 
 for step in "${steps[@]}"; do
-  if [[ " ${idle_steps[*]} " == *" $step "* ]]; then start_idle_step "$step"; else run_step "$step"; fi
+  is_among "$step" "${idle_steps[@]}" || run_step "$step"
+  [ "$step" = build ] || continue
+  for idle in "${idle_steps[@]}"; do
+    ! is_among "$idle" "${steps[@]}" || start_idle_step "$idle"
+  done
 done
 for step in "${!idle_jobs[@]}"; do
   wait "${idle_jobs[$step]}"

@@ -1,4 +1,4 @@
-# The same as on any machine: `bash tests/run.sh`, and once a week with `--full`. On Windows and macOS, the README's first commands.
+# The same as on any machine: `bash tests/run.sh --ci`, and once a week with `--full`. On Windows and macOS, the README's first commands.
 name: CI
 on:
   push:
@@ -40,7 +40,7 @@ jobs:
           FULL: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'yes' || '' }}
         run: |
           git config --global --add safe.directory "$PWD"
-          bash tests/run.sh --no-skip ${FULL:+--full}
+          bash tests/run.sh --no-skip --ci ${FULL:+--full}
 
   other-systems:
     name: ${{ matrix.runner }}
