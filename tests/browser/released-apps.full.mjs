@@ -1,6 +1,8 @@
 // The topologies that released-apps.test.mjs leaves out.
-import { testChain, testRoom } from './released-apps.mjs'
+import { testChain, testRoom, useRelease } from './released-apps.mjs'
+import { SECOND } from './released.mjs'
 
+useRelease(SECOND)
 testChain(['old page', 'new Node', 'old page'])
 // The author has no old neighbour, so it cannot tell that the topic has an old member.
 testChain(['new page', 'new Node', 'old page'])

@@ -1,23 +1,23 @@
-// Applications on peers of the second release and of today in one topic: members, channels, requests, Yjs, files, and all
+// Applications on peers of a release and of today in one topic: members, channels, requests, Yjs, files, and all
 // of them broadcasting at once. Each step checks what every peer has from every other one.
-/* global easypeers, app, bytes, sha256, shared */
+/* global easypeers, app, bytes, sha256, shared, yjs */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { after, afterEach, before, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { build } from 'esbuild'
 import { Lab, hex20, standIn, until } from './harness.mjs'
-import { SECOND, missing, releasedFile, serveReleased, startChain, startKind } from './released.mjs'
+import { addYjs, missing, serveReleased, startChain, startKind } from './released.mjs'
 
 export const options = { skip: standIn ? 'the stand-in serves no peer' : missing, timeout: 600_000 }
 export const lab = new Lab()
-let released
-if (options.skip) {
-  console.log(`the tests of the second release are skipped: ${options.skip}`)
-} else {
+export let released
+let release
+
+/** Starts the lab for the tests of a file. Its old pages are of this release. */
+export function useRelease (commit, labOptions) {
+  if (options.skip) return console.log(`the tests of release ${commit.slice(0, 7)} are skipped: ${options.skip}`)
+  release = commit
   before(async () => {
-    await lab.start()
-    released = await serveReleased(SECOND)
+    await lab.start(labOptions)
+    released = await serveReleased(release)
   })
   afterEach(() => lab.clean())
   after(async () => {
@@ -27,7 +27,7 @@ if (options.skip) {
 }
 
 /** A comparison of neighbours, which brings missed broadcasts, may take half a minute. */
-const LONG = 90_000
+export const LONG = 90_000
 /** Sizes at which a broadcast is flooded, goes along a tree, and comes in pieces. */
 const SIZES = [300, 8 << 10, 100 << 10]
 /** Broadcasts of each peer in a busy room, 20 a second. That is long enough for links to be muted and pruned. */
@@ -61,11 +61,11 @@ export async function start (kind, topic, more) {
   return peer
 }
 
-const pairs = peers => peers.flatMap(from => peers.filter(to => to !== from).map(to => ({ from, to, way: `${from.kind} to ${to.kind}` })))
+export const pairs = peers => peers.flatMap(from => peers.filter(to => to !== from).map(to => ({ from, to, way: `${from.kind} to ${to.kind}` })))
 const got = (to, from, way) => to.page.evaluate(([from, way]) => app.got[from]?.[way] ?? [], [from.address, way])
 
 /** Waits until `read` gives `expected`, and fails with the difference. */
-async function becomes (what, read, expected) {
+export async function becomes (what, read, expected) {
   const isThere = async () => JSON.stringify(await read()) === JSON.stringify(expected)
   await until(what, isThere, LONG).catch(async () => assert.deepEqual(await read(), expected, what))
 }
@@ -121,29 +121,16 @@ async function files (peers) {
   }
 }
 
-/** A script that gives the peer a document, with the provider of its own release. */
-async function providerScript (isOld) {
-  const path = 'tracker/web/pkg/yjs.js'
-  const source = isOld ? releasedFile(path, SECOND) : readFileSync(new URL(`../../${path}`, import.meta.url))
-  const resolveDir = fileURLToPath(new URL('.', import.meta.url))
-  const modules = { 'easypeers/yjs': source, easypeers: 'const Easypeers = easypeers.constructor; export { Easypeers, Easypeers as default }' }
-  const setup = ({ onResolve, onLoad }) => {
-    onResolve({ filter: /^easypeers(\/yjs)?$/ }, ({ path }) => ({ path, namespace: 'package' }))
-    onLoad({ filter: /./, namespace: 'package' }, ({ path }) => ({ contents: modules[path], resolveDir }))
-  }
-  const contents = `import { Doc } from 'yjs'
-    import { EasypeersProvider } from 'easypeers/yjs'
-    const doc = new Doc()
-    doc.getMap('offline').set(easypeers.address, 'before')
-    globalThis.shared = new EasypeersProvider(easypeers, doc)
-    shared.on('error', error => console.error(error))`
-  const { outputFiles } = await build({ stdin: { contents, resolveDir }, bundle: true, write: false, plugins: [{ name: 'package', setup }] })
-  return outputFiles[0].text
-}
-
 async function documents (peers) {
-  const [old, today] = await Promise.all([true, false].map(providerScript))
-  for (const { page, kind } of peers) await page.evaluate(script => { (0, eval)(script) }, kind === 'old page' ? old : today)
+  for (const peer of peers) {
+    await addYjs(peer, peer.kind === 'old page' && release)
+    await peer.page.evaluate(() => {
+      const doc = new yjs.Doc()
+      doc.getMap('offline').set(easypeers.address, 'before')
+      globalThis.shared = new yjs.EasypeersProvider(easypeers, doc)
+      shared.on('error', error => console.error(error))
+    })
+  }
   const all = (what, read, each) => Promise.all(peers.map(({ page, kind }) =>
     becomes(`${what} in the ${kind}`, () => page.evaluate(read), peers.map(each).sort())))
   await all('what was there before', () => [...shared.doc.getMap('offline').keys()].sort(), ({ address }) => address)

@@ -9,9 +9,10 @@ import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { until } from './harness.mjs'
-import { lab, options, testChain, testRoom } from './released-apps.mjs'
+import { lab, options, testChain, testRoom, useRelease } from './released-apps.mjs'
 import { SECOND, openReleasedPage } from './released.mjs'
 
+useRelease(SECOND)
 testChain(['old page', 'new page', 'old page'])
 testChain(['new page', 'old page', 'new Node'])
 testRoom(['old page', 'new page', 'new Node', 'old page', 'new page'], { maxPeers: 3 })

@@ -1,14 +1,18 @@
 // The browser packages of the releases, taken from git history and served on loopback. docs/compatibility.md says what is
 // promised to them.
 import { execFileSync, spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { fileURLToPath } from 'node:url'
+import { build } from 'esbuild'
 import { hex20, pagePeer } from './harness.mjs'
 
 /** The release with plain messages only. */
 export const FIRST = 'b2a28898e5fb40b81a6bf40ef05097481f8770cd'
 /** The release that added members, channels, requests, Yjs and files. */
 export const SECOND = '8ddc3df6d116c61d27df007c8478358ca810184d'
+/** The release that added the host, shared state, kept documents, media and the tree. */
+export const THIRD = '81061a34cc17ec3fc6671945e2f88bbd845ef534'
 
 const cwd = fileURLToPath(new URL('.', import.meta.url))
 const git = (...args) => execFileSync('git', args, { cwd, maxBuffer: 2 ** 24 })
@@ -42,8 +46,11 @@ export async function openReleasedPage (lab, link, release = FIRST) {
 
 /** Serves the released package to pages of any origin: `{ http, stop() }`. */
 export async function serveReleased (release = FIRST) {
-  const files = new Map([['easypeers.mjs', 'text/javascript'], ['easypeers.wasm', 'application/wasm']].map(([name, type]) =>
-    [`/${name}`, { type, body: releasedFile(`tracker/web/pkg/${name}`, release) }]))
+  const names = ['easypeers.mjs', 'easypeers.wasm', ...release === THIRD ? ['easypeers-media.mjs'] : []]
+  const files = new Map(names.map(name => [`/${name}`, {
+    type: name.endsWith('.wasm') ? 'application/wasm' : 'text/javascript',
+    body: releasedFile(`tracker/web/pkg/${name}`, release)
+  }]))
   const server = createServer((request, response) => {
     const file = files.get(request.url)
     if (!file) return response.writeHead(404).end()
@@ -55,6 +62,22 @@ export async function serveReleased (release = FIRST) {
     server.close()
   }
   return { http: `http://127.0.0.1:${server.address().port}/`, stop }
+}
+
+/** Gives a peer the global `yjs`, with `Doc` and the `EasypeersProvider` of a release, or of today. */
+export async function addYjs ({ page }, release) {
+  const path = 'tracker/web/pkg/yjs.js'
+  const source = release ? releasedFile(path, release) : readFileSync(new URL(`../../${path}`, import.meta.url))
+  const modules = { 'easypeers/yjs': source, easypeers: 'const Easypeers = easypeers.constructor; export { Easypeers, Easypeers as default }' }
+  const setup = ({ onResolve, onLoad }) => {
+    onResolve({ filter: /^easypeers(\/yjs)?$/ }, ({ path }) => ({ path, namespace: 'package' }))
+    onLoad({ filter: /./, namespace: 'package' }, ({ path }) => ({ contents: modules[path], resolveDir: cwd }))
+  }
+  const contents = `import { Doc } from 'yjs'
+    import { EasypeersProvider } from 'easypeers/yjs'
+    globalThis.yjs = { Doc, EasypeersProvider }`
+  const { outputFiles } = await build({ stdin: { contents, resolveDir: cwd }, bundle: true, write: false, plugins: [{ name: 'package', setup }] })
+  await page.evaluate(script => { (0, eval)(script) }, outputFiles[0].text)
 }
 
 /** Starts a peer of one kind: 'old page', whose package `released` serves, 'new page' or 'new Node'. */

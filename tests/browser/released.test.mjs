@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { after, afterEach, before, test } from 'node:test'
 import { Lab, hex20, standIn, startPeer, until } from './harness.mjs'
-import { FIRST, SECOND, missing, openReleasedPage, releasedFile, serveReleased, startChain, startKind } from './released.mjs'
+import { FIRST, SECOND, THIRD, missing, openReleasedPage, releasedFile, serveReleased, startChain, startKind } from './released.mjs'
 import { visitor } from './visitor.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : missing
@@ -191,7 +191,7 @@ test("the released README's page and Node program talk", { skip, timeout: 120_00
 })
 
 test("today's class has every member of the released ones, and its counts and status every field", { skip, timeout: 120_000 }, async () => {
-  const members = name => [FIRST, SECOND].flatMap(release => {
+  const members = name => [FIRST, SECOND, THIRD].flatMap(release => {
     const [, body] = new RegExp(`^export \\w+ ${name} {([^]*?)^}`, 'm').exec(releasedFile('peer/js/easypeers.d.ts', release))
     return [...body.matchAll(/^ {2}(?:readonly )?(\w+)(?:<| \(|:)/gm)].map(([, member]) => member)
   })

@@ -31,12 +31,14 @@ tracker check-config --config tracker.toml >settings.txt
 
 tracker --listen 127.0.0.1:0 >"$output" &
 until url=$(grep -om1 'http://127[0-9.:]*' "$output"); do sleep 0.1; done
-later_routes=()
-[ "$release" = . ] || later_routes=(/check /peerjs/id /peerjs/peers)
-for path in / /easypeers.{js,mjs,wasm,d.ts} /favicon.ico /ice.json "/scrape?info_hash=aaaaaaaaaaaaaaaaaaaa" /stats /stats.json \
-  "/stats.json?history" /healthz /readyz /metrics "${later_routes[@]}"; do
-  curl -s -o /dev/null -w "$path %{http_code} %{content_type}\n" "$url$path"
-done | sed 's/ $//' >routes.txt
+paths=(/ /easypeers.{js,mjs,wasm,d.ts} /favicon.ico /ice.json "/scrape?info_hash=aaaaaaaaaaaaaaaaaaaa" /stats /stats.json
+  "/stats.json?history" /healthz /readyz /metrics)
+[ "$release" = . ] || paths+=(/check /peerjs/id /peerjs/peers)
+[ "$release" != 81061a3 ] || paths+=(/easypeers-media.mjs)
+routes() { # URL PATH...
+  for path in "${@:2}"; do curl -s -o /dev/null -w "$path %{http_code} %{content_type}\n" "$1$path"; done | sed 's/ $//'
+}
+routes "$url" "${paths[@]}" >routes.txt
 curl -s "$url/stats.json?history" >stats.json
 series() { curl -s "$1/metrics" | grep -v '^# HELP' | sed -E '/^#/!s/ [^ ]+$//' | grep -vE '_(info|bucket)\{' | sort -u; }
 series "$url" >tracker-metrics.txt
@@ -49,6 +51,18 @@ until grep -q '"ready"' "$scratch/peer" && url=$(grep -om1 'http://127[0-9.:]*' 
 series "$url" >peer-metrics.txt
 if [ "$release" = . ]; then
   grep -oP '"address":"\K[0-9a-f]+' "$scratch/peer" >address.txt
+  exit
+fi
+
+if [ "$release" = 81061a3 ]; then
+  tracker backup --help | names | sort -u >tracker-backup-names.txt
+  TRACKER_BIN=$(command -v tracker) node ../record-store.mjs "$scratch/documents.db"
+  cp "$scratch/documents.db" .
+  tracker --listen 127.0.0.1:0 --admin-listen "unix:$scratch/admin" --site site --store "$scratch/documents.db" >"$scratch/site" &
+  until url=$(grep -om1 'http://127[0-9.:]*' "$scratch/site"); do sleep 0.1; done
+  routes "$url" "${paths[@]}" /index.html /rooms/kitchen /easypeers/ >site-routes.txt
+  series "$url" | grep _store_ >store-metrics.txt
+  curl -s --unix-socket "$scratch/admin" http://localhost/documents >documents.json
   exit
 fi
 

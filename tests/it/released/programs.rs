@@ -2,11 +2,12 @@
 
 use std::collections::HashSet;
 
-use e2e::TestServer;
+use e2e::{TempDir, TestServer};
 use serde_json::{Value, json};
 
-use super::{RELEASES, fixture};
+use super::{FIXTURES, RELEASES, fixture};
 use crate::binary::process::{Tracker, run};
+use crate::deploy::free_port;
 use crate::mesh::process::Process;
 use crate::program::command;
 
@@ -52,6 +53,9 @@ fn every_command_flag_and_variable_is_there() {
             assert_kept(&format!("{release}{name}-names.txt"), words.clone());
         }
     }
+    let (_, help, _) = run(command("tracker", &["backup", "--help"]));
+    let words = help.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    assert_kept("81061a3/tracker-backup-names.txt", words);
 }
 
 #[tokio::test]
@@ -64,12 +68,42 @@ async fn the_tracker_has_its_routes_counts_and_metrics() {
         let released = fixture(&format!("{release}stats.json"));
         let [released, present] = [released, stats].map(|text| text.parse().unwrap());
         assert_same_shape("stats", &released, &present);
-        for line in fixture(&format!("{release}routes.txt")).lines() {
-            let path = line.split(' ').next().unwrap();
-            let answer = tracker.get(path).await;
-            let kind = answer.header("content-type");
-            assert_eq!(format!("{path} {} {kind}", answer.status).trim_end(), line);
-        }
+        assert_routes(&tracker, &format!("{release}routes.txt")).await;
+    }
+}
+
+async fn assert_routes(tracker: &Tracker, name: &str) {
+    for line in fixture(name).lines() {
+        let path = line.split(' ').next().unwrap();
+        let answer = tracker.get(path).await;
+        let kind = answer.header("content-type");
+        assert_eq!(format!("{path} {} {kind}", answer.status).trim_end(), line);
+    }
+}
+
+/// tests/browser/released-rooms.test.mjs reads the documents of this store.
+#[tokio::test]
+async fn a_tracker_with_a_site_and_a_store_has_its_routes_metrics_and_documents() {
+    let (folder, site) = (TempDir::new(), format!("{FIXTURES}/81061a3/site"));
+    let store = folder.path("documents.db");
+    std::fs::copy(format!("{FIXTURES}/81061a3/documents.db"), &store).unwrap();
+    let (store, admin) = (store.to_str().unwrap(), format!("127.0.0.1:{}", free_port()));
+    let tracker = Tracker::start(&["--site", &site, "--store", store, "--admin-listen", &admin]);
+    assert_routes(&tracker, "81061a3/site-routes.txt").await;
+    let metrics = tracker.get("/metrics").await.body;
+    assert_kept("81061a3/store-metrics.txt", series(&metrics));
+
+    let stream = e2e::tls::connect(admin.parse().unwrap(), None).await;
+    let head = "GET /documents HTTP/1.1\r\nHost: localhost\r\nConnection: close";
+    let present = e2e::http::exchange(stream.unwrap(), head).await.unwrap();
+    let lists = [fixture("81061a3/documents.json"), present.body];
+    let [released, present] = lists.map(|text| text.parse::<Value>().unwrap());
+    assert_same_shape("documents", &released, &present);
+    let [released, present] = [&released, &present].map(|list| list.as_array().unwrap());
+    assert_eq!((released.len(), present.len()), (2, 2));
+    for (released, present) in released.iter().zip(present) {
+        assert_same_shape("document", released, present);
+        assert_eq!(released["id"], present["id"]);
     }
 }
 

@@ -48,7 +48,7 @@ async fn with_token(tracker: &Tracker, token: &str) -> Result<Client, Response> 
 
 #[test]
 fn settings_mean_the_same_in_a_file_as_flags_and_as_variables() {
-    for (release, keys) in RELEASES.into_iter().zip([32, 15]) {
+    for (release, keys) in RELEASES.into_iter().zip([32, 15, 6]) {
         assert_settings_mean_the_same(release, keys);
     }
 }
@@ -56,6 +56,8 @@ fn settings_mean_the_same_in_a_file_as_flags_and_as_variables() {
 fn assert_settings_mean_the_same(release: &str, keys: usize) {
     let folder = installed();
     folder.write("tracker.toml", fixture(&format!("{release}tracker.toml")));
+    fs::create_dir(folder.path("site")).unwrap();
+    folder.write("site/index.html", fixture("81061a3/site/index.html"));
     let released = fixture(&format!("{release}settings.txt"));
     let expected = settings(&released, "file");
     assert_eq!(expected.len(), keys, "{expected:?}");
@@ -94,6 +96,7 @@ async fn the_example_config_files_start_a_tracker() {
         "example-8adf969.toml",
         "example.toml",
         "8ddc3df/example.toml",
+        "81061a3/example.toml",
     ] {
         folder.write("tracker.toml", fixture(name));
         let tracker = start(&folder, &["--config", "tracker.toml"]);

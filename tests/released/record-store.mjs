@@ -1,0 +1,32 @@
+// Has a page of the third release keep a state and a Yjs document in a new store. make.sh runs it, with that release's tracker.
+/* global easypeers, yjs */
+import { Lab } from '../browser/harness.mjs'
+import { THIRD, addYjs } from '../browser/released.mjs'
+
+const lab = await new Lab().start({ args: ['--store', process.argv[2]] })
+try {
+  const peer = await lab.browserPeer('released', { password: 'correct horse' })
+  await addYjs(peer, THIRD)
+  await peer.page.evaluate(async () => {
+    const [board, doc] = [easypeers.state('board', { keep: true }), new yjs.Doc()]
+    const provider = new yjs.EasypeersProvider(easypeers, doc, { keep: true })
+    const saved = async (kept, change) => {
+      change()
+      await new Promise(resolve => kept.once('saved', resolve))
+    }
+    await board.loaded
+    await saved(board, () => board.set('winner', 'Ben'))
+    await saved(board, () => board.set('draft', true))
+    await saved(board, () => board.set('scores', [3, 1]))
+    await saved(board, () => board.set('winner', 'Anna'))
+    await saved(board, () => board.delete('draft'))
+    // Enough for a snapshot, with changes after it.
+    for (let line = 0; line < 12; line++) await saved(provider, () => doc.getText('text').insert(0, `${line} Grüße\n`.repeat(1000)))
+    await saved(provider, () => doc.getText('text').delete(0, 10_000))
+    await provider.destroy()
+    await easypeers.close()
+  })
+  await lab.clean()
+} finally {
+  await lab.stop()
+}
