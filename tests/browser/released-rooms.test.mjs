@@ -47,7 +47,7 @@ for (const kinds of [['old page', 'new page', 'old page'], ['new page', 'old pag
     })
     const [first, middle, last] = peers
     await allHave(peers, 'the host', () => easypeers.host, middle.address)
-    await allHave(peers, 'the answer of the host', () => easypeers.request(easypeers.host, 'who'), middle.address)
+    await allHave(peers, 'the answer of the host', () => easypeers.request('host', 'who'), middle.address)
     await allHave(peers, 'what was there', sortedBoard, [['draft', true], ['large', 'ü'.repeat(5000)]])
 
     await last.page.evaluate(() => board.delete('draft'))

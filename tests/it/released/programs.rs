@@ -87,7 +87,10 @@ async fn a_tracker_with_a_site_and_a_store_has_its_routes_metrics_and_documents(
     let (folder, site) = (TempDir::new(), format!("{FIXTURES}/81061a3/site"));
     let store = folder.path("documents.db");
     std::fs::copy(format!("{FIXTURES}/81061a3/documents.db"), &store).unwrap();
-    let (store, admin) = (store.to_str().unwrap(), format!("127.0.0.1:{}", free_port()));
+    let (store, admin) = (
+        store.to_str().unwrap(),
+        format!("127.0.0.1:{}", free_port()),
+    );
     let tracker = Tracker::start(&["--site", &site, "--store", store, "--admin-listen", &admin]);
     assert_routes(&tracker, "81061a3/site-routes.txt").await;
     let metrics = tracker.get("/metrics").await.body;
