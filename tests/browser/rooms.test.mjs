@@ -26,10 +26,11 @@ function countSends () {
 /** Checks that each author's values come once, and in order unless they are marked. */
 function listen () {
   const [last, all] = [new Map(), new Set()]
-  Object.assign(globalThis, { said: 0, heard: 0, faults: [] })
+  Object.assign(globalThis, { said: 0, heard: 0, late: 0, faults: [] })
   globalThis.easypeers.channel('room').on('message', (number, { from, late }) => {
     if (all.has(from + number) || !!late !== number < last.get(from)) globalThis.faults.push(`${number} after ${last.get(from)}`)
-    if (!late) last.set(from, number)
+    if (late) globalThis.late++
+    else last.set(from, number)
     all.add(from + number)
     globalThis.heard++
   })
@@ -43,20 +44,20 @@ async function say (count) {
   }
 }
 
-/** Every page says 20 values a second. Resolves to the copies and the channel sends for each delivery. */
+/** Every page says 20 values a second. Resolves to the copies and the channel sends for each delivery, and the late values. */
 async function talk (peers, seconds) {
   const counts = async () => {
     await until('every page has all values, and has counted them', async () => (await inAll(peers, others => {
       const { heard, said, easypeers } = globalThis
       return heard >= said * others && easypeers.stats().messagesReceived >= heard
     }, peers.length - 1)).every(Boolean), PATIENCE)
-    const all = await inAll(peers, () => [globalThis.heard, globalThis.easypeers.stats().duplicates, globalThis.sends])
-    return [0, 1, 2].map(at => sum(all.map(counts => counts[at])))
+    const all = await inAll(peers, () => [globalThis.heard, globalThis.easypeers.stats().duplicates, globalThis.sends, globalThis.late])
+    return [0, 1, 2, 3].map(at => sum(all.map(counts => counts[at])))
   }
   const before = await counts()
   await inAll(peers, say, 20 * seconds)
-  const [heard, duplicates, sends] = (await counts()).map((count, at) => count - before[at])
-  return { copies: 1 + duplicates / heard, sends: sends / heard }
+  const [heard, duplicates, sends, late] = (await counts()).map((count, at) => count - before[at])
+  return { copies: 1 + duplicates / heard, sends: sends / heard, late }
 }
 
 /** Four times as many busy processes as a small machine has cores, for 5 s. */
@@ -75,6 +76,7 @@ test('12 pages at 20 a second get one copy of a value, in shared packets, also a
   const afterwards = await talk(peers, 6)
   t.diagnostic(JSON.stringify({ calm, overloaded, afterwards }))
   for (const { copies, sends } of [calm, afterwards]) assert.ok(copies <= 1.15 && sends <= 0.5, `${copies} copies, ${sends} sends`)
+  assert.deepEqual([calm.late, afterwards.late], [0, 0], 'only an overload makes values late')
   assert.deepEqual((await inAll(peers, () => globalThis.faults)).flat(), [])
 })
 
