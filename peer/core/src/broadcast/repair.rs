@@ -10,7 +10,7 @@ use super::{Broadcast, has_tree, send};
 use crate::count::add;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
-use crate::time::Mono;
+use crate::time::{Mono, Now};
 use crate::tree::pace;
 
 /// Time for an announced message to come, on top of what the links take. With less, messages that are on their way are pulled.
@@ -58,15 +58,16 @@ impl Broadcast {
     /// A MUTE, TREE or SUMMARY came along a link that is up.
     pub(crate) fn on_addition(
         &mut self,
-        now: Mono,
+        clocks: Now,
         neighbors: &Neighbors,
         link: LinkId,
         frame: Addition,
     ) {
+        let now = clocks.mono;
         match (frame, has_tree(neighbors, link)) {
             (Addition::Mute(mute), false) => self.grafts.on_mute(now, link, mute),
             (Addition::Tree(place), true) => {
-                let has_lost = self.tree.on_place(now, neighbors, link, place);
+                let has_lost = self.tree.on_place(clocks, neighbors, link, place);
                 self.on_new_ways(now, neighbors, has_lost.then_some(link));
             }
             (Addition::Summary(summary), true) if summary.asks => {

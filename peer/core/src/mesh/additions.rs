@@ -131,7 +131,7 @@ impl Mesh {
             Addition::Mute(_) | Addition::Tree(_) | Addition::Summary(_)
                 if self.neighbors.is_up(link) =>
             {
-                (self.broadcast).on_addition(now.mono, &self.neighbors, link, frame);
+                (self.broadcast).on_addition(now, &self.neighbors, link, frame);
                 self.route_broadcasts(now);
             }
             Addition::Missed(missed) if self.neighbors.is_up(link) => {

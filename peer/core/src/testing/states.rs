@@ -165,7 +165,7 @@ pub fn run_broadcast(bytes: &[u8]) {
             _ => match alone.choices.below(8) {
                 6 | 7 => {
                     let frame = alone.choices.addition(now);
-                    broadcast.on_addition(now.mono, &alone.neighbors, link, frame);
+                    broadcast.on_addition(now, &alone.neighbors, link, frame);
                     broadcast::Input::Timeout
                 }
                 0 => broadcast::Input::Timeout,

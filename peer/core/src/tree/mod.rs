@@ -3,7 +3,8 @@
 //! shortest round trip that it has had. A path never has a member twice, which keeps loops out as in BGP (RFC 4271, section 9.1.2).
 //!
 //! The highest generation wins, and within it the root with the lowest address. A member that loses the root, or finds no way to it
-//! for a second, starts the next generation with itself as the root.
+//! for a second, starts the next generation with itself as the root. A generation counts only once the wall clock has reached it, in
+//! milliseconds since 1970. So there is always a next one, whichever a liar names.
 //!
 //! Invariants: a link is outside the tree only if both its ends have said that they are in the same tree. So parts that disagree
 //! flood each other. The cost of a link never rises, so load never takes a link out of the tree.
@@ -20,7 +21,7 @@ use crate::map::Map;
 use crate::message::{LinkId, prefix_of};
 use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
-use crate::time::Mono;
+use crate::time::{Mono, Now};
 pub(crate) use grafts::Grafts;
 
 /// Time for our children to find other parents, before we give up the root.
@@ -31,6 +32,9 @@ const UNSETTLED: Duration = Duration::from_millis(700);
 
 /// A path that has grown by more members than this most likely leads to a root that is gone.
 const DETOUR: usize = 6;
+
+/// The same as a cost, for paths so long that members are left out of them.
+const DETOUR_COST: u32 = DETOUR as u32 * COSTS.1;
 
 /// The round trip for which a link costs 1.
 const STEP_MS: u128 = 16;
@@ -63,6 +67,8 @@ struct Offer {
     place: Place,
     link_cost: u32,
     is_new_until: Option<Mono>,
+    /// When our clock reaches its generation, if it has not yet.
+    is_early_until: Option<Mono>,
 }
 
 impl Offer {
@@ -81,6 +87,11 @@ impl Offer {
     /// Of the way from the root through this neighbour to us.
     const fn cost(&self) -> u32 {
         self.place.cost.saturating_add(self.link_cost)
+    }
+
+    /// A cost that cannot rise any more would hide that the root is gone.
+    const fn is_credible(&self) -> bool {
+        self.is_early_until.is_none() && self.cost() < u32::MAX
     }
 }
 
@@ -162,6 +173,7 @@ impl Tree {
             place: Place::default(),
             link_cost: COSTS.1,
             is_new_until: Some(now + NEW),
+            is_early_until: None,
         };
         self.theirs.insert(link, offer);
         Some(self.ours.clone())
@@ -170,17 +182,19 @@ impl Tree {
     /// Returns whether the neighbour has lost its old way.
     pub(crate) fn on_place(
         &mut self,
-        now: Mono,
+        now: Now,
         neighbors: &Neighbors,
         link: LinkId,
         new: Place,
     ) -> bool {
-        let Some(Offer { place, .. }) = self.theirs.get_mut(&link) else {
+        let Some(offer) = self.theirs.get_mut(&link) else {
             return false;
         };
-        let has_lost = is_loss(place, &new);
-        *place = new;
-        self.choose(now, neighbors, None);
+        let has_lost = is_loss(&offer.place, &new);
+        let early = Duration::from_millis(new.generation.saturating_sub(now.wall_ms));
+        offer.is_early_until = (!early.is_zero()).then(|| now.mono.saturating_add(early));
+        offer.place = new;
+        self.choose(now.mono, neighbors, None);
         has_lost
     }
 
@@ -231,7 +245,7 @@ impl Tree {
         let offers = self
             .theirs
             .iter()
-            .filter(|(_, it)| is_usable(&it.place.path));
+            .filter(|(_, it)| it.is_credible() && is_usable(&it.place.path));
         let offers = offers.filter_map(|(link, it)| Some((*link, rank(&it.place)?, it)));
         let best = offers.max_by_key(|(link, rank, offer)| {
             let round_trip = neighbors.get(*link).and_then(|it| it.rtt());
@@ -249,10 +263,13 @@ impl Tree {
                 } else {
                     way
                 };
-                if path.len() > cheapest.1.saturating_add(DETOUR) {
+                let is_cut = path.len() > Place::MAX_PATH;
+                if path.len() > cheapest.1.saturating_add(DETOUR)
+                    || is_cut && offer.cost() > cheapest.0.saturating_add(DETOUR_COST)
+                {
                     return self.take_root(neighbors, current.0.saturating_add(1));
                 }
-                if path.len() > Place::MAX_PATH {
+                if is_cut {
                     path.remove(1);
                 }
                 self.last = Some((rank, cheapest));
@@ -283,8 +300,9 @@ impl Tree {
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let update = self.is_news.then(|| self.updates.next(UPDATES));
-        let new = self.theirs.values().filter_map(|it| it.is_new_until);
-        new.chain(update).chain(self.gives_up).min()
+        let offers = self.theirs.values();
+        let waits = offers.flat_map(|it| it.is_new_until.into_iter().chain(it.is_early_until));
+        waits.chain(update).chain(self.gives_up).min()
     }
 
     /// Our place and whom to tell, if it has changed.
@@ -298,6 +316,7 @@ impl Tree {
             if offer.is_new_until.take_if(|end| *end <= now).is_some() {
                 is_due |= offer.measure(neighbors, *link);
             }
+            is_due |= offer.is_early_until.take_if(|end| *end <= now).is_some();
         }
         if is_due {
             self.choose(now, neighbors, None);

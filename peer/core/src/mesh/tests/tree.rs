@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::wire::frame::Tree;
 
-use super::world::World;
+use super::world::{Arrival, World};
 use crate::mesh::{Input, LinkId, Output};
+use crate::testing::STARTED_MS;
 
 const LARGE: [u8; 2000] = [7; 2000];
 
@@ -94,6 +96,61 @@ fn whichever_member_is_lost_the_others_have_one_tree_again() {
         assert_eq!((0..16).map(|at| world.delivered(at, id)).sum::<usize>(), 14);
         assert_eq!(world.copies, 14);
     }
+}
+
+/// Node 0 of 64 names this place to its neighbours, and stays in the tree that it was in.
+fn lied_to(generation: u64, cost: u32, members: u8) -> World {
+    let mut world = World::new(64, 6, 81);
+    world.drops_walks = true;
+    for at in 0..64 {
+        for step in [1, 5, 18] {
+            world.link(at, (at + step) % 64);
+        }
+    }
+    world.run(Duration::from_secs(3));
+    world.nodes[0].is_old = true;
+    let place = Tree::new(generation, cost, (0..members).map(|it| [it; 4]).collect());
+    for link in world.nodes[0].links() {
+        world.arrive(0, link, Arrival::Addition(link, place.clone().into()));
+    }
+    world.run(Duration::from_secs(2));
+    world
+}
+
+#[test]
+fn a_false_root_does_not_outlive_the_liar() {
+    for (generation, cost, members) in [
+        (u64::MAX, 0, 2),
+        (STARTED_MS, 0, 2),
+        (STARTED_MS, 0, 32),
+        (STARTED_MS, u32::MAX - 100, 32),
+        (STARTED_MS, u32::MAX, 32),
+    ] {
+        println!("generation {generation}, cost {cost}, {members} members");
+        let mut world = lied_to(generation, cost, members);
+        for link in world.nodes[0].links() {
+            world.cut(link);
+        }
+        world.run(Duration::from_secs(10));
+        assert_eq!(tree(&world).len(), 62);
+        world.copies = 0;
+        let id = publish(&mut world, 1);
+        world.run(Duration::from_secs(2));
+        assert!((2..64).all(|at| world.delivered(at, id) == 1));
+        assert_eq!(world.copies, 62);
+    }
+}
+
+/// Peers of earlier releases believe any generation and pass it on, and an honest clock may be ahead of ours.
+#[test]
+fn a_neighbour_whose_generation_is_early_gets_everything_and_counts_later() {
+    let mut world = lied_to(STARTED_MS + 10_000, 0, 2);
+    let ends = |world: &World| (1..64).map(|at| eager(world, at).len()).sum::<usize>();
+    // The others have a tree of their own, and each of the six links to node 0 is eager too.
+    assert_eq!(ends(&world), 2 * 62 + 6);
+    world.run(Duration::from_secs(8));
+    // Now these six links are part of the tree.
+    assert_eq!(ends(&world), 2 * 57 + 6);
 }
 
 /// Four members with every pair linked. The links of their ring take 10 ms, and the two across it `across_ms`. Returns how many of
