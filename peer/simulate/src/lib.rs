@@ -23,12 +23,10 @@
 //!
 //! scenario         reads the files: the network, the steps, the bars
 //! report           compares the measures of a run with the bars
-//! baseline         compares a report with that of an earlier run
 //! ```
 
 #![deny(missing_docs)]
 
-mod baseline;
 mod check;
 mod connections;
 mod event;
@@ -55,7 +53,6 @@ mod tracker;
 mod turn;
 mod world;
 
-pub use baseline::Baseline;
 pub use report::{Figure, Report};
 pub use run::Progress;
 pub use scenario::Scenario;

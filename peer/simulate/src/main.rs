@@ -1,6 +1,5 @@
 //! The simulator's program: runs the scenarios of `peer/simulate/scenarios` and prints their measures
-//! next to the bars. It exits with 1 if a bar is missed. With a baseline it exits with 1 if a figure is
-//! worse than in the baseline, or misses a bar that was kept there.
+//! next to the bars. It exits with 1 if a bar is missed.
 //!
 //! ```sh
 //! cargo run --release -p simulate -- --peers 10000 --seed 1 --scenario all
@@ -16,7 +15,7 @@ use cap::Cap;
 use clap::Parser;
 use indicatif::{ProgressBar, ProgressStyle};
 use mimalloc::MiMalloc;
-use simulate::{Baseline, Progress, Report, Scenario, run};
+use simulate::{Progress, Report, Scenario, run};
 
 /// Counts the allocated bytes.
 #[global_allocator]
@@ -37,13 +36,6 @@ struct Arguments {
     /// Write all measures to this file
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Compare with the figures in this file: a figure that got worse fails, a bar that was missed
-    /// before does not
-    #[arg(long, value_name = "FILE")]
-    baseline: Option<PathBuf>,
-    /// Write the figures to this file, for a later --baseline
-    #[arg(long, value_name = "FILE")]
-    write_baseline: Option<PathBuf>,
     /// Flood small broadcasts in busy rooms too, to compare the tree with
     #[arg(long)]
     flood: bool,
@@ -79,11 +71,6 @@ fn main() -> anyhow::Result<ExitCode> {
     scenarios
         .iter_mut()
         .for_each(|it| it.floods = arguments.flood);
-    let baseline = arguments
-        .baseline
-        .as_deref()
-        .map(read_baseline)
-        .transpose()?;
     let mut reports = Vec::new();
     for scenario in &scenarios {
         let report = simulate(scenario, &arguments);
@@ -96,44 +83,16 @@ fn main() -> anyhow::Result<ExitCode> {
         reports.push(report);
     }
     if let Some(path) = &arguments.json {
-        write(path, &reports)?;
-    }
-    if let Some(path) = &arguments.write_baseline {
-        write(
-            path,
-            &Baseline::new(arguments.peers, arguments.seed, &reports),
-        )?;
+        let json = serde_json::to_string_pretty(&reports)? + "\n";
+        std::fs::write(path, json).with_context(|| path.display().to_string())?;
     }
     let missed = reports.iter().filter(|report| !report.kept()).count();
     if missed > 0 {
         println!("{missed} of {} scenarios miss a bar", reports.len());
-    } else {
-        println!("all bars kept");
+        return Ok(ExitCode::FAILURE);
     }
-    let failed = match &baseline {
-        Some(baseline) => {
-            let worse = reports
-                .iter()
-                .flat_map(|report| baseline.regressions(report));
-            worse.inspect(|worse| println!("worse: {worse}")).count() > 0
-        }
-        None => missed > 0,
-    };
-    Ok(if failed {
-        ExitCode::FAILURE
-    } else {
-        ExitCode::SUCCESS
-    })
-}
-
-fn read_baseline(path: &Path) -> anyhow::Result<Baseline> {
-    let read = || anyhow::Ok(serde_json::from_str(&std::fs::read_to_string(path)?)?);
-    read().with_context(|| path.display().to_string())
-}
-
-fn write(path: &Path, value: &impl serde::Serialize) -> anyhow::Result<()> {
-    let json = serde_json::to_string_pretty(value)?;
-    std::fs::write(path, json + "\n").with_context(|| path.display().to_string())
+    println!("all bars kept");
+    Ok(ExitCode::SUCCESS)
 }
 
 fn simulate(scenario: &Scenario, arguments: &Arguments) -> Report {

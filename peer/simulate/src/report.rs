@@ -23,9 +23,6 @@ pub struct Figure {
     pub at_least: Option<f64>,
     /// Whether the value keeps the bar. True without a bar.
     pub kept: bool,
-    /// How much worse than before the value may be.
-    #[serde(skip)]
-    tolerance: Option<f64>,
 }
 
 impl Figure {
@@ -43,16 +40,7 @@ impl Figure {
             at_most,
             at_least,
             kept,
-            tolerance: bar.tolerance,
         }
-    }
-
-    /// How much worse than an earlier value this one may be. Any change of the code changes the random
-    /// choices, and with them the values. The default is a quarter of a value with an upper limit and
-    /// a hundredth of one with a lower limit.
-    pub(crate) fn tolerance(&self, before: f64) -> f64 {
-        let part = if self.at_most.is_some() { 0.25 } else { 0.01 };
-        self.tolerance.unwrap_or_else(|| before.abs() * part)
     }
 }
 

@@ -76,9 +76,10 @@ impl Scenario {
         self.attack.is_some()
     }
 
-    /// The same scenario with hostile peers that do not attack. `None` if there is no attack.
+    /// The same scenario with hostile peers that do not attack. `None` if no bar compares with that.
     pub(crate) fn without_attack(&self) -> Option<Self> {
-        self.attack.is_some().then(|| Self {
+        let compares = |bar: &Bar| bar.measure.starts_with("attack.connections_ratio");
+        (self.is_hostile() && self.bars.iter().any(compares)).then(|| Self {
             attack: None,
             ..self.clone()
         })
@@ -236,6 +237,8 @@ pub(crate) enum Action {
     /// This part of the peers is hostile from here on: besides what honest peers do, it attacks its
     /// neighbors in the way that the scenario names.
     Attack { share: f64 },
+    /// The hostile peers stop.
+    Retreat {},
     /// Measures how long the graph takes to get into this state.
     Await {
         /// All living peers are in one component.
@@ -269,8 +272,6 @@ pub(crate) struct Bar {
     pub(crate) at_most: Vec<f64>,
     #[serde(default)]
     pub(crate) at_least: Vec<f64>,
-    /// How much worse than in the baseline the measure may be.
-    pub(crate) tolerance: Option<f64>,
     /// Attacks without this bar.
     #[serde(default)]
     except: Vec<AttackKind>,

@@ -152,6 +152,11 @@ impl Script {
                     world.queue.push(now, Event::Attack);
                 }
             }
+            Action::Retreat {} => {
+                for p in world.attackers.peers() {
+                    lifecycle::stop(world, p, false);
+                }
+            }
             Action::Await {
                 whole,
                 share,
@@ -208,7 +213,7 @@ impl Script {
         let sender = if in_turn {
             let live = world.peers.live();
             let next = live.get(left as usize % live.len().max(1)).copied();
-            next.filter(|p| world.peers[*p].degree > 0)
+            next.filter(|p| world.peers[*p].degree > 0 && !world.peers[*p].hostile)
         } else {
             let before = world.broadcasts.last_origin(of_sender);
             let same = before.filter(|p| !many && world.peers[*p].alive);

@@ -12,7 +12,7 @@ fn scenario(text: &str) -> Scenario {
     toml::from_str(text).unwrap()
 }
 
-pub(crate) fn simulate(text: &str, peers: usize, seed: u64) -> Report {
+fn simulate(text: &str, peers: usize, seed: u64) -> Report {
     println!("seed {seed}");
     run(&scenario(text), peers, seed, &mut |_| {}, None)
 }
@@ -77,17 +77,31 @@ fn a_neighbor_that_dies_silently_is_suspected_and_replaced() {
     assert!(report.measures["healed.s"] > 2.7);
 }
 
-/// A debug build checks every rule at each step.
-fn check_rules(seed: u64) {
+/// The text of each scenario. Prints the name of its file.
+fn scenarios() -> impl Iterator<Item = String> {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
     let files = std::fs::read_dir(folder).unwrap();
     let mut files: Vec<_> = files.map(|entry| entry.unwrap().path()).collect();
     files.retain(|path| path.extension().is_some_and(|it| it == "toml"));
     files.sort();
     assert!(files.len() > 20, "{files:?}");
-    for file in files {
-        println!("{}, seed {seed}", file.display());
-        simulate(&std::fs::read_to_string(&file).unwrap(), 40, seed);
+    files.into_iter().map(|file| {
+        println!("{}", file.display());
+        std::fs::read_to_string(&file).unwrap()
+    })
+}
+
+#[test]
+fn every_bar_has_a_limit() {
+    for bar in scenarios().flat_map(|text| scenario(&text).bars) {
+        assert!(bar.limit(1000).is_some(), "{}", bar.measure);
+    }
+}
+
+/// A debug build checks every rule at each step.
+fn check_rules(seed: u64) {
+    for text in scenarios() {
+        simulate(&text, 40, seed);
     }
 }
 

@@ -18,6 +18,8 @@ mod requests;
 mod route;
 mod signal;
 mod split;
+mod summaries;
+mod tree;
 mod who;
 mod who_steady;
 
@@ -60,6 +62,11 @@ pub(crate) enum AttackKind {
     Patient,
     /// Questions, never more than a neighbor puts up with.
     WhoSteady,
+    /// Lies in TREE and SUMMARY, never more than a neighbor puts up with.
+    Highest,
+    Generations,
+    Paths,
+    Summaries,
 }
 
 impl AttackKind {
@@ -80,6 +87,10 @@ impl AttackKind {
             Self::Returning => "returning",
             Self::Patient => "patient",
             Self::WhoSteady => "who-steady",
+            Self::Highest => "highest",
+            Self::Generations => "generations",
+            Self::Paths => "paths",
+            Self::Summaries => "summaries",
         }
     }
 
@@ -102,6 +113,10 @@ impl AttackKind {
                 "sends offers, walks, flips and forged messages, each a little less than is allowed"
             }
             Self::WhoSteady => "asks for the keys of nobody, five times a second along each link",
+            Self::Highest => "names a root that does not exist, with the highest generation",
+            Self::Generations => "starts a new generation ten times a second",
+            Self::Paths => "takes the root, and keeps changing its path and its cost",
+            Self::Summaries => "announces what it does not hand out, and asks for what it has",
         }
     }
 
@@ -132,6 +147,10 @@ impl AttackKind {
             Self::Replay => Box::new(replay::Replays::default()),
             Self::Patient => Box::new(patient::Patient::default()),
             Self::WhoSteady => Box::new(who_steady::SteadyQuestions::default()),
+            Self::Highest => Box::new(tree::Places::new(tree::highest)),
+            Self::Generations => Box::new(tree::Places::new(tree::generations)),
+            Self::Paths => Box::new(tree::Places::new(tree::paths)),
+            Self::Summaries => Box::new(summaries::Summaries::default()),
             Self::Everything | Self::Returning => {
                 let all = Self::ALL.map(Self::start).into();
                 Box::new(Everything { all, turn: 0 })

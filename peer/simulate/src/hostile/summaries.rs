@@ -1,0 +1,48 @@
+//! False summaries. They name each broadcast as soon as the liar has it, among many that do not exist. Questions for them get no
+//! answer, and the liar asks for the real ones itself.
+
+use std::collections::{HashMap, VecDeque};
+
+use easypeers_proto::wire::frame::{Addition, Prefix, Summary};
+use rand::RngExt;
+use rand::rngs::StdRng;
+
+use super::{Attack, Target};
+use crate::packet::Packet;
+use crate::time::{MS, Time};
+
+/// With these, a link costs about three quarters of what a neighbor allows.
+const EVERY: Time = 50 * MS;
+const REAL: usize = 20;
+const IDS: usize = 400;
+
+#[derive(Debug, Default)]
+pub(super) struct Summaries {
+    /// The latest broadcasts.
+    heard: VecDeque<Prefix>,
+    /// When the next summary is due along each connection.
+    due: HashMap<u32, Time>,
+}
+
+impl Attack for Summaries {
+    fn next(&mut self, target: &Target, rng: &mut StdRng) -> Option<Packet> {
+        let due = self.due.entry(target.conn).or_default();
+        (*due <= target.now).then(|| {
+            *due = target.now + EVERY;
+            let (mut ids, asks) = (Vec::from(self.heard.clone()), rng.random_ratio(1, 4));
+            if !asks {
+                ids.resize_with(IDS, || rng.random());
+            }
+            Packet::Addition(Summary::new(ids, asks).into())
+        })
+    }
+
+    fn hear(&mut self, _: u32, packet: &Packet) -> bool {
+        if let Packet::Gossip { message, .. } = packet {
+            self.heard.truncate(REAL - 1);
+            let [a, b, c, d, ..] = *message.id.as_bytes();
+            self.heard.push_front([a, b, c, d]);
+        }
+        matches!(packet, Packet::Addition(Addition::Summary(it)) if it.asks)
+    }
+}
