@@ -24,7 +24,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use sha2::{Digest as _, Sha256};
 
 use super::tls_error::TlsError;
-use super::{certificate, tls};
+use super::{certificate, pem_file};
 use crate::clock::system_time;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -76,8 +76,8 @@ fn issue_for(host: Option<&str>, path: &Path) -> Result<Issued, TlsError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => make(host, path)?,
         Err(error) => return Err(file_error(path, error)),
     }
-    let certificate = tls::chain("--tls-self-signed", path)?.swap_remove(0);
-    let key = tls::private_key("--tls-self-signed", path)?;
+    let certificate = pem_file::chain("--tls-self-signed", path)?.swap_remove(0);
+    let key = pem_file::private_key("--tls-self-signed", path)?;
     let key = KeyPair::try_from(&key)?;
     let digest = Sha256::digest(&certificate);
     let pairs: Vec<_> = digest.iter().map(|byte| format!("{byte:02X}")).collect();

@@ -4,6 +4,7 @@ pub(crate) mod acme;
 pub(crate) mod authority;
 pub(crate) mod certificate;
 pub(crate) mod listen;
+mod pem_file;
 pub(crate) mod progress;
 pub(crate) mod proxy_header;
 pub(crate) mod socket;

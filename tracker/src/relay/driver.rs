@@ -1,63 +1,22 @@
-//! The tasks that feed the [`Switch`]. All run on the relay's one thread, so its lock is never contended,
-//! and the relay never takes more than one core from signalling.
+//! The tasks that feed the [`Switch`]. All run on the relay's one thread, so the relay never takes more than one core from
+//! signalling.
 
-use std::io::ErrorKind;
-use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::net::UdpSocket;
-use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
-use super::sockets::Sockets;
-use super::switch::{Client, MAX_MESSAGE, Switch, Via};
+use super::hub::Hub;
+use super::switch::{Client, Switch, Via};
 use super::{stream, udp};
-use crate::clock::Clock;
 use crate::net::socket::Listener;
-use crate::settings::RelaySettings;
-use crate::telemetry::metrics::{RelayMetrics, Transport};
+use crate::telemetry::metrics::Transport;
 
 /// Time between two looks for what has expired.
 const SWEEP: Duration = Duration::from_secs(5);
 
 /// Pause after a failed accept, for example when there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-
-/// Datagrams that one allocation's socket may bring in a turn.
-const PEER_READS: usize = 16;
-
-/// What the tasks share.
-pub(super) struct Hub {
-    switch: Mutex<Switch<Sockets>>,
-    clock: Clock,
-    pub(super) metrics: Arc<RelayMetrics>,
-}
-
-impl Hub {
-    pub(super) fn new(
-        settings: &RelaySettings,
-        secrets: Vec<Vec<u8>>,
-        metrics: &Arc<RelayMetrics>,
-    ) -> Arc<Self> {
-        Arc::new_cyclic(|hub| {
-            let sockets = Sockets::new(settings, Arc::clone(metrics), Weak::clone(hub));
-            Self {
-                switch: Mutex::new(Switch::new(settings, secrets, Arc::clone(metrics), sockets)),
-                clock: Clock::start(),
-                metrics: Arc::clone(metrics),
-            }
-        })
-    }
-
-    /// Calls `work` with the time, and then sends what it has left for clients on UDP.
-    pub(super) fn turn<T>(&self, work: impl FnOnce(&mut Switch<Sockets>, Duration) -> T) -> T {
-        let mut switch = self.switch.lock().unwrap_or_else(PoisonError::into_inner);
-        let result = work(&mut switch, self.clock.elapsed());
-        switch.network.flush();
-        result
-    }
-}
 
 pub(super) async fn sweep(hub: Arc<Hub>) {
     loop {
@@ -84,25 +43,6 @@ pub(super) async fn read_clients(hub: Arc<Hub>, listener: udp::Listener) {
         if turns.is_multiple_of(4) {
             tokio::task::yield_now().await;
         }
-    }
-}
-
-/// Reads the socket of one allocation.
-pub(super) async fn read_peers(hub: Weak<Hub>, relayed: SocketAddr, socket: Arc<UdpSocket>) {
-    while socket.readable().await.is_ok()
-        && let Some(hub) = hub.upgrade()
-    {
-        hub.turn(|switch, now| {
-            let mut room = [0; MAX_MESSAGE + 1];
-            for _ in 0..PEER_READS {
-                match socket.try_recv_from(&mut room) {
-                    Ok((length, peer)) => switch.handle_peer(now, relayed, peer, &room[..length]),
-                    Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                    Err(_) => {}
-                }
-            }
-        });
-        consume_budget().await;
     }
 }
 

@@ -6,6 +6,8 @@
 mod destinations;
 mod driver;
 mod host;
+mod hub;
+mod outbox;
 mod quota;
 mod session;
 mod shortage;
@@ -26,7 +28,7 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite};
 use tokio::runtime::{Builder, Runtime};
 use tokio_rustls::server::TlsStream;
 
-use self::driver::Hub;
+use self::hub::Hub;
 pub(crate) use self::quota::Usage;
 use self::urls::Places;
 use crate::core::ice::IceServers;

@@ -5,15 +5,14 @@ use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use socket2::SockRef;
 use tokio::net::UdpSocket;
 use tokio::task::AbortHandle;
 use turn_server_proto::types::AddressFamily;
 
-use super::driver::{self, Hub};
-use super::stream::Outbox;
+use super::outbox::Outbox;
 use super::switch::{Client, Network, NoSocket, Via};
 use super::{host, udp};
 use crate::settings::RelaySettings;
@@ -22,8 +21,11 @@ use crate::telemetry::metrics::{RelayMetrics, TurnDropped};
 /// Ports of `--turn-ports` that may turn out to be taken by other programs before an allocation fails.
 const ATTEMPTS: usize = 64;
 
+/// Starts the task that reads the socket of a relayed address.
+type StartReader = Box<dyn Fn(SocketAddr, Arc<UdpSocket>) -> AbortHandle + Send>;
+
 pub(super) struct Sockets {
-    hub: Weak<Hub>,
+    start_reader: StartReader,
     metrics: Arc<RelayMetrics>,
     public: Vec<IpAddr>,
     ports: Option<RangeInclusive<u16>>,
@@ -37,10 +39,10 @@ impl Sockets {
     pub(super) fn new(
         settings: &RelaySettings,
         metrics: Arc<RelayMetrics>,
-        hub: Weak<Hub>,
+        start_reader: StartReader,
     ) -> Self {
         Self {
-            hub,
+            start_reader,
             metrics,
             public: settings.public_address.clone(),
             ports: settings.turn_ports.clone(),
@@ -119,8 +121,7 @@ impl Network for Sockets {
         let (told, local) = addresses.ok_or(NoSocket::Family)?;
         let (relayed, socket) = self.bind(told, local).map_err(NoSocket::Port)?;
         let socket = Arc::new(socket);
-        let read = driver::read_peers(Weak::clone(&self.hub), relayed, Arc::clone(&socket));
-        let reader = tokio::spawn(read).abort_handle();
+        let reader = (self.start_reader)(relayed, Arc::clone(&socket));
         self.allocations.insert(relayed, (socket, reader));
         Ok(relayed)
     }

@@ -5,17 +5,17 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::mem::{self, MaybeUninit};
+use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::time::sleep;
 
-use super::driver::Hub;
+use super::hub::Hub;
 use super::switch::{Client, MAX_MESSAGE, PATIENCE, Via};
 use super::udp::Ends;
 use crate::telemetry::metrics::{Transport, TurnDropped};
@@ -23,43 +23,10 @@ use crate::telemetry::metrics::{Transport, TurnDropped};
 /// How long a client may take nothing of what is written to it.
 pub(super) const STALL: Duration = Duration::from_secs(10);
 
-/// Bytes that wait for one connection. Further messages are dropped, as they would be on UDP.
-const MAX_QUEUED: usize = 256 * 1024;
-
 /// Bytes of one read. The room for them is on the stack, so an idle connection has none.
 const READ_SIZE: usize = 32 * 1024;
 
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
-
-/// Messages that wait for a connection.
-#[derive(Debug, Default)]
-pub(super) struct Outbox {
-    bytes: Vec<u8>,
-    writer: Option<Waker>,
-}
-
-impl Outbox {
-    /// False if there is no room.
-    pub(super) fn push(&mut self, message: &[u8]) -> bool {
-        if self.bytes.len() + message.len() > MAX_QUEUED {
-            return false;
-        }
-        self.bytes.extend_from_slice(message);
-        self.bytes.resize(self.bytes.len().next_multiple_of(4), 0);
-        if let Some(writer) = self.writer.take() {
-            writer.wake();
-        }
-        true
-    }
-
-    fn poll_take(&mut self, cx: &Context<'_>) -> Poll<Vec<u8>> {
-        if self.bytes.is_empty() {
-            self.writer = Some(cx.waker().clone());
-            return Poll::Pending;
-        }
-        Poll::Ready(mem::take(&mut self.bytes))
-    }
-}
 
 /// Cuts the first message off `bytes`, if it is complete.
 fn next_message<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, TurnDropped> {
@@ -184,6 +151,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::relay::outbox::Outbox;
 
     proptest! {
         #[test]
@@ -196,7 +164,12 @@ mod tests {
             let mut outbox = Outbox::default();
             prop_assert!(messages.iter().all(|message| outbox.push(message)));
             let (mut begun, mut found) = (Vec::new(), Vec::new());
-            for piece in outbox.bytes.chunks(piece) {
+            let cx = Context::from_waker(std::task::Waker::noop());
+            let bytes = match outbox.poll_take(&cx) {
+                Poll::Ready(bytes) => bytes,
+                Poll::Pending => Vec::new(),
+            };
+            for piece in bytes.chunks(piece) {
                 begun.extend_from_slice(piece);
                 let mut bytes = &begun[..];
                 while let Some(message) = next_message(&mut bytes).unwrap() {

@@ -1,0 +1,37 @@
+//! The queue of a client on TCP or TLS. Messages go in, and come out padded to four bytes (RFC 8656, section 12.5).
+
+use std::mem;
+use std::task::{Context, Poll, Waker};
+
+/// Bytes that wait for one connection. Further messages are dropped, as they would be on UDP.
+const MAX_QUEUED: usize = 256 * 1024;
+
+/// Messages that wait for a connection.
+#[derive(Debug, Default)]
+pub(super) struct Outbox {
+    bytes: Vec<u8>,
+    writer: Option<Waker>,
+}
+
+impl Outbox {
+    /// False if there is no room.
+    pub(super) fn push(&mut self, message: &[u8]) -> bool {
+        if self.bytes.len() + message.len() > MAX_QUEUED {
+            return false;
+        }
+        self.bytes.extend_from_slice(message);
+        self.bytes.resize(self.bytes.len().next_multiple_of(4), 0);
+        if let Some(writer) = self.writer.take() {
+            writer.wake();
+        }
+        true
+    }
+
+    pub(super) fn poll_take(&mut self, cx: &Context<'_>) -> Poll<Vec<u8>> {
+        if self.bytes.is_empty() {
+            self.writer = Some(cx.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(mem::take(&mut self.bytes))
+    }
+}
