@@ -62,7 +62,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "GLOB")]
     pub(crate) exclude: Vec<String>,
 
-    /// Let "send" leave out what git ignores
+    /// Let "send" leave out .git and what git ignores
     #[arg(long)]
     pub(crate) gitignore: bool,
 

@@ -43,6 +43,8 @@ pub(crate) struct Terminals {
     input: bool,
     output: bool,
     errors: bool,
+    /// Another program reads standard output.
+    is_piped: bool,
 }
 
 impl Terminals {
@@ -51,8 +53,20 @@ impl Terminals {
             input: io::stdin().is_terminal(),
             output: io::stdout().is_terminal(),
             errors: io::stderr().is_terminal(),
+            is_piped: is_stdout_a_pipe(),
         }
     }
+}
+
+#[cfg(unix)]
+fn is_stdout_a_pipe() -> bool {
+    use rustix::fs::{FileType, fstat};
+    fstat(io::stdout()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == FileType::Fifo)
+}
+
+#[cfg(not(unix))]
+fn is_stdout_a_pipe() -> bool {
+    false
 }
 
 #[derive(Debug)]
@@ -82,6 +96,11 @@ impl Command {
             task: None,
             warnings: Vec::new(),
         };
+        let (arguments, home) = (&mut command.arguments, std::env::home_dir());
+        let paths = arguments.dir.iter_mut().chain(&mut arguments.identity);
+        for path in paths.chain(&mut arguments.operands) {
+            easypeers_cli::home::expand(path, home.as_deref());
+        }
         let decided = command.decide(&given, terminals);
         decided.map_err(|text| Arguments::command().error(ErrorKind::InvalidValue, text))?;
         command.warn_of_flags(&given);
@@ -106,9 +125,29 @@ impl Command {
         let is_watched = !arguments.json && terminals.output && terminals.errors;
         let can_ask = !arguments.json && terminals.input && terminals.errors;
         let is_code = |text: &str| text.parse::<Code>().is_ok();
+        let is_redirected = terminals.is_piped || (terminals.errors && !terminals.output);
+        let receive = |code| {
+            let destination = Destination {
+                folder: arguments.dir.clone(),
+                is_stdout: arguments.stdout,
+                overwrites: arguments.overwrite,
+                asks: can_ask && !arguments.yes,
+                may_mean_stdout: is_redirected
+                    && one_of(&["dir", "overwrite", "stdout", "json"]).is_none(),
+            };
+            Task::Receive(code, destination)
+        };
+        if arguments.text.as_deref() == Some("-") && !terminals.input {
+            let hint =
+                "--text - sends the character -. To send standard input, run COMMAND | peer send -";
+            if is_watched {
+                return Err(hint.to_owned());
+            }
+            self.warnings.push(hint.to_owned());
+        }
         let task = match &*arguments.topic {
             "send" if has_more => Task::Send(content(arguments)?),
-            "receive" if !operands.is_empty() => receive(operands.parse()?, arguments, can_ask),
+            "receive" if !operands.is_empty() => receive(operands.parse()?),
             topic if !arguments.operands.is_empty() => {
                 let mut text = format!("unexpected argument {:?} found", arguments.operands[0]);
                 if is_code(&operands) || is_code(&format!("{topic} {operands}")) {
@@ -117,9 +156,7 @@ impl Command {
                 return Err(text);
             }
             _ if other_job(arguments).is_some() => return Ok(()),
-            "receive" if can_ask && (is_watched || has_more) => {
-                receive(ask_for_code()?, arguments, can_ask)
-            }
+            "receive" if can_ask && (is_watched || has_more) => receive(ask_for_code()?),
             "receive" if has_more => {
                 return Err(format!("the code is missing. Run {RECEIVE_FORM}"));
             }
@@ -246,16 +283,6 @@ fn content(arguments: &Arguments) -> Result<Content, String> {
     Ok(content)
 }
 
-fn receive(code: Code, arguments: &Arguments, can_ask: bool) -> Task {
-    let destination = Destination {
-        folder: arguments.dir.clone(),
-        is_stdout: arguments.stdout,
-        overwrites: arguments.overwrite,
-        asks: can_ask && !arguments.yes,
-    };
-    Task::Receive(code, destination)
-}
-
 /// Asks again after a typo.
 fn ask_for_code() -> Result<Code, String> {
     loop {
@@ -289,6 +316,7 @@ mod tests {
             input: false,
             output: is_watched,
             errors: is_watched,
+            is_piped: false,
         };
         Command::read(
             format!("peer {line}").replace("CODE", CODE).split(' '),
@@ -344,6 +372,18 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_text_of_one_dash_gets_a_hint() {
+        let hint = "COMMAND | peer send -";
+        assert!(
+            read("send --text -", true)
+                .unwrap_err()
+                .to_string()
+                .contains(hint)
+        );
+        assert!(read("send --text -", false).unwrap().warnings[0].contains(hint));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Files between native peers over real links, and between `peer send` and `peer receive`.
 
+mod filters;
 mod folders;
 mod library;
 mod programs;

@@ -242,7 +242,7 @@ pub(super) fn clashes<'a>(root: &Path, list: &'a List) -> io::Result<HashMap<usi
 }
 
 /// Equal for all names that some file system takes for one.
-fn folded(name: &str) -> String {
+pub(super) fn folded(name: &str) -> String {
     let parts = Vec::from_iter(name.split('/').map(|it| it.trim_end_matches(['.', ' '])));
     if name.is_ascii() {
         return parts.join("/").to_ascii_lowercase();

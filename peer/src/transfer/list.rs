@@ -23,6 +23,9 @@ pub(super) struct Entry {
     pub(super) size: u64,
     #[serde(skip)]
     pub(super) path: PathBuf,
+    /// As the sender has offered it.
+    #[serde(skip)]
+    pub(super) stamp: Option<Stamp>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -40,7 +43,7 @@ pub(super) struct Details {
 }
 
 /// The time of modification in seconds since 1970 and nanoseconds, and whether the file is executable.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Stamp(i64, u32, pub(super) bool);
 
 impl List {
@@ -60,6 +63,13 @@ impl List {
     pub(super) fn size(&self, details: &Details) -> Option<u64> {
         let sizes = self.files.iter().map(|it| it.size);
         (!details.stream).then(|| sizes.fold(0, u64::saturating_add))
+    }
+}
+
+impl Entry {
+    /// Whether the file is as it was offered. Otherwise its copy would have new bytes with an old time and mode.
+    pub(super) fn is_still(&self, file: &Metadata) -> bool {
+        file.len() == self.size && self.stamp == Some(Stamp::of(file))
     }
 }
 

@@ -25,14 +25,17 @@ const TRACKER: Duration = Duration::from_secs(20);
 /// How long the tracker may say that nobody else is there. The nodes of a cluster learn of each other's members late.
 const ALONE: Duration = Duration::from_secs(4);
 
+/// How long a sender may take to return to a tracker that was away.
+const RETURN: Duration = Duration::from_secs(25);
+
 /// Time for the answer to `alive`, and between two such requests.
 const ALIVE: Duration = Duration::from_secs(5);
 
 /// Time for the answer to `stop`.
 const STOP: Duration = Duration::from_secs(2);
 
-/// Waits until a tracker has answered.
-pub(super) async fn reach_tracker(peer: &Easypeers, screen: &Screen) -> anyhow::Result<()> {
+/// Waits until a tracker has answered. Returns whether all had failed before.
+pub(super) async fn reach_tracker(peer: &Easypeers, screen: &Screen) -> anyhow::Result<bool> {
     let (start, mut has_told) = (Instant::now(), false);
     while peer.stats().members.is_none() && peer.wire_count() == 0 {
         let reason = peer.status().reason;
@@ -48,11 +51,11 @@ pub(super) async fn reach_tracker(peer: &Easypeers, screen: &Screen) -> anyhow::
         }
         sleep(POLL).await;
     }
-    Ok(())
+    Ok(has_told)
 }
 
-pub(super) async fn find_sender(peer: &Easypeers) -> anyhow::Result<PeerId> {
-    let start = Instant::now();
+pub(super) async fn find_sender(peer: &Easypeers, was_away: bool) -> anyhow::Result<PeerId> {
+    let (start, alone) = (Instant::now(), if was_away { RETURN } else { ALONE });
     loop {
         let members = peer.members();
         if let Some(sender) = members.iter().find(|it| it.profile["send"] == 1) {
@@ -66,10 +69,10 @@ pub(super) async fn find_sender(peer: &Easypeers) -> anyhow::Result<PeerId> {
             );
         }
         let knows_all = peer.stats().members == Some(members.len() as u32 + 1);
-        if start.elapsed() >= ALONE && knows_all {
+        if start.elapsed() >= alone && knows_all {
             return fail(
                 "no_offer",
-                "nobody offers files under this code, or it is used up. Check its number, and that both sides use the same tracker",
+                "nobody offers files under this code right now. Check its number, and that both sides use the same tracker. A code works once. If the sender is still waiting and its connection or the tracker was down, try again in half a minute",
             );
         }
         if start.elapsed() >= RELINK {

@@ -2,7 +2,7 @@
 //! docs/internals/peer-protocol.md has the requests.
 //!
 //! - `code`, `invitation`: codes and links, and how the sender prints them. `meeting`: how the two sides find and lose each other.
-//! - `list`: what the receiver is told of an offer. `offer`, `walk`: how the sender makes it.
+//! - `list`: what the receiver is told of an offer. `offer`, `walk`, `ignored`: how the sender makes it.
 //! - `send`, `receive`: the two sides. `source`: the sender, as the receiver sees it. `folder`: the receiver's disk.
 //! - `pack`, `stream`: many small files in one transfer, and one stream in many. `memory`: such transfers.
 //! - `screen`, `failure`: what is printed.
@@ -10,6 +10,7 @@
 mod code;
 mod failure;
 mod folder;
+mod ignored;
 mod invitation;
 mod list;
 mod meeting;
@@ -37,7 +38,7 @@ pub(crate) use receive::Destination;
 pub(crate) use walk::Filter;
 
 use self::failure::{code_of, fail};
-use self::screen::Screen;
+use self::screen::{Outlook, Screen};
 use crate::args::Arguments;
 
 /// What the command line asks for.
@@ -83,6 +84,11 @@ async fn carry_out(
         Task::Send(content) => {
             let (code, offer) = (Code::random(), offer::Offer::of(content, screen).await?);
             options.profile = json!({"send": 1});
+            screen.set_outlook(match &offer.0.details {
+                details if details.stream => Outlook::Stream,
+                details if details.files.is_empty() => Outlook::Plain,
+                _ => Outlook::Files,
+            });
             let work =
                 async |peer: &Easypeers| send::run(peer, &code, offer, arguments, screen).await;
             in_topic(&code, options, screen, work).await
@@ -108,7 +114,7 @@ async fn in_topic(
     let result = tokio::select! {
         // Ctrl-C also ends the program that writes to our input. That is not the end of its stream.
         biased;
-        () = signals.next() => fail("interrupted", "interrupted. The receiver keeps the files that it has, and a new transfer continues there"),
+        () = signals.next() => fail("interrupted", screen.after_interrupt()),
         result = Box::pin(work(&peer)) => result,
         result = screen.run() => result,
     };

@@ -67,6 +67,7 @@ impl Offer {
             name: name.to_owned(),
             size,
             path: PathBuf::new(),
+            stamp: None,
         }];
         let list = List {
             files,
@@ -105,9 +106,11 @@ impl Offer {
         if let Some(bytes) = &self.held {
             return memory::offer(peer, to, &file.name, Arc::clone(bytes));
         }
-        if std::fs::metadata(&file.path).is_ok_and(|it| it.len() == file.size) {
+        let is_unchanged = || std::fs::metadata(&file.path).is_ok_and(|it| file.is_still(&it));
+        if is_unchanged() {
             let transfer = peer.send_file_as(to, &file.path, &file.name).await?;
-            if transfer.size() == file.size {
+            // From here on the library notices a change.
+            if transfer.size() == file.size && is_unchanged() {
                 return Ok(transfer);
             }
             transfer.cancel();

@@ -59,12 +59,8 @@ pub(super) fn read(files: &[Entry], indices: &[usize]) -> Vec<u8> {
 
 fn read_unchanged(entry: &Entry, bytes: &mut [u8]) -> io::Result<bool> {
     let mut file = File::open(&entry.path)?;
-    let before = file.metadata()?;
     file.read_exact(bytes)?;
-    let after = file.metadata()?;
-    Ok(before.len() == entry.size
-        && after.len() == entry.size
-        && before.modified()? == after.modified()?)
+    Ok(entry.is_still(&file.metadata()?))
 }
 
 /// The files that a pack of the right [`size`] has, with their indices.
@@ -90,6 +86,7 @@ mod tests {
             name: String::new(),
             size,
             path: "".into(),
+            stamp: None,
         };
         sizes.into_iter().map(entry).collect()
     }

@@ -20,7 +20,7 @@ use super::folder::{self, Draft, Folder};
 use super::list::{self, Details, List};
 use super::meeting::{find_sender, guard, reach_tracker};
 use super::memory::{self, AT_ONCE};
-use super::screen::{Arrived, Screen, amount};
+use super::screen::{Arrived, Outlook, Screen, amount};
 use super::source::{ANSWER, Source};
 use super::{pack, stream};
 use crate::disk;
@@ -40,6 +40,8 @@ pub(crate) struct Destination {
     pub(crate) overwrites: bool,
     /// There is a person to ask.
     pub(crate) asks: bool,
+    /// Standard output leads to a program or a file, and no flag says where the offer belongs.
+    pub(crate) may_mean_stdout: bool,
 }
 
 /// What the folder has under the name of a file.
@@ -67,8 +69,8 @@ struct Receiver<'a> {
 }
 
 pub(super) async fn run(peer: &Easypeers, to: &Destination, screen: &Screen) -> anyhow::Result<()> {
-    reach_tracker(peer, screen).await?;
-    let source = Source::new(peer, find_sender(peer).await?);
+    let was_away = reach_tracker(peer, screen).await?;
+    let source = Source::new(peer, find_sender(peer, was_away).await?);
     let receive = async {
         let (list, details) = source.list().await?;
         let receiver = Receiver {
@@ -109,6 +111,14 @@ impl Receiver<'_> {
                 .map_err(FileError::from)
                 .context("cannot write to standard output")?;
             return Ok(text.len() as u64);
+        }
+        // Only the sender's standard input has no times.
+        let is_input = !self.is_old && self.details.files.is_empty() && files == 1;
+        if self.to.may_mean_stdout && is_input {
+            return fail(
+                "rejected",
+                "this offer is a stream, and standard output would not get it. Add --stdout, or --dir . to save it as a file. The code still works",
+            );
         }
         match self.to.asks {
             true => self.screen.show_list(&self.list, size),
@@ -205,6 +215,11 @@ impl Receiver<'_> {
         self.agree("Write it to standard output?").await?;
         self.start().await?;
         self.screen.start(self.list.size(&self.details));
+        self.screen.set_outlook(if self.details.stream {
+            Outlook::Stream
+        } else {
+            Outlook::Stdout
+        });
         if self.details.stream {
             let (_, arrived) = stream::receive(self.source, io::stdout(), self.screen).await?;
             self.screen.list_arrived([&arrived]);
@@ -241,6 +256,8 @@ impl Receiver<'_> {
         let folder = Arc::new(folder.with_context(in_root)?);
         let size = self.list.size(&self.details);
         self.screen.start(size);
+        self.screen
+            .set_outlook(size.map_or(Outlook::Stream, |_| Outlook::Files));
         let (mut small, mut alone) = (Vec::new(), Vec::new());
         for (index, file) in self.list.files.iter().enumerate() {
             match found[index] {

@@ -31,6 +31,17 @@ pub(super) struct Screen {
     /// Hidden until there is a transfer, and if standard error is no terminal.
     bar: ProgressBar,
     progress: Mutex<Progress>,
+    outlook: Mutex<Outlook>,
+}
+
+/// What would be left after a signal.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) enum Outlook {
+    #[default]
+    Plain,
+    Files,
+    Stream,
+    Stdout,
 }
 
 #[derive(Debug, Default)]
@@ -68,6 +79,24 @@ impl Screen {
             is_aside,
             bar: ProgressBar::hidden(),
             progress: Mutex::default(),
+            outlook: Mutex::default(),
+        }
+    }
+
+    pub(super) fn set_outlook(&self, outlook: Outlook) {
+        *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = outlook;
+    }
+
+    pub(super) fn after_interrupt(&self) -> &'static str {
+        match *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) {
+            Outlook::Plain => "interrupted",
+            Outlook::Files => {
+                "interrupted. The receiver keeps the files that it has, and a new transfer continues there"
+            }
+            Outlook::Stream => "interrupted. A stream cannot resume, so send all of it again",
+            Outlook::Stdout => {
+                "interrupted. The output is incomplete, and a new transfer starts at the first byte"
+            }
         }
     }
 

@@ -1,7 +1,8 @@
 //! The sender's list: paths go in, and the names below them come out. What is named on the command line must be there and fit to be
 //! sent. Inside a folder, an item that cannot be sent is left out and named.
 
-use std::fs::{self, File};
+use std::fs::{self, File, FileType};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,13 +10,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::{Context, ensure};
 use easypeers::{MAX_MESSAGE, check_file_name};
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
-use ignore::{DirEntry, WalkBuilder};
 
+use super::ignored::Rules;
 use super::list::{Details, Entry, List, Stamp};
 use super::screen::Screen;
 
 /// Files and folders in one offer. Their details fit into one message.
 const MOST: usize = 250_000;
+
+/// Names that are shown of what a flag leaves out.
+const NAMED: usize = 5;
 
 /// What the user wants left out.
 #[derive(Debug, Clone)]
@@ -67,7 +71,61 @@ impl Filter {
     }
 }
 
+/// What one flag has left out.
+#[derive(Default)]
+struct LeftOut {
+    files: usize,
+    /// What is in them is not counted.
+    folders: usize,
+    first: Vec<String>,
+}
+
+impl LeftOut {
+    fn add(&mut self, name: &Path, is_folder: bool) {
+        *(if is_folder {
+            &mut self.folders
+        } else {
+            &mut self.files
+        }) += 1;
+        if self.first.len() < NAMED {
+            self.first.push(format!(
+                "{}{}",
+                name.display(),
+                if is_folder { "/" } else { "" }
+            ));
+        }
+    }
+
+    /// Such as `2 files and 1 folder: a, b, c/`.
+    fn words(&self) -> Option<String> {
+        let counts = [(self.files, "file"), (self.folders, "folder")]
+            .into_iter()
+            .filter(|it| it.0 > 0);
+        let counts =
+            Vec::from_iter(counts.map(|(count, noun)| {
+                format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+            }));
+        let more = if self.files + self.folders > NAMED {
+            " and more"
+        } else {
+            ""
+        };
+        (!counts.is_empty())
+            .then(|| format!("{}: {}{more}", counts.join(" and "), self.first.join(", ")))
+    }
+}
+
+/// Something in a folder that is sent.
+struct Item {
+    /// Relative to the folder that the user has named.
+    below: PathBuf,
+    kind: FileType,
+    rules: Option<Rules>,
+}
+
 struct Walk<'a> {
+    excluded: LeftOut,
+    ignored: LeftOut,
     list: List,
     details: Details,
     filter: &'a Filter,
@@ -81,18 +139,26 @@ pub(super) fn list(
     filter: &Filter,
     screen: &Screen,
 ) -> anyhow::Result<(List, Details)> {
-    let (list, details) = Default::default();
+    let (list, details, excluded, ignored) = Default::default();
     let mut walk = Walk {
+        excluded,
+        ignored,
         list,
         details,
         filter,
         screen,
     };
     for path in paths {
-        walk.add_named(path)
+        walk.add_named(path, paths.len() == 1)
             .with_context(|| format!("cannot send {path:?}"))?;
     }
-    let Walk { list, details, .. } = walk;
+    let Walk {
+        list,
+        details,
+        excluded,
+        ignored,
+        ..
+    } = walk;
     for glob in filter
         .globs
         .iter()
@@ -103,9 +169,17 @@ pub(super) fn list(
             glob.text
         ));
     }
+    let mut flags = Vec::new();
+    for (flag, left_out) in [("--exclude", excluded), ("--gitignore", ignored)] {
+        if let Some(words) = left_out.words() {
+            screen.note(&format!("{flag} leaves out {words}"));
+            flags.push(flag);
+        }
+    }
     ensure!(
-        !list.files.is_empty() || !list.folders.is_empty(),
-        "--exclude leaves nothing to send"
+        !list.files.is_empty() || flags.is_empty(),
+        "no file is left to send. Change or remove {}",
+        flags.join(" or ")
     );
     list.check()?;
     let fits = serde_json::to_vec(&list)?.len() < MAX_MESSAGE - 1024;
@@ -117,7 +191,7 @@ pub(super) fn list(
 }
 
 impl Walk<'_> {
-    fn add_named(&mut self, path: &Path) -> anyhow::Result<()> {
+    fn add_named(&mut self, path: &Path, is_alone: bool) -> anyhow::Result<()> {
         let kind = fs::metadata(path)?.file_type();
         ensure!(
             kind.is_file() || kind.is_dir(),
@@ -129,7 +203,10 @@ impl Walk<'_> {
             None => path.canonicalize()?,
         };
         let top = PathBuf::from(root.file_name().context("it has no name")?);
-        if self.filter.excludes(&[&top, path], kind.is_dir()) {
+        // A shell's `*` also names folders that the user wants left out. But one that is named alone is meant.
+        let is_meant = kind.is_dir() && (is_alone || path.file_name().is_none());
+        if !is_meant && self.filter.excludes(&[&top, path], kind.is_dir()) {
+            self.excluded.add(&top, kind.is_dir());
             return Ok(());
         }
         self.add(&root, &top, kind.is_dir())?;
@@ -140,73 +217,40 @@ impl Walk<'_> {
     }
 
     fn add_inside(&mut self, root: &Path, top: &Path) -> anyhow::Result<()> {
-        let name_of = |path: &Path| top.join(path.strip_prefix(root).unwrap_or(path));
-        // A folder that is left out takes with it what is inside.
-        let mut omitted: Option<PathBuf> = None;
-        for entry in self.walker(root, top) {
-            let entry = match entry {
-                Ok(entry) if entry.depth() == 0 => continue,
-                Ok(entry) => entry,
-                Err(ignore::Error::WithPath { path, .. }) if is_below(&path, omitted.as_ref()) => {
-                    continue;
-                }
-                Err(error) if error.is_io() => {
-                    self.omit(top, &error.to_string());
-                    continue;
-                }
-                Err(error) => {
-                    self.screen.note(&format!("warning: {error}"));
-                    continue;
-                }
-            };
-            if let Some(error) = entry.error() {
-                self.screen.note(&format!("warning: {error}"));
-            }
-            let (path, name) = (entry.path(), name_of(entry.path()));
-            match entry.file_type() {
-                _ if is_below(path, omitted.as_ref()) => {}
-                Some(kind) if kind.is_file() || kind.is_dir() => {
-                    let count = self.list.files.len() + self.list.folders.len();
-                    ensure!(
-                        count < MOST,
-                        "an offer has at most 250,000 files and folders. Send an archive of them: tar c FOLDER | peer send -"
-                    );
-                    if let Err(error) = self.add(path, &name, kind.is_dir()) {
-                        self.omit(&name, &error.to_string());
-                        omitted = Some(path.to_owned());
+        let (real, screen) = (root.canonicalize()?, self.screen);
+        let rules = self.filter.follows_git.then(|| Rules::of(&real, screen));
+        let mut waiting = items(root, Path::new(""), rules.as_ref())?;
+        while let Some(Item { below, kind, rules }) = waiting.pop() {
+            let (path, name, is_folder) = (root.join(&below), top.join(&below), kind.is_dir());
+            if rules
+                .as_ref()
+                .is_some_and(|it| it.ignore(&real.join(&below), is_folder))
+            {
+                self.ignored.add(&name, is_folder);
+            } else if self.filter.excludes(&[&below, &name, &path], is_folder) {
+                self.excluded.add(&name, is_folder);
+            } else if kind.is_symlink() {
+                screen.skipped(&name.to_string_lossy(), "it is a symbolic link");
+            } else if !kind.is_file() && !is_folder {
+                screen.skipped(&name.to_string_lossy(), "it is neither a file nor a folder");
+            } else {
+                ensure!(
+                    self.list.files.len() + self.list.folders.len() < MOST,
+                    "an offer has at most 250,000 files and folders. Send an archive of them: tar c FOLDER | peer send -"
+                );
+                let added = self.add(&path, &name, is_folder).and_then(|()| {
+                    if is_folder {
+                        let rules = rules.map(|it| it.enter(&real.join(&below), screen));
+                        waiting.extend(items(&path, &below, rules.as_ref())?);
                     }
+                    Ok(())
+                });
+                if let Err(error) = added {
+                    self.omit(&name, &error.to_string());
                 }
-                Some(kind) if kind.is_symlink() => self
-                    .screen
-                    .skipped(&name.to_string_lossy(), "it is a symbolic link"),
-                _ => self
-                    .screen
-                    .skipped(&name.to_string_lossy(), "it is neither a file nor a folder"),
             }
         }
         Ok(())
-    }
-
-    fn walker(&self, root: &Path, top: &Path) -> ignore::Walk {
-        let (filter, git) = (self.filter.clone(), self.filter.follows_git);
-        let mut builder = WalkBuilder::new(root);
-        builder
-            .standard_filters(false)
-            .require_git(false)
-            .sort_by_file_name(Ord::cmp);
-        builder
-            .parents(git)
-            .git_ignore(git)
-            .git_exclude(git)
-            .git_global(git);
-        let (root, top) = (root.to_owned(), top.to_owned());
-        let is_wanted = move |entry: &DirEntry| {
-            let below = entry.path().strip_prefix(&root).unwrap_or(&top);
-            let is_folder = entry.file_type().is_some_and(|it| it.is_dir());
-            filter.globs.is_empty()
-                || !filter.excludes(&[below, &top.join(below), entry.path()], is_folder)
-        };
-        builder.filter_entry(is_wanted).build()
     }
 
     fn add(&mut self, path: &Path, name: &Path, is_folder: bool) -> anyhow::Result<()> {
@@ -219,11 +263,13 @@ impl Walk<'_> {
             self.list.folders.push(name);
         } else {
             let (found, path) = (File::open(path)?.metadata()?, path.to_owned());
-            self.details.files.push(Stamp::of(&found));
+            let stamp = Stamp::of(&found);
+            self.details.files.push(stamp);
             self.list.files.push(Entry {
                 name,
                 size: found.len(),
                 path,
+                stamp: Some(stamp),
             });
         }
         Ok(())
@@ -235,6 +281,17 @@ impl Walk<'_> {
     }
 }
 
-fn is_below(path: &Path, folder: Option<&PathBuf>) -> bool {
-    folder.is_some_and(|it| path.starts_with(it))
+/// What is in a folder, the last name first.
+fn items(folder: &Path, below: &Path, rules: Option<&Rules>) -> io::Result<Vec<Item>> {
+    let items = fs::read_dir(folder)?.map(|entry| {
+        let entry = entry?;
+        Ok(Item {
+            below: below.join(entry.file_name()),
+            kind: entry.file_type()?,
+            rules: rules.cloned(),
+        })
+    });
+    let mut items = items.collect::<io::Result<Vec<_>>>()?;
+    items.sort_by(|one, other| other.below.file_name().cmp(&one.below.file_name()));
+    Ok(items)
 }

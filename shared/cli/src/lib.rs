@@ -7,6 +7,7 @@
 pub mod credentials;
 pub mod file;
 pub mod health;
+pub mod home;
 pub mod platform;
 pub mod version;
 

@@ -107,6 +107,7 @@ async fn a_stream_that_is_cut_short_fails_on_both_sides() {
         .event(json!({"event": "progress", "bytes": 5}))
         .await;
     sender.signal(Signal::INT);
+    sender.note("A stream cannot resume").await;
     fails(sender, 130, "interrupted").await;
     fails(receiver, 1, "left").await;
     assert_eq!(tree(to.root()), [""; 0]);
@@ -127,6 +128,12 @@ async fn a_stream_waits_for_a_receiver_that_can_take_it_and_is_saved_as_a_file()
     let refusal = old.request::<_, Value>(address, "list", &Value::Null).await;
     assert!(matches!(refusal, Err(AppError::Handler(words)) if words.contains("newer version")));
     old.close().await;
+    // As in `peer receive CODE | tar x`.
+    let mut piped = Piped::receive(&server, &code, &[]);
+    assert_eq!(
+        (piped.read(1).await, piped.status().await),
+        (Vec::new(), Some(1))
+    );
     to.write("stdin", "");
     fails(receive(&server, &code, &to, &[]), 1, "exists").await;
     sender.say("line");

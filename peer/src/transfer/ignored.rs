@@ -1,0 +1,172 @@
+//! `--gitignore`: a folder goes in, and the rules for what is directly in it come out.
+//!
+//! In a repository git itself is asked, since only it knows what is tracked and which settings apply. Elsewhere, and without git, the
+//! `.gitignore` files decide.
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::rc::Rc;
+
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+
+use super::screen::Screen;
+
+/// All paths here are absolute, and have no links.
+#[derive(Clone)]
+pub(super) enum Rules {
+    Listed(Rc<Listing>),
+    /// The innermost last.
+    Patterns(Vec<Rc<Gitignore>>),
+}
+
+/// What git says of a folder, by [`key`].
+pub(super) struct Listing {
+    /// The files that are tracked or could be, and the folders above them.
+    wanted: HashSet<PathBuf>,
+    /// Other folders are empty to git, and are sent.
+    ignored: HashSet<PathBuf>,
+}
+
+impl Rules {
+    /// For a folder that the user has named. It is sent also if git ignores it.
+    pub(super) fn of(folder: &Path, screen: &Screen) -> Self {
+        let repository = folder.ancestors().find(|it| is_repository(it));
+        if let Some(listing) = repository.and_then(|_| Listing::of(folder, screen)) {
+            return Self::Listed(listing.into());
+        }
+        // A `.gitignore` in the home folder is for a repository of settings, and often has `*`.
+        let home = std::env::home_dir().and_then(|it| it.canonicalize().ok());
+        let counts = |it: &&Path| {
+            *it == folder
+                || (Some(*it) != home.as_deref()
+                    && repository.is_none_or(|top| it.starts_with(top)))
+        };
+        let folders = Vec::from_iter(folder.ancestors().take_while(counts));
+        let (global, _) = GitignoreBuilder::new(repository.unwrap_or(folder)).build_global();
+        let own = folders.iter().rev().flat_map(|it| patterns(it, screen));
+        Self::Patterns([global.into()].into_iter().chain(own).collect())
+    }
+
+    /// For a folder that these rules do not ignore.
+    pub(super) fn enter(&self, folder: &Path, screen: &Screen) -> Self {
+        match self {
+            _ if is_repository(folder) => Self::of(folder, screen),
+            Self::Listed(_) => self.clone(),
+            Self::Patterns(above) => Self::Patterns(
+                above
+                    .iter()
+                    .cloned()
+                    .chain(patterns(folder, screen))
+                    .collect(),
+            ),
+        }
+    }
+
+    pub(super) fn ignore(&self, path: &Path, is_folder: bool) -> bool {
+        match self {
+            // It has all history, and perhaps a token in the address of a remote.
+            _ if path.ends_with(".git") => true,
+            Self::Listed(listing) => {
+                let key = key(path);
+                !listing.wanted.contains(&key) && (!is_folder || listing.ignored.contains(&key))
+            }
+            Self::Patterns(patterns) => {
+                let mut verdicts = patterns.iter().rev().map(|it| it.matched(path, is_folder));
+                verdicts
+                    .find(|it| !it.is_none())
+                    .is_some_and(|it| it.is_ignore())
+            }
+        }
+    }
+}
+
+impl Listing {
+    /// `None` if git fails, or ignores this folder as a whole.
+    fn of(folder: &Path, screen: &Screen) -> Option<Self> {
+        let list = |flags: &[&str]| {
+            let output = git(
+                folder,
+                &[&["ls-files", "-z", "--others", "--exclude-standard"], flags].concat(),
+            )?;
+            if !output.status.success() {
+                return Err(String::from_utf8_lossy(&output.stderr)
+                    .lines()
+                    .next()
+                    .unwrap_or_default()
+                    .to_owned());
+            }
+            let names = output
+                .stdout
+                .split(|it| *it == 0)
+                .filter(|it| !it.is_empty());
+            Ok(HashSet::from_iter(names.map(|it| {
+                key(&folder.join(&*String::from_utf8_lossy(it)))
+            })))
+        };
+        let listing = list(&["--cached"]).and_then(|files: HashSet<PathBuf>| {
+            if files.is_empty()
+                && git(folder, &["check-ignore", "--quiet", "."])?
+                    .status
+                    .success()
+            {
+                return Ok(None);
+            }
+            let wanted = files
+                .iter()
+                .flat_map(|it| it.ancestors())
+                .collect::<HashSet<_>>();
+            let wanted = wanted.into_iter().map(Path::to_owned).collect();
+            // Some versions refuse this in an ignored folder. Its folders are then sent empty.
+            let ignored = list(&["--ignored", "--directory"]).unwrap_or_default();
+            Ok(Some(Self { wanted, ignored }))
+        });
+        listing.unwrap_or_else(|reason| {
+            screen.note(&format!(
+                "warning: git cannot list {folder:?} ({reason}), so --gitignore also leaves out tracked files that match a pattern"
+            ));
+            None
+        })
+    }
+}
+
+fn git(folder: &Path, arguments: &[&str]) -> Result<Output, String> {
+    let mut git = Command::new("git");
+    // A repository that somebody has sent could name any program there.
+    git.args(["-c", "core.fsmonitor=", "-C"])
+        .arg(folder)
+        .args(arguments);
+    // Hooks set these for their own repository.
+    for name in ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"] {
+        git.env_remove(name);
+    }
+    git.output().map_err(|error| error.to_string())
+}
+
+fn is_repository(folder: &Path) -> bool {
+    folder.join(".git").exists()
+}
+
+/// Where disks ignore case and accents' forms, git may spell a name in another way than the folder does.
+fn key(path: &Path) -> PathBuf {
+    let path = path.to_string_lossy();
+    match cfg!(any(windows, target_os = "macos")) {
+        true => super::folder::folded(&path).into(),
+        false => path.into_owned().into(),
+    }
+}
+
+/// Those of this folder's own files.
+fn patterns(folder: &Path, screen: &Screen) -> Option<Rc<Gitignore>> {
+    let mut builder = GitignoreBuilder::new(folder);
+    for file in [".git/info/exclude", ".gitignore"].map(|it| folder.join(it)) {
+        if let Some(error) = file.is_file().then(|| builder.add(file)).flatten() {
+            screen.note(&format!("warning: {error}"));
+        }
+    }
+    builder
+        .build()
+        .ok()
+        .filter(|it| !it.is_empty())
+        .map(Rc::new)
+}
