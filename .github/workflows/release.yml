@@ -4,6 +4,8 @@
 # Needs the environment `release` with the secret CARGO_REGISTRY_TOKEN. npm needs no token, but each package must name this workflow as
 # its trusted publisher. npm allows that only for a package that exists, so publish the first version of each by hand, from the
 # artifacts of a run. Then run the job `publish` again: it leaves out what is already published.
+# Add the trusted publishers just before the second release, because one expires unless it publishes within two days. Allow
+# `npm publish` in each, since a new one allows only `npm stage publish`.
 name: Release
 on:
   push:
