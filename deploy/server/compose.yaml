@@ -22,8 +22,9 @@ services:
       EASYPEERS_TURN_LISTEN: "[::]:3478,[::]:3479"
       # Set it to /state/documents.db to keep documents.
       EASYPEERS_STORE: ${EASYPEERS_STORE:-}
-      # For an application, also add ./dist:/site:ro to the volumes and 80:80/tcp to the ports.
-      # EASYPEERS_SITE: /site
+      # For an application in ./www/dist, also add ./www:/www:ro to the volumes and 80:80/tcp to the ports.
+      # A mount of dist itself would stay empty once a build has replaced that folder.
+      # EASYPEERS_SITE: /www/dist
     ports:
       - 443:443/tcp
       - 3478:3478/tcp

@@ -1,5 +1,8 @@
 //! `--site`: an application at `/`, and the tracker's page below `/easypeers/`.
 
+mod builds;
+mod operator;
+
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -42,6 +45,18 @@ fn application() -> TempDir {
         ("app.js", "in.js"),
     ] {
         symlink(target, folder.path("dist").join(link)).unwrap();
+    }
+    folder
+}
+
+/// A folder whose `dist` has these files.
+fn built(files: &[(&str, &str)]) -> TempDir {
+    let folder = TempDir::new();
+    fs::create_dir(folder.path("dist")).unwrap();
+    for (name, content) in files {
+        let path = folder.path("dist").join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
     }
     folder
 }

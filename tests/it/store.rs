@@ -3,7 +3,9 @@
 mod access;
 mod crashes;
 mod files;
+mod full;
 mod log;
+mod operator;
 mod redis;
 
 use std::net::SocketAddr;

@@ -9,15 +9,17 @@ mod unused;
 mod variables;
 
 use std::ffi::{OsStr, OsString};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
+use easypeers_cli::home;
 use easypeers_proto::InfoHash;
 
 use crate::cluster::backend;
 use crate::settings::domain::default_state_dir;
+use crate::settings::site::would_serve;
 use crate::settings::{ConfigError, HTTPS_LISTEN, Settings, StoreAddress, days, infohash, port};
 
 pub use sources::Environment;
@@ -80,6 +82,11 @@ enum Subcommands {
         /// New file for the copy
         file: PathBuf,
     },
+    /// Put a backup in place of the database of --store, while the tracker is stopped
+    Restore {
+        /// The copy, or - for standard input
+        file: PathBuf,
+    },
     /// Print a shell completion script
     Completions {
         /// Which shell
@@ -109,6 +116,8 @@ pub enum Invocation {
     },
     /// Copy this store to this file.
     Backup(StoreAddress, PathBuf),
+    /// Put this file in place of this store.
+    Restore(StoreAddress, PathBuf),
     /// Print a generated text and be done.
     Print(Vec<u8>),
 }
@@ -197,10 +206,16 @@ pub fn read(
     let is_flag = first.value_source("config") == Some(ValueSource::CommandLine);
     let flag = first.get_one::<String>("config").filter(|_| is_flag);
     let variable = sources::variable(environment, OsStr::new("EASYPEERS_CONFIG"));
-    let file = match flag {
-        Some(path) => Some(path.clone()),
-        None => variable.map(|path| path.to_string_lossy().into_owned()),
+    let home = sources::variable(environment, home::VARIABLE.as_ref()).map(Path::new);
+    let expanded = |mut path: PathBuf| {
+        home::expand(&mut path, home);
+        path
     };
+    let config_file = flag
+        .map(OsStr::new)
+        .or(variable)
+        .map(|path| expanded(path.into()));
+    let file = config_file.as_ref().map(|path| path.to_string_lossy());
 
     let sources = Sources::read(&command, &arguments, environment, file.as_deref())
         .map_err(ConfigError::File)?;
@@ -221,6 +236,10 @@ pub fn read(
     };
     let matches = innermost(&matches);
     let mut settings = Settings::from_arg_matches(matches)?;
+    settings.config_file.clone_from(&config_file);
+    settings
+        .paths_mut()
+        .for_each(|path| home::expand(path, home));
     if let Some(port) = matches.get_one("port") {
         settings.set_port(*port)?;
     }
@@ -228,7 +247,9 @@ pub fn read(
     let mut warnings = unused::of_subcommand(&command, name, matches);
     if let Subcommands::Serve | Subcommands::CheckConfig = subcommand {
         settings.check()?;
-        warnings.extend(unused::of_settings(&command, matches, &sources, &settings));
+        warnings.extend(unused::of_settings(
+            &command, matches, &sources, &settings, home,
+        ));
         if let Some(address) = &settings.cluster_url {
             backend::engine(address).map_err(ConfigError::ClusterAddress)?;
         }
@@ -260,8 +281,16 @@ pub fn read(
             infohashes: infohash,
         },
         Subcommands::Backup { file } => {
+            let file = expanded(file);
+            if settings.site.is_some_and(|site| would_serve(&site, &file)) {
+                return Err(ConfigError::PublicBackup(file).into());
+            }
             Invocation::Backup(settings.store.store.ok_or(ConfigError::NoStore)?, file)
         }
+        Subcommands::Restore { file } => match settings.store.store.ok_or(ConfigError::NoStore)? {
+            store if store.is_mistaken() => return Err(ConfigError::StoreForm.into()),
+            store => Invocation::Restore(store, expanded(file)),
+        },
         Subcommands::Completions { shell } => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut self::command(), "tracker", &mut text);

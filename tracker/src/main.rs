@@ -2,13 +2,13 @@
 
 use std::ffi::OsString;
 use std::io::{ErrorKind, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context, bail};
-use easypeers_cli::platform::process;
+use anyhow::{Context, bail, ensure};
 use easypeers_cli::platform::signals::{self, Signals};
 use easypeers_cli::platform::supervisor::{self, State};
+use easypeers_cli::platform::{disk, process};
 use tracker::cli::{CliError, Invocation, Parsed, Written, read, unknown_variables};
 use tracker::log::Filter;
 use tracker::settings::{Listen, LogFormat};
@@ -19,6 +19,8 @@ use tracker::{
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const WRITABLE: &str = "choose a folder that the tracker may write to";
 
 fn main() -> ExitCode {
     let result = run(std::env::args_os().collect());
@@ -93,14 +95,42 @@ fn run(arguments: Vec<OsString>) -> anyhow::Result<()> {
             Ok(())
         }
         Invocation::Backup(store, file) => {
-            tracker::back_up(&store, &file)?;
-            say(&format!("copied {store} to {}", file.display()));
+            let documents = tracker::back_up(&store, &file)?;
+            say(&format!(
+                "copied {store} to {}: {}",
+                file.display(),
+                counted(documents)
+            ));
+            if documents == 0 {
+                warn(
+                    "the store is empty; if it should not be, check that --store names the tracker's file",
+                );
+            }
+            Ok(())
+        }
+        Invocation::Restore(store, file) => {
+            let (documents, aside) = tracker::restore(&store, &file)?;
+            say(&format!(
+                "restored {store} from {}: {}",
+                file.display(),
+                counted(documents)
+            ));
+            if let Some(aside) = aside {
+                say(&format!("what was there is now {}", aside.display()));
+            }
             Ok(())
         }
         Invocation::Print(text) => std::io::stdout()
             .write_all(&text)
             .context("cannot write to stdout"),
     }
+}
+
+fn counted(documents: u64) -> String {
+    format!(
+        "{documents} document{}",
+        if documents == 1 { "" } else { "s" }
+    )
 }
 
 /// Reads every file and binds every address. An address of a tracker that runs already is as good.
@@ -122,19 +152,30 @@ fn check(mut settings: Settings) -> anyhow::Result<()> {
     // The file is created when the tracker starts, by the user that it runs as.
     let is_missing = |file: &mut PathBuf| file.metadata().map_or(true, |file| file.len() == 0);
     if let Some(file) = settings.tls_self_signed.take_if(is_missing)
-        && let Some(folder) = file.parent()
-        && !folder.as_os_str().is_empty()
-        && !folder.is_dir()
+        && let Some(folder) = Path::new(".").join(&file).parent()
     {
-        bail!("cannot make {}: there is no folder for it", file.display());
+        ensure!(
+            folder.is_dir(),
+            "cannot make {}: there is no folder for it",
+            file.display()
+        );
+        disk::may_write(folder)
+            .with_context(|| format!("cannot make {}; {WRITABLE}", file.display()))?;
     }
     // So is this folder.
-    if settings.state_dir.as_ref().is_some_and(|dir| !dir.exists()) {
-        settings.domain = None;
+    if let Some(dir) = settings.state_dir.as_ref().filter(|dir| !dir.exists())
+        && settings.domain.take().is_some()
+        && let Some(above) = Path::new(".").join(dir).ancestors().find(|it| it.exists())
+    {
+        let failed = || format!("cannot make --state-dir {}; {WRITABLE}", dir.display());
+        ensure!(above.is_dir(), failed());
+        disk::may_write(above).with_context(failed)?;
     }
     // And the store's file.
     if let Some(store) = settings.store.store.take() {
-        runtime.block_on(tracker::check_store(&store))?;
+        for text in runtime.block_on(tracker::check_store(&store))? {
+            warn(&format!("--store: {text}"));
+        }
     }
     let mut runs_already = false;
     while let Err(error) = Server::bind(settings.clone()) {
@@ -222,6 +263,9 @@ fn serve(settings: Settings, warnings: &[String], start: Start) -> anyhow::Resul
         // First of all, because reading long lists takes a while, and a signal may arrive meanwhile.
         signals::ignore_others()?;
         let hangups = Signals::reload()?;
+        if let Some(store) = &settings.store.store {
+            tracker::check_store_kind(store).await?;
+        }
         let server = Server::bind_or_inherit(settings, inherited)?;
         let watchdog = tokio::spawn(watchdog(server.reloader()));
         let reloads = tokio::spawn(reload(hangups, server.reloader(), filter, start));

@@ -35,7 +35,7 @@ use crate::session::protocols::{Session, peerjs};
 use crate::session::state::TrackerState;
 use crate::settings::access::{Access, AccessError};
 use crate::settings::cluster_address::ClusterAddressError;
-use crate::settings::site::{SiteError, check_site};
+use crate::settings::site::{SiteError, check_secrets, check_site};
 use crate::settings::turn_secret::{self, SecretError};
 use crate::settings::{Listen, Settings, StoreAddress};
 use crate::store::{Store, StoreError};
@@ -142,6 +142,9 @@ impl Reloader {
     }
 
     fn try_reload(&self, settings: &Settings) -> Result<(), ServerError> {
+        if let Some(folder) = &self.state.settings.site {
+            check_secrets(folder, settings)?;
+        }
         let access = Access::load(settings)?;
         let ice = ice_pool(settings)?;
         if let Some(tls) = &self.tls {

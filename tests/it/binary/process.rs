@@ -15,6 +15,19 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
     crate::program::command("tracker", arguments)
 }
 
+/// For root, without the right to ignore the permissions of files.
+pub(crate) fn unprivileged(arguments: &[&str]) -> Command {
+    let tracker = command(arguments);
+    if !rustix::process::getuid().is_root() {
+        return tracker;
+    }
+    let mut limited = Command::new("setpriv");
+    limited.args(["--bounding-set=-all", "--inh-caps=-all"]);
+    limited.arg(tracker.get_program()).args(arguments);
+    limited.env_clear().stdin(Stdio::null());
+    limited
+}
+
 /// Runs a command that ends by itself; standard output and error as text.
 pub(crate) fn run(mut command: Command) -> (ExitStatus, String, String) {
     let Output {

@@ -1,4 +1,4 @@
-//! The SQLite file: backups, its format, and disks and files that fail.
+//! The SQLite file: backups, its format, and files that fail.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,10 +9,9 @@ use rustix::process::Signal;
 
 use super::{Database, Document, assert_has_the_fixture, fixture, start, text};
 use crate::binary::process::{Tracker, command, run};
-use crate::hosts::namespace::Host;
 
 /// What a command prints that must fail.
-fn refusal(arguments: &[&str]) -> String {
+pub(super) fn refusal(arguments: &[&str]) -> String {
     let (status, _, stderr) = run(command(&[arguments, &["--listen", "127.0.0.1:0"]].concat()));
     assert_eq!(status.code(), Some(1), "{arguments:?}: {stderr}");
     stderr
@@ -46,7 +45,7 @@ async fn a_backup_of_a_running_tracker_is_restored() {
     let later = document.write("c").await.end();
     tracker.kill();
 
-    // As docs/store.md says.
+    // By hand, as an earlier manual said.
     for end in ["", "-wal", "-shm"] {
         fs::rename(
             folder.path(&format!("documents.db{end}")),
@@ -169,54 +168,4 @@ async fn a_write_that_waits_for_the_disk_holds_up_nobody_else() {
     drop(db);
     write.await.unwrap();
     assert_eq!(document.text().await, "x y");
-}
-
-#[tokio::test]
-async fn a_full_disk_refuses_serves_what_it_has_and_recovers() {
-    let Some(host) = Host::new() else { return };
-    let folder = TempDir::new();
-    let disk = text(folder.root());
-    host.run(&format!("mount -t tmpfs -o size=1m disk {disk}"));
-    // The host's network is not ours, but its Unix sockets are.
-    let outside = TempDir::new();
-    let socket = outside.path("http.sock");
-    let arguments = [
-        "--listen",
-        &format!("unix:{}", text(&socket)),
-        "--store",
-        &format!("{disk}/documents.db"),
-    ];
-    let started = || {
-        let tracker = Tracker::spawn(host.enter(&command(&arguments)));
-        tracker.wait_for_log("serving");
-        tracker
-    };
-    let tracker = started();
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let document = Document::new(listener.local_addr().unwrap(), 1);
-    let target = socket.clone();
-    tokio::spawn(async move {
-        while let Ok((mut client, _)) = listener.accept().await {
-            let mut tracker = tokio::net::UnixStream::connect(&target).await.unwrap();
-            let _ = tokio::io::copy_bidirectional(&mut client, &mut tracker).await;
-        }
-    });
-
-    let (record, mut saved) = (vec![b'x'; 100_000], 0);
-    let code = loop {
-        match document.append(&record).await {
-            Ok(_) => saved += 1,
-            Err(code) => break code,
-        }
-    };
-    assert!(code == "store_full" && saved > 3, "{code} after {saved}");
-    tracker.wait_for_log("the disk is full");
-    assert!(document.write("").await.records == vec![record.clone(); saved]);
-    tracker.kill();
-    let _tracker = started();
-    assert_eq!(document.write("").await.records.len(), saved);
-    assert_eq!(document.append(&record).await.unwrap_err(), "store_full");
-    host.run(&format!("mount -o remount,size=8m {disk}"));
-    document.append(&record).await.unwrap();
-    assert!(document.write("").await.records == vec![record; saved + 1]);
 }

@@ -5,7 +5,8 @@ use std::process::Command;
 
 use easypeers_proto::store::START;
 
-use super::{Database, Document, assert_has_the_fixture, fixture, start, text};
+use super::files::refusal;
+use super::{Database, Document, assert_has_the_fixture, documents, fixture, operate, start, text};
 use crate::binary::process::{command, run};
 use crate::cluster::redis::Redis;
 
@@ -76,4 +77,81 @@ async fn a_later_version_or_a_lost_log_is_never_served_or_changed() {
     ]);
     assert_eq!(document.load(START).await.unwrap_err(), "unavailable");
     tracker.wait_for_log("has lost a part of document");
+}
+
+#[tokio::test]
+async fn a_redis_that_hides_its_settings_is_warned_of_and_an_evicted_document_is_no_new_one() {
+    let mut options = vec![
+        "--maxmemory-policy",
+        "allkeys-lru",
+        "--user",
+        "default",
+        "on",
+        "nopass",
+        "~*",
+        "+@all",
+        "-config",
+    ];
+    let redis = Redis::start(&options);
+    let check = |redis: &Redis| {
+        run(command(&[
+            "check-config",
+            "--listen",
+            "127.0.0.1:0",
+            "--store",
+            &redis.url(),
+        ]))
+        .2
+    };
+    let said = check(&redis);
+    for words in [
+        "`maxmemory-policy allkeys-lru`",
+        "`appendonly no`",
+        "check that it has `appendfsync always`",
+    ] {
+        assert!(said.contains(words), "{said}");
+    }
+    options.push("-info");
+    assert!(check(&Redis::start(&options)).contains("check that it has `appendonly yes`"));
+
+    let database = Database::Redis(redis);
+    let (server, Database::Redis(redis)) = (database.serve(|_| {}).await, &database) else {
+        unreachable!()
+    };
+    let document = Document::new(server.address(), 1);
+    document.write("a").await;
+    let listed = documents(&server).await.remove(0);
+    let key = format!("ep:store:{}", listed["id"].as_str().unwrap());
+    redis.ask(&["DEL", &key, &format!("{key}:log")]);
+    assert_eq!(document.load(START).await.unwrap_err(), "unavailable");
+    assert_eq!(operate(&server, "DELETE", &listed, "").await, 200);
+    assert!(
+        redis
+            .ask(&["HGET", "ep:store", "bytes"])
+            .ends_with("\n0\r\n")
+    );
+    assert_eq!(document.write("b").await.text(), "b");
+}
+
+#[test]
+fn a_redis_cluster_is_refused_at_the_start() {
+    let bus = std::net::TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap()
+        .port();
+    let redis = Redis::start(&[
+        "--cluster-enabled",
+        "yes",
+        "--bind",
+        "127.0.0.1",
+        "--cluster-port",
+        &bus.to_string(),
+    ]);
+    for slots in [&["PING"][..], &["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]] {
+        assert!(redis.ask(slots).starts_with('+'));
+        for verb in ["check-config", "serve"] {
+            assert!(refusal(&[verb, "--store", &redis.url()]).contains("cluster mode off"));
+        }
+    }
 }

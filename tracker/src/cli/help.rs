@@ -53,7 +53,8 @@ pub(super) fn matters(subcommand: &str, id: &str) -> bool {
                 "config" | "port" | "listen" | "domain" | "trusted_proxy" | "proxy_protocol"
             ) || id.starts_with("tls_")
         }
-        "backup" => matches!(id, "config" | "store"),
+        "backup" => matches!(id, "config" | "store" | "site"),
+        "restore" => matches!(id, "config" | "store"),
         "token" => matches!(id, "config" | "token_key"),
         _ => false,
     }
@@ -85,7 +86,7 @@ pub(super) fn on_one_screen(command: Command) -> Command {
     // Those that are left out are for packages and scripts.
     let command = command.disable_help_subcommand(true);
     command.mut_subcommands(|subcommand| match subcommand.get_name() {
-        "backup" | "completions" | "man" => subcommand.hide(true),
+        "backup" | "restore" | "completions" | "man" => subcommand.hide(true),
         _ => subcommand,
     })
 }

@@ -4,7 +4,7 @@
 //! earlier releases must keep working.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, ValueEnum as _};
@@ -82,6 +82,7 @@ pub(super) fn of_settings(
     matches: &ArgMatches,
     sources: &Sources,
     settings: &Settings,
+    home: Option<&Path>,
 ) -> Vec<String> {
     let warning = |argument: &Arg| {
         let long = argument.get_long()?;
@@ -102,7 +103,7 @@ pub(super) fn of_settings(
                 "has *, so pages of every origin may connect; remove it to admit only the others"
                     .to_owned()
             }
-            _ => odd_path(command, argument, values.first()?)?,
+            _ => odd_path(command, argument, values.first()?, home)?,
         };
         Some(format!("{} {reason}", sources.name(long)))
     };
@@ -134,9 +135,14 @@ fn empty_list(long: &str, settings: &Settings) -> Option<&'static str> {
 }
 
 /// What is wrong with a path that was hardly meant as it is taken. The tracker would create it.
-fn odd_path(command: &Command, argument: &Arg, value: &OsStr) -> Option<String> {
+fn odd_path(
+    command: &Command,
+    argument: &Arg,
+    value: &OsStr,
+    home: Option<&Path>,
+) -> Option<String> {
     let form = argument.get_value_names()?.first()?;
-    if !["FILE", "DIR", "FILE|URL"].contains(&form.as_str()) {
+    if !["FILE", "DIR", "FOLDER", "FILE|URL"].contains(&form.as_str()) {
         return None;
     }
     let word = value.to_string_lossy().to_lowercase();
@@ -146,7 +152,16 @@ fn odd_path(command: &Command, argument: &Arg, value: &OsStr) -> Option<String> 
             "takes a path, so {value:?} is the name of a file; write ./{word} if that is meant"
         ));
     }
-    let is_unexpanded = Path::new(value).starts_with("~") || word.starts_with('$');
+    let mut path = PathBuf::from(value);
+    easypeers_cli::home::expand(&mut path, home);
+    if path.starts_with("~") && Path::new("~").exists() {
+        return Some(format!(
+            "is {value:?}, and a folder named ~ is here, so that is used; move its files to the home folder and remove it, or \
+             write the whole path"
+        ));
+    }
+    let is_unexpanded = word.starts_with('$')
+        || (word.starts_with('~') && word.contains('/') && path == Path::new(value));
     is_unexpanded.then(|| {
         format!("is {value:?}, and only a shell expands ~ and variables; write the whole path")
     })

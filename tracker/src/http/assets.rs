@@ -158,7 +158,7 @@ fn gzip(bytes: &[u8]) -> Bytes {
 }
 
 /// Whether a client takes this content coding. One with a weight of 0 is refused (RFC 9110, section 12.5.3).
-fn accepts(request: &HeaderMap, coding: &str) -> bool {
+pub(super) fn accepts(request: &HeaderMap, coding: &str) -> bool {
     let accepted = request.get_all(header::ACCEPT_ENCODING).iter();
     let accepted = accepted.filter_map(|value| value.to_str().ok());
     accepted.flat_map(|value| value.split(',')).any(|item| {

@@ -16,7 +16,8 @@ use super::charts::charts;
 use super::client_address::{Peer, client_address};
 use super::ice::ice_json;
 use super::scrape::scrape;
-use super::{peerjs, site, store, trust};
+use super::site::{self, Site};
+use super::{peerjs, store, trust};
 use crate::core::swarms::Totals;
 use crate::net::tls::Tls;
 use crate::session::state::TrackerState;
@@ -43,6 +44,7 @@ pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
         .into_iter()
         .chain(trust.into_iter().flat_map(trust::routes));
     routes.extend(others.map(|(path, handler)| (path.to_owned(), handler)));
+    let mut site = None;
     if let Some(folder) = &state.settings.site {
         // A proxy that hides `/metrics` would not know of a second path.
         let below = routes
@@ -59,11 +61,13 @@ pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
         let below = below
             .into_iter()
             .chain([(format!("{OURS}/metrics"), metrics)]);
-        site::warn(folder, routes.iter().map(|(path, _)| &path[1..]));
+        let names = routes.iter().map(|(path, _)| &path[1..]);
+        site = Some(Arc::new(Site::new(folder, names, state.clock)));
         routes.extend(below);
     }
     let add = |router: Router<_>, (path, handler): (String, _)| router.route(&path, handler);
     let router = routes.into_iter().fold(Router::new(), add);
+    let fallback = move |state, peer, request| fallback(site.clone(), state, peer, request);
     router.fallback(fallback).with_state(state)
 }
 
@@ -276,6 +280,7 @@ async fn metrics(
 
 /// PeerJS puts its key into the path, and the store takes any prefix. So these have no routes of their own.
 async fn fallback(
+    site: Option<Arc<Site>>,
     State(state): State<Arc<TrackerState>>,
     Extension(Peer(peer)): Extension<Peer>,
     request: Request,
@@ -287,13 +292,13 @@ async fn fallback(
     let is_ours = path
         .strip_prefix(OURS)
         .is_some_and(|rest| rest.starts_with('/'));
-    let folder = state.settings.site.as_deref().filter(|_| !is_ours);
+    let site = site.filter(|_| !is_ours);
     // A visitor of `/room/peers` is no client of PeerJS.
-    let is_visitor = folder.is_some() && site::is_navigation(headers);
+    let is_visitor = site.is_some() && site::is_navigation(headers);
     let answer = (!is_visitor).then(|| peerjs::answer(&state, peer, path, headers));
-    match (answer.flatten(), folder) {
+    match (answer.flatten(), site) {
         (Some(answer), _) => answer,
-        (None, Some(folder)) => site::answer(folder, request).await,
+        (None, Some(site)) => site.answer(request).await,
         (None, None) => not_found().into_response(),
     }
 }

@@ -50,6 +50,10 @@ use values::{
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub struct Settings {
+    /// The config file that these were read from.
+    #[arg(skip)]
+    pub config_file: Option<PathBuf>,
+
     /// Address and port to serve on
     ///
     /// The page, the tracker and the metrics are all there. unix:/PATH is a Unix socket. Repeatable.
@@ -177,8 +181,8 @@ pub struct Settings {
 
     /// Folder with a web application, to serve at /
     ///
-    /// Addresses that name no file get its index.html. The tracker's own page moves to /easypeers/. With
-    /// --domain, port 80 redirects to https
+    /// Addresses that name no file get its 200.html, 404.html or index.html. The tracker's own page moves to
+    /// /easypeers/. With --domain, port 80 redirects to https
     #[arg(long, env = "EASYPEERS_SITE", value_name = "FOLDER", global = true)]
     pub site: Option<PathBuf>,
 
@@ -395,6 +399,13 @@ impl Settings {
             Err(ConfigError::NoRange)
         } else if self.cluster_required && self.cluster_url.is_none() {
             Err(ConfigError::NoCluster)
+        } else if self
+            .store
+            .store
+            .as_ref()
+            .is_some_and(StoreAddress::is_mistaken)
+        {
+            Err(ConfigError::StoreForm)
         } else {
             Ok(())
         }
@@ -410,6 +421,31 @@ impl Settings {
             }
         }
         has_port.then_some(()).ok_or(ConfigError::NoPort)
+    }
+
+    /// Every file and folder that it names.
+    pub(crate) fn paths_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let store = match &mut self.store.store {
+            Some(StoreAddress::File(path)) => Some(path),
+            _ => None,
+        };
+        let listens = self.listen.iter_mut().chain(&mut self.admin_listen);
+        let sockets = listens.filter_map(|listen| match listen {
+            Listen::Unix(path) => Some(path),
+            Listen::Tcp(_) => None,
+        });
+        let files = [
+            &mut self.state_dir,
+            &mut self.tls_cert,
+            &mut self.tls_key,
+            &mut self.tls_self_signed,
+            &mut self.turn_secret_file,
+            &mut self.site,
+            &mut self.deny_file,
+            &mut self.allow_file,
+            &mut self.token_key,
+        ];
+        files.into_iter().flatten().chain(store).chain(sockets)
     }
 
     /// Leaves out the addresses that others include, which could not be bound.
@@ -468,8 +504,16 @@ pub enum ConfigError {
     #[error("tracker token needs --token-key: the key that the tracker has too")]
     NoTokenKey,
     /// A backup of nothing.
-    #[error("tracker backup needs --store: the file that the tracker has")]
+    #[error("tracker backup and tracker restore need --store: the file that the tracker has")]
     NoStore,
+    /// Neither a path nor a URL. It is not quoted, because it may have a password.
+    #[error(
+        "--store looks like an address without ://; write redis://HOST:PORT for a Redis, or ./NAME for a file"
+    )]
+    StoreForm,
+    /// A backup that everybody could download.
+    #[error("everybody could download {}, because it is in the folder of --site; choose another place", .0.display())]
+    PublicBackup(PathBuf),
     /// Required, but not said which.
     #[error("--cluster-required needs --cluster-url")]
     NoCluster,

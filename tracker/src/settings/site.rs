@@ -1,5 +1,6 @@
 //! The folder of `--site`: what may be served from it, and what must not be in it.
 
+use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use super::{Settings, StoreAddress};
@@ -24,6 +25,19 @@ pub(crate) fn is_public(path: &Path) -> bool {
         })
 }
 
+/// The folder without links. In a ConfigMap volume of Kubernetes, the files are behind the link `..data`.
+pub(crate) fn root_of(folder: &Path) -> io::Result<PathBuf> {
+    let root = folder.canonicalize()?;
+    let data = root.join("..data").canonicalize().ok();
+    Ok(data.filter(|data| data.starts_with(&root)).unwrap_or(root))
+}
+
+/// Whether `--site` would serve this file, or the files in this folder.
+pub(crate) fn would_serve(folder: &Path, path: &Path) -> bool {
+    let both = root_of(folder).ok().zip(resolve(path));
+    both.is_some_and(|(root, path)| path.strip_prefix(root).is_ok_and(is_public))
+}
+
 /// Where a file is or will be, without links.
 fn resolve(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
@@ -42,8 +56,7 @@ pub fn check_site(settings: &Settings) -> Result<(), SiteError> {
         folder: folder.clone(),
         reason,
     };
-    let root = folder.read_dir().and_then(|_| folder.canonicalize());
-    let root = root.map_err(|error| {
+    folder.read_dir().map_err(|error| {
         refuse(match folder.try_exists() {
             Ok(false) => {
                 "there is no such folder; build the application first, or correct the path"
@@ -53,11 +66,18 @@ pub fn check_site(settings: &Settings) -> Result<(), SiteError> {
             _ => format!("cannot read it: {error}"),
         })
     })?;
+    check_secrets(folder, settings)
+}
+
+/// Checks that `folder` would give away no file of these settings.
+pub(crate) fn check_secrets(folder: &Path, settings: &Settings) -> Result<(), SiteError> {
     let store = match &settings.store.store {
         Some(StoreAddress::File(path)) => Some(path.clone()),
         _ => None,
     };
     for (flag, path) in [
+        ("--config", &settings.config_file),
+        ("--allow-file", &settings.allow_file),
         ("--store", &store),
         ("--state-dir", &settings.state_dir),
         ("--tls-key", &settings.tls_key),
@@ -66,12 +86,15 @@ pub fn check_site(settings: &Settings) -> Result<(), SiteError> {
         ("--turn-secret-file", &settings.turn_secret_file),
     ] {
         if let Some(path) = path
-            && resolve(path).is_some_and(|path| path.strip_prefix(&root).is_ok_and(is_public))
+            && would_serve(folder, path)
         {
             let path = path.display();
-            return Err(refuse(format!(
-                "everybody could download {flag} {path}; move that out of the folder"
-            )));
+            return Err(SiteError {
+                folder: folder.to_owned(),
+                reason: format!(
+                    "everybody could download {flag} {path}; move that out of the folder"
+                ),
+            });
         }
     }
     Ok(())

@@ -54,6 +54,23 @@ pub enum StoreAddress {
     Redis(ClusterAddress),
 }
 
+impl StoreAddress {
+    /// Whether this would create a file, although it looks like the address of a server or like a URL.
+    pub(crate) fn is_mistaken(&self) -> bool {
+        let Self::File(path) = self else { return false };
+        let text = path.to_string_lossy().to_lowercase();
+        let Some((front, rest)) = text.split_once(':') else {
+            return false;
+        };
+        let is_scheme =
+            ["", "redis", "rediss", "valkey", "unix", "sqlite", "file"].contains(&front);
+        let port = rest.rsplit(':').next().and_then(|it| it.split('/').next());
+        let has_port =
+            !front.contains(['/', '\\']) && port.is_some_and(|it| it.parse::<u16>().is_ok());
+        (is_scheme || has_port) && !path.exists()
+    }
+}
+
 impl From<&str> for StoreAddress {
     fn from(text: &str) -> Self {
         match text.contains("://") {

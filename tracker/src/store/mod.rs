@@ -10,7 +10,7 @@ mod shares;
 mod sqlite;
 
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -18,7 +18,10 @@ use axum::body::Bytes;
 use easypeers_proto::store::{Action, Answer, REQUEST_HEAD, Request};
 use tokio::time::{sleep, timeout};
 
-use self::model::{DOCUMENT_OVERHEAD, Database, Key, Later, Load, Loaded, RECORD_OVERHEAD, Write};
+use self::model::{
+    DOCUMENT_OVERHEAD, Database, Key, Later, Load, Loaded, RECORD_OVERHEAD, REDIS_CLUSTER, Totals,
+    Write,
+};
 use self::shares::{FREE, Shares, site_of};
 use crate::clock::{Clock, unix_s};
 use crate::settings::{StoreAddress, StoreSettings};
@@ -26,9 +29,13 @@ use crate::telemetry::metrics::{StoreAction, StoreMetrics};
 
 pub(crate) use self::model::{Failure, Id, Summary};
 pub(crate) use self::shares::Lease;
+pub(crate) use self::sqlite::file::is_store;
 
 /// A database that takes longer counts as failed. The client tries again.
 const PATIENCE: Duration = Duration::from_secs(20);
+
+/// How long the start waits for a Redis to show what it is.
+const FIRST_ANSWER: Duration = Duration::from_secs(2);
 
 /// Between two looks at the size of the store, which other nodes change too.
 const LOOK: Duration = Duration::from_secs(5);
@@ -86,31 +93,61 @@ fn open(address: &StoreAddress) -> Result<Box<dyn Database>, StoreError> {
     database.map_err(|reason| StoreError::new(address, reason))
 }
 
-/// Uses the store once, as a tracker would. A file that does not exist is not created.
+/// Uses the store once, as a tracker would, and returns warnings. A file that does not exist is not created.
 ///
 /// # Errors
 /// Why that does not work.
-pub async fn check_store(address: &StoreAddress) -> Result<(), StoreError> {
-    let failed = |reason| StoreError::new(address, reason);
-    if let StoreAddress::File(path) = address {
-        return sqlite::file::check(path).map_err(failed);
-    }
-    let totals = open(address)?.totals().await;
-    (totals.map(drop)).map_err(|failure| failed(failure.cause().unwrap_or_default().to_owned()))
+pub async fn check_store(address: &StoreAddress) -> Result<Vec<String>, StoreError> {
+    let checked = match address {
+        StoreAddress::File(path) => sqlite::file::check(path),
+        #[cfg(feature = "redis")]
+        StoreAddress::Redis(url) => redis::check(url).await,
+        #[cfg(not(feature = "redis"))]
+        StoreAddress::Redis(_) => return open(address).map(|_| Vec::new()),
+    };
+    checked.map_err(|reason| StoreError::new(address, reason))
 }
 
-/// Copies a store in a file, which may be in use, to a new file.
+/// For the start. A Redis that is away is no error, because it may come later.
+///
+/// # Errors
+/// The store is a Redis Cluster, which can never work.
+pub async fn check_store_kind(address: &StoreAddress) -> Result<(), StoreError> {
+    if let StoreAddress::Redis(_) = address
+        && let Ok(Err(error)) = timeout(FIRST_ANSWER, check_store(address)).await
+        && error.reason == REDIS_CLUSTER
+    {
+        return Err(error);
+    }
+    Ok(())
+}
+
+/// Copies a store in a file, which may be in use, to a new file. Returns the number of its documents.
 ///
 /// # Errors
 /// The store is a Redis or is damaged, or the copy exists or cannot be written.
-pub fn back_up(address: &StoreAddress, copy: &Path) -> Result<(), StoreError> {
+pub fn back_up(address: &StoreAddress, copy: &Path) -> Result<u64, StoreError> {
     let copied = match address {
-        StoreAddress::File(path) => sqlite::file::backup(path, copy),
+        StoreAddress::File(path) => sqlite::copy::backup(path, copy),
         StoreAddress::Redis(_) => {
             Err("a Redis makes its own backups; use redis-cli --rdb FILE".to_owned())
         }
     };
     copied.map_err(|reason| StoreError::new(address, reason))
+}
+
+/// Puts a backup in place of a store in a file. Returns the number of its documents, and the new name of what was there.
+///
+/// # Errors
+/// The store is a Redis or is in use, or the copy is no sound store or cannot be written.
+pub fn restore(address: &StoreAddress, copy: &Path) -> Result<(u64, Option<PathBuf>), StoreError> {
+    let restored = match address {
+        StoreAddress::File(path) => sqlite::copy::restore(path, copy),
+        StoreAddress::Redis(_) => {
+            Err("a Redis restores its own backups; docs/store.md says how".to_owned())
+        }
+    };
+    restored.map_err(|reason| StoreError::new(address, reason))
 }
 
 impl Store {
@@ -248,31 +285,61 @@ impl Store {
     /// Keeps the metrics current and deletes what has expired. Runs until it is dropped.
     pub(crate) async fn maintain(&self) {
         let measure = async {
+            let mut has_counted = false;
             loop {
-                if let Ok(totals) = self.ask(self.database.totals()).await {
-                    self.metrics.documents.set(totals.documents as i64);
-                    self.metrics.bytes.set(totals.bytes as i64);
+                // A fault is in the log.
+                let _ = self.ask(self.database.look()).await;
+                if let Ok(Totals { documents, bytes }) = self.ask(self.database.totals()).await {
+                    self.metrics.documents.set(documents as i64);
+                    self.metrics.bytes.set(bytes as i64);
+                    if !std::mem::replace(&mut has_counted, true) {
+                        tracing::info!(documents, bytes, "the store is open");
+                    }
                 }
                 self.shares.sweep(self.clock.elapsed());
                 sleep(LOOK).await;
             }
         };
         let expire = async {
-            while let Some(lifetime) = self.settings.store_expire {
+            let Some(lifetime) = self.settings.store_expire else {
+                return;
+            };
+            // The first pause is the operator's time to correct a wrong setting or clock.
+            let pause = (lifetime / 4).min(EXPIRY_PAUSE);
+            if let Ok(count @ 1..) = self.unused(lifetime).await.map(|(unused, _)| unused.len()) {
+                let more = if count == EXPIRY_BATCH {
+                    " or more"
+                } else {
+                    ""
+                };
+                tracing::warn!(
+                    "--store-expire: {count}{more} of the documents are past their time, and will be deleted in {pause:?}; \
+                     to keep them, restart with a longer time"
+                );
+            }
+            loop {
+                sleep(pause).await;
+                let before = self.metrics.expired.get();
                 // A fault is in the log, and the next round tries again.
                 let _ = self.expire(lifetime).await;
-                sleep((lifetime / 4).min(EXPIRY_PAUSE)).await;
+                if let documents @ 1.. = self.metrics.expired.get() - before {
+                    tracing::info!(documents, "deleted by --store-expire");
+                }
             }
         };
         tokio::join!(measure, expire);
     }
 
-    async fn expire(&self, lifetime: Duration) -> Result<(), Failure> {
+    /// A batch of documents that have expired, and the second before which they were last used.
+    async fn unused(&self, lifetime: Duration) -> Result<(Vec<Id>, u64), Failure> {
         let before_s = unix_s().saturating_sub(lifetime.as_secs() + self.use_step_s());
+        let unused = self.ask(self.database.unused(before_s, EXPIRY_BATCH));
+        Ok((unused.await?, before_s))
+    }
+
+    async fn expire(&self, lifetime: Duration) -> Result<(), Failure> {
         loop {
-            let unused = self
-                .ask(self.database.unused(before_s, EXPIRY_BATCH))
-                .await?;
+            let (unused, before_s) = self.unused(lifetime).await?;
             for id in &unused {
                 let is_deleted = self.ask(self.database.delete(*id, before_s)).await?;
                 self.metrics.expired.inc_by(is_deleted.into());

@@ -216,6 +216,10 @@ impl Failure {
     }
 }
 
+/// The error for a Redis Cluster. A script may only use keys of one slot there, even with a single shard.
+pub(super) const REDIS_CLUSTER: &str = "it runs in cluster mode, as MemoryDB and ElastiCache Serverless always do, and the store \
+    cannot; use a Redis with cluster mode off, or an SQLite file";
+
 /// The error for what a later tracker has stored.
 pub(super) fn later_version(version: impl fmt::Display) -> String {
     format!(
@@ -243,6 +247,11 @@ pub(super) trait Database: fmt::Debug + Send + Sync {
 
     /// Puts the replaced log in place of the snapshot. Returns whether there was one.
     fn undo(&self, id: Id) -> Later<'_, bool>;
+
+    /// Called every few seconds. Fails if writes would, for a reason that the operator should know before one does.
+    fn look(&self) -> Later<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Tidies up before the process ends. Nothing is lost without it.
     fn close(&self) -> Later<'_, ()> {

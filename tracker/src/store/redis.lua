@@ -36,6 +36,8 @@ local verifier, document = values[1], {}
 for at, name in ipairs(NUMBERS) do document[name] = tonumber(values[at + 2] or 0) end
 local first = document.last - document.records + 1
 local used = tonumber(call('ZSCORE', uses, id) or 0)
+-- The size of a document that the Redis has evicted.
+local lost = not verifier and call('ZSCORE', sizes, id)
 
 local function save(documents, growth)
   for _, name in ipairs(NUMBERS) do call('HSET', fields, name, document[name]) end
@@ -61,9 +63,9 @@ if operation == 'delete' then
   call('DEL', fields, log, replaced)
   call('ZREM', sizes, id)
   call('ZREM', uses, id)
-  if not verifier then return answer('none') end
+  if not (verifier or lost) then return answer('none') end
   call('HINCRBY', totals, 'documents', -1)
-  call('HINCRBY', totals, 'bytes', -(document_overhead + document.bytes + document.replaced_bytes))
+  call('HINCRBY', totals, 'bytes', -(document_overhead + (lost or document.bytes + document.replaced_bytes)))
   return answer('ok')
 end
 
@@ -82,8 +84,8 @@ if operation == 'undo' then
 end
 
 if verifier and verifier ~= ARGV[6] then return answer('wrong_secret') end
--- A Redis that evicts keys may have taken one of the two.
-if call('LLEN', log) ~= document.records then return answer('damaged') end
+-- A Redis that evicts keys may have taken its fields, its log, or both.
+if lost or call('LLEN', log) ~= document.records then return answer('damaged') end
 local now = ARGV[10]
 
 if operation == 'load' then

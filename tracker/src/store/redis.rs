@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use super::model::{
     DOCUMENT_OVERHEAD, Database, Failure, Id, Later, Length, Load, Loaded, Place, RECORD_OVERHEAD,
-    Summary, Totals, VERSION, Write, Written, later_version,
+    REDIS_CLUSTER, Summary, Totals, VERSION, Write, Written, later_version,
 };
 use crate::cluster::backend::redis::endpoint::{CONNECT_TIMEOUT, RedisEndpoint, connecting};
 use crate::cluster::model::RelayError;
@@ -47,6 +47,8 @@ struct Redis {
     endpoint: RedisEndpoint,
     link: Mutex<Link>,
     places: Semaphore,
+    /// Whether a new connection logs weak settings.
+    logs: bool,
 }
 
 #[derive(Debug)]
@@ -61,16 +63,68 @@ enum Link {
 type Reply = (String, Vec<u64>, Vec<Vec<u8>>);
 
 pub(super) fn open(address: &ClusterAddress) -> Result<Box<dyn Database>, String> {
-    let endpoint = RedisEndpoint::parse(address.url());
-    Ok(Box::new(Redis {
-        endpoint: endpoint
-            .map_err(|error| format!("{error}. For SQLite, give the path of a file"))?,
-        link: Mutex::new(Link::None),
-        places: Semaphore::new(IN_FLIGHT),
-    }))
+    Ok(Box::new(Redis::new(address, true)?))
+}
+
+/// Uses it once. Returns warnings.
+pub(super) async fn check(address: &ClusterAddress) -> Result<Vec<String>, String> {
+    let redis = Redis::new(address, false)?;
+    let link = redis.totals().await.and(redis.link().await);
+    let (mut connection, _) =
+        link.map_err(|failure| failure.cause().unwrap_or_default().to_owned())?;
+    Ok(weaknesses(&mut connection).await)
+}
+
+/// A warning for each setting that is weak, and one for all that the Redis does not show.
+async fn weaknesses(connection: &mut MultiplexedConnection) -> Vec<String> {
+    // Hosted servers often refuse CONFIG. INFO has two of the settings.
+    let info: String = redis::cmd("INFO")
+        .query_async(connection)
+        .await
+        .unwrap_or_default();
+    let field = |name| info.lines().find_map(|line| line.strip_prefix(name));
+    let (mut warnings, mut unknown) = (Vec::new(), Vec::new());
+    for (name, wanted) in DURABLE {
+        let found = redis::cmd("CONFIG")
+            .arg("GET")
+            .arg(name)
+            .query_async(connection)
+            .await;
+        let found: HashMap<String, String> = found.unwrap_or_default();
+        let value = found.get(name).map(String::as_str).or_else(|| match name {
+            "appendonly" => field("aof_enabled:").map(|it| if it == "1" { "yes" } else { "no" }),
+            "maxmemory-policy" => field("maxmemory_policy:"),
+            _ => None,
+        });
+        match value {
+            Some(value) if value == wanted => {}
+            Some(value) => warnings.push(format!(
+                "with `{name} {value}` the Redis may lose saved changes; set `{name} {wanted}`"
+            )),
+            None => unknown.push(format!("`{name} {wanted}`")),
+        }
+    }
+    if !unknown.is_empty() {
+        warnings.push(format!(
+            "the Redis does not show all of its settings; check that it has {}, or it may lose saved changes",
+            unknown.join(", ")
+        ));
+    }
+    warnings
 }
 
 impl Redis {
+    fn new(address: &ClusterAddress, logs: bool) -> Result<Self, String> {
+        let endpoint = RedisEndpoint::parse(address.url());
+        Ok(Self {
+            endpoint: endpoint
+                .map_err(|error| format!("{error}. For SQLite, give the path of a file"))?,
+            link: Mutex::new(Link::None),
+            places: Semaphore::new(IN_FLIGHT),
+            logs,
+        })
+    }
+
     async fn connect(&self) -> Result<(MultiplexedConnection, String), RelayError> {
         let client = self.endpoint.client().await?;
         let config = AsyncConnectionConfig::new()
@@ -81,18 +135,9 @@ impl Redis {
         let mut load = redis::cmd("SCRIPT");
         load.arg("LOAD").arg(include_str!("redis.lua"));
         let script = connecting(&client, load.query_async(&mut connection)).await?;
-        for (name, wanted) in DURABLE {
-            // Hosted servers often refuse this command.
-            let found = redis::cmd("CONFIG")
-                .arg("GET")
-                .arg(name)
-                .query_async(&mut connection)
-                .await;
-            let found: HashMap<String, String> = found.unwrap_or_default();
-            if let Some(value) = found.get(name).filter(|value| *value != wanted) {
-                tracing::warn!(
-                    "--store: with `{name} {value}` the Redis may lose saved changes; set `{name} {wanted}`"
-                );
+        if self.logs {
+            for text in weaknesses(&mut connection).await {
+                tracing::warn!("--store: {text}");
             }
         }
         Ok((connection, script))
@@ -159,6 +204,9 @@ impl Redis {
     async fn fail(&self, error: &RedisError) -> Failure {
         if error.to_string().contains("OOM") {
             return Failure::NoSpace("the Redis is out of memory; raise its maxmemory".to_owned());
+        }
+        if matches!(error.code(), Some("CROSSSLOT" | "MOVED" | "CLUSTERDOWN")) {
+            return Failure::Fault(REDIS_CLUSTER.to_owned());
         }
         // It may have restarted, lost the script or become a replica.
         let mut link = self.link.lock().await;

@@ -1,7 +1,8 @@
-//! Making sure that a file is on its disk.
+//! Making sure that a file is on its disk, and whether one may be written.
 
 use std::fs::File;
 use std::io;
+use std::path::Path;
 
 /// Waits until the file's bytes are stored.
 ///
@@ -24,6 +25,17 @@ fn fall_back(file: &File, error: io::Error) -> io::Result<()> {
 #[cfg(not(unix))]
 fn fall_back(_: &File, error: io::Error) -> io::Result<()> {
     Err(error)
+}
+
+/// Checks that this user may write to a file or folder, and changes nothing. Windows does not tell.
+///
+/// # Errors
+/// What the system says, such as a read-only disk.
+#[cfg_attr(not(unix), expect(unused_variables, reason = "see above"))]
+pub fn may_write(path: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    rustix::fs::access(Path::new(".").join(path), rustix::fs::Access::WRITE_OK)?;
+    Ok(())
 }
 
 #[cfg(test)]

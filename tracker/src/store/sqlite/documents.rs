@@ -271,6 +271,19 @@ pub(super) fn delete(db: &mut Statements<'_>, id: Id, before_s: u64) -> Outcome<
     Ok(Ok(true))
 }
 
+/// Gives a document another id, under which no client finds it. Returns whether it was last used before this second.
+pub(super) fn hide(db: &mut Statements<'_>, id: Id, hidden: Id, before_s: u64) -> Outcome<bool> {
+    let sql = "UPDATE documents SET id = ?, used = 0 WHERE id = ? AND used < ?";
+    Ok(Ok(db.prepared(sql)?.execute((hidden, id, before_s))? > 0))
+}
+
+/// Deletes up to `count` records of a hidden document. Returns whether it had any.
+pub(super) fn shorten(db: &mut Statements<'_>, hidden: Id, count: u32) -> Outcome<bool> {
+    let sql = "DELETE FROM records WHERE rowid IN (SELECT rowid FROM records
+               WHERE document = (SELECT number FROM documents WHERE id = ?) LIMIT ?)";
+    Ok(Ok(db.prepared(sql)?.execute((hidden, count))? > 0))
+}
+
 pub(super) fn undo(db: &mut Statements<'_>, id: Id) -> Outcome<bool> {
     let Some(mut document) = Document::find(db, id)?.filter(|found| found.replaced_bytes > 0)
     else {

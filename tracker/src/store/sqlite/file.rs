@@ -1,16 +1,18 @@
-//! The SQLite file as a whole: creating, recognising, checking and copying it, and its errors in words.
+//! The SQLite file as a whole: creating, recognising and checking it, and its errors in words.
 //!
 //! A file that is damaged, foreign or of a later version is never written to.
 
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
 
-use easypeers_cli::platform::private_file;
+use easypeers_cli::platform::{disk, private_file};
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, Error, ErrorCode, OpenFlags, ffi};
 
+use super::place;
+use super::reserve::{self, Reserve};
 use crate::store::model::{VERSION, later_version};
 
 /// "EPSt", in the header of the file.
@@ -22,75 +24,83 @@ const CHECKED_AT_START: u64 = 256 << 20;
 /// How long to wait while another process writes, such as the tracker that this one replaces.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 
-const RESTORE: &str =
-    "stop the tracker, move the file away with its -wal and -shm, and restore a backup";
+const RESTORE: &str = "stop the tracker, and put a backup in its place with tracker restore";
 
-/// A connection for writing and one for reading.
+const WRITE: &str = "the tracker's user must be able to write the file and its folder";
+
+pub(super) const FULL: &str =
+    "the disk is full; make room on it, or delete documents. Nothing that was saved is lost";
+
+/// Whether these are the first bytes of a store, or of a write-ahead log.
+pub(crate) fn is_store(head: &[u8]) -> bool {
+    let is_ours = head.get(68..72) == Some(&APPLICATION_ID.to_be_bytes());
+    (head.starts_with(b"SQLite format 3\0") && is_ours)
+        || matches!(head, [0x37, 0x7f, 0x06, 0x82 | 0x83, ..])
+}
+
+/// A connection for writing and one for reading. The error is [`FULL`] if only room is missing.
 pub(super) fn open(path: &Path) -> Result<(Connection, Connection), String> {
     has_folder(path)?;
+    place::check_log(path)?;
     // SQLite would let everybody read it. Its other files get the mode of this one.
     match private_file::options().create_new(true).open(path) {
+        Ok(_) => tracing::info!(
+            "--store: there was no {}, so it is a new store",
+            path.display()
+        ),
+        Err(error) if reserve::is_full(&error) => return Err(FULL.to_owned()),
         Err(error) if error.kind() != ErrorKind::AlreadyExists => {
-            return Err(format!(
-                "cannot create it: {error}; choose a folder that the tracker may write to"
-            ));
+            return Err(cannot_create(&error));
         }
-        _ => {}
+        Err(_) if !place::has_bytes(path) => tracing::warn!(
+            "--store: {} has 0 bytes, so it is a new store. If it had documents, {RESTORE}",
+            path.display()
+        ),
+        Err(_) => {}
     }
     let is_small = fs::metadata(path).is_ok_and(|file| file.len() <= CHECKED_AT_START);
-    let reading = inspect(path, is_small)?;
-    let mut writing = connect(path).map_err(|error| explain(&error))?;
-    prepare(&mut writing).map_err(|error| explain(&error))?;
-    Ok((writing, reading))
-}
-
-/// Checks all of the file, or that there is a folder for it.
-pub(in crate::store) fn check(path: &Path) -> Result<(), String> {
-    has_folder(path)?;
-    match path.exists() {
-        true => inspect(path, true).map(drop),
-        false => Ok(()),
-    }
-}
-
-/// Copies a store, which may be in use, to a new file, and checks the copy.
-pub(in crate::store) fn backup(path: &Path, copy: &Path) -> Result<(), String> {
-    if !path.exists() {
-        return Err("there is no such file; give the --store of the tracker".to_owned());
-    }
-    let source = inspect(path, false)?;
-    let shown = copy.display();
-    if copy.exists() {
-        return Err(format!(
-            "{shown} exists already; choose a new name for the copy"
-        ));
-    }
-    // A copy that was cut short must not pass for a backup.
-    let part = copy.with_extension(format!("{}.part", std::process::id()));
-    let write = || -> Result<(), Box<dyn std::error::Error>> {
-        drop(private_file::options().create_new(true).open(&part)?);
-        let name = std::path::absolute(&part)?;
-        let copied = source.execute(
-            "VACUUM INTO ?",
-            [name.to_str().ok_or("its name is not UTF-8")?],
-        );
-        copied.map_err(|error| explain(&error))?;
-        drop(inspect(&part, true)?);
-        private_file::options().open(&part)?.sync_all()?;
-        fs::rename(&part, copy)?;
-        // Not every system can sync a folder.
-        let _ = name
-            .parent()
-            .map(|folder| fs::File::open(folder)?.sync_all());
-        Ok(())
-    };
-    write().map_err(|error| {
-        let _ = fs::remove_file(&part);
-        format!("cannot copy it to {shown}: {error}")
+    with_reserve(path, || {
+        let reading = inspect(path, is_small)?;
+        let mut writing = connect(path).map_err(|error| explain(&error))?;
+        prepare(&mut writing).map_err(|error| explain(&error))?;
+        Ok((writing, reading))
     })
 }
 
-fn has_folder(path: &Path) -> Result<(), String> {
+/// On a full disk, tries again with the room of the reserve.
+pub(super) fn with_reserve<T>(
+    path: &Path,
+    open: impl Fn() -> Result<T, String>,
+) -> Result<T, String> {
+    open().or_else(|reason| {
+        if reason != FULL {
+            return Err(reason);
+        }
+        Reserve::of(path).release();
+        open()
+    })
+}
+
+/// Checks all of the file, and that this user could write it. Returns warnings.
+pub(in crate::store) fn check(path: &Path) -> Result<Vec<String>, String> {
+    has_folder(path)?;
+    place::check_log(path)?;
+    let real = place::beside(path, "");
+    disk::may_write(real.parent().unwrap_or(path)).map_err(|error| cannot_create(&error))?;
+    if !path.exists() {
+        return Ok(Vec::new());
+    }
+    disk::may_write(path).map_err(|error| format!("{error}; {WRITE}"))?;
+    drop(with_reserve(path, || inspect(path, true))?);
+    let empty = format!("{} has 0 bytes, so it would be a new store", path.display());
+    Ok(Vec::from_iter((!place::has_bytes(path)).then_some(empty)))
+}
+
+fn cannot_create(error: &io::Error) -> String {
+    format!("cannot create it: {error}; choose a folder that the tracker may write to")
+}
+
+pub(super) fn has_folder(path: &Path) -> Result<(), String> {
     match path
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty())
@@ -107,7 +117,7 @@ fn has_folder(path: &Path) -> Result<(), String> {
     }
 }
 
-fn connect(path: &Path) -> rusqlite::Result<Connection> {
+pub(super) fn connect(path: &Path) -> rusqlite::Result<Connection> {
     // To SQLite, `:memory:` and `file:…` would be no names of files.
     let path = Path::new(".").join(path);
     let db = Connection::open_with_flags(
@@ -121,7 +131,7 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
 }
 
 /// Opens for reading, if the file is empty or a sound store that this tracker knows.
-fn inspect(path: &Path, checks_all: bool) -> Result<Connection, String> {
+pub(super) fn inspect(path: &Path, checks_all: bool) -> Result<Connection, String> {
     let read = || {
         // Not read-only, because SQLite must be able to roll back after a crash during the first start.
         let db = connect(path)?;
@@ -190,15 +200,13 @@ pub(super) fn is_damage(error: &Error) -> bool {
 /// The cause and the cure.
 pub(super) fn explain(error: &Error) -> String {
     match error.sqlite_error_code() {
-        _ if is_full(error) => {
-            "the disk is full; make room on it. Nothing that was saved is lost".to_owned()
-        }
+        _ if is_full(error) => FULL.to_owned(),
         _ if is_damage(error) => format!("the database is damaged ({error}); {RESTORE}"),
         Some(ErrorCode::NotADatabase) => {
             format!("it is no SQLite database, or a damaged one; name another file, or {RESTORE}")
         }
         Some(ErrorCode::ReadOnly | ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => {
-            format!("{error}; the tracker's user must be able to write the file and its folder")
+            format!("{error}; {WRITE}")
         }
         Some(ErrorCode::DatabaseBusy) => format!("{error}; another program is writing to it"),
         _ => format!("{error}; check the disk"),

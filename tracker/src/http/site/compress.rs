@@ -1,0 +1,208 @@
+//! The gzip and brotli forms of the site's files. Each version of a file is compressed once, and kept within [`ROOM`].
+//!
+//! The first request waits for gzip, which takes milliseconds. Brotli takes seconds, so nobody waits for it. Each of the two works on
+//! one file at a time. If there is no room, a file is sent as it is, so no order of requests can make the tracker compress on and on.
+
+use std::collections::HashMap;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use axum::body::Bytes;
+use axum::http::HeaderMap;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use tokio::sync::{Mutex as Turn, SetOnce};
+
+use super::content::{Content, Source};
+use crate::http::assets::accepts;
+
+/// Bytes of all forms.
+const ROOM: u64 = 64 << 20;
+
+/// What a file counts at least, so there are 4,096 at most.
+const LEAST: u64 = 16 << 10;
+
+/// Sizes of the files that are compressed. A shorter one fits into a packet anyway.
+const SIZES: std::ops::RangeInclusive<u64> = 512..=16 << 20;
+
+/// A file that nobody has asked for in this time may give its room to another.
+const IDLE: Duration = Duration::from_secs(600);
+
+/// Up to this size a file gets brotli's best quality, which takes a few seconds for a megabyte.
+const BEST_UP_TO: usize = 4 << 20;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(super) struct Compressor {
+    kept: Mutex<Kept>,
+    gzip: Turn<()>,
+    brotli: Turn<()>,
+}
+
+/// With the time of the last request for each.
+#[derive(Debug, Default)]
+struct Kept(HashMap<PathBuf, (Arc<Forms>, Duration)>);
+
+/// Of one version of a file. A form is `None` if it saves nothing.
+#[derive(Debug, Default)]
+struct Forms {
+    version: u64,
+    length: u64,
+    gzip: SetOnce<Option<Bytes>>,
+    brotli: SetOnce<Option<Bytes>>,
+}
+
+impl Forms {
+    /// A form that is not there yet counts as much as it can become.
+    fn size(&self) -> u64 {
+        let of = |form: &SetOnce<Option<Bytes>>| match form.get() {
+            Some(bytes) => bytes.as_ref().map_or(0, |it| it.len() as u64),
+            None => self.length,
+        };
+        (of(&self.gzip) + of(&self.brotli)).max(LEAST)
+    }
+}
+
+impl Kept {
+    /// The forms of this version, and whether they are new. `None` if there is no room.
+    fn forms(
+        &mut self,
+        path: &Path,
+        version: u64,
+        length: u64,
+        now: Duration,
+    ) -> Option<(Arc<Forms>, bool)> {
+        if let Some((forms, used)) = self.0.get_mut(path)
+            && forms.version == version
+        {
+            *used = now;
+            return Some((Arc::clone(forms), false));
+        }
+        self.0.remove(path);
+        let forms = Arc::new(Forms {
+            version,
+            length,
+            ..Forms::default()
+        });
+        if self.size() + forms.size() > ROOM {
+            self.0.retain(|_, (_, used)| now < *used + IDLE);
+            if self.size() + forms.size() > ROOM {
+                return None;
+            }
+        }
+        self.0.insert(path.to_owned(), (Arc::clone(&forms), now));
+        Some((forms, true))
+    }
+
+    fn size(&self) -> u64 {
+        self.0.values().map(|(forms, _)| forms.size()).sum()
+    }
+}
+
+impl Compressor {
+    /// Puts the smallest form that is there and that the client accepts in place of the file.
+    pub(super) async fn shrink(
+        self: &Arc<Self>,
+        content: &mut Content,
+        request: &HeaderMap,
+        now: Duration,
+    ) {
+        let (takes_brotli, takes_gzip) = (accepts(request, "br"), accepts(request, "gzip"));
+        if !((takes_brotli || takes_gzip)
+            && content.is_compressible()
+            && SIZES.contains(&content.length))
+        {
+            return;
+        }
+        let found = self
+            .kept()
+            .forms(&content.path, content.version, content.length, now);
+        let Some((forms, is_new)) = found else { return };
+        if is_new {
+            // A task of its own, because the client may leave.
+            tokio::spawn(Arc::clone(self).fill(content.path.clone(), Arc::clone(&forms)));
+        }
+        let (coding, form) = match forms.brotli.get() {
+            Some(Some(form)) if takes_brotli => ("br", form),
+            _ if takes_gzip => match forms.gzip.wait().await {
+                Some(form) => ("gzip", form),
+                None => return,
+            },
+            _ => return,
+        };
+        (content.coding, content.length) = (Some(coding), form.len() as u64);
+        content.source = Source::Memory(form.clone());
+    }
+
+    async fn fill(self: Arc<Self>, path: PathBuf, forms: Arc<Forms>) {
+        let mut has_failed = false;
+        for (turn, form, encode) in [
+            (&self.gzip, &forms.gzip, gzip as fn(&[u8]) -> _),
+            (&self.brotli, &forms.brotli, brotli),
+        ] {
+            let (_turn, path, version) = (turn.lock().await, path.clone(), forms.version);
+            let work = move || encode(&Content::read(&path, version)?).ok();
+            let made = tokio::task::spawn_blocking(work).await.ok().flatten();
+            has_failed |= made.is_none();
+            let made = made.filter(|bytes| (bytes.len() as u64) < forms.length);
+            // Nothing else sets it.
+            let _ = form.set(made.map(|bytes| bytes.into_boxed_slice().into()));
+        }
+        if has_failed {
+            self.kept()
+                .0
+                .retain(|_, (kept, _)| !Arc::ptr_eq(kept, &forms));
+        }
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn gzip(bytes: &[u8]) -> io::Result<Vec<u8>> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(bytes)?;
+    encoder.finish()
+}
+
+fn brotli(mut bytes: &[u8]) -> io::Result<Vec<u8>> {
+    let quality = match bytes.len() {
+        // Without optimisation, the better qualities take minutes.
+        _ if cfg!(debug_assertions) => 5,
+        ..=BEST_UP_TO => 11,
+        _ => 9,
+    };
+    let parameters = brotli::enc::BrotliEncoderParams {
+        quality,
+        size_hint: bytes.len(),
+        ..Default::default()
+    };
+    let mut form = Vec::new();
+    brotli::BrotliCompress(&mut bytes, &mut form, &parameters)?;
+    Ok(form)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_is_compressed_once_and_only_idle_files_give_up_their_room() {
+        let mut kept = Kept::default();
+        let mut ask = |name: &str, version, now| {
+            let found = kept.forms(name.as_ref(), version, ROOM / 4, now);
+            assert!(kept.size() <= ROOM);
+            found.map(|(_, is_new)| is_new)
+        };
+        let start = Duration::ZERO;
+        assert_eq!([ask("a", 1, start), ask("b", 1, start)], [Some(true); 2]);
+        assert_eq!(ask("c", 1, start), None);
+        assert_eq!(ask("a", 2, start), Some(true));
+        assert_eq!(ask("a", 2, IDLE / 2), Some(false));
+        assert_eq!(ask("c", 1, IDLE), Some(true));
+        assert_eq!([ask("a", 2, IDLE), ask("b", 1, IDLE)], [Some(false), None]);
+    }
+}

@@ -1,0 +1,179 @@
+//! An open file of the site: its bytes, its media type, and a version that changes whenever the bytes do. All of this blocks.
+//!
+//! Time and size do not tell versions apart. Nix and buildpacks give all files one time, and a bundler's `index.html` keeps its size.
+
+use std::fs::{File, Metadata};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use axum::body::Bytes;
+
+use crate::clock::system_time;
+use crate::store::is_store;
+
+/// Up to this many bytes a file is read at once, and its version is their hash, on which all nodes agree.
+const SMALL: u64 = 128 << 10;
+
+/// Bytes of a larger file that show what it is.
+const HEAD: u64 = 4096;
+
+const JSON: &str = "application/json";
+
+#[derive(Debug)]
+pub(super) struct Content {
+    pub(super) path: PathBuf,
+    pub(super) source: Source,
+    pub(super) length: u64,
+    pub(super) version: u64,
+    /// When it was put there, between 1970 and now.
+    pub(super) changed: SystemTime,
+    pub(super) media_type: String,
+    pub(super) coding: Option<&'static str>,
+    /// What it is, if no application means to publish it.
+    pub(super) secret: Option<&'static str>,
+    /// The time that the file states, in seconds since 1970.
+    built_s: u64,
+}
+
+#[derive(Debug)]
+pub(super) enum Source {
+    Memory(Bytes),
+    Disk(File),
+}
+
+impl Content {
+    pub(super) fn open(path: &Path) -> io::Result<Self> {
+        let file = File::open(path)?;
+        let found = file.metadata()?;
+        let is_small = found.len() <= SMALL;
+        let most = if is_small { found.len() } else { HEAD };
+        let mut head = Vec::with_capacity(most as usize);
+        (&file).take(most).read_to_end(&mut head)?;
+        let (media_type, secret) = (media_type(path, &head), secret(&head));
+        let (length, version, source) = match is_small {
+            true => (head.len() as u64, hash(&head), Source::Memory(head.into())),
+            false => (found.len(), version(&found), Source::Disk(file)),
+        };
+        let built = found
+            .modified()
+            .unwrap_or(UNIX_EPOCH)
+            .duration_since(UNIX_EPOCH);
+        Ok(Self {
+            path: path.to_owned(),
+            source,
+            length,
+            version,
+            changed: changed(&found).min(system_time()).max(UNIX_EPOCH),
+            media_type,
+            coding: None,
+            secret,
+            built_s: built.unwrap_or_default().as_secs(),
+        })
+    }
+
+    /// This file as the compressed form of `plain`, unless it is left from an earlier build. Some tools copy only whole seconds.
+    pub(super) fn standing_for(self, plain: &Self, coding: &'static str) -> Option<Self> {
+        (self.built_s >= plain.built_s).then(|| Self {
+            media_type: plain.media_type.clone(),
+            coding: Some(coding),
+            ..self
+        })
+    }
+
+    /// All bytes of the file at `path`, if it still has this version.
+    pub(super) fn read(path: &Path, wanted: u64) -> Option<Bytes> {
+        let content = Self::open(path).ok().filter(|it| it.version == wanted)?;
+        let mut file = match content.source {
+            Source::Memory(bytes) => return Some(bytes),
+            Source::Disk(file) => file,
+        };
+        let mut bytes = vec![0; usize::try_from(content.length).ok()?];
+        io::Seek::rewind(&mut file).ok()?;
+        file.read_exact(&mut bytes).ok()?;
+        (version(&file.metadata().ok()?) == wanted).then(|| bytes.into())
+    }
+
+    /// Images, sound, video and archives are compressed already.
+    pub(super) fn is_compressible(&self) -> bool {
+        let kind = self.media_type.split(';').next().unwrap_or_default();
+        let ends = [
+            "json",
+            "xml",
+            "/wasm",
+            "/ttf",
+            "/otf",
+            "sfnt",
+            "icon",
+            "/gltf-binary",
+        ];
+        kind.starts_with("text/") || ends.iter().any(|end| kind.ends_with(end))
+    }
+}
+
+fn hash(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+fn version(file: &Metadata) -> u64 {
+    #[cfg(unix)]
+    let number = std::os::unix::fs::MetadataExt::ino(file);
+    #[cfg(not(unix))]
+    let number = file.created().ok();
+    hash(&(file.len(), file.modified().ok(), changed(file), number))
+}
+
+/// The time of the last change of status, which no tool can set.
+#[cfg(unix)]
+fn changed(file: &Metadata) -> SystemTime {
+    use std::os::unix::fs::MetadataExt as _;
+    let since = std::time::Duration::new(file.ctime().max(0) as u64, file.ctime_nsec() as u32);
+    UNIX_EPOCH.checked_add(since).unwrap_or(UNIX_EPOCH)
+}
+
+#[cfg(not(unix))]
+fn changed(file: &Metadata) -> SystemTime {
+    file.modified().unwrap_or(UNIX_EPOCH)
+}
+
+fn media_type(path: &Path, head: &[u8]) -> String {
+    // The head may end within a character.
+    let error = std::str::from_utf8(head).err();
+    let is_utf8 = error.is_none_or(|error| error.error_len().is_none()) && !head.contains(&0);
+    let extension = path
+        .extension()
+        .map(|it| it.to_string_lossy().to_lowercase());
+    let kind = match extension.as_deref() {
+        Some("js" | "mjs" | "cjs") => Some("text/javascript"),
+        Some("map") => Some(JSON),
+        Some("m4a") => Some("audio/mp4"),
+        Some(extension) => mime_guess::from_ext(extension).first_raw(),
+        // Such as apple-app-site-association, and most others in `.well-known`.
+        None if is_utf8 && head.trim_ascii_start().starts_with(b"{") => Some(JSON),
+        None => is_utf8.then_some("text/plain"),
+    };
+    match kind.unwrap_or("application/octet-stream") {
+        // The header would override the `<meta charset>` of a page in another encoding.
+        kind if kind.starts_with("text/") && is_utf8 => format!("{kind}; charset=utf-8"),
+        kind => kind.to_owned(),
+    }
+}
+
+/// Recognised by their bytes, because a copy may get any name at any time.
+fn secret(head: &[u8]) -> Option<&'static str> {
+    let has = |part: &[u8]| head.windows(part.len()).any(|it| it == part);
+    if is_store(head) {
+        Some("a store or its backup")
+    } else if head.starts_with(b"REDIS00") {
+        Some("the backup of a Redis")
+    } else if head.starts_with(b"easypeers-identity-")
+        || (head.starts_with(b"-----BEGIN ") && has(b"PRIVATE KEY-----"))
+    {
+        Some("a private key")
+    } else {
+        None
+    }
+}

@@ -1,0 +1,124 @@
+//! Which file an address means, by the rules that static hosts share. All of this blocks.
+//!
+//! Invariant: a file that is found is a regular one, inside the folder and not hidden, after all links are
+//! followed. The folder is looked up anew for each request, so a deployment may replace it.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use percent_encoding::percent_decode_str;
+
+use crate::settings::site::{is_public, root_of};
+
+const INDEX: &str = "index.html";
+
+/// The page for the routes of an application whose other pages are files.
+const ROUTES: &str = "200.html";
+
+const ERROR_PAGE: &str = "404.html";
+
+#[derive(Debug)]
+pub(super) enum Found {
+    File(PathBuf),
+    ErrorPage(PathBuf),
+    /// Its address lacks the slash that relative links need.
+    Folder,
+    /// `NAME.html` as `NAME/`, from where its relative links would lead astray.
+    Page,
+    Nothing,
+}
+
+/// What the operator has to mend. Visitors choose parts of these paths, so they are quoted.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Problem {
+    #[error(
+        "cannot read {0:?}: {1}; the tracker's user must be able to read the files and enter their folders"
+    )]
+    Unreadable(PathBuf, io::Error),
+    #[error(
+        "{dir} has no index.html, so / is not found; build the application there. If the folder is mounted and was \
+         made anew, restart, and mount the folder above it", dir = .0.display()
+    )]
+    NoIndex(PathBuf),
+    #[error(
+        "{0:?} is not served, because a link leads out of the folder or to a hidden name; put a copy there"
+    )]
+    Link(PathBuf),
+    #[error("{0:?} is not served, because it is {1}; move it out of the folder")]
+    Secret(PathBuf, &'static str),
+}
+
+pub(super) struct Root<'a> {
+    named: &'a Path,
+    /// Without links.
+    real: PathBuf,
+}
+
+impl<'a> Root<'a> {
+    pub(super) fn open(named: &'a Path) -> Result<Self, Problem> {
+        match root_of(named) {
+            Ok(real) => Ok(Self { named, real }),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                Err(Problem::NoIndex(named.into()))
+            }
+            Err(error) => Err(Problem::Unreadable(named.into(), error)),
+        }
+    }
+
+    /// Whether this is a file.
+    pub(super) fn has(&self, file: &Path) -> Result<bool, Problem> {
+        match file.canonicalize() {
+            Ok(real) if !real.is_file() => Ok(false),
+            Ok(real) if real.strip_prefix(&self.real).is_ok_and(is_public) => Ok(true),
+            Ok(_) => Err(Problem::Link(file.into())),
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                Err(Problem::Unreadable(file.into(), error))
+            }
+            Err(_) => Ok(false),
+        }
+    }
+
+    pub(super) fn find(&self, path: &str, is_navigation: bool) -> Result<Found, Problem> {
+        let Ok(path) = percent_decode_str(path).decode_utf8() else {
+            return Ok(Found::Nothing);
+        };
+        let (name, has_slash) = (path.trim_matches('/'), path.ends_with('/'));
+        let relative = Path::new(name);
+        // On Windows, a colon names a drive or a stream.
+        if !is_public(relative) || (cfg!(windows) && path.contains(':')) {
+            return Ok(Found::Nothing);
+        }
+        let (file, page) = (self.real.join(name), self.real.join(format!("{name}.html")));
+        let index = file.join(INDEX);
+        let has_page = || Ok(!name.is_empty() && self.has(&page)?);
+        Ok(match has_slash {
+            false if self.has(&file)? => Found::File(file),
+            false if has_page()? => Found::File(page),
+            false if self.has(&index)? => Found::Folder,
+            true if self.has(&index)? => Found::File(index),
+            true if has_page()? => Found::Page,
+            _ => self.fall_back(relative, is_navigation)?,
+        })
+    }
+
+    /// A site with an error page has a file for each of its pages. Any other is one page that has routes.
+    fn fall_back(&self, relative: &Path, is_navigation: bool) -> Result<Found, Problem> {
+        // A missing script must stay an error.
+        let is_route = (is_navigation || relative.extension().is_none())
+            && !relative.starts_with(".well-known");
+        let is_home = relative.as_os_str().is_empty();
+        let [routes, error_page, index] =
+            [ROUTES, ERROR_PAGE, INDEX].map(|name| self.real.join(name));
+        Ok(if is_route && self.has(&routes)? {
+            Found::File(routes)
+        } else if is_home {
+            return Err(Problem::NoIndex(self.named.into()));
+        } else if self.has(&error_page)? {
+            Found::ErrorPage(error_page)
+        } else if is_route && self.has(&index)? {
+            Found::File(index)
+        } else {
+            Found::Nothing
+        })
+    }
+}

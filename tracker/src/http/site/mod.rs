@@ -1,0 +1,196 @@
+//! `--site`: the files of an application. A request goes in, and a file comes out, or a line in the log that says why not.
+//!
+//! - `find`: which file an address means. `content`: an open file, its type and its version.
+//! - `compress`: the brotli and gzip forms that are kept in memory. `send`: conditions, ranges and the body.
+//!
+//! No thread that serves connections touches the disk or compresses.
+
+mod compress;
+mod content;
+mod find;
+mod send;
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::{HeaderMap, Method, Request, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Redirect, Response};
+
+use self::compress::Compressor;
+use self::content::Content;
+use self::find::{Found, Problem, Root};
+use super::assets::accepts;
+use crate::clock::Clock;
+
+/// The log has the same problem at most this often, and at most [`MOST_PROBLEMS`] in that time.
+const QUIET: Duration = Duration::from_secs(60);
+const MOST_PROBLEMS: usize = 16;
+
+/// Content codings, smallest first, and the extension of a file that a build has compressed.
+const PRECOMPRESSED: [(&str, &str); 3] = [("br", ".br"), ("zstd", ".zst"), ("gzip", ".gz")];
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Site {
+    folder: PathBuf,
+    clock: Clock,
+    compressor: Arc<Compressor>,
+    /// The problems in the log, and when each was written.
+    logged: Mutex<Vec<(String, Duration)>>,
+    service_worker: Once,
+}
+
+enum Opened {
+    File(StatusCode, Content),
+    Other(Response),
+}
+
+/// Whether a browser wants to show this address, as opposed to a script or an image that a page loads.
+pub(super) fn is_navigation(headers: &HeaderMap) -> bool {
+    let accept = headers
+        .get(header::ACCEPT)
+        .and_then(|accept| accept.to_str().ok());
+    accept.is_some_and(|accept| accept.contains("text/html"))
+}
+
+/// Leads to the same address with a slash at the end.
+pub(super) fn add_slash(uri: &Uri) -> Redirect {
+    let name = uri.path().rsplit('/').next().unwrap_or_default();
+    redirect(&format!("./{name}/"), uri)
+}
+
+fn remove_slash(uri: &Uri) -> Redirect {
+    let name = uri.path().trim_end_matches('/').rsplit('/').next();
+    redirect(&format!("../{}", name.unwrap_or_default()), uri)
+}
+
+/// The target is relative, because a proxy may have removed a prefix.
+fn redirect(target: &str, uri: &Uri) -> Redirect {
+    let query = uri.query().map(|query| format!("?{query}"));
+    Redirect::temporary(&format!("{target}{}", query.unwrap_or_default()))
+}
+
+fn not_found() -> Response {
+    (StatusCode::NOT_FOUND, "Not found.\n").into_response()
+}
+
+impl Site {
+    /// Warns of a home page that cannot be served, and of files that have the names of our `routes`.
+    pub(super) fn new<'a>(
+        folder: &Path,
+        routes: impl Iterator<Item = &'a str>,
+        clock: Clock,
+    ) -> Self {
+        let site = Self {
+            folder: folder.to_owned(),
+            clock,
+            compressor: Arc::default(),
+            logged: Mutex::default(),
+            service_worker: Once::new(),
+        };
+        site.open(&Uri::from_static("/"), &HeaderMap::new());
+        let names = routes.flat_map(|route| {
+            [route.to_owned(), format!("{route}.html")].map(|name| (route, name))
+        });
+        for (route, name) in names {
+            let file = folder.join(name);
+            if file.exists() {
+                let file = file.display();
+                tracing::warn!("--site: the tracker's own /{route} hides {file}; rename that");
+            }
+        }
+        site
+    }
+
+    pub(super) async fn answer(self: Arc<Self>, request: Request<Body>) -> Response {
+        if !matches!(*request.method(), Method::GET | Method::HEAD) {
+            let allow = [(header::ALLOW, "GET, HEAD")];
+            return (StatusCode::METHOD_NOT_ALLOWED, allow).into_response();
+        }
+        let (site, (head, _)) = (Arc::clone(&self), request.into_parts());
+        let open = move || (site.open(&head.uri, &head.headers), head.headers);
+        let (status, mut content, request) = match tokio::task::spawn_blocking(open).await {
+            Ok((Opened::File(status, content), request)) => (status, content, request),
+            Ok((Opened::Other(response), _)) => return response,
+            Err(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+        };
+        if request.contains_key("service-worker") {
+            self.service_worker.call_once(|| {
+                tracing::warn!(
+                    "--site: the application has a service worker. If that answers every address, it hides \
+                     /easypeers/, /check and the links of peer send; docs/store.md says what to exclude"
+                );
+            });
+        }
+        if content.coding.is_none() && may_compress(&request) {
+            let now = self.clock.elapsed();
+            self.compressor.shrink(&mut content, &request, now).await;
+        }
+        send::respond(status, content, &request).await
+    }
+
+    /// Blocks.
+    fn open(&self, uri: &Uri, request: &HeaderMap) -> Opened {
+        let open = || {
+            let root = Root::open(&self.folder)?;
+            let (status, path) = match root.find(uri.path(), is_navigation(request))? {
+                Found::File(path) => (StatusCode::OK, path),
+                Found::ErrorPage(path) => (StatusCode::NOT_FOUND, path),
+                Found::Nothing => return Ok(Opened::Other(not_found())),
+                Found::Folder => return Ok(Opened::Other(add_slash(uri).into_response())),
+                Found::Page => return Ok(Opened::Other(remove_slash(uri).into_response())),
+            };
+            let content =
+                Content::open(&path).map_err(|error| Problem::Unreadable(path.clone(), error))?;
+            if let Some(what) = content.secret {
+                return Err(Problem::Secret(path, what));
+            }
+            let precompressed = PRECOMPRESSED.iter().find_map(|&(coding, extension)| {
+                if !may_compress(request) || !accepts(request, coding) {
+                    return None;
+                }
+                let mut name = path.clone().into_os_string();
+                name.push(extension);
+                let name = Path::new(&name);
+                root.has(name).ok().filter(|has| *has)?;
+                Content::open(name).ok()?.standing_for(&content, coding)
+            });
+            Ok(Opened::File(status, precompressed.unwrap_or(content)))
+        };
+        open().unwrap_or_else(|problem| {
+            self.log(&problem);
+            Opened::Other(match problem {
+                Problem::Unreadable(_, error) => {
+                    let status = match error.kind() {
+                        ErrorKind::PermissionDenied => StatusCode::FORBIDDEN,
+                        _ => StatusCode::INTERNAL_SERVER_ERROR,
+                    };
+                    (
+                        status,
+                        "The server cannot read this file, and its log says why.\n",
+                    )
+                        .into_response()
+                }
+                _ => not_found(),
+            })
+        })
+    }
+
+    fn log(&self, problem: &Problem) {
+        let (text, now) = (problem.to_string(), self.clock.elapsed());
+        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        logged.retain(|(_, at)| now < *at + QUIET);
+        if logged.len() < MOST_PROBLEMS && logged.iter().all(|(known, _)| *known != text) {
+            tracing::warn!("--site: {text}");
+            logged.push((text, now));
+        }
+    }
+}
+
+/// A client that asks for a range means the bytes of the file itself.
+fn may_compress(request: &HeaderMap) -> bool {
+    !request.contains_key(header::RANGE)
+}
