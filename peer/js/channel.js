@@ -6,7 +6,7 @@ import { Listeners } from './listeners.js'
 import { decode, encode, jsonOf } from './values.js'
 import { warnOnce } from './warnings.js'
 
-/** @typedef {{ to?: string | string[], latest?: string | boolean, meta?: unknown, signal?: AbortSignal }} SendOptions */
+/** @typedef {{ to?: string | string[], target?: string | string[] | null, latest?: string | boolean, meta?: unknown, signal?: AbortSignal }} SendOptions */
 /** @typedef {{ from: string, meta?: string, direct: boolean, late?: true, error?: { code: string, message: string } }} Head */
 
 /** @param {SendOptions['latest']} latest */
@@ -43,8 +43,9 @@ export function openChannel (name, outbox, backlog) {
 
     /** @param {unknown} value @param {SendOptions} options */
     async send (value, options = {}) {
-      warnOfUnknown(object('options', options), ['to', 'latest', 'meta', 'signal'])
-      const { to, signal } = options
+      warnOfUnknown(object('options', options), ['to', 'target', 'latest', 'meta', 'signal'])
+      // Code that was ported from Trystero must not send to everybody what is meant for one. There, `null` is everybody.
+      const { to = options.target ?? undefined, signal } = options
       if (to === undefined && 'to' in options) {
         warnOnce(`"to" is undefined, so a value on the channel "${name}" goes to everybody. Pass an address, or leave "to" out.`)
       }

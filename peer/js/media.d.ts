@@ -10,6 +10,8 @@ export interface StreamOptions<Meta = Json> {
   meta?: Meta
   /** One member or several. Default: everybody, also those who come later. */
   to?: string | string[]
+  /** Trystero's name for `to`. */
+  target?: string | string[] | null
 }
 
 export interface StreamContext<Meta = Json> {
@@ -24,7 +26,7 @@ export interface MediaFailure extends Error {
 }
 
 export interface MediaEvents<Meta = Json> {
-  /** A member sends a stream. */
+  /** A member sends a stream. One that comes while nobody listens waits for the first listener. */
   stream: (stream: MediaStream, context: StreamContext<Meta>) => void
   /** It was removed, its sender has left, or one side has closed its `Media`. After a lost connection, it ends and comes again. */
   streamend: (stream: MediaStream, context: StreamContext<Meta>) => void
@@ -42,13 +44,13 @@ export class Media<Meta = any> {
   off<Name extends keyof MediaEvents> (name: Name, callback?: MediaEvents<Meta>[Name]): this
 
   /**
-   * Sends the tracks that the stream has now. Adding it again replaces it. It is removed when the browser ends all of them.
-   * @throws {MediaFailure} `ended` if it has no live track
+   * Sends the tracks that the stream has now. Adding it again replaces it. It ends when the browser ends all of them.
+   * @throws {MediaFailure} `ended` if it has no live track.
    */
   addStream (stream: MediaStream, options?: StreamOptions<Meta>): void
-  /** Stops sending it. The tracks stay yours to stop. */
-  removeStream (stream: MediaStream): void
-  /** Sends another track of the same kind in place of one, such as another camera. Receivers get no event. */
+  /** Stops sending it, to everybody or only to the members in `to`. The tracks stay yours to stop. */
+  removeStream (stream: MediaStream, options?: Pick<StreamOptions, 'to' | 'target'>): void
+  /** Sends another track of the same kind in place of one, such as another camera. Only receivers that lacked the old one get the stream anew. */
   replaceTrack (old: MediaStreamTrack, track: MediaStreamTrack): Promise<void>
   /** Ends all streams in both directions. The peer stays open. */
   close (): void

@@ -2,17 +2,20 @@
 //
 // Each pair that exchanges media has a connection of its own. Its two sides send each other direct messages on one channel:
 //
-//   { id, to, streams }        what this side sends: `{ key, meta, mids }` for each stream. `null` says goodbye
+//   { id, to, streams, turns } what this side sends: `{ key, meta, mids }` for each stream. `null` says goodbye
 //   { id, to, description }    perfect negotiation (W3C WebRTC, 10.7). The side with the lower address is polite
 //   { id, to, candidate }
+//   { id, to, turn }           if both say `turns`, the polite side asks before it offers, and the other lends it the turn. From version 148
+//                              on, Chromium remembers the header extensions of an offer that it took back, and then disagrees with Firefox
 //
 // `id` names this side's attempt, and `to` the other's. A new `id` makes both start again with a new connection. The streams of
-// the old one end then, because a video element may not play on when the tracks of its stream are exchanged.
+// the old one end then, because a video element may not play on when the tracks of its stream are exchanged. For the same reason,
+// a stream gets another key when a track joins or leaves it.
 
 /** @typedef {import('easypeers').Easypeers} Peer */
-/** @typedef {{ key: string, tracks: MediaStreamTrack[], meta: unknown, to: string[] | undefined }} Source */
+/** @typedef {{ key: string, tracks: MediaStreamTrack[], meta: unknown, to?: string[], except: Set<string>, isOver: boolean }} Source */
 /** @typedef {{ key: string, meta?: unknown, mids: string[] | null }} Listed */
-/** @typedef {{ id: string, to: string | null, streams?: Listed[] | null, description?: any, candidate?: any }} Signal */
+/** @typedef {{ id: string, to: string | null, streams?: Listed[] | null, turns?: boolean, turn?: unknown, description?: any, candidate?: any }} Signal */
 
 /**
  * What a pair needs from its `Media`.
@@ -51,7 +54,7 @@ function isSignal (signal) {
   if (typeof signal?.id !== 'string') return false
   if (Array.isArray(signal.streams)) return signal.streams.length <= MAX_STREAMS && signal.streams.every(isListed)
   if (signal.description) return ['offer', 'answer'].includes(signal.description.type) && typeof signal.description.sdp === 'string'
-  return signal.streams === null || !!signal.candidate
+  return signal.streams === null || !!signal.candidate || signal.turn === true
 }
 
 /** A copy of `meta`, so later changes to it do not travel. @param {unknown} meta */
@@ -71,12 +74,40 @@ function checkedMeta (meta) {
   return JSON.parse(json)
 }
 
+/** @param {string} name @param {unknown} value */
+function checkedOptions (name, value) {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(`${name} takes options, such as { to: address }`)
+  // Code that was ported from Trystero must not show everybody what is meant for one. There, `null` is everybody.
+  const { meta, target, to = target ?? undefined } = /** @type {any} */ (value)
+  /** @type {string[] | undefined} */
+  const addresses = to === undefined ? undefined : [to].flat()
+  if (addresses?.some(one => typeof one !== 'string' || !/^[0-9a-f]{40}$/i.test(one))) throw invalid('"to" must be addresses of 40 hex digits')
+  return { meta, to: addresses?.map(one => one.toLowerCase()) }
+}
+
+/** @param {RTCIceServer[]} servers @param {boolean} relayOnly */
+function connect (servers, relayOnly) {
+  const make = (/** @type {RTCIceServer[]} */ iceServers) =>
+    new RTCPeerConnection({ iceServers, iceTransportPolicy: relayOnly ? 'relay' : 'all', bundlePolicy: 'max-bundle' })
+  try {
+    return make(servers)
+  } catch {
+    // Some builds of WebKit refuse `?transport=` (WebKit bug 320931). These are the URLs that mean the same without it.
+    const bare = (/** @type {string} */ url) => !url.includes('?') || url.endsWith('tcp') === url.startsWith('turns') ? url.split('?')[0] : []
+    return make(servers.map(server => ({ ...server, urls: [server.urls].flat().flatMap(bare) })).filter(({ urls }) => urls.length > 0))
+  }
+}
+
 /** One attempt's connection. Its steps run one after the other, so an offer never overlaps the handling of another. */
 class Connection {
   /** @type {RTCPeerConnection | undefined} */
   rtc
-  /** @type {Map<Source, RTCRtpTransceiver[]>} */
+  /** A transceiver for each track that is sent. @type {Map<Source, (RTCRtpTransceiver | undefined)[]>} */
   #sending = new Map()
+  /** Transceivers that have carried their track. @type {Set<RTCRtpTransceiver>} */
+  #started = new Set()
+  /** The polite side's turn to offer. @type {'asked' | 'lent' | undefined} */
+  #turn
   /** Transceivers of removed streams, for the next ones. @type {RTCRtpTransceiver[]} */
   #idle = []
   #steps = Promise.resolve()
@@ -88,15 +119,20 @@ class Connection {
     this.#pair = pair
     this.#steps = peer.iceServers().then(iceServers => {
       if (this.#isClosed) return
-      const rtc = this.rtc = new RTCPeerConnection({ iceServers, iceTransportPolicy: relayOnly ? 'relay' : 'all', bundlePolicy: 'max-bundle' })
+      const rtc = this.rtc = connect(iceServers, relayOnly)
       rtc.onicecandidate = ({ candidate }) => { if (candidate) pair.send({ candidate: candidate.toJSON() }) }
-      rtc.onconnectionstatechange = () => pair.watch()
-      rtc.onnegotiationneeded = () => this.#step(() => rtc.signalingState === 'stable' && this.#describe(rtc))
+      rtc.onconnectionstatechange = rtc.oniceconnectionstatechange = () => pair.update()
+      rtc.onnegotiationneeded = () => this.#step(() => this.isStable && this.#offer(rtc))
       // Browsers may never connect after they take back a first offer, so only one side makes it. This gives that offer a section.
       if (!pair.isPolite) rtc.createDataChannel('', { negotiated: true, id: 0 })
       pair.update()
     }).catch(cause => { if (!this.#isClosed) pair.fail('network', 'no connection can be made', cause) })
   }
+
+  /** Firefox before 113 has only the state of ICE. */
+  get state () { return this.rtc?.connectionState ?? this.rtc?.iceConnectionState.replace('completed', 'connected') }
+
+  get isStable () { return this.rtc?.signalingState === 'stable' && !this.#turn }
 
   /** @param {(rtc: RTCPeerConnection) => unknown} work */
   #step (work) {
@@ -112,15 +148,35 @@ class Connection {
     if (!this.#isClosed) this.#pair.send({ description: rtc.localDescription?.toJSON() })
   }
 
+  /** @param {RTCPeerConnection} rtc */
+  #offer (rtc) {
+    if (!this.#pair.isPolite || !this.#pair.takesTurns) return this.#describe(rtc)
+    this.#turn = 'asked'
+    this.#pair.send({ turn: true })
+  }
+
   /** @param {Signal} signal */
-  receive ({ description, candidate }) {
+  receive ({ description, candidate, turn }) {
+    const { isPolite } = this.#pair
     this.#step(async rtc => {
-      // A candidate may belong to an offer that was ignored. If none works, the pair starts again.
-      if (!description) return rtc.addIceCandidate(candidate).catch(() => {})
-      const isOffer = description.type === 'offer'
-      if (isOffer && rtc.signalingState !== 'stable' && !this.#pair.isPolite) return
-      await rtc.setRemoteDescription(description)
-      if (isOffer) await this.#describe(rtc)
+      if (description) {
+        const isOffer = description.type === 'offer'
+        if (isOffer && rtc.signalingState !== 'stable' && !isPolite) return
+        await rtc.setRemoteDescription(description)
+        if (isOffer) await this.#describe(rtc)
+        if (isOffer && !isPolite) this.#turn = undefined
+      } else if (!turn) {
+        // A candidate may belong to an offer that was ignored. If none works, the pair starts again.
+        await rtc.addIceCandidate(candidate).catch(() => {})
+      } else if (!isPolite) {
+        this.#turn = 'asked'
+      } else if (this.#turn) {
+        this.#turn = undefined
+        await this.#describe(rtc)
+      }
+      if (isPolite || this.#turn !== 'asked' || rtc.signalingState !== 'stable') return
+      this.#turn = 'lent'
+      this.#pair.send({ turn: true })
     })
   }
 
@@ -129,19 +185,31 @@ class Connection {
     const { rtc } = this
     if (!rtc || (this.#pair.isPolite && !rtc.currentRemoteDescription)) return
     for (const [source, transceivers] of this.#sending) {
-      if (sources.includes(source)) continue
+      if (sources.includes(source) && source.tracks.every((track, at) => this.#fits(track, transceivers[at]))) continue
       this.#sending.delete(source)
-      for (const transceiver of transceivers) {
+      for (const transceiver of transceivers.filter(one => !!one)) {
         transceiver.direction = 'inactive'
         transceiver.sender.replaceTrack(null).catch(() => {})
+        this.#started.delete(transceiver)
         this.#idle.push(transceiver)
       }
     }
     for (const source of sources.filter(source => !this.#sending.has(source) && source.tracks.some(isLive))) {
       // Browsers keep the tracks of one stream in step.
       const together = new MediaStream()
-      this.#sending.set(source, source.tracks.map(track => this.#transceiverFor(rtc, track, together)))
+      this.#sending.set(source, source.tracks.map(track => isLive(track) ? this.#transceiverFor(rtc, track, together) : undefined))
     }
+  }
+
+  /**
+   * A track that has ended before it was carried must be left out. A video element would wait for its first frame, and play no sound.
+   * @param {MediaStreamTrack} track
+   * @param {RTCRtpTransceiver | undefined} transceiver
+   */
+  #fits (track, transceiver) {
+    if (!transceiver) return !isLive(track)
+    if (isLive(track) && this.state === 'connected' && transceiver.currentDirection === 'sendonly') this.#started.add(transceiver)
+    return isLive(track) || this.#started.has(transceiver)
   }
 
   /** @param {RTCPeerConnection} rtc @param {MediaStreamTrack} track @param {MediaStream} stream */
@@ -155,15 +223,19 @@ class Connection {
     return transceiver
   }
 
-  /** The sections that carry a stream, once the other side has agreed to them. @param {Source} source */
-  midsOf (source) {
-    const transceivers = this.#sending.get(source)
-    return transceivers?.every(one => one.currentDirection === 'sendonly') ? transceivers.map(one => String(one.mid)) : null
+  /** Its key, and the sections that carry it once the other side has agreed to them. @param {Source} source */
+  describe (source) {
+    const all = this.#sending.get(source)
+    const used = all?.filter(one => !!one)
+    return {
+      key: `${source.key} ${all?.map(one => one?.mid) ?? ''}`,
+      mids: used?.every(one => one.currentDirection === 'sendonly') ? used.map(one => String(one.mid)) : null
+    }
   }
 
   /** @param {Source} source @param {number} at */
   async replace (source, at) {
-    await this.#sending.get(source)?.[at].sender.replaceTrack(source.tracks[at]).catch(error => {
+    await this.#sending.get(source)?.[at]?.sender.replaceTrack(source.tracks[at]).catch(error => {
       if (!this.#isClosed) throw failure('bad_value', `the track cannot be sent: ${error.message}`, error)
     })
   }
@@ -178,6 +250,7 @@ class Connection {
 class Pair {
   /** @type {Connection | undefined} */
   connection
+  takesTurns = false
   #owner
   #address
   #id = newId()
@@ -214,11 +287,12 @@ class Pair {
   /** Brings the connection and the other side up to date with the streams of this peer. */
   update () {
     if (this.#isClosed) return
-    const sources = [...this.#owner.sources.values()].filter(({ to }) => to?.includes(this.#address) ?? true)
+    const sources = [...this.#owner.sources.values()]
+      .filter(({ to, except, isOver }) => !isOver && !except.has(this.#address) && (to?.includes(this.#address) ?? true))
     this.connection?.carry(sources)
-    const streams = sources.map(source => ({ key: source.key, meta: source.meta, mids: this.connection?.midsOf(source) ?? null }))
+    const streams = sources.map(source => ({ key: source.key, meta: source.meta, mids: null, ...this.connection?.describe(source) }))
     const list = JSON.stringify(streams)
-    if (list !== this.#told) this.send({ streams })
+    if (list !== this.#told) this.send({ streams, turns: true })
     this.#told = list
     if (sources.length > 0) this.#call()
     this.watch()
@@ -240,6 +314,7 @@ class Pair {
       this.#hangUp()
       this.#theirs = streams && id
     }
+    this.takesTurns = signal.turns === true
     if (streams) this.update()
     if (streams?.length) this.#call()
     this.#show(streams ?? [], to === this.#id)
@@ -299,10 +374,10 @@ class Pair {
 
   #patience () {
     if (this.#isClosed) return undefined
-    const { connectionState, signalingState } = this.connection?.rtc ?? {}
-    if (this.#hasFailed || connectionState === 'failed' || connectionState === 'closed') return FAILED
-    if (connectionState === 'disconnected') return DISCONNECTED
-    return !this.connection || (connectionState === 'connected' && signalingState === 'stable') ? undefined : NEGOTIATING
+    const state = this.connection?.state
+    if (this.#hasFailed || state === 'failed' || state === 'closed') return FAILED
+    if (state === 'disconnected') return DISCONNECTED
+    return !this.connection || (state === 'connected' && this.connection.isStable) ? undefined : NEGOTIATING
   }
 
   #hangUp () {
@@ -329,6 +404,8 @@ export class Media {
   #pairs = new Map()
   /** @type {Map<string, Function[]>} */
   #listeners = new Map(EVENTS.map(name => [name, []]))
+  /** Streams that came while nobody listened, with their contexts. @type {Map<unknown, object>} */
+  #unheard = new Map()
   #isClosed = false
 
   /** @param {Peer} peer @param {{ relayOnly?: boolean }} [options] */
@@ -366,6 +443,8 @@ export class Media {
   /** @type {Owner['emit']} */
   #emit = (name, value, context) => {
     const listeners = this.#listeners.get(name) ?? []
+    if (name === 'stream' && listeners.length === 0) this.#unheard.set(value, context)
+    if (name === 'streamend' && this.#unheard.delete(value)) return
     if (name === 'error' && listeners.length === 0) console.warn(`easypeers: ${/** @type {Error} */ (value).message}`)
     for (const listener of listeners) {
       try {
@@ -382,6 +461,11 @@ export class Media {
     if (!listeners) throw invalid(`Media has no event "${name}". There are: ${EVENTS.join(', ')}.`)
     if (typeof callback !== 'function') throw invalid('a listener must be a function')
     this.#listeners.set(name, [...listeners, callback])
+    if (name === 'stream') {
+      queueMicrotask(() => {
+        for (const [stream, context] of [...this.#unheard]) if (this.#unheard.delete(stream)) this.#emit(name, stream, context)
+      })
+    }
     return this
   }
 
@@ -392,29 +476,38 @@ export class Media {
     return this
   }
 
-  /** @param {MediaStream} stream @param {{ meta?: unknown, to?: string | string[] }} [options] */
-  addStream (stream, { meta, to } = {}) {
+  /** @param {MediaStream} stream @param {object} [options] */
+  addStream (stream, options = {}) {
     const { sources } = this.#owner
     if (this.#isClosed) throw failure('closed', 'this Media is closed')
     if (typeof stream?.getTracks !== 'function') throw invalid('addStream needs a MediaStream. If you have a promise of one, await it.')
     const tracks = stream.getTracks().filter(isLive)
     if (tracks.length === 0) throw failure('ended', 'the stream has no live track. Get a new one, for example with getUserMedia.')
-    const addresses = to === undefined ? undefined : [to].flat()
-    if (addresses?.some(one => typeof one !== 'string' || !/^[0-9a-f]{40}$/i.test(one))) throw invalid('"to" must be addresses of 40 hex digits')
+    const { meta, to } = checkedOptions('addStream', options)
+    if (sources.size === MAX_STREAMS) for (const [other, { isOver }] of sources) if (isOver) sources.delete(other)
     if (!sources.has(stream) && sources.size === MAX_STREAMS) throw failure('too_long', `a member sends ${MAX_STREAMS} streams at most`)
-    sources.set(stream, { key: newId(), tracks, meta: checkedMeta(meta), to: addresses?.map(one => one.toLowerCase()) })
+    sources.set(stream, { key: newId(), tracks, meta: checkedMeta(meta), to, except: new Set(), isOver: false })
     for (const track of tracks) track.addEventListener('ended', this.#onEnded)
     this.#update()
   }
 
-  /** A camera was unplugged, or the user has stopped sharing the screen. */
-  #onEnded = () => {
-    for (const [stream, { tracks }] of this.#owner.sources) if (!tracks.some(isLive)) this.removeStream(stream)
-  }
+  /**
+   * A camera was unplugged, or the user has stopped sharing the screen. The application's own listener may replace the track at once,
+   * and then receivers notice nothing. If it does so later, the stream comes again.
+   */
+  #onEnded = () => setTimeout(() => {
+    for (const source of this.#owner.sources.values()) source.isOver = !source.tracks.some(isLive)
+    this.#update()
+  })
 
-  /** @param {MediaStream} stream */
-  removeStream (stream) {
-    if (this.#owner.sources.delete(stream)) this.#update()
+  /** @param {MediaStream} stream @param {object} [options] */
+  removeStream (stream, options) {
+    const { sources } = this.#owner
+    // `forEach` passes an index.
+    const { to } = checkedOptions('removeStream', options === undefined || typeof options === 'number' ? {} : options)
+    if (to) for (const address of to) sources.get(stream)?.except.add(address)
+    else sources.delete(stream)
+    this.#update()
   }
 
   /** @param {MediaStreamTrack} old @param {MediaStreamTrack} track */
@@ -428,6 +521,7 @@ export class Media {
     const replaced = sources.flatMap(source => {
       const at = source.tracks.indexOf(old)
       source.tracks[at] = track
+      source.isOver = false
       return [...this.#pairs.values()].map(({ connection }) => connection?.replace(source, at))
     })
     this.#update()

@@ -16,8 +16,8 @@ async function prepare ([home, hasSound]) {
       if (configuration.bundlePolicy === 'max-bundle' && new Error().stack.includes('easypeers-media')) call.connections.push(this)
     }
   }
-  call.listen = () => {
-    call.media = new Media(call.peer)
+  call.listen = (media = new Media(call.peer)) => {
+    call.media = media
       .on('error', ({ code, message }) => call.errors.push([code, message]))
       .on('stream', (stream, { meta }) => {
         const video = Object.assign(document.createElement('video'), { srcObject: stream, muted: true, autoplay: true })
@@ -60,8 +60,8 @@ export async function caller ({ page }, name, lab, hasSound = false) {
         call.peer.status(), call.connections.map(one => [one.connectionState, one.signalingState])]))}`))
     },
     leave: () => page.evaluate(() => {
-      call.media.close()
-      return call.peer.close()
+      call.media?.close()
+      return call.peer?.close()
     })
   }
   return one

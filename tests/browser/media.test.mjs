@@ -83,6 +83,154 @@ test('a latecomer, `to`, removing, replacing, a lost connection, and a Media tha
   await bob.sees('Fox')
 })
 
+/** The kinds of tracks in each stream that is shown. */
+const kinds = one => one.run(() => [...call.shown.keys()].map(stream => stream.getTracks().map(({ kind }) => kind).sort().join()).sort())
+
+/** Joins without a stream. */
+async function attend (one, topic, options = {}) {
+  await one.join(topic, { ...direct, ...options })
+  await one.run(() => call.media.removeStream(call.camera))
+}
+
+test('a latecomer hears a stream whose camera was stopped, and sees the next camera', { skip, timeout }, async () => {
+  const topic = hex20()
+  await attend(ann, topic)
+  await ann.run(async () => {
+    call.talk = await call.film(true)
+    call.media.addStream(call.talk, { meta: { name: 'talk' } })
+    call.talk.getVideoTracks()[0].stop()
+  })
+  await attend(bob, topic)
+  await until('it plays', () => bob.run(() => [...call.shown.values()].some(({ video }) => video.readyState > 2 && video.currentTime > 0)), 90_000)
+  assert.deepEqual(await kinds(bob), ['audio'])
+  await ann.run(async () => call.media.replaceTrack(call.talk.getVideoTracks()[0], (await call.film(false)).getVideoTracks()[0]))
+  await bob.sees('talk')
+  assert.deepEqual(await kinds(bob), ['audio,video'])
+  await ann.run(() => call.talk.getTracks().forEach(track => track.stop()))
+})
+
+test('streams wait for their first listener', { skip, timeout }, async () => {
+  const topic = hex20()
+  await ann.join(topic, direct)
+  await bob.run(topic => {
+    call.connections.length = 0
+    call.media = new call.Media(call.peer = new call.Easypeers(topic, { iceServers: [] }))
+  }, topic)
+  await until('the stream arrives', () => bob.run(async () => [...await call.connections[0]?.getStats() ?? []].some(([, stats]) => stats.framesReceived > 2)), 90_000)
+  await bob.run(() => call.listen(call.media))
+  await bob.sees('Ann')
+})
+
+test('when screen sharing ends, the camera takes its place, at once or later', { skip, timeout }, async () => {
+  const topic = hex20()
+  for (const one of [ann, bob]) await attend(one, topic)
+  await bob.run(() => {
+    call.ends = 0
+    call.media.on('streamend', () => call.ends++)
+  })
+  await ann.run(async () => {
+    call.screens = await Promise.all([1, 2, 3].map(async () => (await call.film(false)).getVideoTracks()[0]))
+    call.media.addStream(new MediaStream([call.screens[0]]), { meta: { name: 'screen' } })
+    // As the browser does when the user stops sharing.
+    call.end = track => {
+      track.stop()
+      track.dispatchEvent(new Event('ended'))
+    }
+  })
+  await bob.sees('screen')
+  await ann.run(() => new Promise(resolve => {
+    const [screen, camera] = call.screens
+    screen.addEventListener('ended', () => resolve(call.media.replaceTrack(screen, camera)))
+    call.end(screen)
+  }))
+  await bob.sees('screen')
+  assert.equal(await bob.run(() => call.ends), 0)
+  await ann.run(() => call.end(call.screens[1]))
+  await bob.sees()
+  await ann.run(() => call.media.replaceTrack(call.screens[1], call.screens[2]))
+  await bob.sees('screen')
+  await ann.run(() => call.screens[2].stop())
+})
+
+test("a stream is removed for one member, and Trystero's `target` keeps a stream and a value private", { skip, timeout }, async () => {
+  await meet([ann, bob, fox], hex20(), direct)
+  for (const one of [bob, fox]) {
+    await one.run(() => {
+      call.values = []
+      call.peer.channel('chat').on('message', value => call.values.push(value))
+    })
+  }
+  await ann.run(async ([bob, fox]) => {
+    call.media.addStream(await call.film(false), { target: fox, meta: { name: 'secret' } })
+    call.media.removeStream(call.camera, { to: bob })
+    await call.peer.channel('chat').send('secret', { target: fox })
+    await call.peer.channel('chat').send('public', { target: null })
+  }, [bob.address, fox.address])
+  await Promise.all([bob.sees('Fox'), fox.sees('Ann', 'Bob', 'secret')])
+  for (const one of [bob, fox]) await until('the last value', () => one.run(() => call.values.includes('public')))
+  assert.deepEqual([await bob.run(() => call.values), await fox.run(() => call.values)], [['public'], ['secret', 'public']])
+})
+
+for (const polite of ['Chromium', 'Firefox']) {
+  test(`in a voice call, Chromium and Firefox turn on their cameras at once, and ${polite} gives way`, { skip, timeout }, async () => {
+    const topic = hex20()
+    const seeds = [1, 2]
+    const pair = polite === 'Chromium' ? [bob, fox] : [fox, bob]
+    await Promise.all(pair.map((one, at) => one.run(async ([topic, seed]) => {
+      call.connections.length = 0
+      call.peer = new call.Easypeers(topic, { iceServers: [], identity: new Uint8Array(32).fill(seed) })
+      call.listen()
+      call.media.addStream(call.voice = await navigator.mediaDevices.getUserMedia({ audio: true }), { meta: { name: 'voice' } })
+    }, [topic, seeds[at]])))
+    const [lower, higher] = await Promise.all(pair.map(one => one.run(() => call.peer.address)))
+    assert.ok(lower < higher, 'the first one is polite')
+    for (const one of pair) await until('the voices arrive', () => one.run(() => call.shown.size === 1 && call.connections[0].connectionState === 'connected'), 90_000)
+
+    // Each side holds its signals back until both want to make an offer.
+    await Promise.all(pair.map(one => one.run(() => new Promise(resolve => {
+      const channel = call.peer.channel('easypeers/media')
+      const { send } = channel
+      const released = new Promise(resolve => { call.release = resolve })
+      channel.send = (signal, options) => {
+        if (signal.turn || signal.description?.type === 'offer') resolve()
+        return released.then(() => send(signal, options))
+      }
+      call.media.addStream(new MediaStream(call.camera.getVideoTracks()), { meta: { name: 'camera' } })
+    }))))
+    await Promise.all(pair.map(one => one.run(() => call.release())))
+    await Promise.all(pair.map(one => one.sees('camera', 'voice without frames')))
+    assert.deepEqual(await Promise.all(pair.map(one => one.run(() => [call.errors.splice(0), call.connections.length]))), [[[], 1], [[], 1]])
+    for (const one of pair) await one.run(() => call.voice.getTracks()[0].stop())
+  })
+}
+
+test('a browser without `connectionState` that throws for `?transport=` has a call through the relay', { skip, timeout }, async () => {
+  const { iceServers } = await (await fetch(`${lab.tracker.http}ice.json`)).json()
+  const old = await caller(await lab.open('peer', `#${lab.tracker.http}`), 'Old', lab)
+  await old.run(() => {
+    globalThis.RTCPeerConnection = class extends RTCPeerConnection {
+      constructor (config) {
+        if (JSON.stringify(config).includes('?')) throw new DOMException('Invalid TURN URL query string', 'SyntaxError')
+        super(config)
+      }
+
+      get connectionState () { return undefined }
+      set onconnectionstatechange (_) {}
+    }
+  })
+  await meet([old, bob], hex20(), { relayOnly: true, iceServers: iceServers.filter(server => server.credential) })
+  // It notices that the connection has failed.
+  await old.run(() => {
+    call.first = call.connections.at(-1)
+    Object.defineProperty(call.first, 'iceConnectionState', { value: 'failed' })
+    call.first.dispatchEvent(new Event('iceconnectionstatechange'))
+  })
+  await until('a new connection', () => old.run(() => call.connections.at(-1) !== call.first))
+  await Promise.all([old.sees('Bob'), bob.sees('Old')])
+  assert.deepEqual(await old.run(() => call.errors), [])
+  await old.leave()
+})
+
 test('the snippet of the manual', { skip, timeout }, async () => {
   const topic = hex20()
   await ann.join(topic, direct)
@@ -114,9 +262,10 @@ test('bad input has a code, and the call goes on', { skip, timeout }, async () =
       () => media.addStream(ended), () => media.replaceTrack(video, ended.getTracks()[0]),
       () => media.addStream(camera, { meta: new Map() }), () => media.addStream(camera, { meta: 'x'.repeat(5000) }),
       () => media.addStream(Promise.resolve(camera)), () => media.addStream(camera, { to: 'Bob' }),
+      () => media.addStream(camera, peer.address), () => media.removeStream(camera, { to: 'Bob' }),
       () => media.replaceTrack(video, camera.getAudioTracks()[0]), () => new Media(peer), () => new Media(null), () => media.on('track', () => {})
     ].map(async wrong => (async () => wrong())().then(() => 'no error', ({ code }) => code)))
-  }), ['ended', 'ended', 'bad_value', 'too_long', ...Array(6).fill('invalid_argument')])
+  }), ['ended', 'ended', 'bad_value', 'too_long', ...Array(8).fill('invalid_argument')])
 
   // Bob's next offer is damaged on its way.
   await bob.run(async to => {
