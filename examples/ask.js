@@ -1,12 +1,12 @@
 // Asks the Rust service of peer/easypeers/examples/service.rs. Any member can claim a name, so a real application would know the
 // service's address.
-import Easypeers from 'easypeers'
 import { byId, topicOf, trackers } from './place.js'
 
-const peer = new Easypeers(topicOf('service'), { trackers })
+const joining = import('easypeers').then(({ Easypeers }) => new Easypeers(topicOf('service'), { trackers }))
 
 /** @param {number[]} numbers */
 async function ask (numbers) {
+  const peer = await joining
   const service = peer.members().find(({ name }) => name === 'adder')
   if (!service) return 'The service is not here.'
   try {

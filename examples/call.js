@@ -1,17 +1,16 @@
 // A video room for a handful of people. A visitor without a camera still sees the others.
-import Easypeers from 'easypeers'
 import { Media } from 'easypeers/media'
 import { byId, topicOf, trackers } from './place.js'
 
+const camera = navigator.mediaDevices.getUserMedia({ video: true, audio: true }).catch(say)
+camera.then(stream => { if (stream) show(stream, 'You').muted = true })
+
+const { Easypeers } = await import('easypeers')
 const media = new Media(new Easypeers(topicOf('call'), { trackers }))
 media.on('stream', (stream, { from }) => show(stream, Easypeers.nicknameOf(from).name))
 media.on('streamend', stream => byId(stream.id).remove())
 media.on('error', say)
-
-navigator.mediaDevices.getUserMedia({ video: true, audio: true }).then(camera => {
-  media.addStream(camera)
-  show(camera, 'You').muted = true
-}, say)
+camera.then(stream => { if (stream) media.addStream(stream) })
 
 /** @param {MediaStream} stream @param {string} title */
 function show (stream, title) {

@@ -1,7 +1,7 @@
 // Everybody's pointer, and a list of who is here.
-import Easypeers from 'easypeers'
 import { byId, topicOf, trackers } from './place.js'
 
+const { Easypeers } = await import('easypeers')
 const peer = new Easypeers(topicOf('cursors'), { trackers })
 /** @type {import('easypeers').Channel<[number, number]>} */
 const cursors = peer.channel('cursor')

@@ -150,6 +150,8 @@ type PlatformSignal = typeof globalThis extends { AbortSignal: { prototype: infe
 export interface ChannelSendOptions {
   /** One member or several. Default: everybody. */
   to?: string | string[]
+  /** Trystero's name for `to`. */
+  target?: string | string[] | null
   /** Of the waiting values with the same key, only the newest goes out. `true` is one key for the channel. */
   latest?: string | boolean
   /** JSON that travels with the value, such as the name of a file. */
@@ -380,7 +382,7 @@ export interface Events {
 export class Easypeers {
   /**
    * Prints a warning for an unknown option, and for a topic or password that is not in Unicode's NFC.
-   * @throws {TypeError | RangeError | Error} for options that cannot work
+   * @throws {TypeError | RangeError | Error} for options that cannot work.
    */
   constructor (topic: string, options?: Options)
 
@@ -496,5 +498,21 @@ export class Easypeers {
   /** Takes `unref()` back. */
   ref (): this
 }
+
+/**
+ * The event `easypeers:loaderror` of the window: the module could not download its WebAssembly. The import fails with `error`,
+ * unless a listener calls `preventDefault()`. Then it waits for `retry()`.
+ */
+export interface LoadErrorEvent {
+  readonly error: EasypeersError
+  preventDefault (): void
+  retry (): void
+}
+
+declare global {
+  interface WindowEventMap { 'easypeers:loaderror': LoadErrorEvent & PlatformEvent }
+}
+
+type PlatformEvent = typeof globalThis extends { Event: { prototype: infer E } } ? E : unknown
 
 export default Easypeers

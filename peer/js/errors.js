@@ -20,9 +20,12 @@ const FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123,
 /** @param {Error} cause */
 function cure (cause) {
   if (!globalThis.WebAssembly?.validate(FEATURES)) {
-    return 'This browser is too old, or has WebAssembly switched off. Easypeers needs Chrome 96, Firefox 89 or Safari 16.4.'
+    return 'This browser is too old, or has WebAssembly switched off. Easypeers needs Chrome 96, Firefox 90 or Safari 16.4.'
   }
   if (/4 ?KB/.test(cause.message)) return 'This browser is too old for the plain script, which needs Chrome 115. Import easypeers.mjs instead.'
+  if (cause.name === 'NetworkError' || /failed to fetch|networkerror|network error|load failed|aborted/i.test(cause.message)) {
+    return 'Check the connection, and that the server or a Content-Security-Policy does not refuse this address.'
+  }
   return "Serve easypeers.wasm from that address. If the page has a Content-Security-Policy, add 'wasm-unsafe-eval' to script-src."
 }
 

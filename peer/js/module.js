@@ -39,21 +39,25 @@ class Peer extends pagePeer(WasmPeer) {
 export const Easypeers = define(Peer, trackerOf(import.meta.url))
 export default Easypeers
 
-if (hasWebRtc) {
+async function fetchAndStart () {
+  const response = await fetch(url)
+  if (!response.ok) throw new Error(`status ${response.status}`)
+  const isWasm = response.headers.get('content-type') === 'application/wasm'
+  const module = await (isWasm ? WebAssembly.compileStreaming(response) : WebAssembly.compile(await response.arrayBuffer()))
   try {
-    const response = await fetch(url)
-    if (!response.ok) throw new Error(`status ${response.status}`)
-    const isWasm = response.headers.get('content-type') === 'application/wasm'
-    const module = await (isWasm ? WebAssembly.compileStreaming(response) : WebAssembly.compile(await response.arrayBuffer()))
-    try {
-      // In one step, so that `load` cannot make a second instance meanwhile.
-      if (!isLoaded) initSync({ module })
-    } catch {
-      // Chrome before 115 does that only for 4 KB.
-      await init({ module_or_path: module })
-    }
-    isLoaded = true
-  } catch (cause) {
-    throw notLoaded(url, cause)
+    // In one step, so that `load` cannot make a second instance meanwhile.
+    if (!isLoaded) initSync({ module })
+  } catch {
+    // Chrome before 115 does that only for 4 KB.
+    await init({ module_or_path: module })
   }
+  isLoaded = true
 }
+
+/** A module that has thrown is never run again, and neither are its importers. So a page can keep this one waiting for another try. */
+const offerRetry = error => new Promise((resolve, reject) => {
+  const event = Object.assign(new Event('easypeers:loaderror', { cancelable: true }), { error, retry: () => resolve() })
+  if (globalThis.dispatchEvent?.(event) !== false) reject(error)
+})
+
+while (hasWebRtc && !isLoaded) await fetchAndStart().catch(cause => offerRetry(notLoaded(url, cause)))

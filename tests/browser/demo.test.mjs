@@ -41,7 +41,7 @@ for (const { size, viewport, number } of [
 ]) {
   test(`a lone visitor on a ${size} sees a mesh, and how it heals`, { skip, timeout: 240_000 }, async () => {
     const { page } = await lab.ownPage(hex20(), { viewport, demo: true, script: measureShift })
-    await says(page, 'sentence', new RegExp(`^Connected to \\d of ${number} demo peers\\. Nobody else is here yet\\.$`))
+    await says(page, 'sentence', new RegExp(`^Connected to ${number} demo peers, \\d of them directly\\. Nobody else is here yet\\.$`))
     for (const id of ['map', 'news', 'cut', 'end-demo']) {
       const { bottom } = await page.evaluate(id => document.getElementById(id).getBoundingClientRect(), id)
       assert.ok(bottom <= viewport.height, `#${id} is on the first screen`)
@@ -72,7 +72,7 @@ for (const { size, viewport, number } of [
 test('demo peers make room for people', { skip, timeout: 240_000 }, async () => {
   const topic = hex20()
   const { page, close } = await lab.ownPage(topic, { demo: true })
-  await says(page, 'sentence', /^Connected to \d of 12 demo peers/)
+  await says(page, 'sentence', /^Connected to 12 demo peers, \d of them directly/)
   const { page: second } = await lab.ownPage(topic, { demo: true })
   await says(second, 'sentence', /^Connected to /)
   await until('some leave', async () => await demoPeers(page) === 8, 60_000)
@@ -99,7 +99,7 @@ test('demo peers make room for people', { skip, timeout: 240_000 }, async () => 
 test('they leave with the page, by one click, and when nobody looks', { skip, timeout: 240_000 }, async () => {
   const topic = hex20()
   const first = await lab.ownPage(topic, { demo: true })
-  await says(first.page, 'sentence', /^Connected to \d of 12 demo peers/)
+  await says(first.page, 'sentence', /^Connected to 12 demo peers, \d of them directly/)
   const native = await startPeer(lab.ws, topic)
   natives.push(native)
   await native.event('connect')
@@ -120,11 +120,11 @@ test('they leave with the page, by one click, and when nobody looks', { skip, ti
     Object.defineProperty(document, 'hidden', { configurable: true, get: () => hidden })
     document.dispatchEvent(new Event('visibilitychange'))
   }, hidden)
-  await says(page, 'sentence', /^Connected to \d of 12 demo peers/)
+  await says(page, 'sentence', /^Connected to 12 demo peers, \d of them directly/)
   await hide(true)
   await until('they are gone', async () => await demoPeers(page) === 0)
   await hide(false)
-  await says(page, 'sentence', /^Connected to \d of 12 demo peers/)
+  await says(page, 'sentence', /^Connected to 12 demo peers, \d of them directly/)
 
   await page.locator('#end-demo').click()
   for (const reload of [false, true]) {

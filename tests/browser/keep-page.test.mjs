@@ -32,6 +32,7 @@ test("the Notes of the tracker's page stay, also the last words before the page 
     return page
   }
   const first = await notes()
+  await until('their code keeps them too', async () => /keep: true/.test(await first.locator('#snippet-code').textContent()))
   await first.locator('#note').fill('Grüße')
   await first.goto('about:blank')
   await until('a newcomer has them', async () => {

@@ -56,7 +56,7 @@ test('every snippet has a test', () => {
     'docs/clients.md': 3,
     'docs/files.md': 3, // files.test.mjs
     'docs/first-app.md': 2, // tests/packages/first-app.test.mjs
-    'docs/javascript.md': 1,
+    'docs/javascript.md': 2, // start.test.mjs has the last
     'docs/node.md': 2,
     'docs/yjs.md': 2
   })

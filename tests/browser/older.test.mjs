@@ -62,5 +62,5 @@ test('the error says that the browser is too old, and the module loads where onl
   assert.match(name, /^\w+ \w+$/)
 
   const chrome91 = await lab.openUrl(`${lab.site.url}/old.html`, { script: `${limit}; WebAssembly.validate = () => false` })
-  assert.match(chrome91.errors.splice(0).join(), /too old, .* needs Chrome 96, Firefox 89 or Safari 16\.4/)
+  assert.match(chrome91.errors.splice(0).join(), /too old, .* needs Chrome 96, Firefox 90 or Safari 16\.4/)
 })

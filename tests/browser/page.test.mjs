@@ -136,8 +136,8 @@ for (const [by, use] of Object.entries(press)) {
     // Peers in the page.
     await use(page.locator('#add'))
     await says(page, '4 peers started')
-    await status(page, /^Connected to ([34] of )?5 peers\.$/)
-    await status(other, /^Connected to ([34] of )?5 peers\.$/)
+    await status(page, /^Connected to 5 peers(, [34] of them directly)?\.$/)
+    await status(other, /^Connected to 5 peers(, [34] of them directly)?\.$/)
     await use(page.locator('#half'))
     await says(page, '2 peers removed')
     await status(page, /^Connected to 3 peers\.$/)
@@ -224,14 +224,14 @@ for (const [by, use] of Object.entries(press)) {
 
     // Snippets.
     await use(page.locator('#use summary'))
-    for (const [tab, words] of [['ES module', 'easypeers.mjs'], ['Rust', 'Easypeers::topic'], ['Terminal', `peer -- ${elsewhere} --tracker ${lab.ws}`], ['Docker', 'docker run'], ['Script tag', `<script src="${lab.tracker.http}easypeers.js">`]]) {
+    for (const [tab, words] of [['ES module', 'easypeers.mjs'], ['Rust', 'Easypeers::topic'], ['Terminal', `peer -- ${elsewhere} --tracker ${lab.ws}`], ['Docker', 'docker run'], ['Script tag', `<script type="module">`]]) {
       await use(page.getByRole('tab', { name: tab }))
       const code = await text(page, 'snippet')
       for (const part of [words, elsewhere, new URL(lab.tracker.http).host]) assert.ok(code.includes(part), `${tab}: ${part}`)
     }
     if (by === 'keyboard') {
       await page.keyboard.press('ArrowRight')
-      assert.ok((await text(page, 'snippet')).includes('easypeers.mjs'))
+      assert.ok((await text(page, 'snippet')).startsWith('import Easypeers'))
     }
     await use(page.locator('#copy-snippet'))
     await until('the snippet is copied', async () => (await text(page, 'copy-snippet')) === 'Copied')
@@ -374,7 +374,7 @@ test('without WebRTC or JavaScript the page says so and explains the server', { 
   await shown(blocked.page)
   const { page } = await lab.openUrl(lab.tracker.http, { javaScriptEnabled: false })
   assert.match(await page.locator('noscript').first().textContent(), /needs JavaScript/)
-  assert.match(await page.locator('header').innerText(), /This server only introduces peers/)
+  assert.match(await page.locator('header').innerText(), /No server reads what its peers say/)
 })
 
 test('the page says how old its counts are when the server is silent', { skip }, async () => {
@@ -382,6 +382,15 @@ test('the page says how old its counts are when the server is silent', { skip },
   await shown(page)
   await page.route('**/stats.json', route => route.fulfill({ body: 'a proxy without a server' }))
   await until('it says so', async () => /^The server does not answer\. These numbers are from \d/.test(await text(page, 'uptime')))
+})
+
+test('on a phone, a short topic and every line of code are shown whole', { skip }, async () => {
+  const { page } = await lab.ownPage('garden', { viewport: { width: 375, height: 667 } })
+  const fits = id => page.locator(id).evaluate(({ scrollWidth, clientWidth }) => scrollWidth <= clientWidth)
+  await until('the topic is there', async () => await page.locator('#topic').inputValue() === 'garden')
+  assert.ok(await fits('#topic'))
+  await page.locator('#use summary').click()
+  assert.ok(await fits('#snippet'))
 })
 
 test('/stats fits a phone', { skip }, async () => {
@@ -460,7 +469,7 @@ for (const [size, viewport] of Object.entries({
     for (const colorScheme of ['light', 'dark']) {
       const { page } = await lab.ownPage(hex20(), { viewport, colorScheme })
       await page.locator('#add').click()
-      await status(page, /^Connected to [3-6]/)
+      await status(page, /^Connected to ([3-6] peers\.|.*, [3-6] of them directly)/)
       await page.locator('#chat-tab').click()
       await page.locator('#text').fill('Does anybody hear me?')
       await page.keyboard.press('Enter')

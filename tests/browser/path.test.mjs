@@ -82,7 +82,7 @@ test("the tracker's page, its package and a native peer meet below a path", { sk
   await until('the page shows counts', async () => /^\d+$/.test(await page.locator('#peers').innerText()))
   assert.equal(await page.locator('#ws-url').innerText(), proxy.ws)
   assert.equal(await page.locator('#link').textContent(), `${proxy.http}#${topic}`)
-  assert.match(await page.locator('#snippet-code').innerText(), new RegExp(`src="${proxy.http}easypeers.js"`))
+  assert.match(await page.locator('#snippet-code').innerText(), new RegExp(`from '${proxy.http}easypeers.mjs'`))
 })
 
 test('/stats and all that it loads or links to are below the path', { skip, timeout: 60_000 }, async () => {

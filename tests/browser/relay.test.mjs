@@ -84,7 +84,7 @@ test("links within the tracker's page take no allocation", { skip, timeout: 180_
   }`
   const before = await allocations()
   const { page } = await lab.ownPage(hex20(), { demo: true, script })
-  await until('the demo runs', async () => /^Connected to [3-6] of 12 demo peers/.test(await page.locator('#sentence').innerText()), 120_000)
+  await until('the demo runs', async () => /^Connected to 12 demo peers, [3-6] of them directly/.test(await page.locator('#sentence').innerText()), 120_000)
   const relayed = await page.evaluate(() => globalThis.made.filter(({ connectionState }) => connectionState === 'connected')
     .map(({ localDescription }) => localDescription.sdp.includes(' typ relay')))
   assert.ok(relayed.length >= 20 && !relayed.includes(true), String(relayed))

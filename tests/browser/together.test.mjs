@@ -128,7 +128,7 @@ test('a map of 200 members comes to rest, and its table has them all', { skip, t
   const one = visitor(await lab.ownPage(hex20(), { script }))
   await one.says(/^Nobody else/)
   await one.page.evaluate(inventCrowd, 200)
-  await one.says(/^Connected to 6 of 199 peers\.$/)
+  await one.says(/^Connected to 199 peers, 6 of them directly\.$/)
   await until('nothing is drawn any more', () => one.page.evaluate(() => performance.now() - globalThis.drawnAt > 2500), 90_000)
   assert.equal((await one.members()).length, 199)
 })

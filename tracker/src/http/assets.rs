@@ -88,6 +88,13 @@ const FOLDER: &str = "{assets}";
 /// Placeholder in the page that hides the link to `/trust` if there is no such page.
 const TRUST: &str = "{trust}";
 
+/// Fills in the link to the manual, which is hidden while the repository has no address.
+fn link_manual(page: &str, repository: &str) -> String {
+    let shown = if repository.is_empty() { "hidden" } else { "" };
+    let page = page.replace("{manual}", shown);
+    page.replace("{repository}", repository)
+}
+
 /// Pages may only load and connect to what this server serves. The peer needs WebAssembly.
 const POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; \
     style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; \
@@ -101,7 +108,7 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     trust: bool,
 ) -> Vec<(String, MethodRouter<S>)> {
     let page = |html: &str| {
-        let page = html.replace(FOLDER, &KEPT);
+        let page = link_manual(html, env!("CARGO_PKG_REPOSITORY")).replace(FOLDER, &KEPT);
         let page = page.replace(TRUST, if trust { "" } else { "hidden" });
         let asset = Asset {
             mime: HTML,
@@ -261,4 +268,16 @@ pub(super) fn secure(headers: &mut HeaderMap) {
         header::REFERRER_POLICY,
         HeaderValue::from_static("no-referrer"),
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_page_links_to_the_manual_once_the_repository_has_an_address() {
+        let link = r#"<span >, and the <a href="https://git.example/easypeers#the-manual">"#;
+        assert!(link_manual(PAGE, "https://git.example/easypeers").contains(link));
+        assert!(link_manual(PAGE, "").contains("<span hidden>, and the <a "));
+    }
 }

@@ -15,24 +15,23 @@ const REST = 15_000
 function createSender () {
   /** @type {Spot} */
   let newest = null
-  /** Visitors with a position on its way. @type {Set<string>} */
-  const waiting = new Set()
+  let isPausing = false
 
-  /** Sends until this visitor has the newest position. @param {string} to @param {number} pause */
-  async function follow (to, pause) {
-    waiting.add(to)
-    for (let sent; sent !== newest && graph.nodes.has(to);) {
+  async function follow () {
+    isPausing = true
+    for (let sent; sent !== newest;) {
       sent = newest
-      // The next position replaces one that is lost.
-      await Promise.allSettled([me.channel('pointer').send(sent, { to }), new Promise(resolve => setTimeout(resolve, pause))])
+      const people = strangers().filter(({ isPerson }) => isPerson).sort((a, b) => (a.hops ?? 99) - (b.hops ?? 99)).slice(0, MOST)
+      // With `latest`, no position waits for one that was lost, and the last one arrives.
+      for (const { id } of people) me.channel('pointer').send(sent, { to: id, latest: true }).catch(() => {})
+      await new Promise(resolve => setTimeout(resolve, Math.max(PAUSE.least, PAUSE.each * people.length)))
     }
-    waiting.delete(to)
+    isPausing = false
   }
 
   return (/** @type {Spot} */ spot) => {
     newest = spot
-    const people = strangers().filter(({ isPerson }) => isPerson).sort((a, b) => (a.hops ?? 99) - (b.hops ?? 99)).slice(0, MOST)
-    for (const { id } of people) if (!waiting.has(id)) follow(id, Math.max(PAUSE.least, PAUSE.each * people.length))
+    if (!isPausing) follow()
   }
 }
 

@@ -14,7 +14,7 @@ import { startPointers } from './pointers.js'
 import { startServer } from './server.js'
 import { startSettings } from './settings.js'
 import { startShare } from './share.js'
-import { fail, startStatus } from './status.js'
+import { fail, offerRetry, startStatus } from './status.js'
 import { tab } from './storage.js'
 import { startTable } from './table.js'
 import { startUse } from './use.js'
@@ -54,7 +54,7 @@ export async function startRoom () {
   })
 
   try {
-    await loadLibrary()
+    await loadLibrary(offerRetry)
     await join()
     addEventListener('hashchange', () => { if (codeOf() === undefined && topicOf() !== tab.topic) join() })
     console.log(`Easypeers: this page's peer is \`easypeers\`. Try

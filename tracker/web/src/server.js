@@ -3,6 +3,8 @@ import { byId } from './dom.js'
 
 const EVERY = 2000
 
+export const hasStore = () => fetch('stats.json').then(response => response.json()).then(({ store }) => store === true, () => false)
+
 /** @param {number} seconds */
 function uptime (seconds) {
   if (seconds < 120) return `${seconds} seconds`

@@ -1,6 +1,6 @@
 // Code to copy, with this tracker and topic filled in. The password is for the reader to fill in.
 
-/** @typedef {{ tracker: string, home: string, topic: string, hasPassword: boolean }} Place `home` ends with a slash. */
+/** @typedef {{ tracker: string, home: string, topic: string, hasPassword: boolean, hasStore: boolean }} Place `home` ends with a slash. */
 
 /** A word for a shell. @param {string} text */
 const word = text => /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
@@ -10,7 +10,7 @@ const word = text => /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", 
  * @param {Place} place
  */
 function joining ({ tracker, topic, hasPassword }, knowsTracker = !tracker.includes('?')) {
-  const options = [!knowsTracker && `tracker: '${tracker}'`, hasPassword && "password: 'PASSWORD'"].filter(Boolean).join(', ')
+  const options = [!knowsTracker && `trackers: '${tracker}'`, hasPassword && "password: 'PASSWORD'"].filter(Boolean).join(', ')
   return `const peer = new Easypeers(${JSON.stringify(topic).replaceAll('<', '\\u003c')}${options && `, { ${options} }`})`
 }
 
@@ -19,8 +19,9 @@ function chat (place) {
   const { tracker, home, topic, hasPassword } = place
   const password = hasPassword ? 'EASYPEERS_PASSWORD=PASSWORD ' : ''
   return {
-    'Script tag': `<script src="${home}easypeers.js"></script>
-<script>
+    'Script tag': `<script type="module">
+  import Easypeers from '${home}easypeers.mjs'
+
   ${joining(place)}
   peer.on('message', data => console.log(data.from, data.message))
   peer.on('join', member => peer.send('hello, ' + member.name))
@@ -77,7 +78,7 @@ import * as Y from 'yjs'
 
 ${joining(place, false)}
 const doc = new Y.Doc()
-new EasypeersProvider(peer, doc, { channel: 'notes' })
+new EasypeersProvider(peer, doc, { channel: 'notes'${place.hasStore ? ', keep: true' : ''} })
 
 const notes = doc.getText('notes')
 notes.observe(() => console.log(notes.toString()))

@@ -1,6 +1,7 @@
 // The line on top: a light, and what is true now. Except for what the page adds, these are the words of the terminal program.
 import { demoPeers } from './demo.js'
 import { byId, plural, setText } from './dom.js'
+import { againButton } from './library.js'
 import { graph, isPaused, me, onChange, refresh } from './mesh.js'
 import { query } from './place.js'
 
@@ -15,7 +16,7 @@ function sentence () {
   const parts = []
   if (links) {
     const all = `${me.membersArePartial ? 'more than ' : ''}${plural(others, isAlone ? 'demo peer' : 'peer')}`
-    parts.push(`Connected to ${links < others ? `${links} of ` : ''}${all}`)
+    parts.push(`Connected to ${all}${links < others ? `, ${links} of them directly` : ''}`)
   }
   if (links && isAlone && !isPaused && !trouble) parts.push('Nobody else is here yet')
   if (trackers === 0 && !navigator.onLine) parts.push('This device is offline')
@@ -54,6 +55,17 @@ export function startStatus () {
     show(light, words)
   })
   keepAsking()
+}
+
+/** @param {() => void} retry */
+export function offerRetry (retry) {
+  show('bad', 'This page is no peer yet.')
+  byId('notice').hidden = false
+  byId('notice').replaceChildren('This page could not download its peer. ', againButton(() => {
+    byId('notice').hidden = true
+    show('', 'Starting the peer of this page.')
+    retry()
+  }))
 }
 
 /** Says why this page has no peer. @param {string} reason */

@@ -3,6 +3,7 @@ import { byId, copies, element, tabs } from './dom.js'
 import { onJoin } from './mesh.js'
 import { onView, view } from './panel.js'
 import { home, topicOf, tracker } from './place.js'
+import { hasStore } from './server.js'
 import { snippets } from './snippets.js'
 import { tab } from './storage.js'
 
@@ -16,7 +17,8 @@ const coloured = code => code.split(TOKENS).map((part, at) =>
 
 export function startUse () {
   let chosen = ''
-  const all = () => snippets[view]({ tracker, home, topic: topicOf(), hasPassword: Boolean(tab.password) })
+  let isKept = false
+  const all = () => snippets[view]({ tracker, home, topic: topicOf(), hasPassword: Boolean(tab.password), hasStore: isKept })
   const showCode = () => byId('snippet-code').replaceChildren(...coloured(all()[chosen]))
 
   function show () {
@@ -34,7 +36,12 @@ export function startUse () {
   })
   copies(byId('copy-snippet'), () => all()[chosen])
   byId('ws-url').textContent = tracker
-  onView(show)
+  onView(async () => {
+    show()
+    if (view !== 'notes') return
+    isKept = await hasStore()
+    showCode()
+  })
   onJoin(show)
   show()
 }

@@ -2,7 +2,7 @@
 // after a click. Several files become one ZIP archive, which is written as they arrive and keeps their folders, times and executable bits.
 import { makeZip } from 'client-zip'
 import { byId, copies, element, messageOf, plural } from '../dom.js'
-import { Easypeers, loadLibrary } from '../library.js'
+import { Easypeers, againButton, loadLibrary } from '../library.js'
 import { cleanFileName } from '../names.js'
 import { tracker } from '../place.js'
 import { askPlace, blobPlace, download, gathered, isAbort, sizeOf } from './saving.js'
@@ -162,7 +162,13 @@ export async function startReceiving (code) {
   /** @type {Peer | undefined} */
   let peer
   try {
-    await loadLibrary()
+    await loadLibrary(retry => {
+      tell('This page could not download its peer. ', 'bad')
+      byId('receive-state').append(againButton(() => {
+        tell('Looking for the sender.')
+        retry()
+      }))
+    })
     peer = new Easypeers(`easypeers-send-${number}`, { tracker, password })
     const source = new Source(peer, await findSender(peer), words => {
       tell(`Not received: ${words}.`, 'bad')

@@ -2,8 +2,7 @@
 import { byId, messageOf, plural, setText } from '../dom.js'
 import { me, onJoin } from '../mesh.js'
 import { flag, onView, view } from '../panel.js'
-
-const hasStore = () => fetch('stats.json').then(response => response.json()).then(({ store }) => store === true, () => false)
+import { hasStore } from '../server.js'
 
 /** @param {boolean} keep @param {import('./editor.js').State} state */
 function wordsFor (keep, { others, isSaved, trouble }) {
