@@ -19,6 +19,7 @@ const RATES = [2, 5, 10, 20]
 const SCENES = [
   { rows: ['join', 'round-trip', 'direct', 'broadcast', 'bulk'], measure: pair },
   { rows: ['room8'], measure: room(8, [30]) },
+  { rows: ['latest8'], measure: room(8, [30], undefined, { latest: true }) },
   { rows: ['room20'], measure: room(20, RATES, [30, 40, 60]), every: 3 },
   { rows: ['room40'], measure: room(40, [], [1, 2, 5, 10, 20]), every: 3 },
   { rows: ['burst', 'leave'], measure: channels },

@@ -36,10 +36,10 @@ const preferences = {
   'extensions.update.enabled': false
 }
 
-/** Starts it: `{ open(url, isReady, type), errors, stop() }`. Each page has a storage of its own. A 'tab' hides the one before, a 'window' does not. */
-export async function startFirefox () {
+/** Starts it, with `more` preferences: `{ open(url, isReady, type), errors, stop() }`. Each page has a storage of its own. A 'tab' hides the one before, a 'window' does not. */
+export async function startFirefox (more = {}) {
   const profile = await mkdtemp(path.join(tmpdir(), 'firefox-'))
-  const lines = Object.entries(preferences).map(([name, value]) => `user_pref(${JSON.stringify(name)}, ${JSON.stringify(value)});\n`)
+  const lines = Object.entries({ ...preferences, ...more }).map(([name, value]) => `user_pref(${JSON.stringify(name)}, ${JSON.stringify(value)});\n`)
   await writeFile(path.join(profile, 'user.js'), lines.join(''))
   const child = spawn(process.env.FIREFOX || '/usr/bin/firefox-esr',
     ['--headless', '--no-remote', '--profile', profile, '--remote-debugging-port', '0'],

@@ -49,6 +49,7 @@ targets!(
     envelope,
     frame,
     inflate,
+    latest,
     proxy_header,
     sdp,
     server_message,

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Pages on slow and lossy lines, next to bare data channels on the same line. Needs root. See README.md.
 #
-#   lines.sh [OPTION...] [ROW...]    these rows, or all of them in about 12 minutes. Prints Markdown tables
+#   lines.sh [OPTION...] [ROW...]    these rows, or the usual ones in about 12 minutes. Prints Markdown tables
 #
 #   loss-LOSS          30 positions a second with `latest`, at this loss in percent, between pages and native peers
-#   file-MBIT-LOSS     the same while a file goes to the page
+#   firefox-LOSS       the same with Firefox in place of Chromium; only if it is named
+#   file-MBIT-LOSS     positions while a file goes to the page
 #   cubic              what a TCP flow with Cubic keeps of 5 Mbit/s while a file goes to a page
 #
 #   --write            also puts the tables into docs/internals/measurements/network.md
@@ -28,7 +29,7 @@ while [ $# -gt 0 ]; do
     --package) package=$2 && shift ;;
     --programs) bin=$(realpath "$2") && shift ;;
     --seed) seed=$2 && shift ;;
-    loss-[0-9]* | file-[0-9]*-[0-9]* | cubic) rows+=("$1") ;;
+    loss-[0-9]* | firefox-[0-9]* | file-[0-9]*-[0-9]* | cubic) rows+=("$1") ;;
     *) echo "unknown option or row $1; see the head of $0" >&2 && exit 2 ;;
   esac
   shift
@@ -50,7 +51,7 @@ fi
 cp -r "$package" "$work/package"
 cp "$bin/libeasypeers_node.so" "$work/package/easypeers.node"
 
-# measure MBIT LOSS KIND SECONDS [WAY...]: a new line, on which b sends to a.
+# measure MBIT LOSS KIND SECONDS WAY: a new line, on which b sends to a.
 measure() {
   fresh wan a b
   cable a b 50 "$2" "$1" 50 "$seed"
@@ -66,7 +67,8 @@ status=0
 for row in "${rows[@]}"; do
   IFS=- read -r kind first second <<<"$row"
   case $kind in
-    loss) measure 100 "$first" alone "${seconds:-40}" ;;
+    loss) measure 100 "$first" alone "${seconds:-40}" page ;;
+    firefox) measure 100 "$first" alone "${seconds:-40}" Firefox ;;
     file) for way in ${ways//,/ }; do measure "$first" "$second" file "${seconds:-20}" "$way"; done ;;
     cubic) for way in ${ways//,/ }; do [[ $way == bare-* ]] || measure 5 0 cubic "${seconds:-20}" "$way"; done ;;
   esac

@@ -13,8 +13,8 @@
 
 use easypeers_proto::wire::frame::{
     Addition, Beacons, Capabilities, ChunkRequest, Digest, Flip, Frame, Graft, IHave, Index, Keys,
-    LinkRequest, Missed, Mute, Neighbor, Ping, Prune, Pull, Roster, Route, Shuffle, ShuffleReply,
-    Signal, Split, Summary, Tree, Who,
+    Latest, LinkRequest, Missed, Mute, Neighbor, Ping, Prune, Pull, Roster, Route, Shuffle,
+    ShuffleReply, Signal, Split, Summary, Tree, Who,
 };
 
 use crate::map::Map;
@@ -126,6 +126,7 @@ pub const ADDITION_PRICES: &[Price] = &[
     price(Missed::KIND, "MISSED", 10.0, false, "we look through what we keep"),
     price(Tree::KIND, "TREE", 2.0, false, "we may take another parent, and tell our neighbours"),
     price(Summary::KIND, "SUMMARY", 1.0, false, "0.02 for each id, and 1 for each KiB of the messages that we send"),
+    price(Latest::KIND, "LATEST", 0.02, false, "we note the numbers of its values, and may send a receipt"),
 ];
 
 /// How much of something that neighbours cause may be under way, or remembered, at once.

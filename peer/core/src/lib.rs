@@ -4,6 +4,7 @@
 //! - [`mesh`]: a peer's place in the mesh, composed of [`neighbors`], [`topology`], [`broadcast`] and
 //!   [`routing`].
 //! - [`direct`]: direct messages in order, once and with a receipt.
+//! - [`latest`]: values of which only the newest counts, as datagrams.
 //! - [`members`]: who is in the topic, and who is its host.
 //! - [`state`]: maps that all members share.
 //! - [`budget`]: what frames cost the neighbour that sends them.
@@ -25,6 +26,7 @@ pub mod budget;
 mod count;
 pub mod direct;
 pub mod expiring_map;
+pub mod latest;
 pub mod map;
 pub mod members;
 pub mod mesh;

@@ -5,7 +5,7 @@
 //! | kind | 1: 0 message, 1 request, 2 response, 3 failure, 4 cancel, 5 file, 6 state |
 //! | format | 1: 0 JSON, 1 bytes, 2 blob |
 //! | name | length and UTF-8: the channel or the handler |
-//! | id, number | two numbers. A request has its id and its timeout in ms, a failure its request's id and a reason |
+//! | id, number | two numbers. A request has its id and its timeout in ms, a failure its request's id and a reason. For a message see [`Latest`](super::frame::Latest) |
 //! | media type | length and UTF-8: a blob's |
 //! | meta | length and UTF-8: JSON, or empty |
 //! | body | length and bytes |

@@ -32,13 +32,13 @@ async function threads (lab) {
 
 const cpu = async lab => new Map((await processes(lab)).map(({ id, cpuTime }) => [id, cpuTime * 1000]))
 
-/** Every page sends `count` values, and has all those of the others. Resolves to the seconds that the slowest sender took. */
+/** Every page sends `count` values, and has the last of each other page. Resolves to the seconds that the slowest sender took. */
 async function talk (members, hertz, count) {
   const work = at => ({ hertz, count, phase: at / members.length })
+  const ends = await all(members, 'ends')
   const took = await Promise.all(members.map((member, at) => member.call('talk', work(at))))
-  const expected = count * (members.length - 1)
-  for (const member of members) {
-    await until(`a page has all ${expected} values`, async () => await member.call('heard') >= expected, PATIENCE)
+  for (const [at, member] of members.entries()) {
+    await until('a page has the last values', async () => await member.call('ends') >= ends[at] + members.length - 1, PATIENCE)
   }
   return Math.max(...took) / 1000
 }
@@ -75,12 +75,13 @@ async function measure (run, members, hertz) {
 
 export const rowOf = (size, hertz, what) => `${size} pages at ${hertz} a second: ${what}`
 
-/** Measures each of `rates`, and then those of `higher` as long as the room keeps up. */
-export const room = (size, rates, higher) => async run => {
+/** Measures each of `rates`, and then those of `higher` as long as the room keeps up. With `latest`, we link every pair. */
+export const room = (size, rates, higher, { latest } = {}) => async run => {
   const members = await Promise.all(Array.from({ length: size }, () => openMember(run)))
-  const place = { tracker: run.lab.ws, topic: hex20(), withChannel: true }
+  const place = { tracker: run.lab.ws, topic: hex20(), withChannel: true, latest: latest && size - 1 }
   for (const member of members) await member.call('join', place)
   await fill(run, members)
+  if (latest) await until('all pairs are linked', async () => (await all(members, 'neighbours')).every(it => it === size - 1), PATIENCE)
   const results = {}
   let [highest, hasKeptUp] = [0, true]
   for (const hertz of run.rates ?? [...rates, ...higher ?? []]) {
@@ -94,5 +95,5 @@ export const room = (size, rates, higher) => async run => {
   if (higher) results[`${size} pages: highest rate that they keep up with`] = highest
   results[`${size} pages: connections of a page`] = median(await all(members, 'connections'))
   results[`${size} pages: memory of a page, MiB`] = await memory(run.lab, size)
-  return results
+  return latest ? Object.fromEntries(Object.entries(results).map(([row, value]) => [`with latest, ${row}`, value])) : results
 }

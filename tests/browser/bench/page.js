@@ -2,7 +2,8 @@
 // Both do the same work behind `send(data, to)`.
 
 /** @typedef {(data: string | Uint8Array, to?: string) => Promise<unknown>} Send */
-/** @typedef {{ tracker: string, topic: string, withChannel?: boolean }} Place */
+/** With `latest`, values are sent with that option, and it is the number of links. */
+/** @typedef {{ tracker: string, topic: string, withChannel?: boolean, latest?: number }} Place */
 
 const SMALL = 64
 const FILE = 4_000_000
@@ -70,8 +71,11 @@ function onMessage (data, from) {
 /** Sends on a channel. @type {(value: object) => Promise<unknown>} */
 let publish
 const values = { count: 0, at: 0 }
-/** @param {{ sent?: number }} value */
-function onValue ({ sent }) {
+/** How often the last value of a talk has arrived. */
+let ends = 0
+/** @param {{ sent?: number, end?: boolean }} value */
+function onValue ({ sent, end }) {
+  if (end) ends++
   if (sent) delays.push(now() - sent)
   else Object.assign(values, { count: values.count + 1, at: now() })
 }
@@ -84,14 +88,14 @@ const name = location.hash.slice(1)
 const library = await import(name === 'trystero' ? '/trystero.js' : `/${name}/easypeers.mjs`)
 
 /** @param {Place} place @returns {Send} */
-function joinEasypeers ({ tracker, topic, withChannel }) {
-  const peer = new library.Easypeers(topic, { trackers: tracker, iceServers: [] })
+function joinEasypeers ({ tracker, topic, withChannel, latest }) {
+  const peer = new library.Easypeers(topic, { trackers: tracker, iceServers: [], ...latest && { maxPeers: latest } })
   peer.on('connect', onConnect).on('disconnect', (/** @type {string} */ address) => neighbours.delete(address))
   peer.on('message', (/** @type {any} */ event) => onMessage(event.binary ? event.data : event.message, event.from))
   duplicates = () => peer.stats().duplicates
   if (withChannel) {
     const channel = peer.channel('burst').on('message', onValue)
-    publish = value => channel.send(value)
+    publish = value => channel.send(value, { latest: Boolean(latest) })
     for (const event of ['join', 'leave']) peer.on(event, () => onList(peer.members().length))
   }
   return (data, to) => to ? peer.send(to, data) : peer.send(data)
@@ -166,7 +170,9 @@ export const member = {
   stream: work => paced(work, () => send(String(now()).padEnd(SMALL), work.direct ? first() : undefined)),
 
   /** The same with a pointer's place on a channel. Resolves to the milliseconds that it took. @param {Pace} pace */
-  talk: pace => paced(pace, at => publish({ x: at % 1000, y: 1000 - at % 1000, sent: now() })),
+  talk: pace => paced(pace, at => publish({ x: at % 1000, y: 1000 - at % 1000, sent: now(), ...at === pace.count - 1 && { end: true } })),
+
+  ends: () => ends,
 
   counts: () => ({ sends, duplicates: duplicates() }),
 

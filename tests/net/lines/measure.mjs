@@ -1,4 +1,4 @@
-// One run on the line that lines.sh has made: measure.mjs MBIT LOSS alone|file|cubic SECONDS [WAY]. The namespace b sends to a.
+// One run on the line that lines.sh has made: measure.mjs MBIT LOSS alone|file|cubic SECONDS WAY. The namespace b sends to a.
 // Prints a line of JSON for each way.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,7 +21,7 @@ const stops = []
 
 function nodeIn (space, args, stdio) {
   const child = spawn('ip', ['netns', 'exec', `${lab}-${space}`, process.execPath, ...args], { stdio })
-  stops.push(() => child.kill('SIGKILL'))
+  stops.push(() => child.kill() && once(child, 'exit'))
   return child
 }
 
@@ -40,15 +40,19 @@ const ends = {
     return (...step) => page.evaluate(([name, ...values]) => globalThis.steps[name](...values), step)
   },
 
-  native (space) {
-    const args = [fileURLToPath(new URL('native.mjs', import.meta.url)), path.join(work, 'package'), TRACKER]
-    const child = nodeIn(space, args, ['ignore', 2, 2, 'ipc'])
-    const ended = new AbortController()
-    child.on('exit', () => ended.abort())
-    return async (...step) => {
-      child.send(step)
-      return (await once(child, 'message', ended))[0].result
-    }
+  native: space => inProcess(space, 'native'),
+  Firefox: space => inProcess(space, 'Firefox')
+}
+
+async function inProcess (space, name) {
+  const args = [fileURLToPath(new URL('end.mjs', import.meta.url)), name, path.join(work, 'package'), TRACKER]
+  const child = nodeIn(space, args, ['ignore', 2, 2, 'ipc'])
+  const ended = new AbortController()
+  child.on('exit', () => ended.abort())
+  await once(child, 'message', ended)
+  return async (...step) => {
+    child.send(step)
+    return (await once(child, 'message', ended))[0].result
   }
 }
 
@@ -64,16 +68,16 @@ async function connect (sender, receiver, name, options) {
 
 const linked = all => Promise.all(all.map(end => end('linked')))
 
-/** All ways at once. */
+/** All ways at once. `way` is the kind of page. */
 async function alone () {
-  const from = { page: await ends.page('b'), native: ends.native('b') }
-  const to = { page: await ends.page('a'), native: ends.native('a') }
-  const ways = [['page', 'page'], ['native', 'native'], ['native', 'page'], ['page', 'native']].flatMap(([sender, receiver]) =>
+  const from = { [way]: await ends[way]('b'), native: await ends.native('b') }
+  const to = { [way]: await ends[way]('a'), native: await ends.native('a') }
+  const ways = [[way, way], ['native', 'native'], ['native', way], [way, 'native']].flatMap(([sender, receiver]) =>
     ['everybody', 'one'].map(whom => ({ sender, receiver, name: `${sender} to ${receiver}, to ${whom}`, isToOne: whom === 'one' })))
   for (const { sender, receiver, name } of ways) await join(from[sender], to[receiver], name)
   for (const [name, options] of [['a bare reliable channel', {}], ['a bare unreliable channel', UNRELIABLE]]) {
-    await connect(from.page, to.page, name, options)
-    ways.push({ sender: 'page', receiver: 'page', name })
+    await connect(from[way], to[way], name, options)
+    ways.push({ sender: way, receiver: way, name })
   }
   await linked([...Object.values(from), ...Object.values(to)])
   for (const { sender, name, isToOne } of ways) await from[sender]('play', name, isToOne)
@@ -122,7 +126,7 @@ async function cubic () {
 }
 
 try {
-  for (const result of await { alone, file, cubic }[kind]()) console.log(JSON.stringify({ kind, mbit, loss, ...result }))
+  for (const result of await { alone, file, cubic }[kind]()) console.log(JSON.stringify({ kind, mbit, loss, isFirefox: way === 'Firefox', ...result }))
 } finally {
   await Promise.all(stops.toReversed().map(stop => stop()))
 }

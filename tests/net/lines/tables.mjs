@@ -16,7 +16,7 @@ const TCP = 1448 / 1514 / 8
 
 const mark = (text, isMissed) => isMissed ? `**${text}**` : String(text)
 const isBare = ({ way }) => way.includes('bare')
-const beside = (run, way) => results.find(it => it.way === way && ['kind', 'mbit', 'loss'].every(name => it[name] === run[name]))
+const beside = (run, way) => results.find(it => it.way === way && ['kind', 'mbit', 'loss', 'isFirefox'].every(name => it[name] === run[name]))
 const lineOf = ({ mbit, loss }) => `${mbit} Mbit/s, ${loss} %`
 const senderOf = ({ way }) => ({ page: 'a page', native: 'a native peer', 'bare-1': '1 bare connection' })[way] ?? `${way.slice(5)} bare connections`
 
@@ -24,7 +24,7 @@ const tables = {
   alone: ['Positions alone', ['loss', 'way', 'age, median', '99 %', 'of a bare unreliable channel', 'freezes'], run => {
     const bare = beside(run, 'a bare unreliable channel')
     const ratio = run.p99 / bare.p99
-    return [`${run.loss} %`, run.way, run.median, run.p99, mark(ratio.toFixed(2), !isBare(run) && ratio > 1.1),
+    return [`${run.loss} %${run.isFirefox ? ', Firefox' : ''}`, run.way, run.median, run.p99, mark(ratio.toFixed(2), !isBare(run) && ratio > 1.1),
       mark(run.freezes, !isBare(run) && run.freezes > bare.freezes + 2)]
   }],
   file: ['Positions next to a file', ['line', 'from', 'MB/s', 'of one bare connection', 'age, median', '99 %'], run => {

@@ -6,11 +6,12 @@
 use std::collections::VecDeque;
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::frame::{Addition, Capabilities};
+use easypeers_proto::wire::frame::{Addition, Capabilities, Latest};
 
 use super::{LinkId, Mesh, Output};
 use crate::budget::Verdict;
 use crate::count::add;
+use crate::latest::Near;
 use crate::message::Class;
 use crate::neighbors::Penalty;
 use crate::time::Now;
@@ -35,6 +36,8 @@ pub enum Effect {
     Direct(Neighbor, Addition),
     /// A frame of the member list.
     Members(Neighbor, Addition),
+    /// A datagram of a neighbour.
+    Latest(Neighbor, Latest),
 }
 
 impl From<Output> for Effect {
@@ -98,6 +101,19 @@ impl Mesh {
         neighbors.collect()
     }
 
+    /// The neighbours that take datagrams.
+    #[must_use]
+    pub fn near(&self) -> Vec<Near> {
+        let links = self.neighbors.mesh_links();
+        let near = links.filter(|(_, link)| link.can(Capabilities::LATEST));
+        near.map(|(id, link)| Near {
+            link: id,
+            peer: link.peer,
+            rtt: link.rtt().unwrap_or_default(),
+        })
+        .collect()
+    }
+
     fn neighbor_with(&self, capability: Capabilities, id: LinkId) -> Option<Neighbor> {
         let link = self.neighbors.get(id)?;
         let takes_them = link.up_since().is_some() && link.can(capability);
@@ -152,6 +168,15 @@ impl Mesh {
                         self.out.push_back(Effect::Direct(neighbor, frame));
                     }
                     None => add(&mut self.rejected, 1),
+                }
+            }
+            // It may overtake the NEIGHBOR that brings its link up. Then it is lost, as any other may be.
+            Addition::Latest(frame) => {
+                if let Some(neighbor) = self.neighbor_with(Capabilities::LATEST, link) {
+                    if !matches!(frame, Latest::ToAll(_)) {
+                        self.topology_input(now, topology::Input::Used(link, neighbor.peer));
+                    }
+                    self.out.push_back(Effect::Latest(neighbor, frame));
                 }
             }
             _ => add(&mut self.rejected, 1),

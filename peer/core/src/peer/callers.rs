@@ -66,13 +66,18 @@ impl Callers {
         &mut self,
         key: LatestKey,
         message: Encoded,
-        caller: Call,
+        calls: Vec<Call>,
     ) -> Option<(Encoded, Waiter)> {
         let mut latest = self.latest.remove(&key).unwrap_or_default();
         let mut callers = latest.waiting.take().map_or_else(Vec::new, |(_, it)| it);
-        callers.push(caller);
+        callers.extend(calls);
         latest.waiting = Some((message, callers));
         self.advance_latest(key, latest)
+    }
+
+    /// Keys that have a message in flight.
+    pub(super) const fn keyed(&self) -> usize {
+        self.latest.len()
     }
 
     /// A message with this key has ended. Returns the one that has waited for it.

@@ -12,6 +12,7 @@ use super::{
     Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn,
 };
 use crate::direct::{self, Busy, Outcome, Outlet, Payload, Ticket};
+use crate::latest::Value;
 use crate::message::Class;
 use crate::time::Now;
 
@@ -34,13 +35,16 @@ impl Peer {
         call: Call,
     ) {
         self.now = now;
-        let next = match latest {
-            Some(key) => (self.callers).add_latest((to, message.stream, key), message, call),
-            None => Some((message, Waiter::Caller(call))),
+        let Some(key) = latest else {
+            return self.send_item(to, message, Waiter::Caller(call));
         };
-        if let Some((message, waiter)) = next {
-            self.send_item(to, message, waiter);
-        }
+        let value = Value {
+            to: Some(to),
+            stream: message.stream,
+            key,
+            item: message.item,
+        };
+        self.send_latest(value, call);
     }
 
     /// Sends the request with this id, and waits for its answer.
@@ -83,6 +87,7 @@ impl Peer {
 
     /// Answers once every direct message so far has its receipt.
     pub fn flush_directs(&mut self, call: Call) {
+        self.flush_latest();
         self.callers.flush(call, &mut self.out);
     }
 

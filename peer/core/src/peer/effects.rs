@@ -36,6 +36,7 @@ impl Peer {
             Effect::Direct(from, frame) => {
                 (self.directs).on_frame(self.now, from, &frame, around.unread());
             }
+            Effect::Latest(from, frame) => self.on_datagram(from, frame, around),
         }
     }
 

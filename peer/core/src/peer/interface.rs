@@ -5,7 +5,7 @@ use std::sync::Arc;
 use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, PublicKeys};
-use easypeers_proto::wire::frame::{Addition, Frame, Pushed};
+use easypeers_proto::wire::frame::{Addition, Frame, Latest, Pushed};
 use easypeers_proto::wire::item::Item;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
@@ -199,6 +199,8 @@ pub enum Output {
         class: Class,
         turn: Turn,
     },
+    /// Send this past the queue of the link, or lose it. The other end takes it as any other addition.
+    Datagram(LinkId, Latest),
     /// The held frames of a link go out.
     Release(LinkId),
     /// The peer has let go of a link.

@@ -40,8 +40,7 @@ impl Peer {
         if !around.allows(origin.from) {
             return;
         }
-        let is_listed = self.members.get(origin.from).is_some();
-        if (!is_listed || self.hidden.contains(&origin.from)) && !self.members.is_partial() {
+        if self.awaits_join(origin.from) {
             let is_gone = self.members.is_gone(origin.from);
             if (self.early).hold(self.now.mono, origin, body.as_bytes(), is_gone) {
                 return;
@@ -51,8 +50,14 @@ impl Peer {
         self.deliver_items(origin, body);
     }
 
+    /// Whether the application may yet hear of this member's `join`.
+    pub(super) fn awaits_join(&self, member: PeerId) -> bool {
+        let is_listed = self.members.get(member).is_some() && !self.hidden.contains(&member);
+        !is_listed && !self.members.is_partial()
+    }
+
     /// Delivers the items that have waited for the `join` of this member.
-    fn release(&mut self, from: PeerId, around: &dyn Surroundings) {
+    pub(super) fn release(&mut self, from: PeerId, around: &dyn Surroundings) {
         while let Some(held) = self.early.take(from) {
             if around.allows(from) {
                 self.deliver_items(held.origin, Body::Bytes(held.items));
@@ -95,7 +100,7 @@ impl Peer {
                 _ => self.out.push_back(Output::Rejected),
             }
         }
-        if is_for_application {
+        if is_for_application && let Some(body) = self.without_old(origin.from, body, false) {
             self.out.push_back(Output::Items(origin, body));
         }
     }

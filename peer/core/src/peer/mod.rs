@@ -7,6 +7,7 @@
 //!
 //! - `effects`: what the mesh wants. `pacer`: when frames go out that may share a packet.
 //! - `sender`, `signer`: our broadcasts. `direct`, `callers`: our direct messages, and who waits for their receipts.
+//! - `latest`: values of channels of which only the newest counts.
 //! - `items`, `early`, `requests`: members, and what arrives for channels and handlers.
 //! - `room`, `documents`: the host and the shared states.
 
@@ -17,6 +18,7 @@ mod early;
 mod effects;
 mod interface;
 mod items;
+mod latest;
 mod pacer;
 mod requests;
 mod room;
@@ -47,6 +49,7 @@ pub use self::sender::{CHANNEL, Pieces};
 use self::sender::{Event, Sender};
 pub use self::signer::{Crypto, Ed25519, Signer};
 use crate::direct::Directs;
+use crate::latest::{Seen, Value, Values};
 use crate::members::{Census, Members};
 use crate::mesh::{Delivered, Input, LinkId, Mesh};
 use crate::signal::{self, Signal};
@@ -79,6 +82,8 @@ pub struct Peer {
     signer: Signer,
     sender: Sender,
     callers: Callers,
+    values: Values<Call>,
+    seen: Seen,
     requests: Requests,
     early: Early,
     room: Room,
@@ -126,6 +131,8 @@ impl Peer {
             signer: Signer::new(identity, epoch, settings.crypto),
             sender: Sender::default(),
             callers: Callers::default(),
+            values: Values::new(seed ^ epoch),
+            seen: Seen::default(),
             requests: Requests::default(),
             early: Early::default(),
             room: Room::new(settings.documents),
@@ -236,8 +243,20 @@ impl Peer {
         call: Call,
     ) {
         self.now = now;
+        let latest = match (stream, latest) {
+            (Some(stream), Some(key)) => {
+                let value = Value {
+                    to: None,
+                    stream,
+                    key,
+                    item: data.1,
+                };
+                return self.send_latest(value, call);
+            }
+            (_, latest) => latest,
+        };
         let lane = stream.map_or(Lane::PLAIN, |stream| Lane::new(CHANNEL, stream));
-        self.sender.broadcast(now.mono, data, lane, latest, call);
+        (self.sender).broadcast(now.mono, data, lane, latest, vec![call]);
         // Items wait for the end of the turn, because they share envelopes.
         self.is_sending |= stream.is_none();
     }
@@ -246,6 +265,7 @@ impl Peer {
     pub fn flush(&mut self, now: Now, call: Call) {
         self.now = now;
         self.broadcast_writes();
+        self.flush_latest();
         self.sender.flush(call);
         self.is_sending = true;
     }
@@ -282,6 +302,7 @@ impl Peer {
         if (self.signal.poll_timeout()).is_some_and(|due| due <= now.mono) {
             self.handle_signal(now, signal::Input::Timeout, around);
         }
+        self.advance_latest();
         (self.is_sending, self.step) = (true, Step::Members);
     }
 
@@ -373,6 +394,7 @@ impl Peer {
             self.signal.poll_timeout(),
             self.directs.poll_timeout(),
             self.members.poll_timeout(),
+            self.values.poll_timeout(),
             self.requests.deadline(),
             self.early.deadline(),
             self.room.deadline(),
@@ -386,8 +408,9 @@ impl Peer {
     pub fn finish(&mut self, now: Now, around: &dyn Surroundings) {
         self.now = now;
         self.broadcast_writes();
+        self.flush_latest();
         self.release_early(Mono::MAX, around);
-        self.step = Step::Directs;
+        (self.is_sending, self.step) = (true, Step::Directs);
     }
 
     /// The second step: delivers what has waited for its order, and acknowledges it. Returns what the application has had.

@@ -150,7 +150,7 @@ impl Peer {
             (Content::Binary, items.into()),
             Lane::new(CHANNEL, Exchange::STREAM),
         );
-        self.sender.broadcast(now, data, lane, None, WRITES);
+        self.sender.broadcast(now, data, lane, None, vec![WRITES]);
         self.is_sending = true;
     }
 

@@ -101,6 +101,8 @@ pub(super) struct Sender {
     has_passed: bool,
     /// When there was a link last.
     linked: Mono,
+    /// The copy of a datagram has found no link since. It has no caller, so the next flush says so.
+    has_lost_copy: bool,
     uses_channels: bool,
     /// When there was a neighbour last that takes channels.
     had_channels: Mono,
@@ -126,7 +128,7 @@ impl Sender {
         data: Data,
         lane: Lane,
         latest: Option<String>,
-        call: Call,
+        calls: Vec<Call>,
     ) {
         self.uses_channels |= lane != Lane::PLAIN;
         let pushed = self.queue.push(Queued {
@@ -134,9 +136,16 @@ impl Sender {
             since: now,
             lane,
             latest,
-            callers: vec![call],
+            callers: calls.clone(),
         });
-        (self.out).extend(pushed.err().map(|why| Event::Answer(call, Err(why))));
+        if let Err(why) = pushed {
+            answer(&mut self.out, calls, &Err(why));
+        }
+    }
+
+    /// Broadcasts with a key that wait.
+    pub(super) const fn keyed(&self) -> usize {
+        self.queue.keyed
     }
 
     /// Whether the application uses channels, and no neighbour takes them.
@@ -164,6 +173,7 @@ impl Sender {
         self.due = None;
         let is_linked = has_room(0).is_some();
         if is_linked {
+            self.has_lost_copy = false;
             self.linked = now;
         }
         if !self.lacks_channels(mesh) {
@@ -230,6 +240,9 @@ impl Sender {
             }
             match self.queue.pop() {
                 None => break,
+                Some(Waiting::Flush(call)) if std::mem::take(&mut self.has_lost_copy) => {
+                    answer(&mut self.out, vec![call], &Err(Failure::NoLink));
+                }
                 Some(Waiting::Flush(call)) => {
                     let ids = mesh.unconfirmed().map(|(id, _)| id);
                     self.flushes.push((ids.collect(), call));
@@ -241,6 +254,7 @@ impl Sender {
                     answer(&mut self.out, first.callers, &Ok(MessageId::new([0; 20])));
                 }
                 Some(Waiting::Message(first)) if !is_linked => {
+                    self.has_lost_copy |= first.callers.is_empty();
                     answer(&mut self.out, first.callers, &Err(Failure::NoLink));
                 }
                 Some(Waiting::Message(mut first)) => {

@@ -11,9 +11,9 @@ use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::wire::frame::{
     Ack, Addition, Beacons, Capabilities, ChunkRequest, Digest, Direct, Flip, FlipStep, Frame,
-    Graft, IHave, Keys, LinkRequest, Missed, Mute, Neighbor, Ping, Pong, Prune, Pull, Purpose,
-    Pushed, Receipt, Route, RouteError, Sealed, Shuffle, ShuffleReply, Signal, SignalKind, Split,
-    Summary, Tree, WalkTarget, Who,
+    Graft, IHave, Keys, Latest, LinkRequest, Missed, Mute, Neighbor, Ping, Pong, Prune, Pull,
+    Purpose, Pushed, Receipt, Route, RouteError, Sealed, Shuffle, ShuffleReply, Signal, SignalKind,
+    Split, Summary, Tree, WalkTarget, Who,
 };
 use easypeers_proto::{MessageId, PeerId};
 
@@ -139,8 +139,9 @@ impl<'a> Choices<'a> {
     /// An addition of any kind.
     pub fn addition(&mut self, now: Now) -> Addition {
         let prefix = |[a, b, c, d, ..]: &[u8; 20]| [*a, *b, *c, *d];
-        match self.below(9) {
+        match self.below(10) {
             0 => Capabilities::ALL.into(),
+            9 => Latest::Receipt(vec![self.number().into()]).into(),
             1 => (Capabilities::DIRECT | Capabilities::BROADCASTS).into(),
             6 | 7 => {
                 let path = self.list(|it| prefix(it.peer().as_bytes()));

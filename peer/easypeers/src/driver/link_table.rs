@@ -18,7 +18,10 @@ use super::action::{Action, Count};
 use super::frames::{self, Read};
 use super::keyed::KeyedLink;
 use super::signatures::Signatures;
-use crate::link::framed::{Ends, FromLink, LinkTask, Outbox, SIDE_CAPABILITIES, Source, Traffic};
+use crate::link::framed::{
+    DatagramQueue, DatagramSender, Ends, FromLink, LinkTask, Outbox, SIDE_CAPABILITIES, Source,
+    Traffic,
+};
 use crate::model::{Limits, Options};
 use crate::rt;
 
@@ -29,6 +32,7 @@ const HAND_OVER: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 struct Entry {
     outbox: Arc<Outbox>,
+    datagrams: Option<DatagramSender>,
     /// The peer that it was made to, as the tracker or a member named it.
     expected: PeerId,
     /// The attempt that made it, until the link is up.
@@ -102,7 +106,9 @@ impl LinkTable {
             limits: self.limits,
             uses_side_channel: self.uses_side_channel,
         };
-        rt::spawn(task.run(link.link, link.channel));
+        let (sender, datagrams) = DatagramQueue::new();
+        (self.links.entry(id)).and_modify(|entry| entry.datagrams = Some(sender));
+        rt::spawn(task.run(link.link, link.channel, datagrams));
     }
 
     fn insert(&mut self, attempt: AttemptId, peer: PeerId) -> (LinkId, Arc<Outbox>) {
@@ -111,6 +117,7 @@ impl LinkTable {
         let outbox = Arc::new(Outbox::new(self.room()));
         let entry = Entry {
             outbox: Arc::clone(&outbox),
+            datagrams: None,
             expected: peer,
             attempt: Some(attempt),
             member: false,
@@ -262,6 +269,14 @@ impl LinkTable {
     pub(super) fn hold(&self, links: &[LinkId], frame: &Arc<Vec<u8>>, class: Class) -> u64 {
         let entries = links.iter().filter_map(|link| self.links.get(link));
         (entries.map(|entry| entry.outbox.hold(class, Arc::clone(frame)))).sum()
+    }
+
+    /// Sends a frame past the outbox, or loses it.
+    pub(super) fn send_datagram(&self, link: LinkId, frame: Arc<Vec<u8>>) {
+        let sender = self.links.get(&link).and_then(|it| it.datagrams.as_ref());
+        if sender.is_some_and(|sender| !sender.send(frame)) {
+            self.traffic.datagrams_unsent.add(1);
+        }
     }
 
     /// Lets held frames go out.

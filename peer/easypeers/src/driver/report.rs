@@ -29,6 +29,8 @@ pub(super) struct Snapshot {
     pub(super) connections: u64,
     /// Bytes sent and received on all links so far.
     pub(super) traffic: (u64, u64),
+    /// They are no loss for the application: a newer value follows, or a reliable copy.
+    pub(super) datagrams_unsent: u64,
     /// Bytes that neighbours got over QUIC, and how often it failed.
     pub(super) quic: (u64, u64),
 }
@@ -264,6 +266,7 @@ impl Report {
             messages_forwarded: snapshot.mesh.forwarded,
             duplicates: snapshot.mesh.duplicates,
             rejected: self.stats.rejected + snapshot.mesh.rejected,
+            dropped: self.stats.dropped + snapshot.datagrams_unsent,
             bytes_sent,
             bytes_received,
             quic_bytes_sent: snapshot.quic.0,
@@ -315,6 +318,7 @@ mod tests {
             },
             connections: 3,
             traffic: (10, 20),
+            datagrams_unsent: 0,
             quic: (0, 0),
         }
     }

@@ -492,12 +492,14 @@ impl Membership {
         let mut mesh = self.peer.mesh().counters();
         mesh.duplicates += self.v1.as_ref().map_or(0, V1Bridge::duplicates);
         let traffic = self.io.links.traffic();
+        mesh.rejected += traffic.datagrams_refused.get();
         self.io.report.write_view(Snapshot {
             max_peers: self.peer.mesh().max_peers(),
             peers: peers.collect(),
             mesh,
             connections: self.dialer.connections(),
             traffic: (traffic.sent.get(), traffic.received.get()),
+            datagrams_unsent: traffic.datagrams_unsent.get(),
             quic: (traffic.quic_confirmed.get(), traffic.quic_failures.get()),
         });
     }

@@ -1,4 +1,4 @@
-//! Links: one ordered, reliable WebRTC data channel between two peers, used as a byte stream.
+//! Links: one ordered, reliable WebRTC data channel between two peers, used as a byte stream, and one for datagrams.
 //!
 //! A `Transport` makes session descriptions: a `PendingOffer` or a `PendingAnswer`, which waits
 //! for the other side and becomes an open `Link`. A link sends and receives bytes, and reports when
@@ -29,6 +29,10 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::admission::Role;
 
+#[cfg(target_family = "wasm")]
+use self::browser::Datagrams;
+#[cfg(not(target_family = "wasm"))]
+use self::native::Datagrams;
 // Not part of the API: the benchmark `link_cost` measures these.
 #[cfg(target_family = "wasm")]
 #[doc(hidden)]
@@ -69,6 +73,9 @@ const OPEN: Duration = Duration::from_secs(25);
 
 /// The channel's name. Nothing depends on it.
 const LABEL: &str = "easypeers";
+
+/// The SCTP stream of the channel for datagrams. One that is announced, as Easypeers 1 does, has stream 0 or 1.
+const DATAGRAM_STREAM: u16 = 2;
 
 /// How links are made.
 #[doc(hidden)]

@@ -6,8 +6,8 @@
 use std::ops::BitOr;
 
 use super::{
-    Direct, FrameError, FrameFields, HEADER_LEN, Index, Members, Missed, Mute, Present, Receipt,
-    Roster, Summary, Tree, U64_LEN, write_numbers,
+    Direct, FrameError, FrameFields, HEADER_LEN, Index, Latest, Members, Missed, Mute, Present,
+    Receipt, Roster, Summary, Tree, U64_LEN, write_numbers,
 };
 use crate::wire::varint::Reader;
 
@@ -105,6 +105,8 @@ additions! {
     Tree,
     /// 0x2b: broadcasts that the sender has, or asks for.
     Summary,
+    /// 0x37: values of which only the newest counts, or a receipt for some.
+    Latest,
 }
 
 /// CAPABILITIES: what a peer can do, one bit each. Unknown bits mean nothing. A peer that never sends this frame has
@@ -128,9 +130,12 @@ impl Capabilities {
     /// Takes [`Tree`] and [`Summary`].
     pub const TREE: Self = Self(16);
 
+    /// Takes [`Latest`], on a second channel that is unordered and sends nothing twice.
+    pub const LATEST: Self = Self(32);
+
     /// All that every peer of this version has.
     pub const ALL: Self =
-        Self(Self::DIRECT.0 | Self::BROADCASTS.0 | Self::MEMBERS.0 | Self::TREE.0);
+        Self(Self::DIRECT.0 | Self::BROADCASTS.0 | Self::MEMBERS.0 | Self::TREE.0 | Self::LATEST.0);
 
     /// Whether it has every one of `others`.
     #[must_use]
@@ -171,6 +176,7 @@ mod tests {
     use crate::crypto::envelope::Content;
     use crate::crypto::place::Lane;
     use crate::crypto::record::Record;
+    use crate::wire::item::{Item, ItemKind};
 
     fn named() -> Vec<(&'static str, Addition)> {
         let text = Direct::new(300, 298, 1_700_000_000_000, Content::Text, b"hello");
@@ -182,6 +188,8 @@ mod tests {
             records: vec![Record::sign(&identity, &topic, 7, Some(("Ann", "{}"))).into()],
             lost: vec![(author, 300)],
         };
+        let mut value = Item::new(ItemKind::Message, "at");
+        (value.id, value.number, value.body) = (7, 300, &[1, 2]);
         vec![
             ("capabilities", Capabilities::DIRECT.into()),
             ("mute", Mute::new(author, true).into()),
@@ -225,6 +233,9 @@ mod tests {
             ("tree_detached", Tree::new(1, 0, Vec::new()).into()),
             ("summary", Summary::new(vec![[3; 4], [4; 4]], false).into()),
             ("summary_asks", Summary::new(vec![[3; 4]], true).into()),
+            ("latest", Latest::ToAll(value.encode().into()).into()),
+            ("latest_to_one", Latest::ToOne(value.encode().into()).into()),
+            ("latest_receipt", Latest::Receipt(vec![5, 300]).into()),
         ]
     }
 

@@ -13,11 +13,12 @@
 //! - `topology`: finding, replacing and exchanging links.
 //! - `broadcast`: broadcasts and their repair.
 //! - `routing`: direct messages.
-//! - `addition`: frames that not every peer knows, among them those of `direct` and `members`.
+//! - `addition`: frames that not every peer knows, among them those of `direct`, `latest` and `members`.
 
 mod addition;
 mod broadcast;
 mod direct;
+mod latest;
 mod link;
 mod members;
 mod routing;
@@ -31,6 +32,7 @@ pub use broadcast::{
     Chunk, ChunkRequest, Digest, Gossip, Graft, IHave, Missed, Mute, Prune, Pull, Pushed,
 };
 pub use direct::{Direct, Receipt};
+pub use latest::Latest;
 pub use link::{Auth, Goodbye, GoodbyeReason, Neighbor, Ping, Pong};
 pub use members::{Index, MAX_MEMBERS, MAX_RECORDS, Members, Present, Roster};
 pub use routing::{Ack, Keys, Route, RouteError, Sealed, Who};

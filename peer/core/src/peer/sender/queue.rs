@@ -76,6 +76,8 @@ pub(super) struct Queue {
     bytes: usize,
     /// Messages that are [apart](Queued::is_apart). Without any, the queue is never searched.
     apart: usize,
+    /// Messages with a key.
+    pub(super) keyed: usize,
 }
 
 impl Queue {
@@ -93,7 +95,8 @@ impl Queue {
             });
         let replaced = older.as_ref().map_or(0, |old| old.weight());
         let bytes = (self.bytes.saturating_sub(replaced)).saturating_add(new.weight());
-        if bytes > BYTES {
+        // One without callers is the copy of a datagram. It is small, there are few, and nobody could be told of a refusal.
+        if bytes > BYTES && !new.callers.is_empty() {
             return Err(match new.size() > LEAST_BYTES {
                 true => Failure::Busy,
                 false => Failure::TooFast,
@@ -105,6 +108,7 @@ impl Queue {
             old.callers.extend(new.callers);
         } else {
             self.apart = self.apart.saturating_add(new.is_apart().into());
+            self.keyed = self.keyed.saturating_add(new.latest.is_some().into());
             self.waiting.push_back(Waiting::Message(new));
         }
         Ok(())
@@ -120,6 +124,7 @@ impl Queue {
     }
 
     fn forget(&mut self, message: &Queued) {
+        self.keyed = self.keyed.saturating_sub(message.latest.is_some().into());
         self.bytes = self.bytes.saturating_sub(message.weight());
         self.apart = self.apart.saturating_sub(message.is_apart().into());
     }

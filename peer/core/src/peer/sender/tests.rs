@@ -56,7 +56,7 @@ impl Test {
 
     fn queue(&mut self, bytes: Arc<[u8]>, lane: Lane, latest: Option<&str>) -> Call {
         let (call, latest) = (self.call(), latest.map(str::to_owned));
-        (self.sender).broadcast(self.now, (Content::Binary, bytes), lane, latest, call);
+        (self.sender).broadcast(self.now, (Content::Binary, bytes), lane, latest, vec![call]);
         call
     }
 

@@ -33,6 +33,9 @@ impl Membership {
                     self.queue(&links, &frame, class, turn);
                 }
             }
+            Output::Datagram(link, frame) => {
+                (self.io.links).send_datagram(link, frames::encode_addition(&frame.into()));
+            }
             Output::Release(link) => self.io.links.release(link),
             Output::Close(link, goodbye) => self.io.links.say_goodbye(link, goodbye.as_ref()),
             Output::Signal(output) => {

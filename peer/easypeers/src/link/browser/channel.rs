@@ -17,15 +17,15 @@ use crate::rt::{self, Clock};
 
 /// Shared by both halves. Dropping the last one closes the connection.
 #[derive(Debug)]
-struct Open {
-    connection: Connection,
+pub(super) struct Open {
+    pub(super) connection: Connection,
     channel: RtcDataChannel,
 }
 
 /// An open link. Dropping it closes it.
 #[derive(Debug)]
 pub struct Link {
-    open: Rc<Open>,
+    pub(super) open: Rc<Open>,
     terms: Terms,
 }
 

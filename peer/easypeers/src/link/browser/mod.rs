@@ -13,6 +13,7 @@
 
 mod channel;
 mod connection;
+mod datagrams;
 mod twins;
 
 use std::cell::RefCell;
@@ -35,6 +36,7 @@ use web_sys::{
 
 pub use self::channel::{Link, LinkReceiver, LinkSender};
 use self::connection::{Connection, ConnectionState, RELAYED};
+pub(super) use self::datagrams::Datagrams;
 use self::twins::Twins;
 use super::{
     FIRST_CANDIDATE, GATHER, IceServer, LABEL, LinkError, LinkEvent, LinkOptions, OPEN,

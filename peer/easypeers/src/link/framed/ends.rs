@@ -39,7 +39,7 @@ pub(crate) enum FromLink {
 pub(crate) struct Count(AtomicU64);
 
 impl Count {
-    pub(super) fn add(&self, more: usize) {
+    pub(crate) fn add(&self, more: usize) {
         self.0.fetch_add(more as u64, Ordering::Relaxed);
     }
 
@@ -54,6 +54,9 @@ pub(crate) struct Traffic {
     /// Bytes.
     pub(crate) sent: Count,
     pub(crate) received: Count,
+    /// Datagrams that a link had no room for, and those of neighbours that were dropped.
+    pub(crate) datagrams_unsent: Count,
+    pub(crate) datagrams_refused: Count,
     /// Bytes that neighbours have confirmed over QUIC, and how often it has failed.
     pub(crate) quic_confirmed: Count,
     pub(crate) quic_failures: Count,

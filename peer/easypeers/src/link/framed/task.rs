@@ -7,6 +7,7 @@ use easypeers_core::session::{Channel, Credentials, Session, SessionError, Sessi
 use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::wire::stream::write_keep_alive;
 
+use super::datagrams::DatagramQueue;
 use super::ends::{Ends, FromLink};
 use super::outbox::Outbox;
 use super::quic::SideChannel;
@@ -58,7 +59,8 @@ enum Wrote {
 
 impl LinkTask {
     /// Runs until the link is closed by either side. [`FromLink::Closed`] is the last report.
-    pub(crate) async fn run(self, link: Link, channel: Channel) {
+    pub(crate) async fn run(self, link: Link, channel: Channel, datagrams: DatagramQueue) {
+        let datagrams = datagrams.carry(link.datagrams().await, &self.ends);
         let throttle = Throttle::new(self.limits);
         let (link, side) = SideChannel::split_off(link, self.uses_side_channel, throttle);
         let (sender, receiver) = link.split();
@@ -71,6 +73,7 @@ impl LinkTask {
                 Wrote::Refused => rt::timeout(DRAIN_TIMEOUT, &mut read).await.flatten(),
             },
             () = overdue(&self.ends.outbox) => None,
+            never = datagrams => never,
         };
         drop(read);
         if closed.is_some() {

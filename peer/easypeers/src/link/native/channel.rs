@@ -26,8 +26,8 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 const BROWSER_SOCKET: usize = 64 << 10;
 
 /// Shared by both halves. Dropping the last one closes the connection.
-struct Open {
-    connection: Connection,
+pub(super) struct Open {
+    pub(super) connection: Connection,
     channel: Arc<dyn DataChannel>,
     state: watch::Receiver<State>,
 }
@@ -43,7 +43,7 @@ impl fmt::Debug for Open {
 /// An open link. Dropping it closes it.
 #[derive(Debug)]
 pub struct Link {
-    open: Arc<Open>,
+    pub(super) open: Arc<Open>,
     terms: Terms,
     /// QUIC on the same path.
     #[cfg(quic)]

@@ -4,6 +4,7 @@ mod addresses;
 mod channel;
 mod connection;
 mod cookie;
+mod datagrams;
 mod intake;
 mod nonces;
 mod packets;
@@ -25,6 +26,7 @@ mod webrtc;
 mod window;
 
 pub use self::channel::{Link, LinkReceiver, LinkSender};
+pub(super) use self::datagrams::Datagrams;
 pub use self::pending::{PendingAnswer, PendingOffer};
 pub use self::webrtc::Transport;
 

@@ -17,6 +17,7 @@ use rtc::crypto::{
 
 use super::intake::STORED;
 use super::socket::Setup;
+use crate::link::DATAGRAM_STREAM;
 
 /// INIT chunks of a connection. Each is sent once, or again after a loss.
 const INITS: u8 = 16;
@@ -27,8 +28,12 @@ const RESETS: usize = 2;
 /// Packets that a SACK may name beyond the first that is missing.
 const GAPS: usize = 1 << 16;
 
-/// Streams of a connection. One has our channel.
+/// Streams of a connection. Two have our channels.
 const STREAMS: usize = 16;
+
+/// Fragments of datagrams in a connection. The stack may keep each, and searches them all for each unordered chunk. A browser cuts
+/// a datagram only to fill a packet.
+const FRAGMENTS: u16 = 4096;
 
 /// The stack's cryptography for one connection.
 pub(super) struct CheckedPackets {
@@ -178,6 +183,7 @@ struct Packets {
     /// Numbers of the requests.
     resets: Vec<u32>,
     streams: Vec<u16>,
+    fragments: u16,
 }
 
 impl Packets {
@@ -187,7 +193,7 @@ impl Packets {
     fn check(&mut self, packet: &[u8]) -> Option<usize> {
         const HEADER: usize = 12;
         let mut chunks = packet.get(HEADER..)?;
-        let mut stored = 0;
+        let (mut stored, mut has_skipped) = (0, false);
         while let Some((&[kind, flags, high, low], _)) = chunks.split_first_chunk() {
             let length = usize::from(u16::from_be_bytes([high, low]));
             let value = chunks.get(4..length)?;
@@ -216,6 +222,8 @@ impl Packets {
                 10 => true,
                 // RE-CONFIG (RFC 6525)
                 130 => self.resets(value),
+                // FORWARD TSN (RFC 3758). For each, the stack searches all that it keeps of the streams that are named.
+                192 => !std::mem::replace(&mut has_skipped, true) && skips_datagrams(value),
                 _ => false,
             };
             if !is_good {
@@ -244,7 +252,14 @@ impl Packets {
         } else {
             !data.is_empty()
         };
-        (is_good && flags & UNORDERED == 0).then_some(data.len() + STORED)
+        if flags & UNORDERED != 0 {
+            let is_whole = flags & WHOLE == WHOLE;
+            self.fragments = self.fragments.saturating_add(u16::from(!is_whole));
+            if stream != DATAGRAM_STREAM || (!is_whole && self.fragments > FRAGMENTS) {
+                return None;
+            }
+        }
+        is_good.then_some(data.len() + STORED)
     }
 
     fn resets(&mut self, value: &[u8]) -> bool {
@@ -298,6 +313,15 @@ fn is_sack(value: &[u8]) -> bool {
     rest.is_empty() && blocks.len() == gaps + duplicates && sizes.sum::<usize>() <= GAPS
 }
 
+/// Whether a FORWARD TSN gives up nothing but datagrams. It need not name their stream, which is unordered.
+fn skips_datagrams(value: &[u8]) -> bool {
+    match *value {
+        [_, _, _, _] => true,
+        [_, _, _, _, high, low, _, _] => u16::from_be_bytes([high, low]) == DATAGRAM_STREAM,
+        _ => false,
+    }
+}
+
 /// Whether these are causes of an error whose lengths fit. The stack expects no padding between them.
 fn has_causes(mut causes: &[u8]) -> bool {
     while let Some((&[_, _, high, low], _)) = causes.split_first_chunk() {
@@ -344,6 +368,12 @@ mod tests {
         chunk(0, 3, &[&header[..], payload].concat())
     }
 
+    fn unordered(stream: u8, is_whole: bool) -> Vec<u8> {
+        let mut chunk = data(stream, 53, b"!");
+        chunk[1] = if is_whole { 7 } else { 6 };
+        chunk
+    }
+
     /// A request to reset stream 0.
     fn reset(number: u8) -> Vec<u8> {
         let request = [0, 13, 0, 18, 0, 0, 0, number, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0];
@@ -365,6 +395,7 @@ mod tests {
             (vec![chunk(4, 0, &heartbeat), data(0, 53, b"!")], 1 + STORED),
             (vec![chunk(7, 0, &[0; 4])], 0),
             (vec![reset(1)], 0),
+            (vec![chunk(192, 0, &[0; 4]), unordered(2, true)], 1 + STORED),
             (
                 vec![chunk(130, 0, &[0, 16, 0, 12, 0, 0, 0, 1, 0, 0, 0, 1])],
                 0,
@@ -377,7 +408,8 @@ mod tests {
 
     #[test]
     fn packets_that_would_hurt_the_stack_do_not() {
-        let forward = chunk(192, 0, &[0; 4]);
+        // It skips messages of an ordered stream.
+        let forward = chunk(192, 0, &[0; 8]);
         let same_block = [
             &[0, 0, 0, 9, 0, 1, 0, 0, 0, 9, 0, 0][..],
             &[0, 1, 0xff, 0xff].repeat(9),
@@ -396,6 +428,8 @@ mod tests {
             data(0, 50, &[3, 0, 0]),
             data(0, 53, &[]),
             chunk(0, 4, &[1; 20]),
+            unordered(0, true),
+            chunk(192, 0, &[0; 4]).repeat(2),
             vec![0, 3, 0, 0],
             vec![5, 0, 0, 9, 0],
         ] {
@@ -414,5 +448,9 @@ mod tests {
         assert_eq!(taken(&reset), RESETS);
         assert_eq!(taken(&|_| reset(1)), 256, "the same one");
         assert_eq!(taken(&|stream| data(stream, 53, b"x")), STREAMS);
+        let mut is_taken = |is_whole| packets.check(&packet(&[&unordered(2, is_whole)])).is_some();
+        let fragments = (0..2 * FRAGMENTS).filter(|_| is_taken(false)).count();
+        assert_eq!(fragments, usize::from(FRAGMENTS));
+        assert!(is_taken(true));
     }
 }

@@ -1,4 +1,5 @@
 mod cookies;
+mod datagrams;
 mod descriptions;
 mod failures;
 mod files;

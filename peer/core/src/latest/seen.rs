@@ -1,0 +1,86 @@
+//! The highest number that has arrived for each key of each sender.
+//!
+//! Invariants: no sender displaces the keys of another that sends datagrams. Keys that came by datagram are displaced only by other
+//! such keys, because their reliable copies may wait behind any number of other values.
+
+use easypeers_proto::PeerId;
+use easypeers_proto::wire::item::{Item, ItemKind};
+
+use super::{BACKLOG, KEYS};
+use crate::map::Map;
+
+/// Keys that are remembered at least, for each sender and way: all whose copies the sender may still hold, and some under way.
+const REMEMBERED: usize = BACKLOG + 2 * KEYS;
+
+/// Senders that are remembered. The longest silent one is forgotten, if possible one that has sent no datagram.
+const SENDERS: usize = 128;
+
+/// Numbers by the ids of their keys. When the newer half is full, the older one is forgotten.
+#[derive(Debug, Default)]
+struct Numbers {
+    newer: Map<u64, u64>,
+    older: Map<u64, u64>,
+}
+
+impl Numbers {
+    fn get(&self, id: u64) -> Option<u64> {
+        self.newer.get(&id).or_else(|| self.older.get(&id)).copied()
+    }
+
+    fn set(&mut self, id: u64, number: u64) {
+        self.newer.insert(id, number);
+        if self.newer.len() >= REMEMBERED {
+            self.older = std::mem::take(&mut self.newer);
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Sender {
+    by_datagram: Numbers,
+    reliable: Numbers,
+    /// The count of values when its last one arrived.
+    heard: u64,
+}
+
+/// Tells new values from those that the application has had, or has a newer one of.
+#[derive(Debug, Default)]
+pub struct Seen {
+    senders: Map<PeerId, Sender>,
+    values: u64,
+}
+
+impl Seen {
+    /// Notes an item that has arrived, and returns whether it is to be delivered. Only a message with a key may not be.
+    pub fn is_new(&mut self, from: PeerId, item: &Item<'_>, is_datagram: bool) -> bool {
+        if item.kind != ItemKind::Message || item.id == 0 {
+            return true;
+        }
+        if self.senders.len() >= SENDERS && !self.senders.contains_key(&from) {
+            self.forget_one();
+        }
+        let Some(sender) = self.senders.get_or_insert_with(from, Sender::default) else {
+            return true;
+        };
+        self.values = self.values.saturating_add(1);
+        sender.heard = self.values;
+        let newest = (sender.by_datagram.get(item.id)).max(sender.reliable.get(item.id));
+        let is_new = Some(item.number) > newest;
+        match (is_new, is_datagram) {
+            (true, true) => sender.by_datagram.set(item.id, item.number),
+            (true, false) => sender.reliable.set(item.id, item.number),
+            (false, _) => {}
+        }
+        is_new
+    }
+
+    fn forget_one(&mut self) {
+        let worth = |(_, sender): &(&PeerId, &Sender)| {
+            let Numbers { newer, older } = &sender.by_datagram;
+            (!newer.is_empty() || !older.is_empty(), sender.heard)
+        };
+        if let Some((&peer, _)) = self.senders.iter().min_by_key(worth) {
+            self.senders.remove(&peer);
+        }
+    }
+}

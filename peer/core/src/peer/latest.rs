@@ -1,0 +1,148 @@
+//! Values of channels with `latest`: their core decides which way each takes, and what it wants is carried out.
+
+#[cfg(test)]
+mod tests;
+
+use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::wire::frame::Latest;
+use easypeers_proto::wire::item::Item;
+use easypeers_proto::{MessageId, PeerId};
+
+use super::{Answer, Body, CHANNEL, Call, Encoded, Origin, Output, Peer, Surroundings};
+use crate::direct::{Outcome, QUEUE_BYTES};
+use crate::latest::{self, Around, Value};
+use crate::mesh::Neighbor;
+
+/// Unread bytes above which values for this peer alone are not taken from datagrams. Their copies wait until it has room.
+const UNREAD: usize = QUEUE_BYTES / 2;
+
+/// Channels show no ids.
+const NO_ID: MessageId = MessageId::new([0; 20]);
+
+impl Peer {
+    pub(super) fn send_latest(&mut self, value: Value, call: Call) {
+        let near = self.mesh.near();
+        // Neighbours of the first release are on no list, and neither are the members behind them.
+        let neighbors = self.mesh.neighbors().filter(|it| !it.compat).count();
+        let listed = near.iter().filter(|it| self.members.get(it.peer).is_some());
+        let far = (self.members.list().count().saturating_sub(listed.count()))
+            .max(neighbors.saturating_sub(near.len()));
+        let backlog = self.sender.keyed().saturating_add(self.callers.keyed());
+        let around = Around {
+            near: &near,
+            far,
+            backlog,
+        };
+        self.values.send(self.now.mono, value, call, around);
+        self.carry_out_latest();
+    }
+
+    pub(super) fn advance_latest(&mut self) {
+        if (self.values.poll_timeout()).is_some_and(|due| due <= self.now.mono) {
+            self.values.advance(self.now.mono, &self.mesh.near());
+            self.carry_out_latest();
+        }
+    }
+
+    /// The last value of each key joins the messages that a flush or a goodbye waits for.
+    pub(super) fn flush_latest(&mut self) {
+        self.values.flush();
+        self.carry_out_latest();
+    }
+
+    fn carry_out_latest(&mut self) {
+        while let Some(output) = self.values.poll_output() {
+            let (call, answer) = match output {
+                latest::Output::Datagram(link, frame) => {
+                    self.out.push_back(Output::Datagram(link, frame));
+                    continue;
+                }
+                latest::Output::Reliable(value, calls) => {
+                    self.send_reliably(value, calls);
+                    continue;
+                }
+                latest::Output::Sent(call) => (call, Answer::Sent(NO_ID)),
+                latest::Output::Delivered(call, rtt) => {
+                    (call, Answer::Receipt(Outcome::Delivered { hops: 1, rtt }))
+                }
+            };
+            (self.out).extend([Output::Sent, Output::Answer(call, Ok(answer))]);
+        }
+    }
+
+    fn send_reliably(&mut self, value: Value, calls: Vec<Call>) {
+        let Value {
+            to,
+            stream,
+            key,
+            item,
+        } = value;
+        let Some(to) = to else {
+            // All have left since its datagram. The copy would wait for a link, and a flush with it.
+            let is_alone = self.members.list().next().is_none();
+            if calls.is_empty() && is_alone && self.mesh.neighbors().next().is_none() {
+                return;
+            }
+            let (lane, data) = (Lane::new(CHANNEL, stream), (Content::Binary, item));
+            return (self.sender).broadcast(self.now.mono, data, lane, Some(key), calls);
+        };
+        let next = (self.callers).add_latest((to, stream, key), Encoded { stream, item }, calls);
+        if let Some((message, waiter)) = next {
+            self.send_item(to, message, waiter);
+        }
+    }
+
+    pub(super) fn on_datagram(&mut self, from: Neighbor, frame: Latest, around: &dyn Surroundings) {
+        let (items, is_direct) = match frame {
+            Latest::ToAll(items) => (items, false),
+            Latest::ToOne(items) if around.unread() < UNREAD => (items, true),
+            Latest::Receipt(numbers) => {
+                self.values.on_receipt(self.now.mono, from.peer, &numbers);
+                return self.carry_out_latest();
+            }
+            _ => return,
+        };
+        // Values that overtake the `join` of their sender would be old after the wait. A newer one follows, or a reliable copy.
+        if !around.allows(from.peer) || self.awaits_join(from.peer) {
+            return;
+        }
+        self.release(from.peer, around);
+        let origin = Origin {
+            id: NO_ID,
+            from: from.peer,
+            is_direct,
+            is_late: false,
+        };
+        if let Some(body) = self.without_old(from.peer, Body::Bytes(items.to_vec()), true) {
+            self.out.push_back(Output::Items(origin, body));
+        }
+        if is_direct {
+            let numbers = Item::decode_all(&items).flatten().map(|it| it.number);
+            let receipt = Latest::Receipt(numbers.take(Latest::MAX_NUMBERS).collect());
+            self.out.push_back(Output::Datagram(from.link, receipt));
+        }
+    }
+
+    /// These items without the values that the application has had, or has a newer one of. `None` if nothing is left.
+    pub(super) fn without_old(
+        &mut self,
+        from: PeerId,
+        body: Body,
+        is_datagram: bool,
+    ) -> Option<Body> {
+        let items = || Item::decode_all(body.as_bytes()).flatten();
+        let mut kept: Option<Vec<u8>> = None;
+        for (at, item) in items().enumerate() {
+            match (self.seen.is_new(from, &item, is_datagram), &mut kept) {
+                (true, Some(kept)) => kept.extend(item.encode()),
+                (false, None) => kept = Some(items().take(at).flat_map(|it| it.encode()).collect()),
+                _ => {}
+            }
+        }
+        match kept {
+            Some(kept) => (!kept.is_empty()).then_some(Body::Bytes(kept)),
+            None => Some(body),
+        }
+    }
+}

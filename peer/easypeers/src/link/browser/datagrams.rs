@@ -1,0 +1,116 @@
+//! The channel of a link that is unordered and sends nothing twice (W3C WebRTC, section 6.2).
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+use easypeers_proto::wire::frame::{Addition, Latest};
+use js_sys::{ArrayBuffer, Uint8Array};
+use tokio::sync::Notify;
+use wasm_bindgen::JsCast;
+use wasm_bindgen::prelude::*;
+use web_sys::{MessageEvent, RtcDataChannel, RtcDataChannelInit, RtcDataChannelType};
+
+use super::Link;
+use crate::link::{DATAGRAM_STREAM, LABEL};
+
+/// Bytes that the browser may have left to send: one burst. More would only get old in its queue.
+const UNSENT: u32 = 32 << 10;
+
+/// Datagrams that wait for their reader. Beyond that the oldest is dropped.
+const UNREAD: usize = 64;
+
+#[wasm_bindgen]
+extern "C" {
+    /// An `RTCPeerConnection`. The binding of `web_sys` does not catch what a closed one throws, or one whose stream is taken.
+    type Fallible;
+
+    #[wasm_bindgen(method, catch, js_name = createDataChannel)]
+    fn create_data_channel(
+        this: &Fallible,
+        label: &str,
+        init: &RtcDataChannelInit,
+    ) -> Result<RtcDataChannel, JsValue>;
+}
+
+#[derive(Default)]
+struct Arrived {
+    datagrams: RefCell<VecDeque<Vec<u8>>>,
+    dropped: Cell<usize>,
+    news: Notify,
+}
+
+impl Arrived {
+    /// Text, and bytes that are too many to be copied, become one byte that is no frame.
+    fn push(&self, data: &JsValue) {
+        let fits = |bytes: &&ArrayBuffer| {
+            Some(bytes.byte_length() as usize) <= Addition::max_len(Latest::KIND)
+        };
+        let bytes = data.dyn_ref::<ArrayBuffer>().filter(fits);
+        let mut datagrams = self.datagrams.borrow_mut();
+        datagrams.push_back(bytes.map_or_else(|| vec![0], |it| Uint8Array::new(it).to_vec()));
+        if datagrams.len() > UNREAD {
+            datagrams.pop_front();
+            self.dropped.set(self.dropped.get() + 1);
+        }
+        self.news.notify_one();
+    }
+}
+
+/// Sends and receives datagrams.
+pub(crate) struct Datagrams {
+    channel: RtcDataChannel,
+    arrived: Rc<Arrived>,
+    _on_message: Closure<dyn FnMut(JsValue)>,
+}
+
+impl Link {
+    /// Makes the channel, of which the other side is not told. Call it once.
+    #[expect(clippy::unused_async, reason = "a native one waits for the stack")]
+    pub(crate) async fn datagrams(&self) -> Option<Datagrams> {
+        let init = RtcDataChannelInit::new();
+        init.set_negotiated(true);
+        init.set_id(DATAGRAM_STREAM);
+        init.set_ordered(false);
+        init.set_max_retransmits(0);
+        let peer: &Fallible = self.open.connection.peer().unchecked_ref();
+        let channel = peer.create_data_channel(LABEL, &init).ok()?;
+        channel.set_binary_type(RtcDataChannelType::Arraybuffer);
+        let arrived = Rc::<Arrived>::default();
+        let queue = Rc::clone(&arrived);
+        let on_message = Closure::new(move |event: JsValue| {
+            queue.push(&event.unchecked_ref::<MessageEvent>().data());
+        });
+        channel.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
+        Some(Datagrams {
+            channel,
+            arrived,
+            _on_message: on_message,
+        })
+    }
+}
+
+impl Datagrams {
+    /// Returns whether the browser has taken it.
+    #[expect(clippy::unused_async, reason = "a native one waits for the stack")]
+    pub(crate) async fn send(&self, bytes: &[u8]) -> bool {
+        self.channel.buffered_amount() < UNSENT && self.channel.send_with_u8_array(bytes).is_ok()
+    }
+
+    /// The next one, and how many were dropped unread before it.
+    pub(crate) async fn recv(&self) -> Option<(Vec<u8>, usize)> {
+        loop {
+            let next = self.arrived.datagrams.borrow_mut().pop_front();
+            if let Some(bytes) = next {
+                return Some((bytes, self.arrived.dropped.take()));
+            }
+            self.arrived.news.notified().await;
+        }
+    }
+}
+
+impl Drop for Datagrams {
+    fn drop(&mut self) {
+        self.channel.set_onmessage(None);
+    }
+}

@@ -1,0 +1,100 @@
+//! The second channel of a link, which is unordered and sends nothing twice. It carries LATEST frames and nothing else.
+//!
+//! Invariants:
+//! - A datagram waits behind no frame of the link. One that cannot be sent at once is lost.
+//! - One that is malformed, too large or too frequent is dropped and counted. The link stays.
+//! - The channel is made before the handshakes, so it is there when a neighbour that has learnt of the capability sends on it.
+
+use std::future::pending;
+use std::sync::Arc;
+
+use easypeers_core::latest::ACCEPTED;
+use easypeers_core::rate::TokenBucket;
+use easypeers_core::time::Mono;
+use easypeers_proto::wire::frame::Addition;
+use tokio::sync::mpsc;
+
+use super::ends::{Ends, FromLink};
+use crate::link::Datagrams;
+use crate::rt::Clock;
+
+/// Datagrams that wait for the link's task: the bursts of values and of receipts. More are lost.
+const QUEUE: usize = 128;
+
+/// Takes the datagrams for one link.
+#[derive(Debug)]
+pub(crate) struct DatagramSender(mpsc::Sender<Arc<Vec<u8>>>);
+
+impl DatagramSender {
+    /// Returns whether there was room for it.
+    pub(crate) fn send(&self, frame: Arc<Vec<u8>>) -> bool {
+        self.0.try_send(frame).is_ok()
+    }
+}
+
+/// The datagrams that wait for a link's task.
+#[derive(Debug)]
+pub(crate) struct DatagramQueue(mpsc::Receiver<Arc<Vec<u8>>>);
+
+impl DatagramQueue {
+    pub(crate) fn new() -> (DatagramSender, Self) {
+        let (sender, queue) = mpsc::channel(QUEUE);
+        (DatagramSender(sender), Self(queue))
+    }
+
+    /// Moves datagrams both ways. It never ends: a link whose second channel fails goes on without it.
+    pub(in crate::link) async fn carry<T>(mut self, channel: Option<Datagrams>, ends: &Ends) -> T {
+        if let Some(channel) = channel {
+            tokio::join!(self.write(&channel, ends), read(&channel, ends));
+        }
+        pending().await
+    }
+
+    async fn write(&mut self, channel: &Datagrams, ends: &Ends) {
+        while let Some(frame) = self.0.recv().await {
+            if channel.send(&frame).await {
+                ends.traffic.sent.add(frame.len());
+            } else {
+                ends.traffic.datagrams_unsent.add(1);
+            }
+        }
+    }
+}
+
+async fn read(channel: &Datagrams, ends: &Ends) {
+    let clock = Clock::start();
+    let mut allowance = TokenBucket::full(clock.now(), ACCEPTED);
+    while let Some((bytes, unread)) = channel.recv().await {
+        ends.traffic.received.add(bytes.len());
+        let is_taken = takes(&mut allowance, clock.now(), &bytes);
+        (ends.traffic.datagrams_refused).add(unread + usize::from(!is_taken));
+        if is_taken {
+            ends.tell(FromLink::Frame(bytes)).await;
+        }
+    }
+}
+
+fn takes(allowance: &mut TokenBucket, now: Mono, bytes: &[u8]) -> bool {
+    allowance.take(now, ACCEPTED)
+        && matches!(Addition::decode(bytes), Ok(Some(Addition::Latest(_))))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use easypeers_proto::wire::frame::Latest;
+
+    use super::*;
+
+    #[test]
+    fn datagrams_beyond_the_rate_are_not_taken() {
+        let mut allowance = TokenBucket::full(Mono::ZERO, ACCEPTED);
+        let mut taken = |now| {
+            let all = (0..10_000).filter(|_| takes(&mut allowance, now, &[Latest::KIND, 0]));
+            all.count() as f32
+        };
+        assert_eq!(taken(Mono::ZERO), ACCEPTED.burst);
+        assert_eq!(taken(Duration::from_millis(500)), ACCEPTED.per_second / 2.0);
+    }
+}

@@ -1,0 +1,25 @@
+//! Any bytes behind the kind of LATEST are a datagram or are refused, never a panic. A datagram is small, has only messages with
+//! a key, and is written as it was read.
+
+#![no_main]
+
+use easypeers_proto::wire::frame::{Addition, Latest};
+use easypeers_proto::wire::item::{Item, ItemKind};
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|bytes: &[u8]| {
+    let bytes = [&[Latest::KIND], bytes].concat();
+    let Ok(Some(frame)) = Addition::decode(&bytes) else {
+        return;
+    };
+    assert!(Some(bytes.len()) <= Addition::max_len(Latest::KIND));
+    if let Addition::Latest(Latest::ToAll(items) | Latest::ToOne(items)) = &frame {
+        for item in Item::decode_all(items) {
+            assert!(item.is_ok_and(|it| it.kind == ItemKind::Message && it.id != 0));
+        }
+    }
+    let mut written = Vec::new();
+    frame.encode(&mut written);
+    // Unknown flags are not kept.
+    assert_eq!(written[2..], bytes[2..]);
+});
