@@ -21,7 +21,7 @@
 //!
 //! Inside: `api` is the handle, `driver` the task behind it, `event_queue` what goes from one to the other,
 //! `model` the types of both, `files` the transfers. Below are
-//! [`link`] (WebRTC), [`tracker`] (signalling) and `rt` (tasks and clocks of the platform). The
+//! [`link`] (WebRTC), [`tracker`] (signalling), `socket` (connections to servers) and `rt` (tasks and clocks of the platform). The
 //! protocol itself is in `easypeers-core`.
 
 #![deny(missing_docs)]
@@ -37,7 +37,10 @@ mod files;
 mod keep;
 pub mod link;
 mod model;
+#[cfg(not(target_family = "wasm"))]
+mod open_files;
 mod rt;
+mod socket;
 mod text;
 pub mod tracker;
 #[cfg(all(target_family = "wasm", feature = "javascript"))]
@@ -65,6 +68,6 @@ pub use model::{
     DEFAULT_TRACKER, Data, Event, IceServers, JoinError, Limits, MAX_MAX_PEERS, MAX_MESSAGE,
     MAX_REQUESTS, MIN_MAX_PEERS, Member, Message, Options, Payload, PeerInfo, REQUEST_TIMEOUT,
     Receipt, Received, Request, RequestError, SendError, SendOptions, State, Stats, Status, Target,
-    TrackerInfo, Value,
+    Token, TrackerInfo, Value,
 };
 pub use text::visible;

@@ -33,6 +33,8 @@ pub(super) struct Entering {
     pub(super) due: Option<Mono>,
     alone_since: Option<Mono>,
     linked_since: Option<Mono>,
+    /// For a member that has been in: what it waits in place of [`NOBODY_IS_IN`].
+    patience: Option<Duration>,
 }
 
 impl Members {
@@ -46,7 +48,7 @@ impl Members {
             || (self.links.values().all(|it| it.fetched.is_some())
                 && census.others <= Some(self.list.digest.count as usize));
         let patience = if is_covered {
-            NOBODY_IS_IN
+            self.entering.patience.unwrap_or(NOBODY_IS_IN)
         } else {
             SOME_ARE_MISSING
         };
@@ -64,11 +66,34 @@ impl Members {
         let due = [alone.map(|it| it + grace), linked.map(|it| it + patience)];
         let due = due.into_iter().flatten().min();
         if has_list || due.is_some_and(|due| due <= now.mono) {
-            return self.come_in(now);
+            return self.rank_last(now);
         }
         let is_unasked = self.links.values().any(|it| it.is_unasked());
         let ask = is_unasked.then_some(self.next_index);
         self.entering.due = due.into_iter().chain(ask).min();
+    }
+
+    /// This peer gives up its rank, and has to enter again.
+    pub(crate) fn go_out(&mut self, patience: Option<Duration>) {
+        let was_in = self.entering.is_in;
+        self.entering = Entering {
+            patience,
+            ..Entering::default()
+        };
+        for link in self.links.values_mut() {
+            (link.fetched, link.roster) = (None, None);
+            (link.is_awaited, link.has_answered) = (false, false);
+        }
+        if was_in {
+            let outdated = self.outdated.take().unwrap_or(0);
+            self.sign(outdated, true);
+        }
+    }
+
+    /// Takes all members but the neighbours off the list.
+    pub(crate) fn forget_others(&mut self, now: Mono) {
+        let is_neighbor = |peer| self.links.values().any(|it| it.peer == peer);
+        (self.list).sweep(now, Some(Mono::MAX), is_neighbor, &mut self.out);
     }
 
     /// Asks one neighbour after the other. Returns whether the list is complete.
@@ -101,13 +126,15 @@ impl Members {
         false
     }
 
-    fn come_in(&mut self, now: Now) {
+    /// This peer is in, after all members that it knows.
+    pub(crate) fn rank_last(&mut self, now: Now) {
+        let own = self.entering.is_in.then(|| self.own.incarnation());
         self.entering = Entering {
             is_in: true,
             ..Entering::default()
         };
         let known = self.list().map(|it| it.incarnation()).max();
-        let highest = known.max(self.outdated.take()).unwrap_or(0);
+        let highest = known.max(own).max(self.outdated.take()).unwrap_or(0);
         self.sign(rank::after(highest, now.wall_ms), true);
         // Later newcomers rank after this record, so it does not wait for a batch.
         self.flush();

@@ -14,7 +14,7 @@ use crate::count::add;
 use crate::latest::Near;
 use crate::message::Class;
 use crate::neighbors::Penalty;
-use crate::time::Now;
+use crate::time::{Mono, Now};
 use crate::topology;
 
 /// What the mesh wants done or known: an [`Output`], or something that has to do with additions.
@@ -72,6 +72,11 @@ impl Mesh {
     /// Takes an addition that came along a link. Follow with [`poll_effect`](Self::poll_effect).
     pub fn handle_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
         self.turn(now, false, |mesh| mesh.on_addition(now, link, frame));
+    }
+
+    /// This peer has slept until now, which says nothing about its timers from here on.
+    pub(crate) const fn forget_lateness(&mut self, now: Mono) {
+        self.neighbors.forget_lateness(now);
     }
 
     /// The next thing to be done or known.

@@ -58,6 +58,11 @@ impl Mesh {
         self.neighbors.view()
     }
 
+    /// The links along which nothing has come since this time.
+    pub(crate) fn silent_links(&self, since: Mono) -> Vec<LinkId> {
+        self.neighbors.silent(since)
+    }
+
     /// The links that are up, with the peers at their other ends.
     pub(crate) fn up_links(&self) -> impl Iterator<Item = (LinkId, PeerId)> {
         self.neighbors.up_links().map(|(id, link)| (id, link.peer))

@@ -128,9 +128,28 @@ impl Neighbors {
         u32::try_from(self.lateness(now).as_millis()).unwrap_or(u32::MAX)
     }
 
+    pub(crate) const fn forget_lateness(&mut self, now: Mono) {
+        self.late = (Duration::ZERO, now);
+    }
+
+    /// The links along which nothing has come since this time.
+    pub(crate) fn silent(&self, since: Mono) -> Vec<LinkId> {
+        let links = self
+            .links
+            .iter()
+            .filter(|(_, it)| !it.is_v1() || since == Mono::MAX);
+        let silent = links.filter(|(_, it)| Mono::from(it.last_heard) < since);
+        silent.map(|(id, _)| *id).collect()
+    }
+
     /// Notes that a timer was due at `due` and fires only now.
     pub(crate) fn note_lateness(&mut self, now: Mono, due: Mono) {
-        let late = now.saturating_sub(due);
+        // What was due during a sleep is not late.
+        let late = now.saturating_sub(if self.late.0.is_zero() {
+            due.max(self.late.1)
+        } else {
+            due
+        });
         if late > Duration::ZERO && late > self.lateness(now) {
             self.late = (late, now);
         }

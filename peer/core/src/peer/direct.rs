@@ -19,7 +19,7 @@ use crate::time::Now;
 impl Peer {
     /// Sends a plain message to one member.
     pub fn send_to(&mut self, now: Now, to: PeerId, (content, bytes): Data, call: Call) {
-        self.now = now;
+        self.set_time(now);
         let accepted = self.directs.send(now.mono, to, content, bytes);
         self.wait_for(accepted, Waiter::Caller(call));
     }
@@ -34,7 +34,7 @@ impl Peer {
         latest: Option<String>,
         call: Call,
     ) {
-        self.now = now;
+        self.set_time(now);
         let Some(key) = latest else {
             return self.send_item(to, message, Waiter::Caller(call));
         };
@@ -56,20 +56,23 @@ impl Peer {
         timeout: Duration,
         call: Call,
     ) {
-        self.now = now;
+        self.set_time(now);
         let added = match self.members.is_gone(to) {
             true => Err(Failure::Left),
             false => (self.requests).add((to, id, message.stream), now.mono + timeout, call),
         };
         match added {
-            Ok(()) => self.send_item(to, message, Waiter::Request(id)),
+            Ok(()) => {
+                let message = self.after_writes(to, message);
+                self.send_item(to, message, Waiter::Request(id));
+            }
             Err(failure) => self.out.push_back(Output::Answer(call, Err(failure))),
         }
     }
 
     /// Nobody waits for the answer to our request any more.
     pub fn cancel(&mut self, now: Now, id: u64) {
-        self.now = now;
+        self.set_time(now);
         if let Some((to, cancel)) = self.requests.cancel(id, &mut self.out) {
             self.send_item(to, cancel, Waiter::Nobody);
         }
@@ -77,10 +80,11 @@ impl Peer {
 
     /// The handler of an [`Output::Request`] has ended, with an answer unless its time was up.
     pub fn respond(&mut self, now: Now, (to, id): (PeerId, u64), answer: Option<Encoded>) {
-        self.now = now;
+        self.set_time(now);
         if self.requests.on_handled(to, id)
             && let Some(answer) = answer
         {
+            let answer = self.after_writes(to, answer);
             self.send_item(to, answer, Waiter::Nobody);
         }
     }

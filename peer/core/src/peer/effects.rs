@@ -28,6 +28,9 @@ impl Peer {
                 }
             }
             Effect::Members(from, frame) => {
+                if let Addition::Roster(roster) = frame {
+                    self.on_roster(from.peer, roster);
+                }
                 let (signer, topic) = (&self.signer, &self.topic);
                 let verify = |record: &_| signer.crypto().verify(record, topic);
                 self.members.on_frame(self.now.mono, from, frame, verify);

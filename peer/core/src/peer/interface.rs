@@ -26,6 +26,8 @@ pub struct Settings<'a> {
     pub name: &'a str,
     pub profile: &'a str,
     pub documents: SharedDocuments,
+    /// What [`Documents::move_to`](super::Documents::move_to) has returned for this swarm, or 0 for the first.
+    pub generation: u64,
     pub crypto: Box<dyn Crypto>,
     /// Secret and random: it gives the keys of sealed messages.
     pub seed: [u8; 32],
@@ -72,6 +74,25 @@ pub trait Surroundings {
     /// Whether timers may fire much too late, as in a hidden page.
     fn is_throttled(&self) -> bool {
         false
+    }
+}
+
+/// What the trackers say, all together.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Count {
+    /// The most other members that any of them has counted since the last [`Output::AskTrackers`].
+    pub others: Option<usize>,
+    /// Each has answered or failed since then.
+    pub is_complete: bool,
+    /// One of them has just started.
+    pub is_starting: bool,
+    /// The application has switched them off.
+    pub is_off: bool,
+}
+
+impl Count {
+    pub(super) const fn is_lost(self) -> bool {
+        self.is_complete && self.others.is_none()
     }
 }
 
@@ -206,6 +227,10 @@ pub enum Output {
     /// The peer has let go of a link.
     Close(LinkId, Option<Goodbye>),
     Signal(signal::Output),
+    /// What the trackers have said is out of date: announce at once. After a long sleep their connections are dead too.
+    AskTrackers {
+        reconnects: bool,
+    },
     /// Make [`Pieces`](super::Pieces) of this, which takes long, and hand them to [`Peer::on_pieces`](super::Peer::on_pieces).
     Cut(Data),
 

@@ -23,7 +23,7 @@ impl Peer {
 
     /// [`Surroundings::allows`] has other answers.
     pub fn check_members(&mut self, now: Now, around: &dyn Surroundings) {
-        self.now = now;
+        self.set_time(now);
         self.room.look_again();
         for record in self.members.list().cloned().collect::<Vec<_>>() {
             self.show(record, around);

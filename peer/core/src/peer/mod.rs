@@ -9,7 +9,7 @@
 //! - `sender`, `signer`: our broadcasts. `direct`, `callers`: our direct messages, and who waits for their receipts.
 //! - `latest`: values of channels of which only the newest counts.
 //! - `items`, `early`, `requests`: members, and what arrives for channels and handlers.
-//! - `room`, `documents`: the host and the shared states.
+//! - `life`: catching up and being current. `room`, `documents`: the host and the shared states. `keep`: documents in a store.
 
 mod callers;
 mod direct;
@@ -18,7 +18,9 @@ mod early;
 mod effects;
 mod interface;
 mod items;
+pub mod keep;
 mod latest;
+mod life;
 mod pacer;
 mod requests;
 mod room;
@@ -35,22 +37,23 @@ use easypeers_proto::wire::frame::Addition;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
 use self::callers::Callers;
-pub use self::documents::{Documents, SharedDocuments};
+pub use self::documents::{Documents, SharedDocuments, Standing};
 use self::early::Early;
 pub use self::interface::{
-    Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Settings, Surroundings,
-    Turn,
+    Answer, Body, Call, Count, Data, Encoded, Failure, Origin, Outgoing, Output, Settings,
+    Surroundings, Turn,
 };
 use self::pacer::Pacer;
 use self::requests::Requests;
 pub use self::requests::{MAX_REQUESTS, Refusal};
+pub use self::room::NoResignation;
 use self::room::Room;
 pub use self::sender::{CHANNEL, Pieces};
 use self::sender::{Event, Sender};
 pub use self::signer::{Crypto, Ed25519, Signer};
 use crate::direct::Directs;
 use crate::latest::{Seen, Value, Values};
-use crate::members::{Census, Members};
+use crate::members::Members;
 use crate::mesh::{Delivered, Input, LinkId, Mesh};
 use crate::signal::{self, Signal};
 use crate::time::{Mono, Now};
@@ -78,7 +81,6 @@ pub struct Peer {
     signal: Signal,
     directs: Directs,
     members: Members,
-    census: Census,
     signer: Signer,
     sender: Sender,
     callers: Callers,
@@ -127,7 +129,6 @@ impl Peer {
             }),
             directs: Directs::new(Arc::clone(&identity), epoch, settings.seed),
             members: Members::new(now, Arc::clone(&identity), topic, name, profile),
-            census: Census::default(),
             signer: Signer::new(identity, epoch, settings.crypto),
             sender: Sender::default(),
             callers: Callers::default(),
@@ -135,7 +136,7 @@ impl Peer {
             seen: Seen::default(),
             requests: Requests::default(),
             early: Early::default(),
-            room: Room::new(settings.documents),
+            room: Room::new(settings.documents, settings.generation),
             pacer: Pacer::default(),
             hidden: Vec::new(),
             is_sending: false,
@@ -156,12 +157,12 @@ impl Peer {
 
     /// Takes a checked frame, news of a link, or a setting.
     pub fn handle(&mut self, now: Now, input: Input) {
-        self.now = now;
+        self.set_time(now);
         self.mesh.handle(now, input);
     }
 
     pub fn handle_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
-        self.now = now;
+        self.set_time(now);
         self.mesh.handle_addition(now, link, frame);
     }
 
@@ -187,7 +188,7 @@ impl Peer {
 
     /// Takes news of an offer, an answer or an attempt to connect.
     pub fn handle_signal(&mut self, now: Now, input: signal::Input, around: &dyn Surroundings) {
-        self.now = now;
+        self.set_time(now);
         // A link to a peer of Easypeers 1 is reason enough to refuse it another one. It is no reason to
         // refuse the member whose address that peer may claim.
         let is_from_v1 = match &input {
@@ -227,11 +228,6 @@ impl Peer {
         self.handle_signal(now, signal::Input::SwarmSize { tracker, size }, around);
     }
 
-    /// What all trackers together say now.
-    pub const fn set_census(&mut self, others: Option<usize>, is_complete: bool) {
-        (self.census.others, self.census.is_complete) = (others, is_complete);
-    }
-
     /// Queues a broadcast: a plain one, or with a stream an item of a channel. If one with the same key for `latest` still waits,
     /// the new one takes its place.
     pub fn broadcast(
@@ -242,7 +238,7 @@ impl Peer {
         latest: Option<String>,
         call: Call,
     ) {
-        self.now = now;
+        self.set_time(now);
         let latest = match (stream, latest) {
             (Some(stream), Some(key)) => {
                 let value = Value {
@@ -263,7 +259,7 @@ impl Peer {
 
     /// Answers once a neighbour has all broadcasts and writes so far, or none of them makes progress.
     pub fn flush(&mut self, now: Now, call: Call) {
-        self.now = now;
+        self.set_time(now);
         self.broadcast_writes();
         self.flush_latest();
         self.sender.flush(call);
@@ -272,7 +268,7 @@ impl Peer {
 
     /// Takes what [`Output::Cut`] has asked for.
     pub fn on_pieces(&mut self, now: Now, pieces: Pieces) {
-        self.now = now;
+        self.set_time(now);
         self.sender.on_pieces(now, pieces, &mut self.signer);
     }
 
@@ -298,7 +294,7 @@ impl Peer {
 
     /// Ends a turn: runs the timers, and sends what has gathered.
     pub fn advance(&mut self, now: Now, around: &dyn Surroundings) {
-        self.now = now;
+        self.set_time(now);
         if (self.signal.poll_timeout()).is_some_and(|due| due <= now.mono) {
             self.handle_signal(now, signal::Input::Timeout, around);
         }
@@ -357,6 +353,7 @@ impl Peer {
                     out.extend(is_held.then_some(Output::Release(link)));
                     is_held
                 });
+                self.rest(around);
                 Step::Done
             }
         }
@@ -369,7 +366,7 @@ impl Peer {
             let room = mesh.up_links().map(|(link, _)| around.has_room(link, size));
             room.reduce(|some, other| some || other)
         };
-        let is_alone = self.census.others == Some(0) && self.members.list().next().is_none();
+        let is_alone = self.room.is_empty() && self.members.list().next().is_none();
         (self.sender).next(self.now, mesh, has_room, is_alone, &mut self.signer)
     }
 
@@ -389,6 +386,12 @@ impl Peer {
     /// When the next turn is due, if nothing else happens before.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Mono> {
+        let room = self.room.deadline();
+        self.others_deadline().into_iter().chain(room).min()
+    }
+
+    /// The deadline of all parts but the room.
+    fn others_deadline(&self) -> Option<Mono> {
         let deadlines = [
             self.mesh.poll_timeout(),
             self.signal.poll_timeout(),
@@ -397,7 +400,6 @@ impl Peer {
             self.values.poll_timeout(),
             self.requests.deadline(),
             self.early.deadline(),
-            self.room.deadline(),
             self.sender.deadline(),
             self.pacer.deadline(),
         ];
@@ -406,7 +408,7 @@ impl Peer {
 
     /// The first step of leaving: the last writes go out, and items that wait are delivered. Turns may follow.
     pub fn finish(&mut self, now: Now, around: &dyn Surroundings) {
-        self.now = now;
+        self.set_time(now);
         self.broadcast_writes();
         self.flush_latest();
         self.release_early(Mono::MAX, around);
@@ -415,7 +417,7 @@ impl Peer {
 
     /// The second step: delivers what has waited for its order, and acknowledges it. Returns what the application has had.
     pub fn deliver_rest(&mut self, now: Now) -> Delivered {
-        self.now = now;
+        self.set_time(now);
         self.directs.leave();
         self.mesh.release_held(now);
         self.mesh.delivered()

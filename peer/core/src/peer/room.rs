@@ -1,4 +1,5 @@
-//! Being in, the host and the shared states: runs their cores, and shows the results to the application.
+//! Being in, the host and the shared states: runs their cores as the [`Life`] of the membership says, and shows the results to the
+//! application.
 
 use std::time::Duration;
 
@@ -8,36 +9,64 @@ use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::frame::Roster;
 use easypeers_proto::wire::item::Item;
 
-use super::{CHANNEL, Call, Origin, Output, Peer, SharedDocuments, Surroundings};
-use crate::direct::Ticket;
+use super::life::{Facts, Life, Need, Progress};
+use super::{CHANNEL, Call, Count, Encoded, Origin, Output, Peer, SharedDocuments, Surroundings};
+use crate::direct::{MAX_MESSAGE, Ticket};
+use crate::members::{Census, rank};
+use crate::mesh::Input;
+use crate::signal;
 use crate::state::{Around, Exchange};
-use crate::time::Mono;
+use crate::time::{Mono, Now};
 
 /// Shortest time between two broadcasts of writes. It leaves more than half of a peer's rate to the application.
 const PACE: Duration = Duration::from_millis(33);
 
+/// For this long at least, and twice that at most, a broadcast of writes counts as under way.
+const UNDER_WAY: Duration = Duration::from_secs(1);
+
 /// The call of every broadcast of writes.
 pub(super) const WRITES: Call = Call(u64::MAX);
+
+/// Why a peer cannot resign.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NoResignation {
+    NotHost,
+    Alone,
+}
 
 #[derive(Debug)]
 pub(super) struct Room {
     documents: SharedDocuments,
+    generation: u64,
+    life: Life,
+    count: Count,
+    has_been_in: bool,
     exchange: Exchange,
     host: Option<PeerId>,
-    /// The list for which the host was worked out.
-    host_for: Option<Roster>,
+    /// The list for which the host was worked out, and whether this peer was in and could be the host.
+    host_for: Option<(Roster, bool, bool)>,
     /// Direct messages of the exchange. `close` does not wait for them.
     tickets: Vec<(Ticket, PeerId)>,
     /// Broadcasts of writes that are not sent yet. Meanwhile, newer writes to a key replace older ones.
     broadcasts: usize,
     next_broadcast: Mono,
     has_writes: bool,
+    has_documents: bool,
+    /// Own writes after the first version may be under way. The second takes its place at that time.
+    under_way: (u64, u64, Mono),
+    /// Receivers and streams that have had the writes up to a later version.
+    ahead: Vec<((PeerId, u32), u64)>,
 }
 
 impl Room {
-    pub(super) fn new(documents: SharedDocuments) -> Self {
+    pub(super) fn new(documents: SharedDocuments, generation: u64) -> Self {
+        documents.lock().join(generation);
         Self {
             documents,
+            generation,
+            life: Life::default(),
+            count: Count::default(),
+            has_been_in: false,
             exchange: Exchange::default(),
             host: None,
             host_for: None,
@@ -45,12 +74,25 @@ impl Room {
             broadcasts: 0,
             next_broadcast: Mono::ZERO,
             has_writes: false,
+            has_documents: false,
+            under_way: (0, 0, Mono::ZERO),
+            ahead: Vec::new(),
         }
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
         let writes = (self.has_writes && self.broadcasts == 0).then_some(self.next_broadcast);
-        writes.into_iter().chain(self.exchange.poll_timeout()).min()
+        let deadlines = [
+            writes,
+            self.exchange.poll_timeout(),
+            self.life.poll_timeout(),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    /// Whether the trackers say that nobody else is there.
+    pub(super) fn is_empty(&self) -> bool {
+        self.count.others == Some(0)
     }
 
     /// Somebody was blocked or unblocked.
@@ -74,34 +116,182 @@ impl Room {
 }
 
 impl Peer {
-    /// The member that has been in longest. `None` until this peer is in.
+    /// The member that has been in longest. `None` until this peer is in, and while it has to catch up before it is the host.
     #[must_use]
     pub const fn host(&self) -> Option<PeerId> {
         self.room.host
     }
 
+    /// Whether a tracker that restarts should hear of this peer soon. It would tell newcomers that the room is empty.
+    #[must_use]
+    pub fn speaks_for_room(&self) -> bool {
+        self.room.has_documents && self.host().is_none_or(|it| it == self.me)
+    }
+
+    /// What all trackers together say now.
+    pub fn set_count(&mut self, count: Count) {
+        let was_lost = std::mem::replace(&mut self.room.count, count).is_lost();
+        if was_lost && count.others.is_some() {
+            // The store may have been restored meanwhile.
+            (self.room.documents.lock().keepers()).for_each(|it| it.attempt(true));
+            self.out.push_back(Output::Documents);
+        }
+    }
+
+    /// This peer goes to the end of the line, so the next member becomes the host.
+    ///
+    /// # Errors
+    /// [`NoResignation`], and nothing has changed.
+    pub fn resign(&mut self, now: Now) -> Result<(), NoResignation> {
+        self.set_time(now);
+        if self.host() != Some(self.me) {
+            return Err(NoResignation::NotHost);
+        }
+        self.ranks().next().ok_or(NoResignation::Alone)?;
+        self.members.rank_last(now);
+        self.find_host();
+        Ok(())
+    }
+
+    /// Every input brings the time, which may show that this peer has slept.
+    pub(super) fn set_time(&mut self, now: Now) {
+        self.now = now;
+        let Some(is_long) = self.room.life.wake(now) else {
+            return;
+        };
+        if is_long {
+            self.mesh.forget_lateness(now.mono);
+            self.close_links(Mono::MAX);
+            self.members.advance(now.mono, &[]);
+            self.members.forget_others(now.mono);
+            (self.signal).handle(now.mono, signal::Input::OffersOutdated, |_| false);
+        }
+        self.ask_trackers(is_long);
+        self.catch_up(true);
+    }
+
+    fn close_links(&mut self, silent_since: Mono) {
+        for link in self.mesh.silent_links(silent_since) {
+            self.out.push_back(Output::Close(link, None));
+            self.tell_mesh(Input::LinkClosed(link));
+        }
+    }
+
+    fn ask_trackers(&mut self, reconnects: bool) {
+        self.room.count = Count {
+            is_off: self.room.count.is_off,
+            ..Count::default()
+        };
+        self.out.push_back(Output::AskTrackers { reconnects });
+    }
+
+    fn catch_up(&mut self, has_slept: bool) {
+        let room = &mut self.room;
+        let patience = (room.life).catch_up(self.now.mono, room.host == Some(self.me), has_slept);
+        self.members.go_out(room.has_been_in.then_some(patience));
+        room.exchange.catch_up();
+        let mut documents = room.documents.lock();
+        if documents.is_for(room.generation) {
+            documents.catch_up();
+            documents.standing.is_behind = room.life.is_behind(None);
+            documents.standing.is_host = false;
+        }
+        drop(documents);
+        self.find_host();
+        self.out.push_back(Output::Documents);
+    }
+
+    /// A neighbour has sent the digest of its list.
+    pub(super) fn on_roster(&mut self, from: PeerId, roster: Roster) {
+        let is_in = (self.members.get(from)).is_some_and(|it| rank::of(it).is_some());
+        if self.room.life.meet(is_in && roster.count > 1) {
+            self.catch_up(false);
+        }
+    }
+
+    /// The other members, as far as the trackers tell. With trackers switched off, only the list does.
+    fn others(&self) -> Option<usize> {
+        match self.room.count.is_off && self.room.has_been_in {
+            true => Some(self.members.list().take(1).count()),
+            false => self.room.count.others,
+        }
+    }
+
     pub(super) fn enter(&mut self) {
-        if !self.members.is_in() {
-            self.census.is_linked = self.mesh.neighbors().next().is_some();
-            self.members.enter(self.now, self.census);
+        let now = self.now.mono;
+        let facts = |peer: &Self| Facts {
+            is_linked: peer.mesh.up_links().next().is_some(),
+            is_in: peer.members.is_in(),
+            has_members: peer.members.list().next().is_some(),
+            others: peer.others(),
+        };
+        loop {
+            let facts = facts(self);
+            match self.room.life.watch(now, facts) {
+                Some(Need::Count) => self.ask_trackers(false),
+                Some(Need::CatchUp) => self.catch_up(false),
+                Some(Need::Forget) => self.members.forget_others(now),
+                Some(Need::CloseSilent(since)) => self.close_links(since),
+                None => break,
+            }
+        }
+        let (facts, count) = (facts(self), self.room.count);
+        if facts.is_in {
+            return;
+        }
+        let mut census = Census {
+            // The members that it had before its restart are still on their way back.
+            others: (facts.others).filter(|it| *it > 0 || !count.is_starting),
+            is_complete: count.is_complete || count.is_off,
+            is_linked: facts.is_linked,
+        };
+        if self.room.life.gives_up(now, facts.others) {
+            (census.others, census.is_complete) = (Some(0), true);
+        }
+        self.members.enter(self.now, census);
+        self.room.has_been_in |= self.members.is_in();
+        if self.members.is_in() && !facts.is_linked {
+            self.members.forget_others(now);
         }
     }
 
     /// Call it after the member list has had its turn.
     pub(super) fn advance_room(&mut self, around: &dyn Surroundings) {
-        let list = Some(self.members.digest());
+        self.release_early(self.now.mono, around);
+        self.advance_exchange();
+        let list = Some((
+            self.members.digest(),
+            self.members.is_in(),
+            self.room.life.may_host(),
+        ));
         if std::mem::replace(&mut self.room.host_for, list) != list {
             self.find_host();
         }
-        self.release_early(self.now.mono, around);
-        self.advance_exchange();
+        self.show_standing();
+    }
+
+    /// The ranks of the other members that are in and allowed.
+    fn ranks(&self) -> impl Iterator<Item = rank::Rank> {
+        let ranks = self.members.list().filter_map(|it| rank::of(it));
+        ranks.filter(|it| !self.hidden.contains(&it.1))
     }
 
     /// Works the host out again.
     pub(super) fn find_host(&mut self) {
-        let first = self.members.host(|it| !self.hidden.contains(&it));
-        // In compatibility mode, this peer may go by another address than that of its record.
-        let host = first.map(|it| self.members.get(it).map_or(self.me, |_| it));
+        let own = self.members.rank();
+        let earlier = || self.ranks().filter(|it| own.is_none_or(|own| *it < own));
+        let host = match earlier().min() {
+            Some((_, first)) => self.room.has_been_in.then_some(first),
+            None => (own.is_some() && self.room.life.may_host()).then_some(self.me),
+        };
+        let (mut documents, mut has_changed) = (self.room.documents.lock(), false);
+        if self.room.has_documents && documents.is_for(self.room.generation) {
+            let earlier: Vec<_> = earlier().map(|it| it.1).collect();
+            has_changed = documents.earlier != earlier;
+            documents.earlier = earlier;
+        }
+        drop(documents);
+        self.out.extend(has_changed.then_some(Output::Documents));
         if std::mem::replace(&mut self.room.host, host) != host {
             self.out.push_back(Output::Host);
         }
@@ -114,15 +304,38 @@ impl Peer {
         if documents.is_open {
             room.exchange.activate();
         }
+        if std::mem::replace(&mut room.has_documents, documents.is_used) != documents.is_used {
+            room.host_for = None;
+        }
+        let is_ours = documents.is_for(room.generation);
+        let is_store_empty = is_ours && std::mem::take(&mut documents.is_store_empty);
+        if is_store_empty && room.life.is_current() {
+            room.life.compare_again();
+            room.exchange.catch_up();
+        }
+        let mut progress = Progress {
+            is_in: self.members.is_in(),
+            is_compared: None,
+            is_reading: is_ours && documents.keepers().any(|it| it.is_awaited),
+            has_listened: (documents.listened).is_none_or(|it| it >= documents.standing.serial),
+        };
+        let tables = documents.tables_of(room.generation);
         let around = Around {
             members: &self.members,
             neighbors: &self.mesh.member_neighbors(),
             allows: &|it| !self.hidden.contains(&it),
         };
-        room.exchange.advance(now, &documents.tables, around);
-        room.has_writes = room.exchange.has_writes(&documents.tables);
-        if room.exchange.is_loaded() && !std::mem::replace(&mut documents.is_loaded, true) {
-            self.out.push_back(Output::Documents);
+        room.exchange.hold(!room.life.is_serving(now));
+        room.exchange.advance(now, tables, around);
+        progress.is_compared = room.exchange.progress();
+        if room.life.advance(now, progress) {
+            room.exchange.give_up();
+        }
+        room.has_writes = room.exchange.has_writes(tables);
+        if now >= room.under_way.2 {
+            let old = room.under_way.1;
+            room.under_way = (old, tables.version(), now + UNDER_WAY);
+            room.ahead.retain(|(_, had)| *had > old);
         }
         drop(documents);
         while let Some(message) = room.exchange.poll_output() {
@@ -135,12 +348,47 @@ impl Peer {
         if room.has_writes && room.broadcasts == 0 && now >= room.next_broadcast {
             self.broadcast_writes();
         }
+        if is_store_empty && self.room.count.is_lost() {
+            // The store answers, so the tracker may be back too.
+            self.ask_trackers(false);
+        }
+    }
+
+    fn show_standing(&mut self) {
+        let (now, room) = (self.now.mono, &self.room);
+        let mut documents = room.documents.lock();
+        if !documents.is_for(room.generation) || documents.is_store_empty {
+            return;
+        }
+        let old = documents.standing;
+        let new = &mut documents.standing;
+        new.is_in = self.members.is_in();
+        new.is_current = room.life.is_current();
+        new.has_loaded |= new.is_current;
+        new.serial = (old.serial).saturating_add((new.is_current && !old.is_current).into());
+        new.is_linked = self.mesh.up_links().next().is_some();
+        new.is_stranded = room.life.is_stranded(now);
+        new.lacks_tracker = room.count.is_lost();
+        new.is_host = room.host == Some(self.me);
+        new.is_behind = room.life.is_behind(room.count.others);
+        if *new != old {
+            documents.note_loaded();
+            self.out.push_back(Output::Documents);
+        }
+    }
+
+    /// A turn ends.
+    pub(super) fn rest(&mut self, around: &dyn Surroundings) {
+        let (due, room) = (self.others_deadline(), &mut self.room);
+        let is_hidden = around.is_throttled();
+        (room.life).rest(self.now, due, room.has_documents, is_hidden);
+        room.documents.lock().awake_until_ms = room.life.awake_until_ms();
     }
 
     /// Sends this peer's writes without further delay.
     pub(super) fn broadcast_writes(&mut self) {
         let (now, room) = (self.now.mono, &mut self.room);
-        let items = room.exchange.take_writes(&room.documents.lock().tables);
+        let items = (room.exchange).take_writes(room.documents.lock().tables_of(room.generation));
         room.has_writes = false;
         if items.is_empty() {
             return;
@@ -154,12 +402,42 @@ impl Peer {
         self.is_sending = true;
     }
 
+    /// Puts this peer's writes that may still be under way before a request or its answer, so the receiver reads them first.
+    pub(super) fn after_writes(&mut self, to: PeerId, message: Encoded) -> Encoded {
+        let (room, key) = (&mut self.room, (to, message.stream));
+        // A member that is never in runs a release without states.
+        if !room.has_documents || self.members.get(to).is_none_or(|it| rank::of(it).is_none()) {
+            return message;
+        }
+        let had = room.ahead.iter().find(|(other, _)| *other == key);
+        let after = had.map_or(room.under_way.0, |(_, version)| *version);
+        let mut documents = room.documents.lock();
+        let tables = documents.tables_of(room.generation);
+        let mut items = Exchange::writes_after(tables, after);
+        if items.is_empty() || items.len().saturating_add(message.item.len()) > MAX_MESSAGE {
+            return message;
+        }
+        room.ahead.retain(|(other, _)| *other != key);
+        room.ahead.push((key, tables.version()));
+        items.extend_from_slice(&message.item);
+        Encoded {
+            stream: message.stream,
+            item: items.into(),
+        }
+    }
+
     pub(super) fn on_state_item(&mut self, origin: Origin, item: &Item<'_>) {
         let (room, from) = (&mut self.room, (origin.from, origin.is_direct));
-        let tables = &mut room.documents.lock().tables;
+        let mut documents = room.documents.lock();
+        let tables = documents.tables_of(room.generation);
+        let version = tables.version();
         if !room.exchange.on_item(self.now, from, item, tables) {
             self.out.push_back(Output::Rejected);
         }
-        self.out.push_back(Output::Documents);
+        if tables.version() != version && documents.is_for(room.generation) {
+            let kept = documents.keepers().find(|it| it.keeps_state(item.name));
+            kept.into_iter().for_each(|it| it.noticed());
+            self.out.push_back(Output::Documents);
+        }
     }
 }

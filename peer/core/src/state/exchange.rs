@@ -5,7 +5,8 @@
 //! a partner too. So partners connect all members, also across neighbours of an older release.
 //!
 //! A member asks one partner at a time, so it gets everything once. It is *loaded* after the answer of an earlier member, and
-//! answers only then itself.
+//! answers later ones only then. The earliest one is loaded at once, unless it returns to a room with a past: then it first asks
+//! its neighbours.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -27,6 +28,9 @@ const DIGEST: u64 = 1;
 const ASK: u64 = 2;
 const DONE: u64 = 3;
 
+/// The `id` of writes that come with a request or an answer. They are broadcast too.
+const ALSO_BROADCAST: u64 = 1;
+
 /// The `name` of a digest or question from a partner that is no neighbour. It wants our digests from now on.
 const FROM_AFAR: &str = "afar";
 
@@ -41,6 +45,9 @@ const LONGEST: Duration = Duration::from_secs(15);
 
 /// Time for an answer, before another partner is asked.
 const ANSWER: Duration = Duration::from_secs(30);
+
+/// Time for all neighbours of the earliest member to answer. Those of older releases do not.
+const POLL: Duration = Duration::from_secs(2);
 
 /// Pause after a message to a partner has failed.
 const RETRY: Duration = Duration::from_secs(1);
@@ -80,6 +87,8 @@ struct Partner {
     is_guest: bool,
     /// Our digest as it knows it.
     told: Option<u64>,
+    /// It has answered since we began to catch up.
+    has_answered: bool,
     /// Its digest, until we have compared it.
     theirs: Option<u64>,
     /// The fingerprints of its question, until we have answered.
@@ -94,6 +103,15 @@ pub struct Exchange {
     /// Somebody uses states. Until then nothing is sent.
     is_active: bool,
     is_loaded: bool,
+    /// No member that we deal with came before us.
+    is_first: bool,
+    /// We catch up for the second time or later, and as the first we poll our neighbours until this time.
+    is_returning: bool,
+    poll_end: Option<Mono>,
+    /// Our own rank.
+    own: Option<Rank>,
+    /// Our answers and digests wait, although we are loaded.
+    is_held: bool,
     partners: Map<PeerId, Partner>,
     /// The list and the links for which the partners were chosen.
     chosen_for: Option<(Roster, u64)>,
@@ -127,6 +145,34 @@ impl Exchange {
         self.is_loaded
     }
 
+    /// Whether it is loaded. `None` while nobody uses states.
+    pub(crate) fn progress(&self) -> Option<bool> {
+        self.is_active.then_some(self.is_loaded)
+    }
+
+    /// The tables may be out of date, so it loads again.
+    pub(crate) fn catch_up(&mut self) {
+        (self.is_loaded, self.is_returning, self.poll_end) = (false, true, None);
+        (self.asked, self.chosen_for, self.pause, self.tell) = (None, None, None, None);
+        for partner in self.partners.values_mut() {
+            (partner.has_answered, partner.told) = (false, None);
+        }
+    }
+
+    /// No partner has answered for too long.
+    pub(crate) const fn give_up(&mut self) {
+        self.is_loaded = true;
+    }
+
+    pub(crate) const fn hold(&mut self, is_held: bool) {
+        self.is_held = is_held;
+    }
+
+    /// The items with own writes after a version, to go with another item.
+    pub(crate) fn writes_after(tables: &Tables, after: u64) -> Vec<u8> {
+        items_of(&mut tables.own_writes(after), ALSO_BROADCAST)
+    }
+
     /// [`Around::allows`] has other answers.
     pub const fn choose_again(&mut self) {
         self.chosen_for = None;
@@ -141,7 +187,7 @@ impl Exchange {
     /// The items of a broadcast, with the newest own write to each key since the last one. May be empty.
     pub fn take_writes(&mut self, tables: &Tables) -> Vec<u8> {
         let after = std::mem::replace(&mut self.published, tables.version());
-        items_of(&mut tables.own_writes(after))
+        items_of(&mut tables.own_writes(after), 0)
     }
 
     /// An item of the kind `State` has arrived. Returns whether all of it was valid.
@@ -155,12 +201,16 @@ impl Exchange {
         self.is_active = true;
         match item.number {
             WRITES => {
-                self.was_repaired |= is_direct;
+                self.was_repaired |= is_direct && item.id != ALSO_BROADCAST;
                 return tables.merge(item.name, item.body, now.wall_ms) == Ok(0);
             }
             _ if !is_direct => return false,
             DONE if self.asked.is_some_and(|(asked, _)| asked == from) => {
-                (self.asked, self.is_loaded) = (None, true);
+                self.asked = None;
+                if let Some(partner) = self.partners.get_mut(&from) {
+                    partner.has_answered = true;
+                    self.is_loaded |= partner.rank.is_some() && partner.rank < self.own;
+                }
             }
             DIGEST | ASK => {
                 if self.partners.len() >= MAX_PARTNERS && !self.partners.contains_key(&from) {
@@ -213,16 +263,29 @@ impl Exchange {
                 partner.theirs.get_or_insert_with(|| !tables.digest());
             }
         }
+        if self.own.replace(own) != Some(own) {
+            self.chosen_for = None;
+        }
         self.choose_partners(own, around);
+        self.poll(now, around.neighbors);
         self.note_digest(now, tables.digest());
         self.pause.take_if(|end| *end <= now);
         if self.pause.is_some() {
             return;
         }
         self.ask(now, own, tables);
-        if self.is_loaded {
-            self.answer_and_tell(tables);
+        self.answer_and_tell(own, tables);
+    }
+
+    /// Decides whether the earliest member is loaded.
+    fn poll(&mut self, now: Mono, neighbors: &[Neighbor]) {
+        if self.is_first && !self.is_loaded {
+            let has_answered =
+                |it: &Neighbor| (self.partners.get(&it.peer)).is_some_and(|it| it.has_answered);
+            let end = *self.poll_end.get_or_insert(now + POLL);
+            self.is_loaded = !self.is_returning || now >= end || neighbors.iter().all(has_answered);
         }
+        self.poll_end.take_if(|_| self.is_loaded || !self.is_first);
     }
 
     fn choose_partners(&mut self, own: Rank, around: Around<'_>) {
@@ -241,11 +304,12 @@ impl Exchange {
             .filter_map(|it| rank::of(members.get(it.peer)?));
         let mut chosen: Vec<Rank> = ranks.collect();
         let mut afar = None;
+        self.is_first = false;
         if !chosen.iter().any(|it| *it < own) {
             let ranks = members.list().filter_map(|it| rank::of(it));
             let earlier = ranks.filter(|it| *it < own && allows(it.1));
             afar = earlier.max_by_key(|it| (Some(it.1) != self.silent, *it));
-            self.is_loaded |= afar.is_none();
+            self.is_first = afar.is_none();
             chosen.extend(afar.filter(|_| !neighbors.is_empty()));
         }
         for (_, address) in &chosen {
@@ -287,6 +351,8 @@ impl Exchange {
             partner.theirs.take_if(|it| *it == self.digest || *it == 0);
             let is_worth_asking = if self.is_loaded {
                 partner.theirs.is_some()
+            } else if self.is_first {
+                partner.rank.is_some() && !partner.has_answered
             } else {
                 // Members that wait for earlier ones never wait for each other.
                 partner.rank.is_some_and(|rank| rank < own)
@@ -303,17 +369,20 @@ impl Exchange {
         }
     }
 
-    fn answer_and_tell(&mut self, tables: &Tables) {
+    fn answer_and_tell(&mut self, own: Rank, tables: &Tables) {
+        let is_serving = self.is_loaded && !self.is_held;
         for (to, partner) in self.partners.iter_mut() {
-            if let Some(known) = partner.question.take_if(|_| partner.in_flight == 0) {
-                let mut items = items_of(&mut tables.others_than(&known));
+            let is_polled = !self.is_loaded && partner.rank.is_some_and(|rank| rank < own);
+            let may_answer = (is_serving || is_polled) && partner.in_flight == 0;
+            if let Some(known) = partner.question.take_if(|_| may_answer) {
+                let mut items = items_of(&mut tables.others_than(&known), 0);
                 items.extend(partner.item(DONE, 0, &[]));
                 self.out.push_back(partner.send(*to, items));
             }
             let is_due = partner
                 .told
                 .is_none_or(|it| it != self.digest && self.tell.is_none());
-            if is_due && (partner.rank.is_some() || partner.is_guest) {
+            if is_serving && is_due && (partner.rank.is_some() || partner.is_guest) {
                 partner.told = Some(self.digest);
                 let items = partner.item(DIGEST, self.digest, &[]);
                 self.out.push_back(partner.send(*to, items));
@@ -333,6 +402,7 @@ impl Exchange {
             self.asked.map(|it| it.1),
             self.tell.map(|it| it.0),
             self.pause,
+            self.poll_end,
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -352,13 +422,13 @@ impl Partner {
 }
 
 /// An item for each state that has writes.
-fn items_of(states: &mut dyn Iterator<Item = (&str, Vec<u8>)>) -> Vec<u8> {
+fn items_of(states: &mut dyn Iterator<Item = (&str, Vec<u8>)>, id: u64) -> Vec<u8> {
     let mut items = Vec::new();
     for (name, writes) in states {
         // The first byte is the format.
         if writes.len() > 1 {
             let mut item = Item::new(ItemKind::State, name);
-            (item.number, item.body) = (WRITES, &writes);
+            (item.number, item.id, item.body) = (WRITES, id, &writes);
             items.extend(item.encode());
         }
     }

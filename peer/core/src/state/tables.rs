@@ -49,7 +49,7 @@ pub struct Change {
     pub author: PeerId,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Entry {
     now: Change,
     /// 0 in an entry of another swarm, which only remains to be reported as deleted.
@@ -77,7 +77,7 @@ impl Entry {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Table {
     name: String,
     /// Sorted by key.
@@ -115,7 +115,7 @@ impl Table {
 }
 
 /// All states of one peer, whether its application has opened them or not.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Tables {
     tables: Vec<Table>,
     version: u64,
@@ -334,6 +334,18 @@ impl Tables {
     pub fn encode(&self, name: &str, after: u64) -> Vec<u8> {
         let wanted = |it: &Entry| after == 0 || it.written > after;
         (self.table(name)).map_or_else(|| vec![FORMAT], |it| it.encode(&wanted))
+    }
+
+    /// The writes to a state that `other` lacks, for [`merge`](Self::merge). Empty if there are none.
+    pub(crate) fn lacking_in(&self, name: &str, other: &Self) -> Vec<u8> {
+        let theirs = other.table(name);
+        let lacks = |it: &Entry| {
+            let found = theirs.and_then(|table| table.get(&it.now.key));
+            found.is_none_or(|other| other.order() < it.order())
+        };
+        let writes = self.table(name).map(|it| it.encode(&lacks));
+        // The first byte is the format.
+        writes.filter(|it| it.len() > 1).unwrap_or_default()
     }
 
     /// Each state that has own writes after a version, with those.

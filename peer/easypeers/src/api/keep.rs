@@ -1,11 +1,12 @@
 //! Documents of a peer that a tracker keeps.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use easypeers_proto::crypto::kept::Kind;
 
 use super::Easypeers;
+use crate::driver::{AppCommand, Command};
 use crate::keep::{Document, KeepError, Kept, Keys, Listener, Setup, lock};
 use crate::model::Options;
 
@@ -18,9 +19,8 @@ pub(super) struct Keeping {
 
 impl Keeping {
     pub(super) fn new(topic: &str, options: &Options) -> Self {
-        let keys = Keys::new(topic, options.password.clone(), options.trackers.clone());
         Self {
-            keys: Arc::new(keys),
+            keys: Arc::new(Keys::new(topic, options)),
             states: Mutex::default(),
         }
     }
@@ -67,23 +67,26 @@ impl Easypeers {
         kind: Kind,
         name: String,
         url: Option<String>,
-        document: Box<dyn Document>,
+        document: Option<Box<dyn Document>>,
         listener: Listener,
     ) -> Result<Kept, KeepError> {
-        let view = Arc::clone(&self.view);
-        let swarm = move || {
-            view.read()
-                .unwrap_or_else(PoisonError::into_inner)
-                .identifier
+        // The task must not keep the peer running.
+        let (states, commands) = (Arc::clone(self.states()), self.commands.downgrade());
+        let announce = move || {
+            states.notify();
+            if let Some(commands) = commands.upgrade() {
+                let _ = commands.try_send(Command::App(AppCommand::LookAtStates));
+            }
         };
-        Kept::start(Setup {
+        let setup = Setup {
             keys: Arc::clone(&self.keeping.keys),
             kind,
             name,
             url,
             document,
             listener,
-            swarm: Box::new(swarm),
-        })
+            announce: Box::new(announce),
+        };
+        Kept::start(setup, self.states())
     }
 }

@@ -6,6 +6,7 @@ use super::Easypeers;
 use crate::driver::{AppCommand, Command};
 use crate::event_queue::Wanted;
 use crate::model::{About, AppError, Event, IceServer, Member, SendError};
+use crate::rt::Clock;
 
 impl Easypeers {
     /// The other members of the topic, in the order of their addresses. [`Event::Join`], [`Event::Update`] and
@@ -64,11 +65,27 @@ impl Easypeers {
         Member::new(self.address(), &about.name, &about.profile)
     }
 
-    /// The member that has been in the topic longest, which may be this peer. `None` before [`joined`](Self::joined).
+    /// The member that has been in the topic longest, which may be this peer. `None` before [`joined`](Self::joined),
+    /// and while this peer catches up and knows of no other member.
     /// [`Event::Host`] reports changes. This is no consensus: each half of a split topic has its own host.
     #[must_use]
     pub fn host(&self) -> Option<PeerId> {
-        self.shared.lock().host
+        let host = self.shared.lock().host;
+        // The driver learns of a sleep only with its next turn.
+        let is_awake = || self.states().lock().is_awake(Clock::start().wall_ms());
+        host.filter(|it| *it != self.address() || is_awake())
+    }
+
+    /// Makes the next member the host, after this peer's messages and writes have gone out. This peer goes to the end of the line.
+    ///
+    /// # Errors
+    /// [`AppError::NotHost`], [`AppError::Alone`], and if the peer is closed.
+    pub async fn resign(&self) -> Result<(), AppError> {
+        if self.is_host() && self.wire_count() > 0 {
+            // The next host has to do without what does not arrive.
+            let _ = self.flush().await;
+        }
+        (self.ask(|reply| Command::App(AppCommand::Resign(reply)))).await?
     }
 
     /// Whether this peer is the [`host`](Self::host).

@@ -30,7 +30,7 @@ use crate::event_queue::{EventSender, WeakEventSender};
 use crate::files::Files;
 use crate::model::{
     About, AppState, Data, JoinError, MAX_MAX_PEERS, MAX_MESSAGE, MIN_MAX_PEERS, Options, PeerInfo,
-    Receipt, SendError, SendOptions, Shared, Stats, Status, TIMEOUTS, TrackerInfo, View,
+    Receipt, SendError, SendOptions, Shared, States, Stats, Status, TIMEOUTS, TrackerInfo, View,
 };
 
 /// Commands that wait for the peer. A full queue returns [`SendError::Busy`] instead of waiting,
@@ -89,7 +89,9 @@ impl Easypeers {
         };
         let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
         let files = Files::new(commands.downgrade());
-        let shared = Shared::new(state, options.allow.clone(), files);
+        let home = InfoHash::of_topic(topic);
+        let states = States::new(home, options.identifier.unwrap_or(home));
+        let shared = Shared::new(state, options.allow.clone(), files, states);
         let keeping = Arc::new(Keeping::new(topic, &options));
         let events = EventSender::new();
         let weak = events.downgrade();
@@ -260,11 +262,25 @@ impl Easypeers {
     /// # Errors
     /// [`SendError::Closed`].
     pub async fn set_identifier(&self, identifier: InfoHash) -> Result<(), SendError> {
+        self.move_to(identifier).await
+    }
+
+    /// Later writes belong to the other swarm from this call on. The peer goes there once the future is polled.
+    pub(crate) fn move_to(
+        &self,
+        identifier: InfoHash,
+    ) -> impl Future<Output = Result<(), SendError>> + use<> {
         let change = Change {
-            identifier: Some(identifier),
+            swarm: Some((identifier, self.states().lock().move_to(identifier))),
             ..Change::default()
         };
-        self.ask(|reply| Command::Rejoin { change, reply }).await?
+        self.states().notify();
+        let (commands, (reply, moved)) = (self.commands.clone(), oneshot::channel());
+        async move {
+            let told = commands.send(Command::Rejoin { change, reply }).await;
+            told.map_err(|_| SendError::Closed)?;
+            moved.await.map_err(|_| SendError::Closed)?
+        }
     }
 
     /// The number of links that this peer keeps.

@@ -11,7 +11,7 @@ use easypeers_proto::wire::state::{MAX_KEY, Write};
 
 use super::Easypeers;
 use crate::driver::{AppCommand, Command};
-use crate::keep::{KeepError, Kept, Listener, StateDocument, lock};
+use crate::keep::{KeepError, Kept, Listener, lock};
 use crate::model::{AppError, Payload, SendError, States, Value, checked_json, within};
 use crate::rt::Clock;
 
@@ -41,9 +41,20 @@ impl Easypeers {
             name: name.into(),
         };
         if !std::mem::replace(&mut self.states().lock().is_open, true) {
-            state.announce();
+            self.states().lock().is_used = true;
+            self.announce();
         }
         Ok(state)
+    }
+
+    /// Tells readers and the driver of a change.
+    pub(crate) fn announce(&self) {
+        let states = self.states();
+        states.notify();
+        if !std::mem::replace(&mut states.lock().is_peer_called, true) {
+            // With a full queue the driver has a turn anyway, and looks in each.
+            let _ = self.tell(Command::App(AppCommand::LookAtStates));
+        }
     }
 
     pub(crate) const fn states(&self) -> &Arc<States> {
@@ -105,12 +116,9 @@ impl SharedState {
         if replica.is_closed {
             return Err(SendError::Closed.into());
         }
-        (replica.tables.set(&self.name, write)).map_err(|full| AppError::StateFull(full.0))?;
+        (replica.set(&self.name, write)).map_err(|full| AppError::StateFull(full.0))?;
         drop(replica);
-        if let Some(kept) = self.peer.keeping.state(&self.name) {
-            kept.changed();
-        }
-        self.announce();
+        self.peer.announce();
         Ok(())
     }
 
@@ -150,33 +158,9 @@ impl SharedState {
         if let Some(kept) = self.peer.keeping.state(&self.name) {
             return Ok(kept);
         }
-        // The task must not keep the peer running.
-        let (states, commands) = (
-            Arc::clone(self.peer.states()),
-            self.peer.commands.downgrade(),
-        );
-        let announce = move || {
-            states.notify();
-            if let Some(commands) = commands.upgrade() {
-                let _ = commands.try_send(Command::App(AppCommand::LookAtStates));
-            }
-        };
-        let document = StateDocument::new(
-            Arc::clone(self.peer.states()),
-            Arc::clone(&self.name),
-            Box::new(announce),
-        );
-        let kept = (self.peer).keep(
-            Kind::State,
-            self.name.to_string(),
-            url,
-            Box::new(document),
-            listener,
-        )?;
+        let name = self.name.to_string();
+        let kept = self.peer.keep(Kind::State, name, url, None, listener)?;
         lock(&self.peer.keeping.states).push((Arc::clone(&self.name), kept.clone()));
-        if self.peer.states().lock().tables.written(&self.name) > 0 {
-            kept.changed();
-        }
         Ok(kept)
     }
 
@@ -185,18 +169,8 @@ impl SharedState {
     pub(crate) fn merge(&self, writes: &[u8]) -> Result<(), AppError> {
         let wall_ms = Clock::start().wall_ms();
         let merged = (self.peer.states().lock().tables).merge(&self.name, writes, wall_ms);
-        self.announce();
+        self.peer.announce();
         merged.map(drop).map_err(AppError::bad_value)
-    }
-
-    /// Tells readers and the driver of a change.
-    fn announce(&self) {
-        let states = self.peer.states();
-        states.notify();
-        if !std::mem::replace(&mut states.lock().is_peer_called, true) {
-            // With a full queue the driver has a turn anyway, and looks in each.
-            let _ = self.peer.tell(Command::App(AppCommand::LookAtStates));
-        }
     }
 
     /// All keys and values, as an object.
@@ -213,11 +187,26 @@ impl SharedState {
     /// # Errors
     /// [`SendError::Closed`].
     pub async fn loaded(&self) -> Result<(), SendError> {
-        if let Some(kept) = self.peer.keeping.state(&self.name) {
-            kept.until_loaded().await.map_err(|_| SendError::Closed)?;
-        }
-        let loaded = self.peer.states().until(|it| it.is_loaded.then_some(()));
+        let loaded = (self.peer.states()).until(|it| it.is_loaded(&self.name).then_some(()));
         loaded.await.ok_or(SendError::Closed)
+    }
+
+    /// Whether the state has what the other members have, and what its store has. It is `false` while this peer catches up: at
+    /// first, after a sleep and after a time without links. Writes are taken all the same.
+    #[must_use]
+    pub fn is_current(&self) -> bool {
+        (self.peer.states().lock()).is_current(&self.name, Clock::start().wall_ms())
+    }
+
+    /// Waits until [`is_current`](Self::is_current) is this.
+    ///
+    /// # Errors
+    /// [`SendError::Closed`].
+    pub async fn until_current(&self, is_current: bool) -> Result<(), SendError> {
+        let found = self.peer.states().until(|it| {
+            (it.is_current(&self.name, Clock::start().wall_ms()) == is_current).then_some(())
+        });
+        found.await.ok_or(SendError::Closed)
     }
 
     /// The keys that are there, and then every change, also those of this peer. A slow reader gets only the newest change of

@@ -45,6 +45,11 @@ enum Call {
     Abort(u64),
     Me,
     Host,
+    Resign,
+    /// How far the membership has caught up.
+    Standing,
+    /// The listeners have run since the states became current for this time.
+    Listened(u64),
     State(state::StateCall),
     Members,
     MembersArePartial,
@@ -152,10 +157,7 @@ impl Binding {
                     let identity = identity(required(body)?.as_bytes())?;
                     later(async move { peer.set_identity(identity).await })
                 }
-                Call::SetIdentifier(identifier) => {
-                    let identifier = parse(&identifier)?;
-                    later(async move { peer.set_identifier(identifier).await })
-                }
+                Call::SetIdentifier(identifier) => later(peer.move_to(parse(&identifier)?)),
                 Call::SetMaxPeers(most) => later(async move { peer.set_max_peers(most).await }),
                 Call::SetTimeout(time) => {
                     later(async move { peer.set_timeout(Duration::from_millis(time)).await })
@@ -175,6 +177,12 @@ impl Binding {
                 }
                 Call::Me => now(events::member(&peer.me())),
                 Call::Host => now(peer.host().map(|it| it.to_string())),
+                Call::Resign => later(async move { peer.resign().await }),
+                Call::Standing => now(state::standing(&peer)),
+                Call::Listened(serial) => done(|| {
+                    peer.states().lock().listened = Some(serial);
+                    peer.announce();
+                }),
                 Call::State(call) => state::call(&peer, call, body)?,
                 Call::Abort(id) => done(|| self.requests.abort(id)),
                 Call::Members => now(Json::from_iter(peer.members().iter().map(events::member))),

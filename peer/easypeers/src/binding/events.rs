@@ -25,7 +25,7 @@ pub struct Entries {
     transfers: Transfers,
     /// The rest of one event that has several messages of a channel.
     ready: VecDeque<Entry>,
-    /// With the version that JavaScript was last told of.
+    /// With the revision that JavaScript was last told of.
     states: (Arc<States>, u64),
 }
 
@@ -48,7 +48,8 @@ impl Entries {
     pub async fn next(&mut self) -> Option<Entry> {
         while self.ready.is_empty() {
             let (states, told) = (&self.states.0, self.states.1);
-            let changed = states.until(|it| Some(it.tables.version()).filter(|it| *it != told));
+            let changed =
+                states.until(|it| Some(states.revision()).filter(|now| *now != told && it.is_used));
             tokio::select! {
                 // A request does not overtake the `join` of its sender.
                 biased;

@@ -2,17 +2,37 @@
 
 use std::sync::{Arc, Mutex};
 
+use easypeers_core::peer::keep::{Keeper, Question, Trouble};
 use easypeers_proto::crypto::kept::{Kind, bundle};
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::requests::Requests;
 use super::{Entry, Failure, Outcome};
-use crate::keep::{Document, KeepError, Kept, Listener, Question, lock};
+use crate::keep::{Document, KeepError, Kept, Listener, lock};
 use crate::rt::Boxed;
 use crate::{Easypeers, Value};
 
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Verb {
+    /// Start to keep a document of this kind.
+    Yjs,
+    State,
+    Status,
+    /// Another member has changed the document.
+    Noticed,
+    /// These four wait for the end of an attempt to save: after a local change, without one, at once, and as the page is left.
+    Changed,
+    Check,
+    Hurry,
+    Rescue,
+    Loaded,
+    Close,
+}
+
 /// What to do, the name of the document, the URL of its tracker or nothing, and the number that JavaScript has given it.
-pub(super) type KeepCall = (String, String, String, u64);
+pub(super) type KeepCall = (Verb, String, String, u64);
 
 /// The open ones, by their numbers.
 #[derive(Debug, Default)]
@@ -30,33 +50,47 @@ impl Documents {
         let Some(at) = open.iter().position(|(other, _)| *other == number) else {
             let url = Some(url).filter(|url| !url.is_empty());
             let (requests, listener) = (requests.clone(), listener(requests.clone(), number));
-            let kept = match &*verb {
-                "yjs" => peer.keep(
+            let kept = match verb {
+                Verb::Yjs => peer.keep(
                     Kind::Yjs,
                     name,
                     url,
-                    Box::new(Script(requests, number)),
+                    Some(Box::new(Script(requests, number))),
                     listener,
                 ),
-                "state" => peer.state(&name)?.keep_with(url, listener),
+                Verb::State => peer.state(&name)?.keep_with(url, listener),
                 _ => Err(KeepError::closed()),
             };
             open.push((number, kept.map_err(Failure::argument)?));
             return Ok(Outcome::Now(Json::Null));
         };
         let kept = open[at].1.clone();
-        let work = match &*verb {
-            "status" => return Ok(Outcome::Now(json!([kept.is_loaded(), kept.is_saved()]))),
-            "changed" => {
-                kept.changed();
-                kept.attempt(false)
+        let attempt = |reason| -> Boxed<_> {
+            let attempt = kept.attempt(reason);
+            Box::pin(async move { attempt.await.map_err(|(error, _)| error) })
+        };
+        let work = match verb {
+            Verb::Yjs | Verb::State | Verb::Status => {
+                let (status, is_linked) = (kept.status(), peer.wire_count() > 0);
+                let more = kept.with(|it| (it.is_read, it.is_current(is_linked)));
+                let (is_read, is_current) = more.unwrap_or_default();
+                let status = json!([status.is_loaded, status.is_saved, is_read, is_current]);
+                return Ok(Outcome::Now(status));
             }
-            "loaded" => Box::pin(async move { kept.loaded().await }),
-            "close" => {
+            Verb::Noticed => {
+                kept.with(Keeper::noticed);
+                peer.states().notify();
+                return Ok(Outcome::Now(Json::Null));
+            }
+            Verb::Changed => attempt(Keeper::changed),
+            Verb::Check => attempt(|it| it.attempt(false)),
+            Verb::Hurry => attempt(|it| it.attempt(true)),
+            Verb::Rescue => attempt(Keeper::rescue),
+            Verb::Loaded => Box::pin(async move { kept.loaded().await }),
+            Verb::Close => {
                 open.swap_remove(at);
                 Box::pin(async move { kept.close().await })
             }
-            verb => kept.attempt(verb == "hurry"),
         };
         // The tracker chooses the codes, so an error travels as a value.
         let result = async move { Ok(Entry::ok(json_of(work.await.err().as_ref()))) };
@@ -81,12 +115,12 @@ fn listener(requests: Requests, number: u64) -> Listener {
 struct Script(Requests, u64);
 
 impl Document for Script {
-    fn ask(&self, question: Question) -> Boxed<Result<Vec<u8>, KeepError>> {
+    fn ask(&self, question: Question) -> Boxed<Result<Vec<u8>, Trouble>> {
         let (question, body) = match question {
             Question::Merge { contents, is_whole } => {
                 (if is_whole { "load" } else { "merge" }, bundle(&contents))
             }
-            Question::Unsaved => ("unsaved", Vec::new()),
+            Question::Unsaved { was_refused } => ("unsaved", vec![was_refused.into()]),
             Question::Appended => ("appended", Vec::new()),
             Question::Snapshot => ("snapshot", Vec::new()),
         };
@@ -95,8 +129,8 @@ impl Document for Script {
         Box::pin(async move {
             match answer.await {
                 Ok(Value::Bytes(bytes)) => Ok(bytes.to_vec()),
-                Ok(_) => Err(KeepError::closed()),
-                Err(words) => Err(KeepError::new("unavailable", words)),
+                Ok(_) => Err(Trouble::new("closed", "the document is closed")),
+                Err(words) => Err(Trouble::new("unavailable", &words)),
             }
         })
     }

@@ -56,12 +56,12 @@ impl Binding {
         seed: &[u8],
         allow: Option<Allow>,
     ) -> Result<(Self, Entries), Failure> {
-        let mut options = options::read(options)?;
+        let (requests, for_handlers) = Requests::new();
+        let mut options = options::read(options, &requests)?;
         options.identity = Some(identity(seed)?);
         options.allow = allow;
         let compat = options.compat;
         let peer = Easypeers::join(topic, options).await?;
-        let (requests, for_handlers) = Requests::new();
         let transfers = Transfers::new(requests.clone());
         let entries = Entries::new(&peer, for_handlers, transfers.clone());
         Ok((

@@ -5,8 +5,9 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::requests::Requests;
 use super::{Failure, parse};
-use crate::{IceServers, Options, Rate};
+use crate::{IceServers, Options, Rate, Token, Value};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -29,9 +30,12 @@ struct Given<'a> {
     quic: Option<bool>,
     accept_bridged: bool,
     compat: bool,
+    /// JavaScript has a function for tokens.
+    #[serde(default)]
+    token: bool,
 }
 
-pub(super) fn read(json: &str) -> Result<Options, Failure> {
+pub(super) fn read(json: &str, requests: &Requests) -> Result<Options, Failure> {
     let given: Given<'_> = serde_json::from_str(json).map_err(Failure::argument)?;
     let mut options = Options::default();
     let trackers = given.trackers.iter().map(|url| parse(url));
@@ -60,5 +64,18 @@ pub(super) fn read(json: &str) -> Result<Options, Failure> {
     }
     options.accept_bridged = given.accept_bridged;
     options.compat = given.compat;
+    let requests = requests.clone();
+    options.token = given.token.then(|| {
+        Token::new(move |url| {
+            let fields = serde_json::json!({"url": url});
+            let answer = (requests.clone()).ask("token", fields, Value::Bytes([].into()));
+            async move {
+                match answer.await? {
+                    Value::Bytes(token) => Ok(String::from_utf8_lossy(&token).into_owned()),
+                    _ => Err(String::new()),
+                }
+            }
+        })
+    });
     Ok(options)
 }

@@ -1,13 +1,31 @@
 //! The calls of `peer/js/state.js`. Values cross as their JSON texts, so JavaScript parses what its own kind wrote.
 
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::value::with_value;
 use super::{Entry, Failure, Outcome, required};
+use crate::rt::Clock;
 use crate::{AppError, Data, Easypeers, SendError, Value};
 
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Verb {
+    Open,
+    Get,
+    /// The body is the value. Without one, the key is deleted.
+    Write,
+    Changes,
+    /// Whether it is current, whether it is loaded, and how often the states have become current.
+    Status,
+    Loaded,
+    /// All writes, and the same for a page that comes back.
+    Save,
+    Merge,
+}
+
 /// What to do, the name of the state, a key, and a version.
-pub(super) type StateCall = (String, String, String, u64);
+pub(super) type StateCall = (Verb, String, String, u64);
 
 pub(super) fn call(
     peer: &Easypeers,
@@ -17,9 +35,9 @@ pub(super) fn call(
     let (verb, name, key, after) = call;
     let state = peer.state(&name)?;
     let replica = || peer.states().lock();
-    Ok(Outcome::Now(match &*verb {
-        "get" => replica().tables.get(&name, &key).as_deref().into(),
-        "write" => {
+    Ok(Outcome::Now(match verb {
+        Verb::Get => replica().tables.get(&name, &key).as_deref().into(),
+        Verb::Write => {
             let written = match body {
                 Some(Data::Text(text)) => state.set(&key, &Value::Json(text)),
                 _ => state.delete(&key),
@@ -30,7 +48,7 @@ pub(super) fn call(
                 written => written.map(|()| true)?.into(),
             }
         }
-        "changes" => {
+        Verb::Changes => {
             let tables = &replica().tables;
             let mut all = vec![Json::from(tables.version())];
             for change in tables.changes(&name, after) {
@@ -39,16 +57,39 @@ pub(super) fn call(
             }
             all.into()
         }
-        "merge" => state.merge(required(body)?.as_bytes())?.into(),
-        "save" => {
+        Verb::Merge => state.merge(required(body)?.as_bytes())?.into(),
+        Verb::Save => {
             let all = Value::Bytes(replica().tables.encode(&name, 0).into());
             let entry = with_value("ok", json!({}), all);
             return Ok(Outcome::Later(Box::pin(std::future::ready(Ok(entry)))));
         }
-        "loaded" => {
+        Verb::Loaded => {
             let loaded = async move { Ok(state.loaded().await.map(Entry::ok)?) };
             return Ok(Outcome::Later(Box::pin(loaded)));
         }
-        _ => Json::Null,
+        Verb::Status => {
+            let (documents, wall_ms) = (replica(), Clock::start().wall_ms());
+            let serial = documents.standing(wall_ms).serial;
+            json!([
+                documents.is_current(&name, wall_ms),
+                documents.is_loaded(&name),
+                serial
+            ])
+        }
+        Verb::Open => {
+            replica().listened.get_or_insert(0);
+            Json::Null
+        }
     }))
+}
+
+/// What a Yjs document follows: `Standing` of `peer/js/documents.js`.
+pub(super) fn standing(peer: &Easypeers) -> Json {
+    if !std::mem::replace(&mut peer.states().lock().is_used, true) {
+        peer.announce();
+    }
+    let documents = peer.states().lock();
+    let it = documents.standing(Clock::start().wall_ms());
+    let earlier = Json::from_iter(documents.earlier.iter().map(ToString::to_string));
+    json!({"round": it.round, "isIn": it.is_in, "isOnItsOwn": it.is_stranded && it.lacks_tracker, "earlier": earlier})
 }

@@ -8,7 +8,9 @@ use easypeers_proto::crypto::Identity;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 use tokio::sync::oneshot;
 
-use crate::model::{Data, IceServer, Receipt, RequestError, SendError, SendOptions, Value};
+use crate::model::{
+    AppError, Data, IceServer, Receipt, RequestError, SendError, SendOptions, Value,
+};
 
 /// Carries the answer to a command. It may be dropped: the caller may have stopped waiting.
 pub(crate) type Reply<T> = oneshot::Sender<T>;
@@ -20,8 +22,8 @@ pub(crate) struct Change {
     pub(crate) identity: Option<Arc<Identity>>,
     /// Another address. Only in compatibility mode may it be a foreign one.
     pub(crate) address: Option<PeerId>,
-    /// Another swarm.
-    pub(crate) identifier: Option<InfoHash>,
+    /// Another swarm, with the generation of its documents.
+    pub(crate) swarm: Option<(InfoHash, u64)>,
 }
 
 /// What a handle asks of the driver.
@@ -104,5 +106,6 @@ pub(crate) enum AppCommand {
     CheckMembers,
     /// A shared state was opened or written.
     LookAtStates,
+    Resign(Reply<Result<(), AppError>>),
     IceServers(Reply<Vec<IceServer>>),
 }

@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, watch};
 use super::action::Action;
 use super::keyed::{DialError, KeyedAnswer, KeyedLink, KeyedOffer};
 use crate::link::{LinkError, Transport};
-use crate::model::{IceServer, IceServers, Options, TrackerUrl};
+use crate::model::{IceServer, IceServers, Options, Token, TrackerUrl};
 use crate::rt;
 pub(super) use crate::tracker::default_ice_servers;
 use crate::tracker::{self, DEFAULT_STUN};
@@ -81,6 +81,7 @@ pub(super) struct Dialer {
     has_default: bool,
     /// The trackers to ask for servers. None if the user named the servers.
     trackers: Vec<TrackerUrl>,
+    token: Option<Token>,
     /// When they were asked, and how long after that they are asked again.
     asked: (Mono, Duration),
     /// Whether any tracker was ever connected.
@@ -106,6 +107,7 @@ impl Dialer {
             named: watch::Sender::new(Named::Nothing),
             has_default: false,
             trackers: Vec::new(),
+            token: None,
             asked: (Mono::ZERO, Duration::ZERO),
             has_connected: false,
             connections: 0,
@@ -125,6 +127,7 @@ impl Dialer {
             );
         }
         self.trackers.clone_from(&options.trackers);
+        self.token.clone_from(&options.token);
         self.ask_now();
     }
 
@@ -178,9 +181,11 @@ impl Dialer {
         // All are asked at once. What counts is the first that names any.
         let (results, mut answers) = mpsc::channel(self.trackers.len());
         for tracker in self.trackers.clone() {
-            let results = results.clone();
+            let (results, token) = (results.clone(), self.token.clone());
             rt::spawn(async move {
-                if let Some(servers) = tracker::ice_servers(&tracker).await {
+                if let Ok(url) = Token::add(token.as_ref(), &tracker).await
+                    && let Some(servers) = tracker::ice_servers(&url).await
+                {
                     let _ = results.send(Job::IceServers(servers)).await;
                 }
             });

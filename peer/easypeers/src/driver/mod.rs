@@ -82,6 +82,8 @@ struct Node {
     /// That of the identity, or in compatibility mode any other.
     address: PeerId,
     identifier: InfoHash,
+    /// That of the documents of this swarm.
+    generation: u64,
     /// Whether the application has not switched them off.
     use_trackers: bool,
     /// What was delivered in the last swarms that it left, the latest last.
@@ -161,6 +163,7 @@ pub(crate) async fn spawn(
         identity,
         address,
         identifier,
+        generation: 0,
         use_trackers: true,
         left: Vec::new(),
         transport: Arc::new(transport),
@@ -194,6 +197,7 @@ impl Node {
             options: &self.options,
             max_peers,
             timeout,
+            generation: self.generation,
             use_trackers: self.use_trackers,
             credentials,
             transport: Arc::clone(&self.transport),
@@ -224,8 +228,8 @@ impl Node {
                     self.identity = identity;
                 }
                 self.address = change.address.unwrap_or(self.address);
-                self.identifier = change.identifier.unwrap_or(self.identifier);
-                self.shared.states.rejoin(self.identifier != swarm);
+                (self.identifier, self.generation) =
+                    change.swarm.unwrap_or((self.identifier, self.generation));
                 reply
             }
         };

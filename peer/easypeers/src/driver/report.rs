@@ -4,6 +4,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use easypeers_core::mesh::Counters;
+use easypeers_core::peer;
 use easypeers_core::session::SessionError;
 use easypeers_core::time::Mono;
 
@@ -153,8 +154,12 @@ impl Report {
         self.trackers.members()
     }
 
-    pub(super) fn census(&self) -> (Option<usize>, bool) {
-        self.trackers.census()
+    pub(super) fn swarm_count(&self) -> peer::Count {
+        self.trackers.count()
+    }
+
+    pub(super) fn outdate_count(&mut self) {
+        self.trackers.outdate_count();
     }
 
     pub(super) fn is_lost(&self, tracker: TrackerId) -> bool {

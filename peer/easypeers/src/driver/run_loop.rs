@@ -87,6 +87,7 @@ pub(super) struct Setup<'a> {
     pub(super) max_peers: usize,
     pub(super) timeout: Duration,
     pub(super) use_trackers: bool,
+    pub(super) generation: u64,
     /// What the application got in an earlier membership of this swarm.
     pub(super) delivered: Delivered,
     pub(super) credentials: Arc<Credentials>,
@@ -175,6 +176,7 @@ impl Membership {
             max_peers,
             timeout,
             use_trackers,
+            generation,
             delivered,
             credentials,
             transport,
@@ -185,8 +187,13 @@ impl Membership {
         let clock = Clock::start();
         let me = credentials.address;
         let identity = &credentials.identity;
-        let (mut trackers, tracker_events) =
-            Trackers::spawn(&options.trackers, credentials.info_hash, me, timeout);
+        let (mut trackers, tracker_events) = Trackers::spawn(
+            &options.trackers,
+            options.token.as_ref(),
+            credentials.info_hash,
+            me,
+            timeout,
+        );
         trackers.use_them(use_trackers);
         let (jobs, job_results) = mpsc::channel(JOB_QUEUE);
         // One broadcast is cut at a time.
@@ -211,6 +218,7 @@ impl Membership {
             name: &about.name,
             profile: &about.profile,
             documents: shared.states.documents.clone(),
+            generation,
             crypto: Box::new(Ed25519),
             seed: rt::random(),
         };
@@ -240,6 +248,7 @@ impl Membership {
             },
         };
         membership.dialer.look_for_ice_servers(options);
+        membership.tell_count();
         membership.write_view();
         membership
     }
@@ -360,6 +369,7 @@ impl Membership {
         self.peer.advance(self.clock.both(), &self.io);
         self.settle();
         self.io.shared.lock().is_partial = self.peer.members().is_partial();
+        self.trackers.set_eager(self.peer.speaks_for_room());
         if self.io.report.is_due(now) {
             self.write_view();
         }

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use easypeers_core::peer::Count;
 use easypeers_proto::tracker::server::PEER_ID_IN_USE;
 
-use crate::model::{State, Status, TrackerInfo, TrackerUrl};
+use crate::model::{State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
 use crate::tracker::{TrackerEvent, TrackerId};
 
 /// Announces in a row that a tracker refuses because it has this peer already, before it counts as
@@ -22,6 +23,9 @@ struct Known {
     failure: Option<String>,
     /// Members of the swarm that it counts, this peer included.
     members: Option<u32>,
+    /// It has answered or failed since the peer last asked for a fresh count.
+    is_fresh: bool,
+    is_starting: bool,
     /// Announces in a row that it refused because it has this peer already.
     id_refusals: u8,
     /// It has this peer already, and another tracker works.
@@ -62,6 +66,14 @@ impl TrackerStatus {
         let Some(known) = self.all.get_mut(event.tracker().index()) else {
             return;
         };
+        known.is_fresh |= matches!(
+            event,
+            TrackerEvent::Lost {
+                retry_in: Some(_),
+                ..
+            } | TrackerEvent::Announced { .. }
+                | TrackerEvent::Failure { .. }
+        );
         match event {
             TrackerEvent::Connected(_) => {
                 known.connected = true;
@@ -77,8 +89,10 @@ impl TrackerStatus {
             TrackerEvent::Announced {
                 complete,
                 incomplete,
+                is_starting,
                 ..
             } => {
+                known.is_starting = *is_starting;
                 known.failure = None;
                 known.id_refusals = 0;
                 known.members = Some(complete.saturating_add(*incomplete));
@@ -168,11 +182,23 @@ impl TrackerStatus {
         Some(usize::try_from(others).unwrap_or(usize::MAX))
     }
 
-    /// The other members, and whether every tracker has answered or failed.
-    pub(super) fn census(&self) -> (Option<usize>, bool) {
-        let has_ended =
-            |it: &Known| it.members.is_some() || it.lost.is_some() || it.failure.is_some();
-        (self.others(), self.all.iter().all(has_ended))
+    pub(super) fn count(&self) -> Count {
+        let fresh = || self.all.iter().filter(|it| it.is_fresh);
+        let has_ended = |it: &Known| {
+            let has_said = it.members.is_some() || it.lost.is_some() || it.failure.is_some();
+            it.is_redundant || (it.is_fresh && has_said)
+        };
+        let members = fresh().filter_map(|it| it.members).max();
+        Count {
+            others: members.map(|it| it.saturating_sub(1) as usize),
+            is_complete: self.all.iter().all(has_ended),
+            is_starting: fresh().any(|it| it.is_starting && it.members.is_some()),
+            is_off: false,
+        }
+    }
+
+    pub(super) fn outdate_count(&mut self) {
+        self.all.iter_mut().for_each(|it| it.is_fresh = false);
     }
 
     /// The most pressing part of the reason, as a word.
@@ -181,8 +207,11 @@ impl TrackerStatus {
         let failure = connected
             .filter_map(|known| known.failure.as_deref())
             .next();
+        let lacks_token =
+            |it: &Known| (it.lost.as_ref()).is_some_and(|it| it.0.starts_with(TOKEN_FAILED));
         match (state, self.others()) {
             (State::Joined, _) => "connected",
+            _ if !self.any_connected() && self.all.iter().any(lacks_token) => "token_failed",
             (State::Offline, _) => "no_tracker",
             _ if self.clock_ahead_ms.is_some() => "wrong_clock",
             _ if links > 0 && !self.any_connected() => "no_tracker",
@@ -346,6 +375,7 @@ mod tests {
             tracker: TrackerId::new(0),
             complete: 0,
             incomplete,
+            is_starting: false,
         }
     }
 

@@ -25,9 +25,4 @@ impl KeepError {
     pub fn code(&self) -> &str {
         &self.code
     }
-
-    /// Whether it may pass without anybody doing something.
-    pub(super) fn is_passing(&self) -> bool {
-        matches!(self.code(), "unreachable" | "unavailable" | "busy")
-    }
 }

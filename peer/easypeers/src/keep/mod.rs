@@ -1,26 +1,24 @@
 //! Documents that a tracker keeps as logs of encrypted records. Each has a task, and a [`Kept`] as its handle.
 //!
-//! - `log`: requests to the store. `keeper`: the task, which decides when to load, append and compact.
-//! - A [`Document`] is the data: a shared state, or a Yjs document in JavaScript. Its records may arrive twice and in any order.
+//! The decisions are in [`easypeers_core::peer::keep`]. `task` carries them out, and `store` speaks to the tracker.
 
 mod error;
-mod keeper;
-mod log;
-mod state;
+mod store;
+mod task;
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use easypeers_core::peer::keep::{Keeper, Progress, Question, Trouble};
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Secret;
 use easypeers_proto::crypto::kept::{DocumentKeys, Kind};
 
 pub use self::error::KeepError;
-use self::keeper::{Board, Keeper};
-use self::log::Log;
-pub(crate) use self::state::StateDocument;
-use crate::model::TrackerUrl;
+use self::store::Store;
+use self::task::Task;
+use crate::model::{Options, States, Token, TrackerUrl};
 use crate::rt::{self, Boxed, Clock};
 
 /// A document that closes tries again for this long, which a restart of the tracker takes at most. Then it waits for the attempt
@@ -29,27 +27,12 @@ const CLOSE_RETRIES: Duration = Duration::from_secs(10);
 const CLOSE: Duration = Duration::from_secs(30);
 const CLOSE_PAUSE: Duration = Duration::from_millis(500);
 
-/// The limit without changes of its own. The log may still lack those of a member that died.
+/// The limit without changes. The log may have been restored from a backup.
 const LAST_LOOK: Duration = Duration::from_secs(3);
 
-/// What a keeper wants from its document. Each says what the answer is.
-pub(crate) enum Question {
-    /// Take these contents of records. If `is_whole`, the log has no others. A byte for each: 1 if it was taken.
-    Merge {
-        contents: Vec<Vec<u8>>,
-        is_whole: bool,
-    },
-    /// What the log lacks, as the content of a record. Empty if that is nothing.
-    Unsaved,
-    /// The last answer to `Unsaved` is in the log now. No answer.
-    Appended,
-    /// Everything, as the content of a record.
-    Snapshot,
-}
-
-/// The data that is kept.
+/// A document that is no state. Its records may arrive twice and in any order.
 pub(crate) trait Document: Send + Sync {
-    fn ask(&self, question: Question) -> Boxed<Result<Vec<u8>, KeepError>>;
+    fn ask(&self, question: Question) -> Boxed<Result<Vec<u8>, Trouble>>;
 }
 
 /// Hears of errors, and with `None` that the document is loaded or saved.
@@ -62,15 +45,17 @@ pub(crate) struct Keys {
     /// The password after Argon2, which takes a while.
     secret: Mutex<Option<Secret>>,
     trackers: Vec<TrackerUrl>,
+    token: Option<Token>,
 }
 
 impl Keys {
-    pub(crate) fn new(topic: &str, password: Option<String>, trackers: Vec<TrackerUrl>) -> Self {
+    pub(crate) fn new(topic: &str, options: &Options) -> Self {
         Self {
             topic: topic.to_owned(),
-            password,
+            password: options.password.clone(),
             secret: Mutex::default(),
-            trackers,
+            trackers: options.trackers.clone(),
+            token: options.token.clone(),
         }
     }
 
@@ -106,44 +91,148 @@ pub(crate) struct Setup {
     pub(crate) kind: Kind,
     pub(crate) name: String,
     pub(crate) url: Option<String>,
-    pub(crate) document: Box<dyn Document>,
+    /// `None` for a state.
+    pub(crate) document: Option<Box<dyn Document>>,
     pub(crate) listener: Listener,
-    /// The swarm that the peer is in now.
-    pub(crate) swarm: Box<dyn Fn() -> InfoHash + Send + Sync>,
+    /// Tells readers and the driver of a change.
+    pub(crate) announce: Box<dyn Fn() + Send + Sync>,
 }
 
 /// A state that a tracker keeps: see [`SharedState::keep`](crate::SharedState::keep). Clones are handles to the same.
 #[derive(Clone)]
-pub struct Kept(Arc<Handle>);
+pub struct Kept(Arc<Owner>);
 
 /// Ends the task when it is dropped.
-struct Handle(Arc<Board>);
+struct Owner(Arc<Handle>);
 
-impl Drop for Handle {
+impl Drop for Owner {
     fn drop(&mut self) {
-        self.0.change(&mut |it| it.is_stopped = true);
+        self.0.stop();
+    }
+}
+
+/// Finds a keeper among the documents of its peer.
+struct Handle {
+    states: Arc<States>,
+    id: u64,
+    authority: String,
+    /// How it has ended.
+    last: Mutex<Status>,
+}
+
+/// How far a document is.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Status {
+    pub(crate) is_loaded: bool,
+    pub(crate) is_saved: bool,
+    progress: Progress,
+}
+
+impl Status {
+    fn of(keeper: &Keeper) -> Self {
+        Self {
+            is_loaded: keeper.is_loaded,
+            is_saved: keeper.is_saved(),
+            progress: keeper.progress.clone(),
+        }
+    }
+}
+
+impl Handle {
+    fn error(&self, trouble: &Trouble) -> KeepError {
+        match &*trouble.code {
+            "invalid_argument" => KeepError::new(&trouble.code, &*trouble.words),
+            code => KeepError::new(
+                code,
+                ["the store at ", &self.authority, ": ", &trouble.words].concat(),
+            ),
+        }
+    }
+
+    fn stop(&self) {
+        let mut documents = self.states.lock();
+        if let Some(keeper) = documents.keeper(self.id) {
+            *lock(&self.last) = Status::of(keeper);
+        }
+        documents.stop_keeping(self.id);
+        drop(documents);
+        self.states.notify();
+    }
+
+    /// Waits until the condition holds or the keeper has ended. Returns how far it is then.
+    async fn until(&self, holds: &(dyn Fn(&Status) -> bool + Sync)) -> Status {
+        let status = self
+            .states
+            .wait(|documents| match documents.keeper(self.id) {
+                Some(keeper) => Some(Status::of(keeper)).filter(holds),
+                None => Some(lock(&self.last).clone()),
+            });
+        status.await
+    }
+
+    /// Waits until the condition holds, unless the tracker refuses first.
+    async fn succeeds(&self, holds: &(dyn Fn(&Status) -> bool + Sync)) -> Result<(), KeepError> {
+        let is_refused =
+            |it: &Status| (it.progress.trouble.as_ref()).is_some_and(|it| !it.is_passing());
+        let status = self.until(&|it| holds(it) || is_refused(it)).await;
+        match &status.progress.trouble {
+            _ if holds(&status) => Ok(()),
+            Some(trouble) => Err(self.error(trouble)),
+            None => Err(KeepError::closed()),
+        }
     }
 }
 
 impl Kept {
     /// Starts the task, which first loads the log.
-    pub(crate) fn start(setup: Setup) -> Result<Self, KeepError> {
+    pub(crate) fn start(setup: Setup, states: &Arc<States>) -> Result<Self, KeepError> {
         let url = setup.keys.tracker(setup.url.as_deref())?;
-        let info_hash = InfoHash::of_topic(&setup.keys.topic);
-        keeper::check_swarm(&setup, info_hash)?;
-        let board = Arc::<Board>::default();
-        let kept = Self(Arc::new(Handle(Arc::clone(&board))));
+        let handle = Arc::new(Handle {
+            states: Arc::clone(states),
+            id: u64::from_ne_bytes(rt::random()),
+            authority: url.authority().to_owned(),
+            last: Mutex::default(),
+        });
+        if !states.lock().is_home() {
+            return Err(handle.error(&Trouble::other_swarm()));
+        }
+        (states.lock()).keep(Keeper::new(
+            handle.id,
+            setup.kind,
+            &setup.name,
+            rt::random(),
+        ));
+        (setup.announce)();
+        let kept = Self(Arc::new(Owner(Arc::clone(&handle))));
         rt::spawn(async move {
             let (keys, kind, name) = (Arc::clone(&setup.keys), setup.kind, setup.name.clone());
             let keys = rt::blocking(move || keys.of(kind, &name)).await;
-            let keeper = Keeper::new(setup, info_hash, Log::new(url, info_hash, keys), board);
-            Box::pin(keeper.run()).await;
+            if let Some(keeper) = handle.states.lock().keeper(handle.id) {
+                keeper.set_keys(InfoHash::of_topic(&setup.keys.topic), keys);
+            }
+            let task = Task {
+                store: Store::new(url, setup.keys.token.clone()),
+                setup,
+                handle,
+            };
+            Box::pin(task.run()).await;
         });
         Ok(kept)
     }
 
-    fn board(&self) -> &Board {
+    fn handle(&self) -> &Handle {
         &self.0.0
+    }
+
+    /// Does something with the keeper, unless it has ended.
+    pub(crate) fn with<T>(&self, act: impl FnOnce(&mut Keeper) -> T) -> Option<T> {
+        let handle = self.handle();
+        handle.states.lock().keeper(handle.id).map(act)
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        let status = self.with(|it| Status::of(it));
+        status.unwrap_or_else(|| lock(&self.handle().last).clone())
     }
 
     /// Waits until the state has what the tracker has. That goes on while the tracker cannot be reached.
@@ -151,7 +240,7 @@ impl Kept {
     /// # Errors
     /// The tracker has refused, or the peer is closed.
     pub async fn loaded(&self) -> Result<(), KeepError> {
-        self.board().succeeds(&|it| it.is_loaded).await
+        self.handle().succeeds(&|it| it.is_loaded).await
     }
 
     /// Waits until every write that this peer has made so far is on the tracker's disk. That goes on while the tracker cannot be
@@ -160,78 +249,64 @@ impl Kept {
     /// # Errors
     /// The tracker has refused, or the peer is closed. The writes are tried again until the peer closes.
     pub async fn saved(&self) -> Result<(), KeepError> {
-        let changes = self.board().lock().changes;
-        self.board()
-            .succeeds(&|it| it.is_loaded && it.saved >= changes)
-            .await
+        let changes = self.status().progress.changes.own;
+        if !self.handle().states.lock().is_home() {
+            return Err(self.handle().error(&Trouble::other_swarm()));
+        }
+        let is_saved = |it: &Status| it.is_loaded && it.progress.saved.own >= changes;
+        self.handle().succeeds(&is_saved).await
     }
 
     /// Whether every write of this peer is on the tracker's disk.
     #[must_use]
     pub fn is_saved(&self) -> bool {
-        self.is_loaded() && !self.has_changes()
+        self.status().is_saved
     }
 
     fn has_changes(&self) -> bool {
-        let progress = self.board().lock();
-        progress.saved < progress.changes
+        let progress = self.status().progress;
+        progress.saved != progress.changes
     }
 
     /// Records in the log that cannot be read. They are skipped, and stay in the log.
     #[must_use]
     pub fn unreadable(&self) -> usize {
-        self.board().lock().unreadable
+        self.status().progress.unreadable
     }
 
-    /// Waits until it is loaded, whatever the tracker refuses meanwhile.
-    pub(crate) async fn until_loaded(&self) -> Result<(), KeepError> {
-        self.board().until(&|it| it.is_loaded).await;
-        self.is_loaded().then_some(()).ok_or_else(KeepError::closed)
-    }
-
-    pub(crate) fn is_loaded(&self) -> bool {
-        self.board().lock().is_loaded
-    }
-
-    /// The document has a local change.
-    pub(crate) fn changed(&self) {
-        self.board().change(&mut |it| {
-            it.changes += 1;
-            it.is_due = true;
+    /// Gives the keeper a reason for an attempt, and waits for the end of one that begins after that. The error says whether it may
+    /// pass.
+    pub(crate) fn attempt(&self, reason: fn(&mut Keeper)) -> Boxed<Result<(), (KeepError, bool)>> {
+        let handle = Arc::clone(&self.0.0);
+        let begun = self.with(|it| {
+            reason(it);
+            it.progress.begun
         });
-    }
-
-    /// Waits for the end of an attempt to save that begins after this call. In a hurry, changes are not gathered first.
-    pub(crate) fn attempt(&self, is_hurried: bool) -> Boxed<Result<(), KeepError>> {
-        let (board, mut begun) = (Arc::clone(&self.0.0), 0);
-        board.change(&mut |it| {
-            (it.is_due, begun) = (true, it.begun);
-            it.is_hurried |= is_hurried;
-        });
+        let begun = begun.unwrap_or(u64::MAX);
+        handle.states.notify();
         Box::pin(async move {
-            board.until(&|it| it.ended > begun).await;
-            let progress = board.lock();
+            let progress = handle.until(&|it| it.progress.ended > begun).await.progress;
             match &progress.trouble {
-                _ if progress.ended <= begun => Err(KeepError::closed()),
-                Some(error) => Err(error.clone()),
+                _ if progress.ended <= begun => Err((KeepError::closed(), false)),
+                Some(trouble) => Err((handle.error(trouble), trouble.is_passing())),
                 None => Ok(()),
             }
         })
     }
 
     pub(crate) fn stop(&self) {
-        self.board().change(&mut |it| it.is_stopped = true);
+        self.handle().stop();
     }
 
-    /// Saves what is left and ends the task.
+    /// Saves what is left, whoever wrote it, and ends the task.
     pub(crate) async fn close(&self) -> Result<(), KeepError> {
         let clock = Clock::start();
         let saving = async {
             loop {
-                match self.attempt(true).await {
+                match self.attempt(|it| it.attempt(true)).await {
                     Err(_) if !self.has_changes() => return Ok(()),
-                    Err(error) if error.is_passing() && clock.now() < CLOSE_RETRIES => {}
-                    result => return result,
+                    Err((_, true)) if clock.now() < CLOSE_RETRIES => {}
+                    result => return result.map_err(|(error, _)| error),
                 }
                 rt::sleep(CLOSE_PAUSE).await;
             }

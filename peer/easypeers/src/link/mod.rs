@@ -19,8 +19,6 @@ mod browser;
 pub(crate) mod framed;
 #[cfg(not(target_family = "wasm"))]
 mod native;
-#[cfg(not(target_family = "wasm"))]
-pub(crate) mod open_files;
 mod state;
 
 #[cfg(not(target_family = "wasm"))]

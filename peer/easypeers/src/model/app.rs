@@ -315,6 +315,12 @@ pub enum AppError {
     /// A write does not fit into a shared state. This is the limit in words.
     #[error("the write does not fit: {0}. Delete keys, or keep large data in Yjs")]
     StateFull(&'static str),
+    /// Only the host can resign.
+    #[error("this peer is not the host")]
+    NotHost,
+    /// No other member could take the host's place.
+    #[error("no other member could become the host")]
+    Alone,
 }
 
 impl AppError {
@@ -325,6 +331,8 @@ impl AppError {
             Self::Send(error) => error.code(),
             Self::TooLong { .. } | Self::StateFull(_) => "too_long",
             Self::NoHost => "no_host",
+            Self::NotHost => "not_host",
+            Self::Alone => "alone",
             Self::BadValue { .. } => "bad_value",
             Self::Lagged(_) => "lagged",
             Self::NoHandler(_) => "no_handler",

@@ -13,6 +13,7 @@ mod request;
 mod send_error;
 mod shared;
 mod states;
+mod token;
 mod tracker_url;
 #[cfg(not(target_family = "wasm"))]
 mod udp_ports;
@@ -35,6 +36,8 @@ pub use send_error::SendError;
 pub(crate) use shared::{AppState, Handler, LONGEST_REQUEST, Shared};
 pub use shared::{MAX_REQUESTS, REQUEST_TIMEOUT};
 pub(crate) use states::States;
+pub(crate) use token::TOKEN_FAILED;
+pub use token::Token;
 pub use tracker_url::{TrackerUrl, TrackerUrlError};
 #[cfg(not(target_family = "wasm"))]
 pub use udp_ports::{ParsePortsError, UdpPorts};

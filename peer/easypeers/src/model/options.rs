@@ -15,6 +15,7 @@ use super::app::Allow;
 use super::ice_server::IceServer;
 use super::join_error::JoinError;
 use super::max_peers::DEFAULT_MAX_PEERS;
+use super::token::Token;
 use super::tracker_url::TrackerUrl;
 #[cfg(not(target_family = "wasm"))]
 use super::udp_ports::UdpPorts;
@@ -155,6 +156,8 @@ pub struct Options {
     pub timeout: Duration,
     /// Trackers. All of them are used at once. Default: [`DEFAULT_TRACKER`].
     pub trackers: Vec<TrackerUrl>,
+    /// Asked for an access token before each connection to a tracker whose URL has none, and when a store refuses the last one.
+    pub token: Option<Token>,
     /// Joins this swarm instead of the one of the topic. Peers that joined by topic admit only peers
     /// that joined by the same topic, because its text is part of the secret. With a `password`,
     /// peers that joined either way admit each other.
@@ -206,6 +209,7 @@ impl Default for Options {
             max_peers: DEFAULT_MAX_PEERS,
             timeout: DEFAULT_TIMEOUT,
             trackers: DEFAULT_TRACKER.parse().into_iter().collect(),
+            token: None,
             identifier: None,
             identity: None,
             #[cfg(feature = "compat")]

@@ -51,13 +51,13 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(state: AppState, allow: Option<Allow>, files: Files) -> Self {
+    pub(crate) fn new(state: AppState, allow: Option<Allow>, files: Files, states: States) -> Self {
         let state = Arc::new(Mutex::new(state));
         Self {
             state,
             allow,
             files,
-            states: Arc::default(),
+            states: Arc::new(states),
         }
     }
 

@@ -1,8 +1,10 @@
-//! The shared states of a peer, which the application and the driver both read and write. They outlast memberships.
+//! The documents of a peer, and those who wait for a change in them.
 
 use std::sync::MutexGuard;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use easypeers_core::peer::{Documents, SharedDocuments};
+use easypeers_proto::InfoHash;
 use tokio::sync::Notify;
 
 use super::app::checked_json;
@@ -11,53 +13,52 @@ use super::app::checked_json;
 pub(crate) struct States {
     pub(crate) documents: SharedDocuments,
     changed: Notify,
-}
-
-impl Default for States {
-    fn default() -> Self {
-        Self {
-            documents: SharedDocuments::new(|text| checked_json(text).is_ok()),
-            changed: Notify::new(),
-        }
-    }
+    revision: AtomicU64,
 }
 
 impl States {
+    /// `home` is the swarm of the topic.
+    pub(crate) fn new(home: InfoHash, swarm: InfoHash) -> Self {
+        Self {
+            documents: SharedDocuments::new(home, swarm, |text| checked_json(text).is_ok()),
+            changed: Notify::new(),
+            revision: AtomicU64::new(0),
+        }
+    }
+
     pub(crate) fn lock(&self) -> MutexGuard<'_, Documents> {
         self.documents.lock()
     }
 
     /// Call it after a change, to wake [`until`](Self::until).
     pub(crate) fn notify(&self) {
+        self.revision.fetch_add(1, Ordering::SeqCst);
         self.changed.notify_waiters();
     }
 
-    /// The peer joins anew, and has to load again. Another swarm must not get the data of this one.
-    pub(crate) fn rejoin(&self, is_other_swarm: bool) {
-        let mut replica = self.lock();
-        replica.is_loaded = false;
-        if is_other_swarm {
-            replica.tables.clear();
-        }
-        drop(replica);
-        self.notify();
+    /// Counts the changes.
+    #[cfg(feature = "javascript")]
+    pub(crate) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::SeqCst)
     }
 
-    /// Waits until `look` finds something. `None` if the peer ends first. Nothing is lost if the future is dropped.
+    /// Waits until `look` finds something. Nothing is lost if the future is dropped.
+    pub(crate) async fn wait<T>(&self, mut look: impl FnMut(&mut Documents) -> Option<T>) -> T {
+        loop {
+            let changed = self.changed.notified();
+            if let Some(found) = look(&mut self.lock()) {
+                return found;
+            }
+            changed.await;
+        }
+    }
+
+    /// The same, but `None` if the peer ends first.
     pub(crate) async fn until<T>(
         &self,
         mut look: impl FnMut(&Documents) -> Option<T>,
     ) -> Option<T> {
-        loop {
-            let changed = self.changed.notified();
-            {
-                let replica = self.lock();
-                let found = look(&replica);
-                if found.is_some() || replica.is_closed {
-                    return found;
-                }
-            }
-            changed.await;
-        }
+        let found = self.wait(|it| look(it).map(Some).or_else(|| it.is_closed.then_some(None)));
+        found.await
     }
 }

@@ -86,6 +86,21 @@ impl TrackerUrl {
             && self.path.split('?').next() == Some(&other.path)
     }
 
+    pub(crate) fn has_token(&self) -> bool {
+        self.path.contains("?token=") || self.path.contains("&token=")
+    }
+
+    /// The URL with this access token, unless that is empty. `None` if it has characters that no token has.
+    pub(crate) fn with_token(&self, token: &str) -> Option<Self> {
+        let is_plain = |it: u8| it.is_ascii_alphanumeric() || b"-_.~".contains(&it);
+        let mut url = self.clone();
+        if !token.is_empty() {
+            let joint = if url.path.contains('?') { "&" } else { "?" };
+            url.path.extend([joint, "token=", token]);
+        }
+        token.bytes().all(is_plain).then_some(url)
+    }
+
     /// The URL for people and logs, which must not have the access token.
     pub(crate) fn shown(&self) -> String {
         let mut text = self.to_string();

@@ -2,11 +2,10 @@
 //!
 //! Takes announces with offers, answers, and how many links the peer needs. Returns
 //! `TrackerEvent`s. A task reconnects with growing pauses, and says when it is time to announce. The
-//! dialect is that of docs/protocol.md.
+//! dialect is that of docs/internals/protocol.md.
 //!
 //! - `task`: one tracker's connections, one after the other.
 //! - `routes`: which are connected, and from which address.
-//! - `socket`: the WebSocket, native and in a browser.
 //! - `doctor`: tests trackers and the servers that they name. `page`: where a tracker has its page.
 //!
 //! `easypeers_core::schedule` decides when to announce and when to connect again.
@@ -18,7 +17,6 @@ pub mod doctor;
 #[doc(hidden)]
 pub mod page;
 mod routes;
-mod socket;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -33,18 +31,15 @@ use tokio::sync::{mpsc, watch};
 use easypeers_core::schedule::Schedule;
 use easypeers_core::time::Mono;
 use routes::Routes;
-#[cfg(target_family = "wasm")]
-pub(crate) use socket::Connector;
-#[cfg(not(target_family = "wasm"))]
-pub(crate) use socket::{Connector, Stream};
 use task::Task;
 
 pub use crate::model::{TrackerUrl, TrackerUrlError};
 pub(crate) use easypeers_core::schedule::Deficit;
 pub(crate) use easypeers_core::tracker::TrackerId;
 
-use crate::model::IceServer;
+use crate::model::{IceServer, Token};
 use crate::rt::{self, Clock};
+use crate::socket::Connector;
 
 /// Public trackers that anyone may use. They may disappear; to rely on a tracker, run one.
 pub const PUBLIC_TRACKERS: [&str; 4] = [
@@ -94,6 +89,8 @@ pub(crate) enum TrackerEvent {
         tracker: TrackerId,
         complete: u32,
         incomplete: u32,
+        /// It has just started, so earlier members may be missing.
+        is_starting: bool,
     },
     Offer {
         tracker: TrackerId,
@@ -138,6 +135,10 @@ enum Command {
     },
     Deficit(Deficit),
     Interval(Duration),
+    /// Announce or connect at once. With `true` the connection is dead, whatever it looks like.
+    Refresh(bool),
+    /// Whether to return to a tracker that restarts before it has started.
+    Eager(bool),
 }
 
 /// What the driver wants from a tracker.
@@ -180,6 +181,7 @@ pub(crate) struct Trackers {
     /// Closed when all tasks have ended.
     ended: mpsc::Receiver<()>,
     are_used: bool,
+    is_eager: bool,
     routes: Routes,
 }
 
@@ -187,6 +189,7 @@ impl Trackers {
     /// Starts a task for each tracker.
     pub(crate) fn spawn(
         urls: &[TrackerUrl],
+        token: Option<&Token>,
         info_hash: InfoHash,
         peer_id: PeerId,
         timeout: Duration,
@@ -201,6 +204,11 @@ impl Trackers {
             let task = Task {
                 id: TrackerId::new(index),
                 url: url.clone(),
+                token: token.cloned(),
+                is_eager: false,
+                is_stale: false,
+                may_be_starting: true,
+                started_at: None,
                 info_hash,
                 peer_id,
                 connector: connector.clone(),
@@ -233,6 +241,7 @@ impl Trackers {
             tasks: tasks.collect(),
             ended,
             are_used: true,
+            is_eager: false,
             routes,
         };
         (trackers, receiver)
@@ -257,6 +266,22 @@ impl Trackers {
     pub(crate) fn set_deficit(&self, deficit: Deficit) {
         for tracker in 0..self.tasks.len() {
             self.tell(TrackerId::new(tracker), Command::Deficit(deficit));
+        }
+    }
+
+    /// Asks for a fresh count at once, and with `reconnects` along new connections.
+    pub(crate) fn refresh(&self, reconnects: bool) {
+        for tracker in 0..self.tasks.len() {
+            self.tell(TrackerId::new(tracker), Command::Refresh(reconnects));
+        }
+    }
+
+    /// Whether pauses between attempts to connect are short.
+    pub(crate) fn set_eager(&mut self, is_eager: bool) {
+        if std::mem::replace(&mut self.is_eager, is_eager) != is_eager {
+            for tracker in 0..self.tasks.len() {
+                self.tell(TrackerId::new(tracker), Command::Eager(is_eager));
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use easypeers_proto::json::Json;
 use easypeers_proto::tracker::client::{Announce, Answer, ClientMessage, Event, Offer, Scrape};
 use easypeers_proto::tracker::server::{PEER_ID_IN_USE, ServerMessage};
+use easypeers_proto::tracker::starting;
 use easypeers_proto::wire::sdp::own_hosts;
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use rand::RngExt;
@@ -14,9 +15,10 @@ use serde_json::value::RawValue;
 use tokio::sync::mpsc;
 
 use super::routes::Routes;
-use super::socket::{Connector, Ended, Received, Socket};
 use super::{Command, STOP, TrackerEvent, TrackerId, TrackerUrl, Wish, Wishes};
+use crate::model::Token;
 use crate::rt::{self, Clock};
+use crate::socket::{Connector, Ended, Received, Socket};
 use crate::text::visible;
 use easypeers_core::schedule::{Backoff, Deficit, Schedule};
 use easypeers_core::time::Mono;
@@ -39,6 +41,9 @@ const MAX_ANNOUNCE: usize = 16 << 10;
 /// Pause between attempts while no tracker can be reached for lack of a network. They put no load on a tracker.
 const OFFLINE_PAUSE: Duration = Duration::from_secs(1);
 
+/// Longest pause between attempts of a peer that speaks for its room. It is back while the tracker still says that it is starting.
+const EAGER_PAUSE: Duration = Duration::from_millis(starting::MILLISECONDS * 2 / 3);
+
 /// Time for a tracker to take one message.
 const SEND: Duration = Duration::from_secs(10);
 
@@ -58,6 +63,13 @@ const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 pub(super) struct Task {
     pub(super) id: TrackerId,
     pub(super) url: TrackerUrl,
+    pub(super) token: Option<Token>,
+    pub(super) is_eager: bool,
+    /// The connection is from before a sleep.
+    pub(super) is_stale: bool,
+    /// The tracker has not said on this connection that it has started, and when it will have.
+    pub(super) may_be_starting: bool,
+    pub(super) started_at: Option<Mono>,
     pub(super) info_hash: InfoHash,
     pub(super) peer_id: PeerId,
     pub(super) connector: Connector,
@@ -151,6 +163,10 @@ impl Task {
             };
             self.routes.remove(self.id);
             self.is_prepared = false;
+            if std::mem::take(&mut self.is_stale) {
+                backoff.reset();
+                continue;
+            }
             if self.clock.now().saturating_sub(since) > GOOD {
                 backoff.reset();
             }
@@ -164,8 +180,14 @@ impl Task {
                 // Peers that were refused together must not return together.
                 let asked =
                     (ended.retry_after.min(LONGEST_RETRY_AFTER)).mul_f64(1.0 + random / 4.0);
-                backoff.next(self.schedule.deficit(), random).max(asked)
+                let pause = backoff.next(self.schedule.deficit(), random);
+                asked.max(if self.is_eager {
+                    pause.min(EAGER_PAUSE)
+                } else {
+                    pause
+                })
             });
+            let may_hurry = ended.retry_after.is_zero();
             let lost = TrackerEvent::Lost {
                 tracker: self.id,
                 error: printable(&ended.reason),
@@ -174,7 +196,7 @@ impl Task {
             let is_news = !is_offline || told_offline.as_ref() != Some(&ended.reason);
             told_offline = is_offline.then_some(ended.reason);
             if (is_news && self.tell(lost).await.is_err())
-                || self.pause(retry_in, wishes).await.is_err()
+                || self.pause(retry_in, may_hurry, wishes).await.is_err()
             {
                 return;
             }
@@ -183,10 +205,14 @@ impl Task {
 
     /// One connection, from connecting to its end. Returns why it ended.
     async fn connection(&mut self, wishes: &mut Wishes) -> Result<Ended, Left> {
+        let connect = async {
+            let url = Token::add(self.token.as_ref(), &self.url).await?;
+            self.connector.connect(&url).await
+        };
         let connected = tokio::select! {
             biased;
             why = unwanted(wishes) => return why.map(|why| why.to_owned().into()),
-            connected = self.connector.connect(&self.url) => connected,
+            connected = connect => connected,
         };
         let mut socket = match connected {
             Ok(socket) => socket,
@@ -206,7 +232,12 @@ impl Task {
 
     /// Waits for `time`, or until the driver wants something else. Notes commands that outlast a
     /// connection and drops the others.
-    async fn pause(&mut self, time: Option<Duration>, wishes: &mut Wishes) -> Result<(), Left> {
+    async fn pause(
+        &mut self,
+        time: Option<Duration>,
+        may_hurry: bool,
+        wishes: &mut Wishes,
+    ) -> Result<(), Left> {
         let over = rt::sleep(time.unwrap_or_default());
         tokio::pin!(over);
         loop {
@@ -221,7 +252,10 @@ impl Task {
                         Wish::Leave => return Err(Left),
                     }
                 }
-                command = self.commands.recv() => self.note(&command.ok_or(Left)?),
+                command = self.commands.recv() => match command.ok_or(Left)? {
+                    Command::Refresh(_) if time.is_some() && may_hurry => return Ok(()),
+                    command => self.note(&command),
+                },
             }
         }
     }
@@ -231,6 +265,8 @@ impl Task {
         match command {
             Command::Deficit(deficit) => self.schedule.set_deficit(*deficit, now, random),
             Command::Interval(interval) => self.schedule.set_own_interval(*interval, now, random),
+            Command::Eager(is_eager) => self.is_eager = *is_eager,
+            Command::Refresh(_) => self.schedule.connected(now),
             Command::Announce(_) | Command::Answer { .. } => {}
         }
     }
@@ -241,6 +277,7 @@ impl Task {
         self.unanswered = 0;
         self.is_evicting = false;
         self.reply_by = None;
+        (self.may_be_starting, self.started_at) = (true, None);
         let now = self.clock.now();
         self.schedule.connected(now);
         if self.is_prepared {
@@ -254,6 +291,7 @@ impl Task {
                 .min(signs.ping_at(deficit))
                 .min(signs.ends_at(deficit))
                 .min(self.reply_by.unwrap_or(Mono::MAX))
+                .min(self.started_at.unwrap_or(Mono::MAX))
                 .saturating_sub(self.clock.now());
             let (mut ping, mut before) = (false, None);
             let message = tokio::select! {
@@ -268,6 +306,10 @@ impl Task {
                 }
                 command = self.commands.recv() => {
                     let command = command.ok_or(Left)?;
+                    if matches!(command, Command::Refresh(true)) && self.joined {
+                        self.is_stale = true;
+                        return Ok(self.cut_off("this device has slept"));
+                    }
                     if self.is_premature(&command, socket) {
                         self.tell(TrackerEvent::Due(self.id)).await?;
                         continue;
@@ -287,7 +329,7 @@ impl Task {
                     if self.reply_by.is_some_and(|by| now >= by) {
                         return Ok(self.cut_off("it ignores this peer's announce"));
                     }
-                    if now >= self.schedule.due() {
+                    if self.started_at.take_if(|at| *at <= now).is_some() || now >= self.schedule.due() {
                         self.schedule.asked(now);
                         self.tell(TrackerEvent::Due(self.id)).await?;
                     }
@@ -370,7 +412,10 @@ impl Task {
                     .announced(self.clock.now(), rand::rng().random());
                 let mut offers = &offers[..];
                 loop {
-                    let announce = self.announce(event, offers);
+                    let mut announce = self.announce(event, offers);
+                    if self.may_be_starting {
+                        starting::ask(&mut announce);
+                    }
                     match offers {
                         [fewer @ .., _] if announce.len() > MAX_ANNOUNCE && !fewer.is_empty() => {
                             offers = fewer;
@@ -389,7 +434,10 @@ impl Task {
                     answer: &answer,
                 }))
             }
-            Command::Deficit(_) | Command::Interval(_) => return None,
+            Command::Deficit(_)
+            | Command::Interval(_)
+            | Command::Refresh(_)
+            | Command::Eager(_) => return None,
         })
     }
 
@@ -443,8 +491,12 @@ impl Task {
                 };
                 self.unanswered = unanswered;
                 self.schedule.interval(Duration::from_secs(interval.into()));
+                let left = starting::read(text).filter(|_| self.may_be_starting);
+                self.may_be_starting = left.is_some();
+                self.started_at = left.map(|it| self.clock.now() + Duration::from_millis(it));
                 TrackerEvent::Announced {
                     tracker,
+                    is_starting: left.is_some(),
                     complete,
                     incomplete,
                 }

@@ -61,7 +61,7 @@ async fn say(connection: &mut Connection, message: &ServerMessage<'_>) {
 }
 
 fn join(urls: &[TrackerUrl]) -> (Trackers, mpsc::Receiver<TrackerEvent>) {
-    Trackers::spawn(urls, SWARM, ME, Duration::from_secs(30))
+    Trackers::spawn(urls, None, SWARM, ME, Duration::from_secs(30))
 }
 
 #[tokio::test]
@@ -457,7 +457,7 @@ async fn a_silent_tracker_delays_nobody() {
 async fn a_new_interval_counts_at_once() {
     let server = Server::bind().await;
     let (trackers, mut events) =
-        Trackers::spawn(&[server.url()], SWARM, ME, Duration::from_secs(3600));
+        Trackers::spawn(&[server.url()], None, SWARM, ME, Duration::from_secs(3600));
     let mut connection = server.accept().await;
     let id = TrackerId::new(0);
     trackers.set_deficit(Deficit::Some);

@@ -78,7 +78,12 @@ fn end(number: u8) -> End {
         topic: InfoHash::of_topic("a topic"),
         name: "",
         profile: "{}",
-        documents: SharedDocuments::new(|_| true),
+        documents: SharedDocuments::new(
+            InfoHash::of_topic("a topic"),
+            InfoHash::of_topic("a topic"),
+            |_| true,
+        ),
+        generation: 0,
         crypto: Box::new(Ed25519),
         seed: [number; 32],
     };

@@ -1,6 +1,7 @@
 //! Hands the application's commands to the peer.
 
 use easypeers_core::mesh::{Delivered, Input};
+use easypeers_core::peer::NoResignation;
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::Content;
 
@@ -8,7 +9,7 @@ use super::{End, Membership};
 use crate::driver::calls::Caller;
 use crate::driver::command::{AppCommand, Command, Reply};
 use crate::driver::content;
-use crate::model::{Data, Receipt, SendError};
+use crate::model::{AppError, Data, Receipt, SendError};
 
 impl Membership {
     /// Returns `Some` if the command ends this membership. A caller may have stopped waiting for its reply.
@@ -66,6 +67,7 @@ impl Membership {
             }
             Command::UseTrackers { use_them, reply } => {
                 self.trackers.use_them(use_them);
+                self.tell_count();
                 let _ = reply.send(());
             }
             Command::Close { reply } => return Some(End::Closed(Some(reply))),
@@ -116,6 +118,14 @@ impl Membership {
             AppCommand::CheckMembers => self.peer.check_members(now, &self.io),
             // Every turn does.
             AppCommand::LookAtStates => {}
+            AppCommand::Resign(reply) => {
+                let resigned = self.peer.resign(now).map_err(|why| match why {
+                    NoResignation::NotHost => AppError::NotHost,
+                    NoResignation::Alone => AppError::Alone,
+                });
+                self.settle();
+                let _ = reply.send(resigned);
+            }
             AppCommand::IceServers(reply) => self.ice_list.tell(reply),
         }
     }

@@ -42,6 +42,10 @@ impl Membership {
                 let action = self.dialer.on_output(output);
                 self.perform(action);
             }
+            Output::AskTrackers { reconnects } => {
+                self.io.report.outdate_count();
+                self.trackers.refresh(reconnects);
+            }
             Output::Cut(data) => {
                 let pieces = self.pieces.clone();
                 rt::spawn(async move {

@@ -19,8 +19,7 @@ impl Membership {
         while let Some((tracker, is_redundant)) = self.io.report.next_redundant() {
             self.trackers.set_redundant(tracker, is_redundant);
         }
-        let (others, is_complete) = self.io.report.census();
-        self.peer.set_census(others, is_complete);
+        self.tell_count();
         let via = Via::Tracker(event.tracker());
         match event {
             TrackerEvent::Connected(tracker) => {
@@ -47,6 +46,7 @@ impl Membership {
                 tracker,
                 complete,
                 incomplete,
+                ..
             } => {
                 let size = complete.saturating_add(incomplete) as usize;
                 (self.peer).on_swarm_size(self.clock.both(), tracker, size, &self.io);
@@ -87,6 +87,12 @@ impl Membership {
             }
             _ => false,
         }
+    }
+
+    pub(super) fn tell_count(&mut self) {
+        let mut count = self.io.report.swarm_count();
+        count.is_off = !self.trackers.are_used();
+        self.peer.set_count(count);
     }
 
     /// How many links are missing decides how soon trackers are asked for more.

@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 use super::{LinkError, LinkOptions};
-use crate::link::open_files;
+use crate::open_files;
 
 /// Most local addresses used: each costs a socket a link, and a candidate.
 const MAX_ADDRESSES: usize = 8;

@@ -34,7 +34,7 @@ use super::shared_port::SharedPort;
 use super::streams::{Experience, Streams};
 use super::window::MOST;
 use super::{IceServer, LinkError, LinkOptions, OPEN, UdpPorts};
-use crate::link::open_files;
+use crate::open_files;
 use crate::rt;
 use easypeers_proto::wire::description::read_cookie;
 use easypeers_proto::wire::sdp::{

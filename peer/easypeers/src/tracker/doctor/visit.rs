@@ -7,7 +7,7 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use crate::model::TrackerUrl;
 use crate::rt::{self, Clock};
-use crate::tracker::socket::{Connector, Received, Socket};
+use crate::socket::{Connector, Received, Socket};
 use crate::tracker::task;
 
 /// Time for the answer to the announce.

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use easypeers_proto::tracker::{Action, ClientMessage, DecodeError, ServerMessage};
+use easypeers_proto::tracker::{Action, ClientMessage, DecodeError, ServerMessage, starting};
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 
 use crate::session::connection::Connection;
@@ -97,20 +97,36 @@ impl TrackerState {
     }
 
     pub(crate) fn send(&self, connection: &Connection, message: &ServerMessage<'_>) -> bool {
-        self.send_by(connection, message, Connection::send)
+        self.send_by(connection, message, None, Connection::send)
+    }
+
+    /// Sends the response to an announce, with the milliseconds for which the tracker is still starting.
+    pub(super) fn respond(
+        &self,
+        connection: &Connection,
+        message: &ServerMessage<'_>,
+        left_ms: Option<u64>,
+    ) {
+        self.send_by(connection, message, left_ms, Connection::send);
     }
 
     pub(crate) fn send_answer(&self, connection: &Connection, message: &ServerMessage<'_>) -> bool {
-        self.send_by(connection, message, Connection::send_answer)
+        self.send_by(connection, message, None, Connection::send_answer)
     }
 
     fn send_by(
         &self,
         connection: &Connection,
         message: &ServerMessage<'_>,
+        starting_ms: Option<u64>,
         send: fn(&Connection, &[u8]) -> bool,
     ) -> bool {
-        let write = |payload: &mut Vec<u8>| message.write_json(payload);
+        let write = |payload: &mut Vec<u8>| {
+            message.write_json(payload);
+            if let Some(left_ms) = starting_ms {
+                starting::tell(payload, left_ms);
+            }
+        };
         connection.with_frame(Data::Text, write, |frame| {
             let sent = send(connection, frame);
             if sent {

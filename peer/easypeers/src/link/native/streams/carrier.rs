@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::super::stun;
 use super::{StreamServer, Streams, Way};
 use crate::rt;
-use crate::tracker::{Connector, Stream};
+use crate::socket::{Connector, Stream};
 
 /// Time to connect and to get a relay. It ends before an offer gives up on its first candidate.
 const ALLOCATE: Duration = Duration::from_secs(5);

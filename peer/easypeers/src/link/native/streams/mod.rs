@@ -26,7 +26,7 @@ use webrtc::peer_connection::RTCIceServer;
 pub(super) use self::socket::StreamSocket;
 use super::server::{StreamServer, Usable};
 use crate::rt::warn_once;
-use crate::tracker::Connector;
+use crate::socket::Connector;
 
 /// The head start of UDP in a peer's first race. A stream that starts in vain costs a handshake, but no allocation.
 const FIRST_HEAD_START: Duration = Duration::from_millis(100);

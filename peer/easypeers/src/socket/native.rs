@@ -59,7 +59,7 @@ impl Connector {
     }
 
     /// Connects and upgrades.
-    pub(in crate::tracker) async fn connect(&self, url: &TrackerUrl) -> Result<Socket, Ended> {
+    pub(crate) async fn connect(&self, url: &TrackerUrl) -> Result<Socket, Ended> {
         let connected = rt::timeout(CONNECT, Box::pin(self.upgrade(url))).await;
         connected.unwrap_or_else(|| match Proxy::of(url) {
             Some(proxy) => Err(proxy.blame(&no_answer()).into()),
@@ -117,7 +117,7 @@ impl Connector {
     }
 
     /// What time it is at the tracker's host, to the second. Any answer says that, even a refusal.
-    pub(in crate::tracker) async fn date(&self, url: &TrackerUrl) -> Option<SystemTime> {
+    pub(crate) async fn date(&self, url: &TrackerUrl) -> Option<SystemTime> {
         let ask = async {
             let (stream, _) = self.open(url).await.ok()?;
             let request = Request::head(url.path_of("healthz")).header(HOST, url.authority());
@@ -129,11 +129,7 @@ impl Connector {
 
     /// A resource of the tracker's host. `None` without an answer or with one that is too large, `Some(None)` if there is
     /// no such resource. A refusal counts as that too, and is logged.
-    pub(in crate::tracker) async fn get(
-        &self,
-        url: &TrackerUrl,
-        path: &str,
-    ) -> Option<Option<Vec<u8>>> {
+    pub(crate) async fn get(&self, url: &TrackerUrl, path: &str) -> Option<Option<Vec<u8>>> {
         let fetch = async {
             let (stream, _) = self.open(url).await.ok()?;
             let request = Request::get(path).header(HOST, url.authority());
@@ -207,7 +203,7 @@ async fn exchange_with(
 }
 
 /// A connection to a tracker.
-pub(in crate::tracker) struct Socket {
+pub(crate) struct Socket {
     stream: WebSocketStream<Box<dyn Stream>>,
     /// Its address here.
     address: IpAddr,
@@ -221,7 +217,7 @@ impl fmt::Debug for Socket {
 
 impl Socket {
     /// The next thing that arrives. Loses nothing when dropped before it is ready.
-    pub(in crate::tracker) async fn receive(&mut self) -> Received {
+    pub(crate) async fn receive(&mut self) -> Received {
         match self.stream.next().await {
             Some(Ok(Message::Text(text))) => Received::Text(text.as_str().to_owned()),
             Some(Ok(Message::Close(frame))) => {
@@ -234,31 +230,28 @@ impl Socket {
     }
 
     /// The address of this host that reaches the tracker.
-    pub(in crate::tracker) const fn local_address(&self) -> Option<IpAddr> {
+    pub(crate) const fn local_address(&self) -> Option<IpAddr> {
         Some(self.address)
     }
 
     /// Whether this host has another address now, after changing networks.
-    pub(in crate::tracker) fn is_stranded(&self) -> bool {
+    pub(crate) fn is_stranded(&self) -> bool {
         let bound = UdpSocket::bind((self.address, 0));
         bound.is_err_and(|error| error.kind() == io::ErrorKind::AddrNotAvailable)
     }
 
-    pub(in crate::tracker) async fn send(&mut self, text: String) -> Result<(), String> {
+    pub(crate) async fn send(&mut self, text: String) -> Result<(), String> {
         let sent = self.stream.send(Message::text(text)).await;
         sent.map_err(|error| websocket_words(&error))
     }
 
     /// Asks for a sign of life: a ping is enough.
-    pub(in crate::tracker) async fn ping(
-        &mut self,
-        _question: impl FnOnce() -> String,
-    ) -> Result<(), String> {
+    pub(crate) async fn ping(&mut self, _question: impl FnOnce() -> String) -> Result<(), String> {
         let sent = self.stream.send(Message::Ping(Vec::new().into())).await;
         sent.map_err(|error| websocket_words(&error))
     }
 
-    pub(in crate::tracker) async fn close(&mut self) {
+    pub(crate) async fn close(&mut self) {
         // An error here means that the tracker is gone already.
         let _ = self.stream.close(None).await;
     }

@@ -3,13 +3,13 @@
 //! A page cannot ping; it sends a question that every tracker answers instead. Nor can it slow a
 //! server that sends too much: such a connection is closed.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::fmt;
 use std::rc::Rc;
 
 use js_sys::{JsString, Uint8Array};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use wasm_bindgen::JsCast;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
@@ -27,8 +27,13 @@ const UNREAD: usize = 256;
 /// Bytes that wait to be sent. A tracker that leaves so much does not read.
 const UNSENT: u32 = 1 << 20;
 
-/// A request of up to so many bytes outlives its page. Browsers allow 64 KiB for all such requests together.
-const KEEP_ALIVE: usize = 32 << 10;
+/// Requests that outlive their page may have so many bytes together. A browser fails the one that goes beyond 64 KiB.
+const KEEP_ALIVE: usize = 60 << 10;
+
+thread_local! {
+    /// Bytes of such requests that are under way.
+    static KEPT_ALIVE: Cell<usize> = const { Cell::new(0) };
+}
 
 #[wasm_bindgen]
 extern "C" {
@@ -46,7 +51,7 @@ impl Connector {
     }
 
     /// A page does not see why an upgrade was refused.
-    pub(in crate::tracker) async fn connect(&self, url: &TrackerUrl) -> Result<Socket, Ended> {
+    pub(crate) async fn connect(&self, url: &TrackerUrl) -> Result<Socket, Ended> {
         let mut socket = Socket::new(url).map_err(|error| words(&error))?;
         match rt::timeout(CONNECT, socket.opened()).await {
             Some(Ok(())) => Ok(socket),
@@ -58,11 +63,7 @@ impl Connector {
 
     /// A resource of the tracker's host. `None` without an answer in time, `Some(None)` if there is no such resource, a large
     /// one, or one that this page may not read.
-    pub(in crate::tracker) async fn get(
-        &self,
-        url: &TrackerUrl,
-        path: &str,
-    ) -> Option<Option<Vec<u8>>> {
+    pub(crate) async fn get(&self, url: &TrackerUrl, path: &str) -> Option<Option<Vec<u8>>> {
         // A page cannot tell a host that refuses from one that is not there.
         let answer = rt::timeout(GET, request(url, path, &JsValue::UNDEFINED, MAX_ANSWER)).await?;
         Some(answer.and_then(|(status, body)| (status / 100 == 2).then_some(body)))
@@ -79,8 +80,17 @@ impl Connector {
         let set = |name: &str, value: JsValue| js_sys::Reflect::set(&options, &name.into(), &value);
         set("method", "POST".into()).ok()?;
         set("body", Uint8Array::from(&*body).into()).ok()?;
-        set("keepalive", (body.len() <= KEEP_ALIVE).into()).ok()?;
-        request(url, path, &options, MAX_LOG).await
+        let share = Some(body.len()).filter(|it| KEPT_ALIVE.get() + it <= KEEP_ALIVE);
+        set("keepalive", share.is_some().into()).ok()?;
+        KEPT_ALIVE.set(KEPT_ALIVE.get() + share.unwrap_or(0));
+        // The browser counts the request until it ends, also if the caller gives it up.
+        let (url, path, (done, answer)) = (url.clone(), path.to_owned(), oneshot::channel());
+        rt::spawn(async move {
+            let answer = request(&url, &path, &options, MAX_LOG).await;
+            KEPT_ALIVE.set(KEPT_ALIVE.get() - share.unwrap_or(0));
+            let _ = done.send(answer);
+        });
+        answer.await.ok()?
     }
 }
 
@@ -142,7 +152,7 @@ impl Shared {
 }
 
 /// A connection to a tracker.
-pub(in crate::tracker) struct Socket {
+pub(crate) struct Socket {
     socket: WebSocket,
     shared: Rc<Shared>,
     _on_open: Closure<dyn FnMut()>,
@@ -213,7 +223,7 @@ impl Socket {
     }
 
     /// The next thing that it tells. Loses nothing when dropped before it is ready.
-    pub(in crate::tracker) async fn receive(&mut self) -> Received {
+    pub(crate) async fn receive(&mut self) -> Received {
         loop {
             {
                 let mut inbox = self.shared.inbox.borrow_mut();
@@ -230,17 +240,17 @@ impl Socket {
 
     /// Browsers close such connections themselves.
     #[expect(clippy::unused_self, reason = "a native socket knows its address")]
-    pub(in crate::tracker) const fn is_stranded(&self) -> bool {
+    pub(crate) const fn is_stranded(&self) -> bool {
         false
     }
 
     /// A page does not learn it.
-    pub(in crate::tracker) const fn local_address(&self) -> Option<std::net::IpAddr> {
+    pub(crate) const fn local_address(&self) -> Option<std::net::IpAddr> {
         None
     }
 
     #[expect(clippy::unused_async, reason = "a native socket waits")]
-    pub(in crate::tracker) async fn send(&mut self, text: String) -> Result<(), String> {
+    pub(crate) async fn send(&mut self, text: String) -> Result<(), String> {
         if self.socket.buffered_amount() > UNSENT {
             return Err("it does not read".to_owned());
         }
@@ -249,15 +259,12 @@ impl Socket {
     }
 
     /// Asks for a sign of life.
-    pub(in crate::tracker) async fn ping(
-        &mut self,
-        question: impl FnOnce() -> String,
-    ) -> Result<(), String> {
+    pub(crate) async fn ping(&mut self, question: impl FnOnce() -> String) -> Result<(), String> {
         self.send(question()).await
     }
 
     #[expect(clippy::unused_async, reason = "a native socket waits")]
-    pub(in crate::tracker) async fn close(&mut self) {
+    pub(crate) async fn close(&mut self) {
         // Who is gone already needs no farewell.
         let _ = self.socket.close();
     }

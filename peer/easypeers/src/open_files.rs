@@ -5,7 +5,7 @@ use std::io;
 
 use socket2::{Domain, Socket, Type};
 
-use super::LinkError;
+use crate::model::LinkError;
 
 /// With fewer files left than this, the limit explains a failure. A connection opens up to eight at once.
 const SPARE: usize = 16;

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use rustls::CertificateError;
 use tokio_tungstenite::tungstenite::{self, error::ProtocolError};
 
-use crate::link::open_files;
+use crate::open_files;
 
 /// Whether there is no way to the host, as on a device without a network.
 pub(super) fn is_offline(error: &io::Error) -> bool {

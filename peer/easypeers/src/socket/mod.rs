@@ -11,9 +11,9 @@ use std::time::Duration;
 #[cfg(target_family = "wasm")]
 pub(crate) use self::browser::Connector;
 #[cfg(target_family = "wasm")]
-pub(super) use self::browser::Socket;
+pub(crate) use self::browser::Socket;
 #[cfg(not(target_family = "wasm"))]
-pub(super) use self::native::Socket;
+pub(crate) use self::native::Socket;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) use self::native::{Connector, Stream};
 
@@ -35,12 +35,12 @@ const GET: Duration = Duration::from_secs(3);
 
 /// Why there is no connection to a tracker, or none any more.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Ended {
-    pub(super) reason: String,
+pub(crate) struct Ended {
+    pub(crate) reason: String,
     /// The tracker asks not to be tried again before this time has passed.
-    pub(super) retry_after: Duration,
+    pub(crate) retry_after: Duration,
     /// Nothing has reached the tracker, perhaps because this device has no network.
-    pub(super) is_offline: bool,
+    pub(crate) is_offline: bool,
 }
 
 impl Ended {
@@ -64,7 +64,7 @@ impl From<String> for Ended {
 
 /// What a socket receives.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Received {
+pub(crate) enum Received {
     Text(String),
     /// A sign of life.
     Other,

@@ -11,7 +11,7 @@ use tokio::net::{TcpStream, lookup_host};
 
 use super::Ended;
 use super::words::{io_words, is_offline};
-use crate::link::open_files;
+use crate::open_files;
 use crate::rt;
 
 /// How long an attempt runs alone before the next one starts. The RFC's default.

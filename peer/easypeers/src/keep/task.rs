@@ -1,0 +1,86 @@
+//! The task of one kept document. It does the jobs of its [`Keeper`](easypeers_core::peer::keep::Keeper), and ends with it.
+
+use std::sync::Arc;
+
+use easypeers_core::peer::Documents;
+use easypeers_core::peer::keep::{Job, Trouble};
+use easypeers_core::time::Mono;
+
+use super::store::Store;
+use super::{Handle, Setup};
+use crate::rt::{self, Clock};
+
+pub(super) struct Task {
+    pub(super) setup: Setup,
+    pub(super) handle: Arc<Handle>,
+    pub(super) store: Store,
+}
+
+/// What a look at the keeper has brought.
+struct Turn {
+    job: Option<Job>,
+    news: Vec<Option<Trouble>>,
+    due: Option<Mono>,
+}
+
+impl Task {
+    pub(super) async fn run(self) -> Option<()> {
+        let Self {
+            setup,
+            handle,
+            mut store,
+        } = self;
+        let (id, clock) = (handle.id, Clock::start());
+        let look = |documents: &mut Documents| {
+            let job = documents.poll_job(id, clock.both());
+            let keeper = documents.keeper(id)?;
+            let (news, due) = (std::mem::take(&mut keeper.news), keeper.poll_timeout());
+            Some(Turn { job, news, due })
+        };
+        let tell = |news: Vec<Option<Trouble>>| {
+            (setup.announce)();
+            for trouble in news {
+                (setup.listener)(trouble.map(|it| handle.error(&it)).as_ref());
+            }
+        };
+        let mut turn = look(&mut handle.states.lock())?;
+        loop {
+            tell(turn.news);
+            let work = async {
+                match (turn.job, turn.due, &setup.document) {
+                    (Some(Job::Post(body, time)), ..) => Some(store.post(body, time).await),
+                    (Some(Job::Ask(question)), _, Some(it)) => Some(it.ask(question).await),
+                    (_, Some(due), _) => {
+                        rt::sleep(due.saturating_sub(clock.now())).await;
+                        None
+                    }
+                    _ => std::future::pending().await,
+                }
+            };
+            // A new job replaces the one that is under way.
+            let change = handle.states.wait(|documents| {
+                let ended = documents.keeper(id).map(|it| it.progress.ended);
+                let Some(new) = look(documents) else {
+                    return Some(None);
+                };
+                let has_ended = documents.keeper(id).map(|it| it.progress.ended) != ended;
+                if new.job.is_some() || new.due != turn.due || has_ended {
+                    return Some(Some(new));
+                }
+                documents.keeper(id)?.news = new.news;
+                None
+            });
+            turn = tokio::select! {
+                biased;
+                result = work => {
+                    let mut documents = handle.states.lock();
+                    if let Some(result) = result {
+                        documents.on_job(id, clock.now(), result);
+                    }
+                    look(&mut documents)?
+                }
+                new = change => new?,
+            };
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Access tokens that the application fetches when they are needed.
+
+use std::fmt::{self, Display};
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+use super::tracker_url::TrackerUrl;
+use crate::rt;
+
+/// Time for the application to come up with a token.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// What the reason begins with if it does not.
+pub(crate) const TOKEN_FAILED: &str = "the token function failed";
+
+/// Fetches access tokens: see [`Options::token`](super::Options::token).
+#[derive(Clone)]
+pub struct Token(Arc<AssertUnwindSafe<Fetch>>);
+
+type Fetch = Box<dyn Fn(String) -> BoxFuture<'static, Result<String, String>> + Send + Sync>;
+
+impl Token {
+    /// `fetch` gets the URL of a tracker, and has 10 s to return a token for it. An empty one is not sent.
+    pub fn new<E, F>(fetch: impl Fn(String) -> F + Send + Sync + 'static) -> Self
+    where
+        E: Display,
+        F: Future<Output = Result<String, E>> + Send + 'static,
+    {
+        let fetch = move |url| {
+            let token = fetch(url).map(|token| token.map_err(|error| error.to_string()));
+            token.boxed()
+        };
+        Self(Arc::new(AssertUnwindSafe(Box::new(fetch))))
+    }
+
+    /// The URL with a fresh token, or why there is none. A URL that has a token keeps it.
+    pub(crate) async fn add(token: Option<&Self>, url: &TrackerUrl) -> Result<TrackerUrl, String> {
+        let Some(token) = token.filter(|_| !url.has_token()) else {
+            return Ok(url.clone());
+        };
+        let fetched = AssertUnwindSafe(async { (token.0.0)(url.to_string()).await });
+        let reason = match rt::timeout(PATIENCE, fetched.catch_unwind()).await {
+            Some(Ok(Ok(token))) => match url.with_token(token.trim()) {
+                Some(url) => return Ok(url),
+                None => "a token has only letters, digits and the signs - _ . ~".to_owned(),
+            },
+            Some(Ok(Err(reason))) => reason,
+            Some(Err(_)) => "it panicked".to_owned(),
+            None => "it has not answered in 10 s".to_owned(),
+        };
+        Err([TOKEN_FAILED, ": ", &reason].concat())
+    }
+}
+
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Token")
+    }
+}

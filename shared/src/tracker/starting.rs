@@ -1,0 +1,58 @@
+//! A tracker that has just started cannot say that a swarm is empty, because the members that it had are still on their way back.
+//!
+//! A client that wants to know adds `"starting":true` to an announce. For its first seconds, the tracker then adds `"starting":N` to
+//! the response, with the milliseconds that are left. Other trackers ignore the field, and other clients never see it.
+
+/// How long a tracker is starting.
+pub const MILLISECONDS: u64 = 6000;
+
+const FIELD: &str = ",\"starting\":";
+
+/// Adds the question to the JSON of an announce.
+pub fn ask(announce: &mut String) {
+    announce.pop();
+    announce.extend([FIELD, "true}"]);
+}
+
+/// The milliseconds that are left, if this announce asks for them and the tracker has been up for less than all.
+#[must_use]
+pub fn left(announce: &str, uptime_ms: u64) -> Option<u64> {
+    let left = MILLISECONDS.checked_sub(uptime_ms).filter(|it| *it > 0);
+    left.filter(|_| announce.contains(FIELD))
+}
+
+/// Adds the answer to the JSON of a response.
+pub fn tell(response: &mut Vec<u8>, left_ms: u64) {
+    response.pop();
+    response.extend_from_slice([FIELD, &left_ms.to_string(), "}"].concat().as_bytes());
+}
+
+/// The milliseconds that a response says are left.
+#[must_use]
+pub fn read(response: &str) -> Option<u64> {
+    let (_, number) = response.strip_suffix('}')?.rsplit_once(FIELD)?;
+    Some(number.parse::<u64>().ok()?.min(MILLISECONDS))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_client_that_asks_is_told_and_only_at_first() {
+        let mut announce = r#"{"action":"announce"}"#.to_owned();
+        assert_eq!(left(&announce, 0), None);
+        ask(&mut announce);
+        assert_eq!(announce, r#"{"action":"announce","starting":true}"#);
+        assert_eq!(left(&announce, MILLISECONDS), None);
+        let mut response = br#"{"complete":0}"#.to_vec();
+        tell(&mut response, left(&announce, 1000).unwrap());
+        assert_eq!(response, br#"{"complete":0,"starting":5000}"#);
+        assert_eq!(read(str::from_utf8(&response).unwrap()), Some(5000));
+        assert_eq!(
+            read(r#"{"complete":0,"starting":99999}"#),
+            Some(MILLISECONDS)
+        );
+        assert_eq!(read(r#"{"complete":0}"#), None);
+    }
+}
