@@ -1,13 +1,68 @@
-// Hooks for React, on the public API alone. A peer is made in an effect, so the first render and a server see `null`, which every
-// hook takes.
-import Easypeers from 'easypeers'
+// Hooks for React, on the public API alone. A peer is made in an effect once the WebAssembly is there. Until then, and on a server,
+// components see `null`, which every hook takes.
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 
+/** @typedef {import('easypeers').Easypeers} Easypeers */
 /** @typedef {import('easypeers').Options} Options */
+/** @typedef {import('easypeers').SharedState} State */
 /** @typedef {Easypeers | null | undefined} MaybePeer */
 
 /** @type {import('easypeers').Member[]} */
 const NOBODY = []
+const UNLOADED = { loaded: false, saved: false }
+const ignore = () => {}
+
+// ---------------------------------------------------------------- the package, which is imported without holding up the first paint
+
+/** @type {typeof import('easypeers').Easypeers | undefined} */
+let Peer
+/** @type {Promise<void> | undefined} */
+let imported
+/** Starts the download again after it has failed. */
+let retry = ignore
+/** @type {Set<(error: Error) => void>} */
+const waitingForPackage = new Set()
+
+/**
+ * The failure goes to the components, unless a listener of the application takes it, before or after this one.
+ * @param {import('easypeers').LoadErrorEvent & Event} event
+ */
+function onLoadError (event) {
+  let isTaken = event.defaultPrevented
+  event.preventDefault()
+  event.preventDefault = () => { isTaken = true }
+  retry = event.retry
+  queueMicrotask(() => {
+    if (isTaken) return
+    for (const fail of waitingForPackage) fail(event.error)
+    waitingForPackage.clear()
+  })
+}
+
+/** Each call after a failure tries again. @returns {Promise<void>} */
+function load () {
+  globalThis.addEventListener?.('easypeers:loaderror', onLoadError)
+  retry()
+  imported ??= import('easypeers').then(module => { Peer = module.default }, error => {
+    imported = undefined
+    throw Object.assign(error, { code: error.code ?? 'unsupported' })
+  })
+  return new Promise((resolve, reject) => {
+    waitingForPackage.add(reject)
+    imported?.then(resolve, reject)
+  })
+}
+
+// If this fails, the first `usePeer` tries again and reports it.
+if (typeof RTCPeerConnection === 'function') load().catch(ignore)
+
+// ---------------------------------------------------------------- the peer
+
+// Calls that wait for a peer cannot know its topic. So each topic that is given up before it had a peer advances this clock, first in
+// the render and then in its effect, and a peer takes no calls from before its own topic.
+const clock = { rendered: 0, committed: 0 }
+/** @type {WeakMap<Easypeers, number>} */
+const firstMoments = new WeakMap()
 
 /** What an effect or a callback sees of the last render. @template T @param {T} value */
 function useLatest (value) {
@@ -19,17 +74,29 @@ function useLatest (value) {
 /** @param {string | null | undefined} topic @param {Options} [options] */
 export function usePeer (topic, options = {}) {
   const { name = '', profile = {}, allow, ...fixed } = options
-  const key = JSON.stringify([topic, !!allow, fixed])
+  const key = JSON.stringify([topic, !!allow, typeof fixed.token, fixed])
   const about = JSON.stringify([name, profile])
   const latest = useLatest(options)
   const held = useRef(/** @type {{ key: string, peer: Easypeers, about: string, timer?: ReturnType<typeof setTimeout> } | null} */ (null))
+  const asked = useRef({ isWaiting: false, since: 0 })
+  const since = useMemo(() => asked.current.isWaiting ? ++clock.rendered : asked.current.since, [key])
   const [made, setMade] = useState(held.current)
+  const [isLoaded, setLoaded] = useState(!!Peer)
+  const peer = made?.key === key ? made.peer : null
+  // An error reaches the nearest error boundary, as one of the constructor does.
+  const fail = (/** @type {unknown} */ error) => setMade(() => { throw error })
 
   useEffect(() => {
-    if (topic === null || topic === undefined) return
+    clock.committed = clock.rendered
+    asked.current = { isWaiting: !peer && topic !== null && topic !== undefined, since }
+    if (asked.current.isWaiting && !isLoaded) load().then(() => setLoaded(true), fail)
+  }, [key, peer])
+
+  useEffect(() => {
+    if (topic === null || topic === undefined || !Peer) return
     if (held.current?.key !== key) {
-      const allows = allow && ((/** @type {string} */ address) => (latest.current.allow ?? allow)(address))
-      held.current = { key, about, peer: new Easypeers(topic, { ...options, allow: allows }) }
+      held.current = { key, about, peer: new Peer(topic, withLatestFunctions(options, latest)) }
+      firstMoments.set(held.current.peer, since)
     }
     const mine = held.current
     clearTimeout(mine.timer)
@@ -42,17 +109,32 @@ export function usePeer (topic, options = {}) {
         mine.peer.close()
       })
     }
-  }, [key])
+  }, [key, isLoaded])
 
   useEffect(() => {
     const mine = held.current
     if (mine?.key !== key || mine.about === about) return
     mine.about = about
-    // An error reaches the nearest error boundary, as one of the constructor does.
-    mine.peer.setProfile({ name, profile }).catch(error => setMade(() => { throw error }))
+    mine.peer.setProfile({ name, profile }).catch(fail)
   }, [key, about])
 
-  return made?.key === key ? made.peer : null
+  return peer
+}
+
+/**
+ * Functions are new in each render, so the peer gets some that call the latest ones.
+ * @param {Options} options
+ * @param {{ current: Options }} latest
+ * @returns {Options}
+ */
+function withLatestFunctions (options, latest) {
+  const { allow, token } = options
+  const newToken = () => latest.current.token
+  return {
+    ...options,
+    allow: allow && (address => (latest.current.allow ?? allow)(address)),
+    ...typeof token === 'function' && { token: () => /** @type {typeof token} */ (typeof newToken() === 'function' ? newToken() : token)() }
+  }
 }
 
 /**
@@ -105,22 +187,35 @@ export function useHost (peer) {
   return useValue(() => peer ? { read: () => peer.host, listen: listenTo(peer, ['host', 'state', 'lagged']) } : undefined, null, [peer])
 }
 
+// ---------------------------------------------------------------- writing
+
+/** @typedef {{ work: (peer: Easypeers, isUnmounted: boolean) => void, drop: () => void, moment: number }} Call */
+
 /**
- * A function that never changes, and runs work with the peer: at once, or as soon as there is one.
+ * A function that runs work with the peer: at once, or as soon as there is one.
+ *
+ * It changes only when a topic is given up. In that commit, cleanups have the old function and reach the old peer, and effects
+ * have the new one and wait for the next peer. Later, both reach the peer of the time.
  * @param {MaybePeer} peer
  */
 function useWithPeer (peer) {
-  const latest = useRef(peer)
-  const waiting = useRef(/** @type {((peer: Easypeers) => void)[]} */ ([]))
+  const [seen, setSeen] = useState({ peer, turn: 0, moment: clock.rendered })
+  const { turn, moment } = seen
+  const isSkipped = !peer && clock.rendered > Math.max(moment, clock.committed)
+  if (seen.peer !== peer || isSkipped) setSeen({ peer, turn: seen.peer || isSkipped ? turn + 1 : turn, moment: clock.rendered })
+  const { current: now } = useRef({ peer, turn, isUnmounted: false, waiting: /** @type {Call[]} */ ([]) })
   useEffect(() => {
-    latest.current = peer
-    if (peer) for (const work of waiting.current.splice(0)) work(peer)
-    return () => { latest.current = null }
-  }, [peer])
-  return useCallback((/** @type {(peer: Easypeers) => void} */ work) => {
-    if (latest.current) work(latest.current)
-    else waiting.current.push(work)
-  }, [])
+    Object.assign(now, { peer, turn, isUnmounted: false })
+    for (const call of peer ? now.waiting.splice(0) : []) {
+      if (peer && call.moment >= (firstMoments.get(peer) ?? 0)) call.work(peer, false)
+      else call.drop()
+    }
+    return () => { now.isUnmounted = true }
+  }, [peer, turn])
+  return useCallback((/** @type {Call['work']} */ work, drop = ignore) => {
+    if (now.peer && turn <= now.turn) work(now.peer, now.isUnmounted)
+    else now.waiting.push({ work, drop, moment: Math.max(moment, clock.committed) })
+  }, [turn])
 }
 
 /**
@@ -139,30 +234,112 @@ export function useChannel (peer, name, onMessage) {
     const channel = peer.channel(name).on('message', listener)
     return () => { channel.off('message', listener) }
   }, [peer, name, listens])
-  return useCallback((/** @type {unknown} */ value, /** @type {import('easypeers').ChannelSendOptions | undefined} */ options) =>
-    new Promise(resolve => withPeer(peer => resolve(peer.channel(name).send(value, options)))), [name])
+  return useCallback((/** @type {unknown} */ value, /** @type {import('easypeers').ChannelSendOptions | undefined} */ options) => {
+    // What is sent to a topic that was left may fail. Only a caller that awaits it wants to know.
+    const excuse = () => queueMicrotask(() => sent.catch(ignore))
+    const sent = new Promise((resolve, reject) => withPeer((peer, isUnmounted) => {
+      if (isUnmounted) excuse()
+      resolve(peer.channel(name).send(value, options))
+    }, () => {
+      excuse()
+      reject(Object.assign(new Error('the topic was left before it had a peer'), { code: 'closed' }))
+    }))
+    return sent
+  }, [name, withPeer])
 }
 
-/** @param {MaybePeer} peer @param {string} key @param {unknown} initial @param {string} name */
-export function useSharedState (peer, key, initial, name = 'default') {
-  const fallback = useMemo(() => typeof initial === 'function' ? initial() : initial, [name, key])
-  const withPeer = useWithPeer(peer)
-  const value = useValue(() => {
-    const state = peer?.state(name)
-    return state && {
-      read: () => state.get(key),
-      listen (changed) {
-        const listener = (/** @type {{ key: string }} */ change) => { if (change.key === key) changed() }
-        state.on('change', listener)
-        return () => state.off('change', listener)
+/** Updates that wait until their state is current, by key. All hooks share them, which keeps their order. @type {WeakMap<State, Map<string, (() => void)[]>>} */
+const deferred = new WeakMap()
+
+/** @param {State} state */
+function deferredOf (state) {
+  const known = deferred.get(state)
+  if (known) return known
+  /** @type {Map<string, (() => void)[]>} */
+  const updates = new Map()
+  deferred.set(state, updates)
+  state.on('current', () => {
+    if (!state.current) return
+    for (const [key, waiting] of updates) {
+      for (const update of waiting) {
+        try {
+          update()
+        } catch (error) {
+          queueMicrotask(() => { throw error })
+        }
       }
+      updates.delete(key)
     }
-  }, undefined, [peer, name, key])
-  const set = useCallback((/** @type {unknown} */ next) => withPeer(peer => {
-    const state = peer.state(name)
-    if (typeof next !== 'function') return state.set(key, next)
+  })
+  return updates
+}
+
+/**
+ * An update that is made from an old value would erase what the others have written, so it waits until the state is current.
+ * @param {State} state
+ * @param {string} key
+ * @param {unknown} next
+ * @param {unknown} fallback
+ */
+function write (state, key, next, fallback) {
+  const updates = deferredOf(state)
+  if (typeof next !== 'function') {
+    state.set(key, next)
+    // Their results would be overwritten by this value.
+    updates.delete(key)
+    return
+  }
+  const update = () => {
     const now = state.get(key)
     state.set(key, next(now === undefined ? fallback : now))
-  }), [name, key, fallback])
-  return [value === undefined ? fallback : value, set]
+  }
+  if (updates.has(key)) updates.get(key)?.push(update)
+  else if (state.current) update()
+  else updates.set(key, [update])
+}
+
+/**
+ * @param {MaybePeer} peer
+ * @param {string} key
+ * @param {unknown} initial
+ * @param {string | import('easypeers/react').SharedStateOptions} options
+ */
+export function useSharedState (peer, key, initial, options = {}) {
+  const { name = 'default', keep } = typeof options === 'string' ? { name: options, keep: false } : options
+  const fallback = useMemo(() => typeof initial === 'function' ? initial() : initial, [name, key])
+  const state = useMemo(() => peer?.state(name, { keep }), [peer, name, String(keep)])
+  const withPeer = useWithPeer(peer)
+
+  const value = useValue(() => state && {
+    read: () => state.get(key),
+    listen (changed) {
+      const listener = (/** @type {{ key: string }} */ change) => { if (change.key === key) changed() }
+      state.on('change', listener)
+      return () => state.off('change', listener)
+    }
+  }, undefined, [state, key])
+
+  const progress = useValue(() => {
+    let loaded = false
+    return state && {
+      read: () => ({ loaded: loaded ||= state.current, saved: state.saved }),
+      listen (changed) {
+        const listener = () => {
+          loaded ||= state.current
+          changed()
+        }
+        state.on('change', listener).on('saved', listener).on('current', listener)
+        return () => state.off('change', listener).off('saved', listener).off('current', listener)
+      }
+    }
+  }, UNLOADED, [state, String(keep)])
+
+  const set = useCallback((/** @type {unknown} */ next) => withPeer((peer, isUnmounted) => {
+    try {
+      write(peer.state(name, { keep }), key, next, fallback)
+    } catch (error) {
+      if (!isUnmounted || /** @type {any} */ (error)?.code !== 'closed') throw error
+    }
+  }), [name, key, String(keep), fallback, withPeer])
+  return [value === undefined ? fallback : value, set, progress]
 }

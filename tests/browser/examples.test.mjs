@@ -8,6 +8,7 @@ import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { openSlowly } from './bundled.mjs'
 import { Lab, hex20, standIn, trackerProgram, until } from './harness.mjs'
 import { project } from './project.mjs'
 
@@ -144,6 +145,18 @@ test('game: the host refuses a move out of turn, and the game goes on without it
   await play(cross, 2, 'XXXOO')
   await says(nought, '[role=status]', /X has won/)
   await picture(nought, 'example-game')
+})
+
+test('editor and game: they show before the WebAssembly is there, and try a failed download again', { skip, timeout: 240_000 }, async () => {
+  for (const [example, first, selector, words] of [['editor', '.cm-content', '#status', /^Saved/], ['game', '#here', '#here', /You are the host/]]) {
+    const { page, download } = await openSlowly(lab, `http://127.0.0.1:${site.address().port}/${example}.html?tracker=${lab.ws}#${hex20()}`)
+    await page.locator(first).click()
+    await page.keyboard.type('early')
+    await download.fail()
+    await download.allow()
+    await page.getByRole('button', { name: 'Try again' }).click()
+    await says(page, selector, words)
+  }
 })
 
 test('service: a page gets an answer from Rust, and its errors', { skip, timeout: 240_000 }, async t => {

@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 const root = new URL('../../', import.meta.url)
 const read = file => readFileSync(new URL(file, root), 'utf8')
 
-const ENTRIES = { easypeers: 'easypeers', 'easypeers/react': 'react', 'easypeers/yjs': 'yjs', 'easypeers/media': 'media' }
+const ENTRIES = { easypeers: 'easypeers', 'easypeers/react': 'react', 'easypeers/yjs': 'yjs', 'easypeers/yjs/react': 'yjs-react', 'easypeers/media': 'media' }
 /** These stand in for types of the DOM, and get their names. */
 const STAND_INS = { BlobLike: 'Blob', PlatformBlob: 'Blob', Signal: 'AbortSignal', PlatformSignal: 'AbortSignal', WritableLike: 'WritableStream' }
 /** Their arguments are those of `on`, so they are only named. */

@@ -231,9 +231,9 @@ test('publint and attw find nothing', { timeout: 120_000 }, async () => {
   }
   const attw = (...args) => run(packages, tool('attw'), files.find(name => /^easypeers-\d/.test(name)), ...args)
   // The other entries are a script for pages and the WebAssembly, which nobody imports.
-  await attw('--exclude-entrypoints', 'easypeers.js', 'easypeers.wasm', 'yjs', 'react', 'media')
+  await attw('--exclude-entrypoints', 'easypeers.js', 'easypeers.wasm', 'yjs', 'yjs/react', 'react', 'media')
   // Only a module: Yjs breaks in a program that loads it both ways.
-  await attw('--entrypoints', 'yjs', 'react', 'media', '--profile', 'esm-only')
+  await attw('--entrypoints', 'yjs', 'yjs/react', 'react', 'media', '--profile', 'esm-only')
 })
 
 test('`npx easypeers-tracker` is the tracker: options, page, signals and exit code', { timeout: 120_000 }, async () => {

@@ -1,0 +1,87 @@
+// A Yjs provider and its document for React. `easypeers/yjs` waits for the WebAssembly, so it is imported without holding up the first paint.
+import { useEffect, useMemo, useState, useSyncExternalStore } from 'react'
+import { Doc } from 'yjs'
+
+/** @typedef {import('easypeers').Easypeers} Easypeers */
+/** @typedef {import('easypeers/yjs').EasypeersProvider} Provider */
+/** @typedef {{ provider: Provider, settings: string, users: number, timer?: ReturnType<typeof setTimeout> }} Shared */
+
+/** @type {typeof import('easypeers/yjs').EasypeersProvider | undefined} */
+let Provider
+const load = () => import('easypeers/yjs').then(module => { Provider = module.EasypeersProvider })
+
+// If this fails, the first `useProvider` tries again and reports it.
+if (typeof RTCPeerConnection === 'function') load().catch(() => {})
+
+/** A name on a peer has one document, however many components use it. @type {WeakMap<Easypeers, Map<string, Shared>>} */
+const open = new WeakMap()
+
+/** @param {Map<string, Shared>} documents @param {string} name */
+function close (documents, name) {
+  const shared = documents.get(name)
+  documents.delete(name)
+  clearTimeout(shared?.timer)
+  shared?.provider.destroy()
+  shared?.provider.doc.destroy()
+}
+
+/**
+ * @param {Easypeers | null | undefined} peer
+ * @param {string} name
+ * @param {import('easypeers/yjs/react').UseProviderOptions} options
+ */
+export function useProvider (peer, name = 'yjs', options = {}) {
+  const settings = JSON.stringify([options.keep || false, options.connect ?? true])
+  const [made, setMade] = useState(/** @type {{ peer: Easypeers, name: string, shared: Shared } | null} */ (null))
+  const [isLoaded, setLoaded] = useState(!!Provider)
+
+  useEffect(() => {
+    if (!peer) return
+    // An error reaches the nearest error boundary.
+    if (!Provider) return void load().then(() => setLoaded(true), error => setMade(() => { throw error }))
+    const documents = open.get(peer) ?? new Map()
+    open.set(peer, documents)
+    const other = documents.get(name)
+    if (other && other.settings !== settings) {
+      if (other.users > 0) throw Object.assign(new TypeError(`the document "${name}" is in use with other options`), { code: 'invalid_argument' })
+      close(documents, name)
+    }
+    /** @type {Shared} */
+    const shared = documents.get(name) ?? { provider: new Provider(peer, new Doc(), { ...options, channel: name }), settings, users: 0 }
+    documents.set(name, shared)
+    clearTimeout(shared.timer)
+    shared.users++
+    setMade({ peer, name, shared })
+    // StrictMode and hot reload run the effect again at once, and the document outlasts that.
+    return () => {
+      if (--shared.users > 0) return
+      shared.timer = setTimeout(() => {
+        setMade(now => now?.shared === shared ? null : now)
+        close(documents, name)
+      })
+    }
+  }, [peer, name, settings, isLoaded])
+
+  const provider = made && made.peer === peer && made.name === name && made.shared.settings === settings ? made.shared.provider : null
+  const progress = useMemo(() => progressOf(provider), [provider])
+  useSyncExternalStore(progress.subscribe, progress.read, progress.read)
+  return provider
+}
+
+/** The fields for which a component renders again. @param {Provider | null} provider */
+function progressOf (provider) {
+  const events = /** @type {const} */ (['status', 'synced', 'current', 'saved'])
+  return {
+    read: () => String([provider?.connected, provider?.synced, provider?.current, provider?.saved]),
+    subscribe (/** @type {() => void} */ changed) {
+      // An editor may write while React renders, and the provider has to see the write first.
+      const edited = () => queueMicrotask(changed)
+      for (const event of events) provider?.on(event, changed)
+      provider?.doc.on('update', edited)
+      return () => {
+        for (const event of events) provider?.off(event, changed)
+        provider?.doc.off('update', edited)
+      }
+    }
+  }
+}

@@ -1,0 +1,43 @@
+// Tiptap's extensions for collaboration, with the provider from the hook.
+import Collaboration from '@tiptap/extension-collaboration'
+import CollaborationCaret from '@tiptap/extension-collaboration-caret'
+import UniqueID from '@tiptap/extension-unique-id'
+import { EditorContent, useEditor } from '@tiptap/react'
+import StarterKit from '@tiptap/starter-kit'
+import { usePeer } from 'easypeers/react'
+import type { EasypeersProvider } from 'easypeers/yjs'
+import { useProvider } from 'easypeers/yjs/react'
+import { StrictMode, useEffect } from 'react'
+import { createRoot } from 'react-dom/client'
+import { keep, name, topic, trackers } from './place.js'
+
+function Editor ({ provider }: { provider: EasypeersProvider }) {
+  const editor = useEditor({
+    extensions: [
+      StarterKit.configure({ undoRedo: false }),
+      Collaboration.configure({ document: provider.doc }),
+      CollaborationCaret.configure({ provider, user: { name, color: '#0b7285' } }),
+      UniqueID.configure({ types: ['paragraph'] })
+    ]
+  }, [provider])
+  // Tiptap's way to give a new document its first content.
+  useEffect(() => {
+    const config = provider.doc.getMap('config')
+    const fill = () => {
+      if (!provider.synced || config.get('initialContentLoaded') || editor.isDestroyed) return
+      config.set('initialContentLoaded', true)
+      editor.commands.setContent('<p>Welcome</p>')
+    }
+    fill()
+    provider.on('synced', fill)
+    return () => provider.off('synced', fill)
+  }, [provider, editor])
+  return <EditorContent editor={editor} />
+}
+
+function App () {
+  const provider = useProvider(usePeer(topic, { trackers }), 'text', { keep })
+  return <><output>{provider?.saved ? 'saved' : provider?.synced ? 'connected' : 'loading'}</output>{provider && <Editor provider={provider} />}</>
+}
+
+createRoot(document.querySelector('main')!).render(<StrictMode><App /></StrictMode>)

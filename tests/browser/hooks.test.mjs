@@ -1,0 +1,263 @@
+// The moments at which the React hooks load, write and send. tests/packages/hooks.test.mjs has hot reload, servers and types.
+/* global app, easypeers */
+import assert from 'node:assert/strict'
+import path from 'node:path'
+import { after, afterEach, before, test } from 'node:test'
+import { openSlowly, serveJsx } from './bundled.mjs'
+import { Lab, hex20, running, standIn, until } from './harness.mjs'
+import { snippets } from './manual.mjs'
+import { project } from './project.mjs'
+
+const skip = standIn || running ? 'needs a tracker of its own' : false
+const timeout = 180_000
+const lab = new Lab()
+let folder, url
+
+const APP = `
+import { useChannel, usePeer, useSharedState } from 'easypeers/react'
+import { useProvider } from 'easypeers/yjs/react'
+import { Component, StrictMode, useEffect } from 'react'
+import { createRoot } from 'react-dom/client'
+
+function List ({ topic, trackers, name, keep, token }) {
+  const peer = app.peer = usePeer(topic, { trackers, ...token && { token: () => (app.tokens.push(token), token) } })
+  const [list, set, { loaded, saved }] = useSharedState(peer, 'list', [], { keep })
+  useEffect(() => set(list => list.includes(name) ? list : [...list, name]), [set])
+  app.set = set
+  return <p>{[list.join('+'), loaded, saved].join()}</p>
+}
+
+function useGreeting (topic, place, send, set) {
+  useEffect(() => {
+    send(place + ' enters ' + topic)
+    set(log => [...log, place + ' enters ' + topic])
+    return () => {
+      send(place + ' leaves ' + topic)
+      set(log => [...log, place + ' leaves ' + topic])
+    }
+  }, [topic])
+}
+
+function Child ({ topic, send, set }) {
+  useGreeting(topic, 'child', send, set)
+  return null
+}
+
+function Rooms ({ topic, trackers }) {
+  const peer = usePeer(topic, { trackers })
+  const send = useChannel(peer, 'door')
+  const [log, set] = useSharedState(peer, 'log', [])
+  useGreeting(topic, 'parent', send, set)
+  app.firstSend ??= send
+  return <><p>{topic}</p><Child {...{ topic, send, set }} /></>
+}
+
+function Text ({ peer, name, keep }) {
+  const provider = useProvider(peer, name, { keep })
+  if (provider) app.providers.add(app.provider = provider)
+  return <i>{provider ? [provider.current, provider.saved].join() : 'none'}</i>
+}
+
+function Texts ({ topic, trackers, name, keep }) {
+  const peer = usePeer(topic, { trackers })
+  return <p><Text {...{ peer, name, keep }} />|<Text {...{ peer, name, keep }} /></p>
+}
+
+class Boundary extends Component {
+  state = {}
+  static getDerivedStateFromError = error => ({ error })
+  render = () => this.state.error ? <button onClick={() => this.setState({ error: null })}>{this.state.error.code}</button> : this.props.children
+}
+
+const root = createRoot(document.querySelector('main'), { onCaughtError () {} })
+globalThis.app = {
+  tokens: [],
+  providers: new Set(),
+  render (kind, props) {
+    const Kind = { List, Rooms, Texts }[kind]
+    // StrictMode would greet twice.
+    root.render(Kind && <Boundary>{Kind === Rooms ? <Kind {...props} /> : <StrictMode><Kind {...props} /></StrictMode>}</Boundary>)
+  }
+}`
+
+if (!skip) {
+  before(async () => {
+    folder = await project(lab)
+    await lab.start({ args: ['--no-stun', '--store', path.join(folder, 'documents.db')] })
+    url = await serveJsx(lab, folder, 'hooks', APP)
+  })
+  afterEach(() => lab.clean())
+  after(() => lab.stop())
+}
+
+const shows = (page, text) => until(`the page shows ${text}`, async () => await page.textContent('main') === text, 90_000)
+  .catch(async error => assert.fail(`${error.message}, but ${await page.textContent('main')}`))
+
+async function open (kind, props, isSlow = false) {
+  const { page, download } = await (isSlow ? openSlowly(lab, url) : lab.openUrl(url, {}, 'hooks'))
+  await page.waitForFunction(() => globalThis.app)
+  const render = changes => page.evaluate(args => app.render(...args), [changes && kind, Object.assign(props, { trackers: lab.ws }, changes)])
+  await render({})
+  return { page, download, render, shows: text => shows(page, text) }
+}
+
+/** A member that has the log of a room, and notes what comes through its door. */
+async function doorman (topic) {
+  const { page } = await lab.nodePeer(topic)
+  await page.evaluate(() => {
+    globalThis.heard = []
+    easypeers.channel('door').on('message', text => globalThis.heard.push(text))
+    return easypeers.state('default').loaded
+  })
+  const look = () => page.evaluate(() => [globalThis.heard, easypeers.state('default').get('log') ?? []])
+  return {
+    look,
+    async has (...lines) {
+      await until(`${topic} has ${lines}`, async () => (await look()).every(got => got.length >= lines.length), 60_000)
+      assert.deepEqual(await look(), [lines, lines])
+    }
+  }
+}
+const both = (verb, topic) => [`child ${verb} ${topic}`, `parent ${verb} ${topic}`]
+
+test("an update at mount waits for the room's list", { skip, timeout }, async () => {
+  const topic = hex20()
+  const ann = await open('List', { topic, name: 'Ann' })
+  await ann.shows('Ann,true,false')
+  const bob = await open('List', { topic, name: 'Bob' })
+  for (const one of [ann, bob]) await one.shows('Ann+Bob,true,false')
+})
+
+test('with keep, it waits for the store, and the hook says when it is saved', { skip, timeout }, async () => {
+  const topic = hex20()
+  const ann = await open('List', { topic, name: 'Ann', keep: true })
+  await ann.shows('Ann,true,true')
+  await ann.page.goto('about:blank')
+  const bob = await open('List', { topic, name: 'Bob', keep: true })
+  await bob.shows('Ann+Bob,true,true')
+  assert.equal(await bob.page.evaluate(async () => {
+    app.set(['Cem'])
+    await null
+    return document.querySelector('main').textContent
+  }), 'Cem,true,false')
+  await bob.shows('Cem,true,true')
+})
+
+test('a value that is set before the load takes the place of earlier updates, and later ones build on it', { skip, timeout }, async () => {
+  const ann = await open('List', { topic: hex20(), name: 'Ann' }, true)
+  await ann.shows(',false,false')
+  await ann.render({ topic: hex20() })
+  await ann.page.evaluate(() => new Promise(resolve => requestAnimationFrame(() => setTimeout(resolve))))
+  await ann.page.evaluate(() => {
+    app.set(['Bob'])
+    app.set(list => [...list, 'Cem'])
+  })
+  await ann.download.allow()
+  await ann.shows('Bob+Cem,true,false')
+})
+
+test('cleanups reach the topic that is left, and effects the next one', { skip, timeout }, async () => {
+  const [first, second] = [hex20(), hex20()]
+  const [one, two] = [await doorman(first), await doorman(second)]
+  const ann = await open('Rooms', { topic: first })
+  await one.has(...both('enters', first))
+  await ann.render({ topic: second })
+  await one.has(...both('enters', first), ...both('leaves', first))
+  await two.has(...both('enters', second))
+
+  await ann.render(null)
+  await until('unmounting says goodbye too', async () => (await two.look()).every(got => got.length === 4))
+  assert.deepEqual((await two.look()).map(got => got.slice(2).sort()), [both('leaves', second), both('leaves', second)])
+  // This is no uncaught error.
+  await ann.page.evaluate(() => { app.firstSend('too late') })
+})
+
+test('a function from the first render still reaches the present topic', { skip, timeout }, async () => {
+  const second = hex20()
+  const two = await doorman(second)
+  const ann = await open('Rooms', { topic: hex20() })
+  await ann.page.evaluate(() => app.firstSend('anybody?'))
+  await ann.render({ topic: second })
+  await two.has(...both('enters', second))
+  await ann.page.evaluate(() => app.firstSend('hello'))
+  await until('it arrives', async () => (await two.look())[0].includes('hello'))
+})
+
+test('what was meant for a topic that never had a peer does not reach the next one', { skip, timeout }, async () => {
+  const [first, second] = [hex20(), hex20()]
+  const two = await doorman(second)
+  const ann = await open('Rooms', { topic: first }, true)
+  await ann.shows(first)
+  await ann.render({ topic: second })
+  await ann.shows(second)
+  await ann.download.allow()
+  await two.has(...both('enters', second))
+})
+
+test('a new token function keeps the peer, which asks the latest one', { skip, timeout }, async () => {
+  const ann = await open('List', { topic: hex20(), name: 'Ann', token: 'first' })
+  await ann.shows('Ann,true,false')
+  await ann.page.evaluate(() => { app.before = app.peer })
+  await ann.render({ token: 'second' })
+  await until('it is asked', () => ann.page.evaluate(async () => {
+    if (app.peer.status().trackers > 0) await app.peer.pauseTrackers().then(() => app.peer.resumeTrackers())
+    return app.tokens.at(-1) === 'second'
+  }))
+  assert.deepEqual(await ann.page.evaluate(() => [app.peer === app.before, app.tokens[0]]), [true, 'first'])
+})
+
+test('the hooks paint before the WebAssembly is there. A failed download reaches the boundary, and a new mount tries again', { skip, timeout }, async () => {
+  const ann = await open('Texts', { topic: hex20(), name: 'text' }, true)
+  for (let tries = 0; tries < 2; tries++) {
+    await ann.shows('none|none')
+    await ann.download.fail()
+    await ann.shows('unsupported')
+    await ann.page.click('button')
+  }
+  await ann.download.allow()
+  await ann.shows('true,false|true,false')
+})
+
+test('a listener of the application keeps a failed download from the boundary', { skip, timeout }, async () => {
+  const ann = await open('List', { topic: hex20(), name: 'Ann' }, true)
+  await ann.shows(',false,false')
+  await ann.page.evaluate(() => addEventListener('easypeers:loaderror', event => {
+    event.preventDefault()
+    app.retry = event.retry
+  }))
+  await ann.download.fail()
+  await ann.page.waitForFunction(() => app.retry)
+  await ann.download.allow()
+  await ann.page.evaluate(() => app.retry())
+  await ann.shows('Ann,true,false')
+})
+
+test('components share one provider, which outlasts StrictMode and saves its last edit when it ends', { skip, timeout }, async () => {
+  const ann = await open('Texts', { topic: hex20(), name: 'first', keep: true })
+  const has = text => until(`the document has "${text}"`, () => ann.page.evaluate(text => app.provider.current && String(app.provider.doc.getText()) === text, text))
+  await ann.shows('true,true|true,true')
+  assert.equal(await ann.page.evaluate(() => app.providers.size), 1)
+  await ann.page.evaluate(() => app.provider.doc.getText().insert(0, 'Grüße'))
+  await ann.render({ name: 'second' })
+  await has('')
+  await until('the first one has ended', () => ann.page.evaluate(() => [...app.providers].every((one, at) => one.connected === (at === 1) && one.saved)))
+  await ann.render({ name: 'first' })
+  await has('Grüße')
+})
+
+test("the manual's recipe", { skip, timeout }, async () => {
+  const [recipe] = snippets('docs/react.md', 'jsx', lab)
+  const url = await serveJsx(lab, folder, 'recipe', `${recipe}
+    import { StrictMode } from 'react'
+    import { createRoot } from 'react-dom/client'
+    createRoot(document.querySelector('main')).render(<StrictMode><Likes /></StrictMode>)`)
+  const ann = await openSlowly(lab, url)
+  await shows(ann.page, '0 likes, 1 here. Loading…')
+  await ann.page.click('button')
+  await ann.download.allow()
+  await shows(ann.page, '1 likes, 1 here. Saved.')
+  const bob = await openSlowly(lab, url)
+  await bob.page.click('button')
+  await bob.download.allow()
+  for (const { page } of [ann, bob]) await shows(page, '2 likes, 2 here. Saved.')
+})
