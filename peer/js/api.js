@@ -33,15 +33,18 @@ function listen () {
   if (listening || typeof globalThis.addEventListener !== 'function') return
   listening = true
   leaveLast()
+  // These come before it, when the page has added all its listeners.
+  addEventListener('beforeunload', leaveLast)
   addEventListener('pageshow', event => { if (event.persisted) living.forEach(life => life.comeBack()) })
   addEventListener('online', () => living.forEach(life => life.retry()))
   globalThis.document?.addEventListener('visibilitychange', () => {
+    if (document.hidden) leaveLast()
     living.forEach(life => document.hidden ? life.hide() : life.retry())
   })
 }
 
 const OPTIONS = ['trackers', 'tracker', 'maxPeers', 'timeout', 'history', 'rate', 'identifier', 'identity', 'address', 'password',
-  'iceServers', 'relayOnly', 'quic', 'acceptBridged', 'compat', 'name', 'profile', 'allow']
+  'iceServers', 'relayOnly', 'quic', 'acceptBridged', 'compat', 'name', 'profile', 'allow', 'token']
 const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', 'update', 'leave', 'file', 'host']
 
 /** Senders that are remembered, to notice an address where a text should be. */
@@ -135,7 +138,8 @@ function read (options, defaultTracker) {
     relayOnly: !!relayOnly,
     quic: options.quic === undefined ? undefined : !!options.quic,
     acceptBridged: !!acceptBridged,
-    compat: !!compat
+    compat: !!compat,
+    token: options.token !== undefined && !!callable('token', options.token)
   }
 }
 
@@ -174,6 +178,9 @@ export function define (Peer, defaultTracker) {
     #heard = new Heard()
     #isBatchRepeated = false
     #allow
+    #token
+    /** How often the states had become current when the listeners last had their turn. */
+    #listened = 0
     #blocked = new Set()
     /** Settings that were set and are not in force yet. */
     #set = {}
@@ -187,7 +194,7 @@ export function define (Peer, defaultTracker) {
     #life = {
       leave: () => {
         this.#left = true
-        this.#documents.hurry()
+        this.#documents.hurry(true)
         const unfinished = this.#outbox.size + this.#outbox.uploads
         if (unfinished > 0) warn(`the page is left, and ${counted(unfinished, 'message')} may not have arrived.`)
         this.#peer.call('leave').catch(closed)
@@ -201,10 +208,10 @@ export function define (Peer, defaultTracker) {
         for (const { takeOver } of this.#states.values()) takeOver(old)
       },
       // A phone may end a hidden page without another event.
-      hide: () => this.#documents.hurry(),
+      hide: () => this.#documents.hurry(true),
       // The network may be back, and timers run on time again.
       retry: () => {
-        this.#documents.hurry()
+        this.#documents.hurry(false)
         if (this.#paused || this.#left || this.#peer.call('status').trackers > 0) return
         this.#peer.call('useTrackers', true).catch(closed)
       }
@@ -214,6 +221,7 @@ export function define (Peer, defaultTracker) {
       this.#topic = text('topic', topic)
       this.#options = read(options, defaultTracker)
       this.#seed = seedOf(options.identity)
+      this.#token = options.token
       if (options.allow !== undefined) this.#allow = gateOf(callable('allow', options.allow))
       if (!this.#options.identifier) warnUnlessComposed('topic', topic)
       warnUnlessComposed('password', this.#options.password)
@@ -227,14 +235,37 @@ export function define (Peer, defaultTracker) {
     #start () {
       this.#peer = new Peer(this.#topic, this.#options, this.#seed,
         (name, value) => this.#emit(name, value), this.#allow, () => this.#outbox.waiting)
+      this.#listened = 0
       this.#requests.restart()
       this.#files = new Files(this.#peer)
       for (const address of this.#blocked) this.#peer.call('block', address)
       if (this.#paused) this.#peer.call('useTrackers', false).catch(closed)
     }
 
+    /** Reports what has changed in the documents. Other members get the states only after the listeners have had their turn. */
+    #look () {
+      const states = [...this.#states.values()]
+      const serial = states[0]?.serial()
+      const turns = states.map(({ follow }) => follow())
+      this.#documents.look()
+      if (!(serial > this.#listened)) return
+      const peer = this.#peer
+      this.#listened = serial
+      Promise.all(turns).then(() => setTimeout(() => peer.call('listened', serial)))
+    }
+
+    async #fetchToken ({ id, url }) {
+      const peer = this.#peer
+      try {
+        peer.call('answer', { id, format: 'bytes' }, Uint8Array.from(text('a token', await this.#token(url)), sign => Math.min(sign.charCodeAt(0), 127)))
+      } catch (error) {
+        peer.call('fail', { id, reason: String(error?.message ?? error) })
+      }
+    }
+
     #emit (name, value) {
-      if (name === 'states') return this.#states.forEach(({ look }) => look())
+      if (name === 'states') return this.#look()
+      if (name === 'token') return this.#fetchToken(value)
       // In Node, the mesh may have used an answer that is a moment old.
       const isAllowed = !value.from || (!this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true))
       if (name === 'keep') return this.#documents.take(value)
@@ -324,9 +355,14 @@ export function define (Peer, defaultTracker) {
     get host () { return this.#peer.call('host') }
     get isHost () { return this.host === this.address }
 
+    async resign () {
+      if (this.#outbox.waiting > 0) await this.#outbox.settled()
+      await this.#peer.call('resign')
+    }
+
     state (name, options = {}) {
       warnOfUnknown(object('options', options), ['keep'])
-      if (!this.#states.has(name)) this.#states.set(name, openState(text('the name of a state', name), () => this.#peer))
+      if (!this.#states.has(name)) this.#states.set(name, openState(text('the name of a state', name), () => this.#peer, () => this.#look()))
       this.#states.get(name).keep(this.#documents, options.keep)
       return this.#states.get(name).state
     }

@@ -6,7 +6,15 @@ import { warnOnce } from './warnings.js'
 
 export const DOCUMENTS = Symbol.for('easypeers documents')
 
-/** @typedef {{ name: string, doc: object, close: () => Promise<unknown> }} Open */
+/** @typedef {{ name: string, doc: object, close: () => Promise<unknown>, look: () => void }} Open */
+/**
+ * How far the membership has caught up.
+ * @typedef {object} Standing
+ * @property {number} round counts the times that it began to catch up
+ * @property {boolean} isIn it has the list of members
+ * @property {boolean} isOnItsOwn it has had neither a link nor a tracker for a while
+ * @property {string[]} earlier the members that came in before it
+ */
 
 export class Documents {
   /** @type {Set<Open>} */
@@ -60,7 +68,14 @@ export class Documents {
   /** @param {{ number: number } & Parameters<Kept['take']>[0]} entry */
   take (entry) { this.#kept.get(entry.number)?.take(entry) }
 
-  hurry () { for (const kept of this.#kept.values()) kept.hurry() }
+  /** @returns {Standing} */
+  standing () { return this.#peer().call('standing') }
+
+  /** The standing may have changed. */
+  look () { for (const { look } of this.#open) look() }
+
+  /** @param {boolean} isLeaving */
+  hurry (isLeaving) { for (const kept of this.#kept.values()) kept.hurry(isLeaving) }
 
   /** @param {import('./batch.js').Peer} old */
   takeOver (old) { for (const kept of this.#kept.values()) kept.takeOver(old) }

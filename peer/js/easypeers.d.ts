@@ -55,7 +55,7 @@ export type StatusCode =
   /** Under way: to a tracker, to a first link, to enough links. */
   | 'connecting' | 'linking' | 'few_links'
   /** No tracker takes this peer. */
-  | 'no_tracker' | 'tracker_refused' | 'identity_in_use'
+  | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'token_failed'
   /** No link comes up. */
   | 'password_mismatch' | 'link_failed' | 'no_network'
   | 'wrong_clock' | 'closed'
@@ -205,6 +205,8 @@ export interface SharedState<T = Record<string, any>> {
   readonly name: string
   /** Resolves when this peer has joined, and has what the members before it had. With `keep` also what the tracker has, or it rejects. */
   readonly loaded: Promise<void>
+  /** `false` while it catches up: at first, after a sleep, and after a time without links. Writes are taken all the same. */
+  readonly current: boolean
   /** With `keep`: whether every write of this peer is on the tracker's disk. */
   readonly saved: boolean
   /** A copy of the value. To change it, call `set`. */
@@ -217,12 +219,15 @@ export interface SharedState<T = Record<string, any>> {
   on (name: 'change', callback: (change: StateChange<T>) => void): this
   once (name: 'change', callback: (change: StateChange<T>) => void): this
   off (name: 'change', callback?: (change: StateChange<T>) => void): this
+  /** `current` has changed. */
+  on (name: 'current', callback: (event: { current: boolean }) => void): this
+  once (name: 'current', callback: (event: { current: boolean }) => void): this
   /** With `keep`: `saved` has become true. */
   on (name: 'saved', callback: (event: { saved: true }) => void): this
   once (name: 'saved', callback: (event: { saved: true }) => void): this
   /** With `keep`: the store has failed, and is tried again. Without a listener it is a warning. */
   on (name: 'error', callback: (error: Error & { code: string }) => void): this
-  off (name: 'saved' | 'error', callback?: (value: any) => void): this
+  off (name: 'current' | 'saved' | 'error', callback?: (value: any) => void): this
 }
 
 export interface RequestContext {
@@ -304,6 +309,8 @@ export type ErrorCode =
   | 'closed' | 'not_connected' | 'busy' | 'too_fast' | 'not_received' | 'aborted'
   /** A request failed. After `timeout`, `left` and `aborted`, its handler may have run. */
   | 'no_handler' | 'handler_failed' | 'timeout' | 'left' | 'unreachable' | 'too_many_requests' | 'no_host'
+  /** `resign` failed. */
+  | 'not_host' | 'alone'
   /** A transfer failed. It may also end with `left`, `timeout`, `unreachable`, `busy` or `closed`. */
   | 'rejected' | 'cancelled' | 'bad_name' | 'exists' | 'changed' | 'corrupt' | 'disk_full' | 'io'
 
@@ -320,6 +327,8 @@ export interface Options {
   profile?: Profile
   /** Whether this peer deals with an address. It has no link to others, and delivers nothing from them. Must answer at once. */
   allow?: (address: string) => boolean
+  /** Gives an access token for this tracker within 10 s, or `''` for none. Asked for each connection, and when a store refuses the last one. */
+  token?: (tracker: string) => string | Promise<string>
   /** Links to keep, from 2 to 64. Default: 6. */
   maxPeers?: number
   /** Milliseconds between two announces, unless the tracker asks for another interval. Default: 30,000. */
@@ -418,6 +427,8 @@ export class Easypeers {
   /** The address of the member that has been here longest, or `null` before `joined`. Each half of a split topic has its own. */
   readonly host: string | null
   readonly isHost: boolean
+  /** Makes the next member the host. Rejects with `not_host` or `alone`. */
+  resign (): Promise<void>
 
   /**
    * The shared state with this name, of 255 bytes at most. Each call gives the same object.

@@ -38,8 +38,10 @@ export class Kept {
   #isReported = false
   /** Whether it was saved in the end. @type {Promise<boolean> | undefined} */
   #closed
+  /** The same for changes of other members. */
+  #isNoticed = false
   /** How it has ended. */
-  #last = [false, false]
+  #last = [false, false, false, false]
   #isChangedSince = false
 
   /**
@@ -60,7 +62,7 @@ export class Kept {
     this.#call(kind)
   }
 
-  /** @param {string} verb */
+  /** @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'loaded' | 'close'} verb */
   #call (verb) { return this.#peer().call('keep', [verb, this.#name, this.#url, this.number]) }
 
   /** A page that comes back has a new peer. @param {Peer} old */
@@ -68,7 +70,7 @@ export class Kept {
     if (this.#closed) return
     old.call('keep', ['close', '', '', this.number])
     this.#call(this.#kind)
-    this.#isReported = false
+    this.#isReported = this.#isNoticed = false
     this.changed()
   }
 
@@ -76,6 +78,10 @@ export class Kept {
   get #status () { return this.#closed ? this.#last : this.#call('status') }
   get isLoaded () { return this.#status[0] }
   get isSaved () { return this.#status[1] }
+  /** The store was read since the peer last began to catch up. */
+  get isRead () { return this.#status[2] }
+  /** Waiting for the store would bring nothing more. */
+  get isCurrent () { return this.#status[3] }
 
   async loaded () {
     const error = this.#closed ? !this.isLoaded && failure('closed', 'the peer is closed') : errorOf(await this.#call('loaded'))
@@ -95,11 +101,16 @@ export class Kept {
     })
   }
 
-  /** Saves what the log lacks of the changes of other members. */
-  check () { if (!this.#closed) this.#call('check') }
+  /** Another member has changed a Yjs document. */
+  noticed () {
+    if (!this.#closed && !this.#isNoticed) this.#call('noticed')
+    this.#isNoticed = true
+  }
 
-  /** The page may be gone in a moment, or is online again. */
-  hurry () { if (!this.#closed && !this.isSaved) this.#call('hurry') }
+  /** The page is online or shown again. @param {boolean} isLeaving or it may be gone in a moment */
+  hurry (isLeaving) {
+    if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? 'rescue' : 'hurry')
+  }
 
   /** Resolves to whether every local change is saved. */
   close () {
@@ -120,7 +131,7 @@ export class Kept {
     // `close` reports how its attempts end.
     if (error) return this.#closed && error[0] !== 'bad_record' ? undefined : this.#owner.onError(failure(...error))
     if (!question) return this.#owner.onProgress()
-    if (question === 'unsaved') this.#isReported = false
+    if (question === 'unsaved') this.#isReported = this.#isNoticed = false
     try {
       this.#peer().call('answer', { id, format: 'bytes' }, this.#owner.answer?.(question, data))
     } catch (cause) {

@@ -16,18 +16,20 @@ const parsed = json => json === null ? undefined : JSON.parse(json)
  * The state that a program gets, and what its peer calls.
  * @param {string} name
  * @param {() => Peer} peer
+ * @param {() => void} onOpen
  */
-export function openState (name, peer) {
-  const listeners = new Listeners(['change', 'saved', 'error'])
+export function openState (name, peer, onOpen) {
+  const listeners = new Listeners(['change', 'current', 'saved', 'error'])
   /** Changes that the listeners have not had yet. @type {Change[]} */
   const unreported = []
   let version = 0
+  let wasCurrent = false
   /** @type {Promise<void> | undefined} */
   let loaded
   /** @type {import('./kept.js').Kept | undefined} */
   let kept
 
-  /** @param {string} verb @param {string} key @param {number} after @param {string | Uint8Array} [body] */
+  /** @param {'open' | 'get' | 'write' | 'changes' | 'status' | 'loaded' | 'save' | 'merge'} verb @param {string} key @param {number} after @param {string | Uint8Array} [body] */
   const call = (verb, key = '', after = 0, body) => peer().call('state', [verb, name, key, after], body)
 
   /** Reports what has changed. What a listener writes is reported after the changes before it. */
@@ -39,6 +41,14 @@ export function openState (name, peer) {
     if (isReporting) return
     for (const [key, json, from] of unreported) listeners.emit(state, 'change', { key, value: parsed(json), from })
     unreported.length = 0
+  }
+
+  /** The peer has news. Resolves when the program has had its turn, if the state is loaded. */
+  function follow () {
+    look()
+    const [current, isLoaded] = call('status')
+    if (current !== wasCurrent) listeners.emit(state, 'current', { current: wasCurrent = current })
+    return isLoaded ? loaded?.catch(() => {}) : undefined
   }
 
   /** @param {string} key @param {string} [json] */
@@ -76,6 +86,7 @@ export function openState (name, peer) {
   Object.assign(state, { addListener: state.on, removeListener: state.off })
   // Made when it is read, because it rejects if the peer is closed first.
   Object.defineProperty(state, 'loaded', { get: () => loaded ??= load() })
+  Object.defineProperty(state, 'current', { get: () => call('status')[0] })
   Object.defineProperty(state, 'saved', { get: () => kept?.isSaved ?? false })
 
   async function load () {
@@ -106,11 +117,12 @@ export function openState (name, peer) {
     reload()
     version = 0
     const { data } = await old.call('state', ['save', name, '', 0])
+    call('open')
     call('merge', '', 0, data)
   }
 
   call('open')
   // Listeners that are added at once hear of the keys that are there already.
-  queueMicrotask(look)
-  return { state, keep, look, reload, takeOver }
+  queueMicrotask(onOpen)
+  return { state, keep, follow, reload, takeOver, serial: () => call('status')[2] }
 }

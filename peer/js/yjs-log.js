@@ -3,12 +3,10 @@
 // An edit builds on those before it, and their authors may die before they save them. So a record has all that the log is not
 // known to have, also edits of others. Then whatever is saved can be read.
 import * as Y from 'yjs'
-import { merge } from './yjs-merge.js'
+import { applying, merge } from './yjs-merge.js'
 
 /** @typedef {Map<number, { clock: number, len: number }[]>} Deletions Ranges of each client. */
 
-/** Milliseconds after an edit of another member until the log is checked for it. Its author has saved it by then, if it can. */
-const CHECK = 30_000
 const NOTHING = new Uint8Array()
 
 /** Sorted ranges that do not overlap. @param {Deletions[]} all */
@@ -52,40 +50,39 @@ export class YjsLog {
   #sent = NOTHING
   #isMerging = false
   #isClosed = false
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #check
   #onUpdate
+  #onObserverError
 
-  /** @param {Y.Doc} doc @param {unknown} origin of the updates of other members @param {import('./kept.js').Kept} kept */
-  constructor (doc, origin, kept) {
+  /**
+   * @param {Y.Doc} doc
+   * @param {unknown} origin of the updates of other members
+   * @param {import('./kept.js').Kept} kept
+   * @param {(error: unknown) => void} onObserverError
+   */
+  constructor (doc, origin, kept, onObserverError) {
+    this.#onObserverError = onObserverError
     this.#doc = doc
     this.#origin = origin
     this.#onUpdate = (/** @type {Uint8Array} */ update, /** @type {unknown} */ from) => {
       if (from === origin && this.#isMerging) return
       if (this.#isClosed) return from === origin || kept.changed()
       this.#updates.push(update)
-      if (from !== origin) return kept.changed()
-      this.#check ??= setTimeout(() => {
-        this.#check = undefined
-        kept.check()
-      }, CHECK)
+      if (from === origin) kept.noticed()
+      else kept.changed()
     }
     doc.on('update', this.#onUpdate)
     if (doc.store.clients.size > 0) kept.changed()
   }
 
   /** Later edits are not saved, and only make `saved` false. */
-  close () {
-    this.#isClosed = true
-    clearTimeout(this.#check)
-  }
+  close () { this.#isClosed = true }
 
   forget () { this.#doc.off('update', this.#onUpdate) }
 
   /** @param {string} question @param {Uint8Array} data */
   answer (question, data) {
     if (question === 'load' || question === 'merge') return this.#merge(split(data), question === 'load')
-    if (question === 'unsaved') return this.#unsaved()
+    if (question === 'unsaved') return this.#unsaved(data[0] === 1)
     if (question === 'snapshot') return Y.encodeStateAsUpdate(this.#doc)
     if (this.#sent !== NOTHING) this.#note([this.#sent])
     this.#sent = NOTHING
@@ -102,7 +99,7 @@ export class YjsLog {
     if (isWhole) [this.#clocks, this.#deletions, this.#updates, this.#sent] = [new Map(), new Map(), [], NOTHING]
     this.#isMerging = true
     try {
-      Y.transact(doc, () => {
+      applying(doc, this.#origin, this.#onObserverError, () => {
         for (const [at, record] of records.entries()) {
           try {
             Y.applyUpdate(doc, record, this.#origin)
@@ -116,7 +113,7 @@ export class YjsLog {
         const { sv, ds } = Y.snapshot(doc)
         this.#clocks = sv
         this.#deletions = ds.clients
-      }, this.#origin, false)
+      })
     } finally {
       this.#isMerging = false
     }
@@ -140,9 +137,19 @@ export class YjsLog {
     this.#deletions = union(...deletions)
   }
 
-  #unsaved () {
-    const updates = this.#updates.splice(0)
+  /** What the log lacks, without the content that has been deleted since. */
+  #condensed () {
+    // An undo manager keeps deleted content in the document itself.
+    const copy = new Y.Doc({ gc: this.#doc.gc })
+    Y.applyUpdate(copy, Y.encodeStateAsUpdate(this.#doc))
+    return Y.encodeStateAsUpdate(copy, Y.encodeStateVector(this.#clocks))
+  }
+
+  /** @param {boolean} wasRefused */
+  #unsaved (wasRefused) {
+    let updates = this.#updates.splice(0)
     if (this.#sent !== NOTHING) updates.unshift(this.#sent)
+    if (wasRefused) updates = [this.#condensed()]
     this.#sent = NOTHING
     if (updates.length === 0) return NOTHING
     const update = Y.diffUpdate(merge(updates), Y.encodeStateVector(this.#clocks))

@@ -10,6 +10,8 @@ export interface ProviderOptions extends Omit<Options, 'password'> {
   channel?: string
   /** Keeps the document at a tracker with `--store`, encrypted: at the first of `trackers`, or at this URL. */
   keep?: boolean | string | URL
+  /** With `false` it waits for `connect()`, as Lexical wants it. Default: `true`. */
+  connect?: boolean
   password?: string | null
   /** y-webrtc's name for `trackers`. */
   signaling?: string[]
@@ -23,7 +25,11 @@ export interface ProviderOptions extends Omit<Options, 'password'> {
 
 export interface ProviderEvents {
   /** `connect` or `disconnect` was called. */
-  status: { connected: boolean }
+  status: { connected: boolean, status: 'connected' | 'disconnected' }
+  current: { current: boolean }
+  /** Lexical listens for these two. They never come. */
+  update: unknown
+  reload: Doc
   synced: { synced: boolean }
   /** The same under y-websocket's name, for which Lexical waits. */
   sync: boolean
@@ -32,7 +38,7 @@ export interface ProviderEvents {
   /** A link came up or was lost. `webrtcPeers` are the addresses of the neighbours, and `bcPeers` is empty. */
   peers: { added: string[], removed: string[], webrtcPeers: string[], bcPeers: string[] }
   /**
-   * A member sent what Yjs cannot read, or a fetch, a handover or the store failed. The store's errors have a `code`.
+   * A member sent what Yjs cannot read, a listener or an observer threw (`listener_failed`), or a fetch, a handover or the store failed. The store's errors have a `code`.
    * The provider goes on. Without a listener, what may lose data is a warning.
    */
   error: Error & { code?: string }
@@ -55,6 +61,10 @@ export class EasypeersProvider {
    * tracker has.
    */
   readonly synced: boolean
+  /** `false` while it catches up: at first, after a sleep, and after a time without links. Edits are taken all the same. */
+  readonly current: boolean
+  /** Resolves when the document has what the room and the store have, also for one who is alone. Rejects if the store refuses. */
+  readonly loaded: Promise<void>
   /** With `keep`: whether every local change is on the tracker's disk. */
   readonly saved: boolean
 

@@ -1,476 +1,25 @@
-// Keeps a Yjs document and its awareness the same in all members of a topic.
-//
-// Edits are broadcast. A broadcast can be missed, so neighbours also compare a hash of their documents: when they meet, after a
-// gap, and now and then. A peer whose hash differs fetches what its state vector lacks, from one neighbour at a time, so a newcomer
-// gets the document once. A peer that gained something compares with its other neighbours, which carries offline edits to everybody.
-// One that leaves first sends a member what that one may lack.
+// The provider of Yjs: connects a document to a topic (yjs-session.js) and to a store (yjs-log.js), and reports how far it is.
 import Easypeers from 'easypeers'
-import { Awareness, applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from 'y-protocols/awareness'
-import * as Y from 'yjs'
+import { Awareness } from 'y-protocols/awareness'
 import { YjsLog } from './yjs-log.js'
-import { merge } from './yjs-merge.js'
+import { Session, isEmpty } from './yjs-session.js'
 
 /** @typedef {import('easypeers/yjs').ProviderOptions} Options */
 /** @typedef {import('easypeers/yjs').ProviderEvents} Events */
-/**
- * A `greeting` always gets a `reply`, and `news` gets one if the hashes differ. `clients` says which member each awareness state
- * belongs to. `fresh` marks a newcomer, which may not have the document yet.
- * @typedef {{ kind: 'greeting' | 'news' | 'reply', hash: number, clients?: [string, number][], fresh?: true }} State
- */
-
-/** Milliseconds between two broadcasts of edits, which are merged meanwhile. That stays below the default rate of a peer. */
-const EDIT_PAUSE = 25
-/** A longer update is not broadcast, because others may have most of it: a document that was just read from disk is one update. */
-const LONGEST_BROADCAST = 2 ** 14
-/** Milliseconds between two comparisons at least, and at most. */
-const COMPARE_PAUSE = 500
-const COMPARE_INTERVAL = 30_000
-/** Milliseconds for a difference of some megabytes on a slow line. */
-const FETCH_TIMEOUT = 120_000
-/** About how many members greet a newcomer that they may reach only through peers without this document. */
-const GREETERS = 3
-/** Milliseconds that a newcomer waits for members that the tracker counts and the list lacks, and between two looks. */
-const MISSING_MEMBERS = 10_000
-const LOOK_PAUSE = 200
-/** In place of the hash of a member that has not said whether it has the document. */
-const UNKNOWN = -1
-/** Members that a peer which leaves tries to hand its document to. */
-const HEIRS = 3
 
 /** See documents.js, which is bundled with the peer. */
 const DOCUMENTS = Symbol.for('easypeers documents')
 /** @param {any} peer @returns {import('./documents.js').Documents} */
 const documentsOf = peer => peer[DOCUMENTS]()
 
-/** The next comparison makes up for a message that was not sent. */
+/** Errors of the store that do not pass by themselves, and keep a document from being loaded. */
+const REFUSALS = ['no_store', 'wrong_secret', 'bad_token', 'forbidden']
+
 const ignore = () => {}
 
 /**
- * FNV-1a of the state vector and the deletions, which change no state vector.
- * @param {Y.Doc} doc
- */
-const hashOf = doc => Y.encodeSnapshot(Y.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 0x01000193), 0x811c9dc5) >>> 0
-
-/** @param {Y.Doc} doc */
-const isEmpty = doc => doc.store.clients.size === 0
-
-/** Runs `work` soon after `ask()`, but with a pause between two runs. */
-class Paced {
-  #isAsked = false
-  #isBusy = false
-  #work
-  #pause
-
-  /** @param {number} pause @param {() => unknown} work */
-  constructor (pause, work) {
-    this.#work = work
-    this.#pause = pause
-  }
-
-  async ask () {
-    this.#isAsked = true
-    if (this.#isBusy) return
-    this.#isBusy = true
-    // All that the caller does in this turn counts as one.
-    await undefined
-    while (this.#isAsked) {
-      this.#isAsked = false
-      await Promise.all([this.#work(), new Promise(resolve => setTimeout(resolve, this.#pause))])
-    }
-    this.#isBusy = false
-  }
-}
-
-/** One document on one peer, from `connect` to `disconnect`. */
-class Session {
-  #provider
-  #peer
-  #name
-  #edits
-  #presence
-  #states
-  /** As the events have told them, which may be ahead of `peers()`. @type {Set<string>} */
-  #neighbours
-  /** Local updates that wait for the next broadcast. @type {Uint8Array[]} */
-  #waiting = []
-  /** Members that have this document open, with their Yjs client ids as far as known. @type {Map<string, number | undefined>} */
-  #editors = new Map()
-  /** What editors are known to have: a state vector, and the hash if it was ours. @type {Map<string, { vector: Uint8Array, hash?: number }>} */
-  #known = new Map()
-  /** Members whose documents differ, with their hashes. @type {Map<string, number>} */
-  #differing = new Map()
-  /** @type {{ from: string, stop: AbortController } | null} */
-  #fetching = null
-  /** The document's hash, until it changes. @type {number | null} */
-  #hash = null
-  /** Runs while an edit waits for another. @type {ReturnType<typeof setTimeout> | undefined} */
-  #gap
-  #isOpen = true
-  /** We have not compared with a member that was there before, nor with all members. */
-  #isFresh = true
-  /** While we are fresh: members whose documents we have, and members that are not fresh. @type {Set<string>} */
-  #compared = new Set()
-  /** @type {Set<string>} */
-  #elders = new Set()
-  /** @type {number | undefined} */
-  #waitsSince
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #look
-  /** There are local edits, or edits that were handed over, since the document last was the same as another member's. */
-  #hasEdits
-  /** What came before the document was opened is out of date, and the greetings make up for it. */
-  #isListening = false
-  /** @type {(() => unknown)[]} */
-  #undo = []
-  #broadcast = new Paced(EDIT_PAUSE, () => this.#sendEdits())
-  #compare = new Paced(COMPARE_PAUSE, () => this.#partners().forEach(address => this.#tell(address, 'news')))
-  #report
-
-  /**
-   * @param {EasypeersProvider} provider
-   * @param {Easypeers} peer
-   * @param {string} name
-   * @param {{ synced: (synced: boolean) => void, peers: (added: string[], removed: string[]) => void, error: (error: Error, isLoss?: boolean) => void }} report
-   */
-  constructor (provider, peer, name, report) {
-    const { doc, awareness } = provider
-    this.#provider = provider
-    this.#peer = peer
-    this.#name = name
-    this.#report = report
-    this.#hasEdits = !isEmpty(doc)
-    this.#neighbours = new Set(peer.peers().map(({ address }) => address))
-    this.#edits = peer.channel(`${name} edits`)
-    this.#presence = peer.channel(`${name} awareness`)
-    this.#states = peer.channel(`${name} state`)
-
-    this.#undo.push(peer.handle(name, (/** @type {Uint8Array} */ vector, { from }) => {
-      const update = Y.encodeStateAsUpdate(doc, vector)
-      this.#known.set(from, { vector })
-      return update
-    }))
-    this.#receive(this.#edits, (update, { direct }) => this.#onEdits(update, direct))
-    this.#receive(this.#presence, (update, { from, meta }) => this.#onPresence(update, from, meta))
-    this.#receive(this.#states, (state, { from }) => this.#onState(state, from))
-    this.#listen(peer, 'connect', address => this.#onLink(address))
-    this.#listen(peer, 'disconnect', address => this.#onLinkLost(address))
-    this.#listen(peer, 'leave', ({ address }) => this.#onLeave(address))
-    this.#listen(peer, 'lagged', () => this.#compare.ask())
-    this.#listen(doc, 'update', (update, origin) => this.#onUpdate(update, origin))
-    this.#listen(awareness, 'update', ({ added, updated, removed }) => {
-      if ([...added, ...updated, ...removed].includes(awareness.clientID)) this.#sendPresence(awareness.getStates())
-    })
-    const interval = setInterval(() => this.#compare.ask(), COMPARE_INTERVAL)
-    this.#undo.push(() => clearInterval(interval))
-
-    // After what waited for the listeners above.
-    queueMicrotask(() => { this.#isListening = true })
-
-    this.#introduce()
-    for (const address of this.neighbours()) this.#tell(address, 'greeting')
-  }
-
-  /**
-   * Resolves to whether another member has all of the document.
-   * @param {boolean} peerStays otherwise the others learn from its `leave` that our awareness state is gone
-   */
-  close (peerStays) {
-    const { awareness } = this.#provider
-    this.#sendEdits()
-    const handedOver = this.#handOver()
-    if (peerStays) this.#sendPresence(new Map())
-    this.#isOpen = false
-    this.#neighbours.clear()
-    this.#endGap()
-    clearTimeout(this.#look)
-    this.#fetching?.stop.abort()
-    for (const undo of this.#undo) undo()
-    removeAwarenessStates(awareness, [...awareness.getStates().keys()].filter(id => id !== awareness.clientID), this.#provider)
-    return handedOver
-  }
-
-  /** Large edits are not broadcast, and nobody could fetch them from a peer that has left. */
-  async #handOver () {
-    const { doc } = this.#provider
-    const editors = [...this.#editors.keys()]
-    if (isEmpty(doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
-    const heirs = new Set([...editors.filter(address => this.#neighbours.has(address)), ...editors])
-    const isMember = (/** @type {string} */ to) => this.#peer.members().some(({ address }) => address === to)
-    let failure
-    for (const [at, to] of [...heirs].slice(0, HEIRS).entries()) {
-      if (at > 0 && !isMember(to)) continue
-      try {
-        const vector = Y.encodeStateVector(doc)
-        const { result } = await this.#edits.send(Y.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to })
-        if (result !== 'delivered') throw new Error(`the receipt of ${to} is "${result}"`)
-        // The receipt is the peer's. This answer shows that the document was still open there.
-        await this.#peer.request(to, this.#name, vector)
-        return true
-      } catch (error) {
-        // A member that leaves or closes the document at the same time does not want it.
-        if (isMember(to) && !['no_handler', 'handler_failed'].includes(/** @type {any} */ (error).code)) failure = error
-      }
-    }
-    if (failure && this.#hasEdits) this.#report.error(new Error(`cannot hand the document "${this.#name}" to another member, who may lack its last edits`, { cause: failure }))
-    return false
-  }
-
-  compare () { this.#compare.ask() }
-
-  neighbours () {
-    return [...this.#neighbours]
-  }
-
-  /** @param {{ on: Function, off: Function }} source @param {string} event @param {(...values: any[]) => unknown} listener */
-  #listen (source, event, listener) {
-    source.on(event, listener)
-    this.#undo.push(() => source.off(event, listener))
-  }
-
-  /**
-   * Any member can send anything, and Yjs throws if it cannot read it.
-   * @param {{ on: Function, off: Function }} channel
-   * @param {(value: any, facts: { from: string, direct: boolean, meta?: unknown }) => void} listener
-   */
-  #receive (channel, listener) {
-    this.#listen(channel, 'message', (value, facts) => {
-      try {
-        if (this.#isListening) listener(value, facts)
-      } catch (cause) {
-        this.#report.error(new Error(`cannot read what ${facts.from} sent for the document "${this.#name}"`, { cause }), false)
-      }
-    })
-  }
-
-  // ---------------------------------------------------------------- edits
-
-  /** @param {Uint8Array} update @param {unknown} origin */
-  #onUpdate (update, origin) {
-    this.#hash = null
-    if (origin === this.#provider) return
-    this.#hasEdits = true
-    if (update.length > LONGEST_BROADCAST) return void this.#compare.ask()
-    this.#waiting.push(update)
-    this.#broadcast.ask()
-  }
-
-  async #sendEdits () {
-    const updates = this.#waiting.splice(0)
-    // Without a link, they go out with the comparison that follows the next one.
-    if (updates.length === 0 || this.#neighbours.size === 0) return
-    await this.#edits.send(merge(updates)).catch(() => { this.#compare.ask() })
-  }
-
-  /** @param {Uint8Array} update @param {boolean} isHandedOver then it came to us alone */
-  #onEdits (update, isHandedOver) {
-    const { doc } = this.#provider
-    Y.applyUpdate(doc, update, this.#provider)
-    if (isHandedOver) {
-      this.#hasEdits = true
-      this.#compare.ask()
-    }
-    if (!doc.store.pendingStructs && !doc.store.pendingDs) return this.#endGap()
-    // It builds on an edit that has not arrived. Mostly that is another author's, and on its way.
-    this.#gap ??= setTimeout(() => {
-      this.#endGap()
-      this.#compare.ask()
-    }, COMPARE_PAUSE)
-  }
-
-  #endGap () {
-    clearTimeout(this.#gap)
-    this.#gap = undefined
-  }
-
-  // ---------------------------------------------------------------- comparisons
-
-  #ourHash () {
-    return this.#hash ??= hashOf(this.#provider.doc)
-  }
-
-  /** Neighbours that pass broadcasts on, but have nothing to compare. */
-  #bystanders () {
-    return this.neighbours().filter(address => !this.#editors.has(address))
-  }
-
-  /** The neighbours, and for each bystander among them a random editor further away. */
-  #partners () {
-    const others = [...this.#editors.keys()].filter(address => !this.#neighbours.has(address))
-    return [...this.#neighbours, ...this.#bystanders().flatMap(() => others.splice(Math.random() * others.length, 1))]
-  }
-
-  /** @param {string} to @param {State['kind']} kind @param {State['clients']} [clients] */
-  #tell (to, kind, clients) {
-    this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#isFresh && { fresh: true } }, { to }).catch(ignore)
-  }
-
-  /** @param {State} state @param {string} from */
-  #onState ({ kind, hash, clients = [], fresh }, from) {
-    if (!this.#editors.has(from)) this.#editors.set(from, undefined)
-    for (const [address, id] of clients) {
-      if (address !== this.#peer.address) this.#editors.set(address, this.#editors.get(address) ?? id)
-    }
-    const differs = hash !== this.#ourHash()
-    // It may have opened another document under this name.
-    if (kind === 'greeting') this.#known.delete(from)
-    if (kind === 'greeting') this.#welcome(from)
-    else if (kind === 'news' && differs) this.#tell(from, 'reply')
-    if (this.#isFresh) {
-      if (!fresh) this.#elders.add(from)
-      this.#compared[differs ? 'delete' : 'add'](from)
-    }
-    this.#hasEdits &&= differs
-    if (differs) this.#differing.set(from, hash)
-    else this.#known.set(from, { vector: Y.encodeStateVector(this.#provider.doc), hash })
-    if (!this.#fetching) this.#fetchAll()
-  }
-
-  async #fetchAll () {
-    let isBehind = false
-    for (const [from, hash] of this.#differing) {
-      this.#differing.delete(from)
-      if (!this.#isOpen || (hash === UNKNOWN && this.#hasElder())) continue
-      isBehind = hash !== this.#ourHash() && !await this.#fetch(from, hash === UNKNOWN)
-      if (!isBehind && this.#isFresh && !this.#differing.has(from)) this.#compared.add(from)
-    }
-    this.#fetching = null
-    if (!this.#isOpen || isBehind) return
-    if (this.#isFresh) this.#askAround()
-    if (!this.#isFresh) this.#report.synced(true)
-  }
-
-  #hasElder () {
-    return [...this.#elders].some(address => this.#compared.has(address))
-  }
-
-  /** Newcomers that meet each other first agree on an empty document. So one that knows only newcomers asks every member. */
-  #askAround () {
-    clearTimeout(this.#look)
-    if (!this.#hasElder()) {
-      const members = this.#peer.members()
-      const unasked = members.filter(({ address }) => !this.#compared.has(address))
-      const isListed = members.length + 1 >= (this.#peer.stats().members ?? 0)
-      this.#waitsSince ??= performance.now()
-      if (unasked.length > 0 || (!isListed && performance.now() - this.#waitsSince < MISSING_MEMBERS)) {
-        this.#look = setTimeout(() => {
-          for (const { address } of unasked) if (!this.#compared.has(address) && !this.#differing.has(address)) this.#differing.set(address, UNKNOWN)
-          if (!this.#fetching && this.#neighbours.size > 0) this.#fetchAll()
-        }, LOOK_PAUSE)
-        return
-      }
-    }
-    this.#isFresh = false
-    // Fresh neighbours wait for this.
-    if (this.#compared.size > this.#elders.size) this.#compare.ask()
-  }
-
-  /**
-   * Resolves to whether we now have all that this member had.
-   * @param {string} from
-   * @param {boolean} mayLackIt
-   */
-  async #fetch (from, mayLackIt) {
-    const { doc } = this.#provider
-    const stop = new AbortController()
-    this.#fetching = { from, stop }
-    try {
-      const update = await this.#peer.request(from, this.#name, Y.encodeStateVector(doc), { timeout: FETCH_TIMEOUT, signal: stop.signal })
-      const before = this.#ourHash()
-      Y.applyUpdate(doc, /** @type {Uint8Array} */ (update), this.#provider)
-      if (this.#ourHash() !== before) this.#compare.ask()
-      return true
-    } catch (cause) {
-      const { code } = /** @type {any} */ (cause)
-      if (mayLackIt && code === 'no_handler') return true
-      // Other members make up for one that has gone, but not for a document that is too large.
-      const isLoss = code === 'handler_failed'
-      if (!stop.signal.aborted) this.#report.error(new Error(`cannot fetch the document "${this.#name}" from ${from}`, { cause }), isLoss)
-      return false
-    }
-  }
-
-  // ---------------------------------------------------------------- who is here
-
-  /** @param {string} address */
-  #onLink (address) {
-    this.#neighbours.add(address)
-    if (this.#neighbours.size === 1) this.#introduce()
-    this.#tell(address, 'greeting')
-    this.#report.peers([address], [])
-  }
-
-  /** @param {string} address */
-  #onLinkLost (address) {
-    this.#neighbours.delete(address)
-    // A comparison with it may have been cut short.
-    if (this.#bystanders().length > 0) this.#compare.ask()
-    this.#giveUp(address)
-    if (this.#neighbours.size === 0) this.#report.synced(false)
-    this.#report.peers([], [address])
-  }
-
-  /** @param {string} address */
-  #onLeave (address) {
-    this.#giveUp(address)
-    const id = this.#editors.get(address)
-    this.#editors.delete(address)
-    this.#known.delete(address)
-    const { awareness } = this.#provider
-    // It may be back already, under another address.
-    const isHere = id === awareness.clientID || [...this.#editors.values()].includes(id)
-    if (id !== undefined && !isHere) removeAwarenessStates(awareness, [id], this.#provider)
-  }
-
-  /** Other neighbours need not wait for one that is gone. @param {string} address */
-  #giveUp (address) {
-    this.#differing.delete(address)
-    if (this.#fetching?.from !== address) return
-    this.#fetching.stop.abort()
-    this.#compare.ask()
-  }
-
-  /** Broadcasts our awareness state under a new clock, because members that saw us leave ignore the old one. */
-  #introduce () {
-    const { awareness } = this.#provider
-    awareness.setLocalState(awareness.getLocalState())
-  }
-
-  /** @param {Map<number, any>} states has ours, unless we are leaving */
-  #sendPresence (states) {
-    const { awareness } = this.#provider
-    if (this.#neighbours.size === 0) return
-    const update = encodeAwarenessUpdate(awareness, [awareness.clientID], states)
-    this.#presence.send(update, { latest: true, meta: awareness.clientID }).catch(ignore)
-  }
-
-  /** Tells a newcomer our hash and everybody's awareness state. @param {string} to */
-  #welcome (to) {
-    const { awareness } = this.#provider
-    /** @type {[string, number][]} */
-    const clients = [[this.#peer.address, awareness.clientID]]
-    for (const [address, id] of this.#editors) if (id !== undefined) clients.push([address, id])
-    this.#tell(to, 'reply', clients)
-    this.#presence.send(encodeAwarenessUpdate(awareness, [...awareness.getStates().keys()]), { to }).catch(ignore)
-  }
-
-  /** @param {Uint8Array} update @param {string} from @param {unknown} id the sender's client id, if the state is its own */
-  #onPresence (update, from, id) {
-    applyAwarenessUpdate(this.#provider.awareness, update, this.#provider)
-    // It may have closed the document, and then no longer has it.
-    if (typeof id === 'number' && !this.#provider.awareness.getStates().has(id)) this.#known.delete(from)
-    if (typeof id !== 'number') return
-    const isNew = this.#editors.get(from) !== id && !this.#neighbours.has(from)
-    this.#editors.set(from, id)
-    if (isNew && this.#bystanders().length > 0 && Math.random() * this.#editors.size < GREETERS) {
-      this.#tell(from, 'greeting')
-      this.#welcome(from)
-    }
-  }
-}
-
-/**
  * The options of a peer, with those of y-webrtc translated.
- * @param {Omit<Options, 'awareness' | 'channel' | 'keep'>} options
+ * @param {Omit<Options, 'awareness' | 'channel' | 'keep' | 'connect'>} options
  */
 function peerOptions ({ signaling, maxConns, peerOpts, password, ...rest }) {
   delete rest.filterBcConns
@@ -505,9 +54,18 @@ export class EasypeersProvider {
   #release = ignore
   /** The result of the last `disconnect`. */
   #closed = Promise.resolve(false)
+  /** The document was edited since then. */
+  #hasOfflineEdits = false
+  #onUpdate = (/** @type {Uint8Array} */ _, /** @type {unknown} */ origin) => { this.#hasOfflineEdits ||= !this.#session && origin !== this }
+  #wasCurrent = false
+  #isLoaded = false
+  /** Why it cannot be loaded now. @type {Error | undefined} */
+  #refusal
+  /** @type {{ promise: Promise<void>, resolve: () => void, reject: (error: Error) => void } | undefined} */
+  #loaded
 
-  /** @param {string | Easypeers} topicOrPeer @param {Y.Doc} doc @param {Options} [options] */
-  constructor (topicOrPeer, doc, { awareness, channel = 'yjs', keep, ...options } = {}) {
+  /** @param {string | Easypeers} topicOrPeer @param {import('yjs').Doc} doc @param {Options} [options] */
+  constructor (topicOrPeer, doc, { awareness, channel = 'yjs', keep, connect = true, ...options } = {}) {
     if (typeof topicOrPeer !== 'string' && typeof topicOrPeer?.channel !== 'function') {
       throw new TypeError('the first argument of EasypeersProvider must be a topic or an Easypeers')
     }
@@ -525,8 +83,9 @@ export class EasypeersProvider {
     this.awareness = awareness ?? new Awareness(doc)
     this.destroy = this.destroy.bind(this)
     doc.on('destroy', this.destroy)
+    doc.on('update', this.#onUpdate)
     try {
-      this.connect()
+      if (connect) this.connect()
     } catch (error) {
       // The timer of the awareness would keep a Node process running.
       this.destroy()
@@ -536,20 +95,46 @@ export class EasypeersProvider {
 
   get connected () { return this.#session !== null }
 
+  get current () { return this.#session?.isCurrent ?? false }
+
+  get loaded () {
+    if (!this.#loaded) {
+      /** @type {any} */
+      const settle = {}
+      this.#loaded = Object.assign(settle, { promise: new Promise((resolve, reject) => Object.assign(settle, { resolve, reject })) })
+    }
+    const loaded = this.#loaded?.promise
+    this.#settleLoaded()
+    return loaded
+  }
+
+  #settleLoaded () {
+    if (this.#isLoaded) return this.#loaded?.resolve()
+    if (!this.#refusal) return
+    this.#loaded?.reject(this.#refusal)
+    // The store is tried again, so a later one may resolve.
+    this.#loaded = undefined
+  }
+
   get saved () { return this.#kept?.isSaved ?? false }
 
   connect () {
     if (this.#session) return
     const peer = typeof this.#source === 'string' ? new Easypeers(this.#source, this.#options) : this.#source
     const documents = documentsOf(peer)
-    const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect() })
-    const onError = (/** @type {Error} */ error, isLoss = true) => {
+    const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() })
+    const onError = (/** @type {Error & { code?: string }} */ error, isLoss = true) => {
+      if (REFUSALS.includes(error.code ?? '')) this.#refusal = error
+      this.#settleLoaded()
       if (!this.#emit('error', error) && isLoss) documents.warnOnce(error.message)
     }
     try {
       this.#startKeeping(documents, onError)
       this.#session = new Session(this, peer, this.#channel, {
-        synced: synced => { if (!this.#kept) this.#setSynced(synced) },
+        standing: () => documents.standing(),
+        hasStore: () => this.#kept?.isCurrent ?? true,
+        progress: () => this.#showProgress(documents),
+        thrown: error => this.#onThrown(error),
         peers: (added, removed) => this.#emit('peers', { added, removed, webrtcPeers: this.#session?.neighbours() ?? [], bcPeers: [] }),
         error: onError
       })
@@ -560,26 +145,41 @@ export class EasypeersProvider {
     }
     this.peer = peer
     this.#release = release
+    this.#hasOfflineEdits = false
+    this.#refusal = undefined
     // After the constructor has returned, and its caller listens.
-    queueMicrotask(() => { if (this.connected) this.#emit('status', { connected: true }) })
+    queueMicrotask(() => { if (this.connected) this.#emit('status', { connected: true, status: 'connected' }) })
   }
 
   /** @param {import('./documents.js').Documents} documents @param {(error: Error) => void} onError */
   #startKeeping (documents, onError) {
+    let wasRead = false
     const onProgress = () => {
       if (kept !== this.#kept) return
-      if (this.#session && kept?.isLoaded && !this.synced) {
-        // Neighbours may lack what was loaded.
-        this.#session.compare()
-        this.#setSynced(true)
-      }
+      // Neighbours may lack what was loaded.
+      if (kept?.isRead && !wasRead) this.#session?.compare()
+      wasRead = !!kept?.isRead
+      this.#session?.look()
       if (kept?.isSaved) this.#emit('saved', { saved: true })
     }
     const kept = documents.keep('yjs', this.#channel, this.#keep, { onProgress, onError, answer: (...question) => log?.answer(...question) })
-    const log = kept && new YjsLog(this.doc, this, kept)
+    const log = kept && new YjsLog(this.doc, this, kept, error => this.#onThrown(error))
     this.#log?.forget()
     this.#kept = kept
     this.#log = log
+  }
+
+  /** @param {import('./documents.js').Documents} documents */
+  #showProgress (documents) {
+    const [session, kept, current] = [this.#session, this.#kept, this.current]
+    if (!session) return
+    // An empty document is about to be filled, which only one member of the room may do.
+    const isRead = () => !!kept?.isRead && (this.synced || current || !isEmpty(this.doc) || documents.standing().isOnItsOwn)
+    const synced = kept ? isRead() : session.isSynced
+    this.#isLoaded ||= synced || (current && !kept)
+    this.#settleLoaded()
+    this.#setSynced(synced)
+    this.#setCurrent(this.current)
   }
 
   /** Resolves to whether all is saved. */
@@ -590,14 +190,15 @@ export class EasypeersProvider {
 
   disconnect () {
     const { peer } = this
-    if (!this.#session) return this.#closed
+    if (!this.#session) return this.#closed.then(isSafe => isSafe && !this.#hasOfflineEdits)
     const handedOver = Promise.all([this.#session.close(peer === this.#source), this.#stopKeeping()])
       .then(([isWithMember, isSaved]) => isSaved ?? isWithMember)
     this.#release(handedOver)
     this.#session = this.peer = null
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close())
     this.#setSynced(false)
-    this.#emit('status', { connected: false })
+    this.#setCurrent(false)
+    this.#emit('status', { connected: false, status: 'disconnected' })
     return closed
   }
 
@@ -605,6 +206,9 @@ export class EasypeersProvider {
     this.doc.off('destroy', this.destroy)
     const closed = this.disconnect()
     this.#log?.forget()
+    this.doc.off('update', this.#onUpdate)
+    this.#refusal = Object.assign(new Error('the provider is destroyed'), { code: 'closed' })
+    this.#settleLoaded()
     if (this.#ownsAwareness) this.awareness.destroy()
     // Those for `error` hear how the handing over ends.
     for (const name of this.#listeners.keys()) if (name !== 'error') this.#listeners.delete(name)
@@ -624,8 +228,25 @@ export class EasypeersProvider {
   #emit (name, value) {
     const all = this.#listeners.get(name) ?? []
     this.#listeners.set(name, all.filter(({ once }) => !once))
-    for (const { listener } of all) listener(value)
+    for (const { listener } of all) {
+      try {
+        listener(value)
+      } catch (error) {
+        this.#onThrown(error, name === 'error')
+      }
+    }
     return all.length > 0
+  }
+
+  /** A listener or an observer of the application has thrown. @param {unknown} cause */
+  #onThrown (cause, isUnheard = false) {
+    const error = Object.assign(new Error(`a listener of the document "${this.#channel}" has thrown: ${String(cause)}`, { cause }), { code: 'listener_failed' })
+    if (isUnheard || !this.#emit('error', error)) queueMicrotask(() => { throw cause })
+  }
+
+  /** @param {boolean} current */
+  #setCurrent (current) {
+    if (current !== this.#wasCurrent) this.#emit('current', { current: this.#wasCurrent = current })
   }
 
   /** @param {boolean} synced */

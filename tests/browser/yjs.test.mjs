@@ -63,7 +63,7 @@ test("edits, awareness and y-webrtc's options and events", { timeout: 2 * LONG }
   two.awareness.setLocalStateField('user', 'Ben')
   await synced(one, two)
   assert.deepEqual([read(two), one.peer.maxPeers], ['before', 64])
-  assert.deepEqual(events, [{ connected: true }, { added: [address], removed: [], webrtcPeers: [address], bcPeers: [] }, { synced: true }])
+  assert.deepEqual(events, [{ connected: true, status: 'connected' }, { added: [address], removed: [], webrtcPeers: [address], bcPeers: [] }, { synced: true }])
   await until('each knows the other', () => users(one) === 'Anna,Ben' && users(two) === 'Anna,Ben')
 
   const before = two.peer.stats().messagesSent

@@ -35,3 +35,15 @@ impl Outbox {
         Poll::Ready(mem::take(&mut self.bytes))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_outbox_drops_whole_messages() {
+        let mut outbox = Outbox::default();
+        let taken = (0..1000).filter(|_| outbox.push(&[0x40; 1024])).count();
+        assert_eq!((taken, outbox.bytes.len()), (256, MAX_QUEUED));
+    }
+}

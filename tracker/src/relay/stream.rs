@@ -191,11 +191,4 @@ mod tests {
             assert_eq!(next_message(&mut bytes), Err(reason));
         }
     }
-
-    #[test]
-    fn a_full_outbox_drops_whole_messages() {
-        let mut outbox = Outbox::default();
-        let taken = (0..1000).filter(|_| outbox.push(&[0x40; 1024])).count();
-        assert_eq!((taken, outbox.bytes.len()), (256, MAX_QUEUED));
-    }
 }

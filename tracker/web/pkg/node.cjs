@@ -33,9 +33,12 @@ __export(errors_exports, {
 });
 function cure(cause) {
   if (!globalThis.WebAssembly?.validate(FEATURES)) {
-    return "This browser is too old, or has WebAssembly switched off. Easypeers needs Chrome 96, Firefox 89 or Safari 16.4.";
+    return "This browser is too old, or has WebAssembly switched off. Easypeers needs Chrome 96, Firefox 90 or Safari 16.4.";
   }
   if (/4 ?KB/.test(cause.message)) return "This browser is too old for the plain script, which needs Chrome 115. Import easypeers.mjs instead.";
+  if (cause.name === "NetworkError" || /failed to fetch|networkerror|network error|load failed|aborted/i.test(cause.message)) {
+    return "Check the connection, and that the server or a Content-Security-Policy does not refuse this address.";
+  }
   return "Serve easypeers.wasm from that address. If the page has a Content-Security-Policy, add 'wasm-unsafe-eval' to script-src.";
 }
 var failure, invalid, FEATURES, notLoaded;
@@ -358,8 +361,8 @@ function openChannel(name, outbox, backlog) {
     },
     /** @param {unknown} value @param {SendOptions} options */
     async send(value, options = {}) {
-      warnOfUnknown(object("options", options), ["to", "latest", "meta", "signal"]);
-      const { to, signal } = options;
+      warnOfUnknown(object("options", options), ["to", "target", "latest", "meta", "signal"]);
+      const { to = options.target ?? void 0, signal } = options;
       if (to === void 0 && "to" in options) {
         warnOnce(`"to" is undefined, so a value on the channel "${name}" goes to everybody. Pass an address, or leave "to" out.`);
       }
@@ -428,8 +431,10 @@ var init_kept = __esm({
       #isReported = false;
       /** Whether it was saved in the end. @type {Promise<boolean> | undefined} */
       #closed;
+      /** The same for changes of other members. */
+      #isNoticed = false;
       /** How it has ended. */
-      #last = [false, false];
+      #last = [false, false, false, false];
       #isChangedSince = false;
       /**
        * @param {() => Peer} peer
@@ -448,7 +453,7 @@ var init_kept = __esm({
         this.#owner = owner;
         this.#call(kind);
       }
-      /** @param {string} verb */
+      /** @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'loaded' | 'close'} verb */
       #call(verb) {
         return this.#peer().call("keep", [verb, this.#name, this.#url, this.number]);
       }
@@ -457,7 +462,7 @@ var init_kept = __esm({
         if (this.#closed) return;
         old.call("keep", ["close", "", "", this.number]);
         this.#call(this.#kind);
-        this.#isReported = false;
+        this.#isReported = this.#isNoticed = false;
         this.changed();
       }
       /** @returns {boolean[]} */
@@ -469,6 +474,14 @@ var init_kept = __esm({
       }
       get isSaved() {
         return this.#status[1];
+      }
+      /** The store was read since the peer last began to catch up. */
+      get isRead() {
+        return this.#status[2];
+      }
+      /** Waiting for the store would bring nothing more. */
+      get isCurrent() {
+        return this.#status[3];
       }
       async loaded() {
         const error = this.#closed ? !this.isLoaded && failure("closed", "the peer is closed") : errorOf(await this.#call("loaded"));
@@ -485,13 +498,14 @@ var init_kept = __esm({
           if (!error && !this.isSaved) this.changed();
         });
       }
-      /** Saves what the log lacks of the changes of other members. */
-      check() {
-        if (!this.#closed) this.#call("check");
+      /** Another member has changed a Yjs document. */
+      noticed() {
+        if (!this.#closed && !this.#isNoticed) this.#call("noticed");
+        this.#isNoticed = true;
       }
-      /** The page may be gone in a moment, or is online again. */
-      hurry() {
-        if (!this.#closed && !this.isSaved) this.#call("hurry");
+      /** The page is online or shown again. @param {boolean} isLeaving or it may be gone in a moment */
+      hurry(isLeaving) {
+        if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? "rescue" : "hurry");
       }
       /** Resolves to whether every local change is saved. */
       close() {
@@ -510,7 +524,7 @@ var init_kept = __esm({
       take({ error, id, question, data }) {
         if (error) return this.#closed && error[0] !== "bad_record" ? void 0 : this.#owner.onError(failure(...error));
         if (!question) return this.#owner.onProgress();
-        if (question === "unsaved") this.#isReported = false;
+        if (question === "unsaved") this.#isReported = this.#isNoticed = false;
         try {
           this.#peer().call("answer", { id, format: "bytes" }, this.#owner.answer?.(question, data));
         } catch (cause) {
@@ -578,8 +592,17 @@ var init_documents = __esm({
       take(entry) {
         this.#kept.get(entry.number)?.take(entry);
       }
-      hurry() {
-        for (const kept2 of this.#kept.values()) kept2.hurry();
+      /** @returns {Standing} */
+      standing() {
+        return this.#peer().call("standing");
+      }
+      /** The standing may have changed. */
+      look() {
+        for (const { look } of this.#open) look();
+      }
+      /** @param {boolean} isLeaving */
+      hurry(isLeaving) {
+        for (const kept2 of this.#kept.values()) kept2.hurry(isLeaving);
       }
       /** @param {import('./batch.js').Peer} old */
       takeOver(old) {
@@ -970,10 +993,11 @@ var init_requests = __esm({
 });
 
 // peer/js/state.js
-function openState(name, peer) {
-  const listeners = new Listeners(["change", "saved", "error"]);
+function openState(name, peer, onOpen) {
+  const listeners = new Listeners(["change", "current", "saved", "error"]);
   const unreported = [];
   let version = 0;
+  let wasCurrent = false;
   let loaded2;
   let kept2;
   const call = (verb, key = "", after = 0, body) => peer().call("state", [verb, name, key, after], body);
@@ -985,6 +1009,13 @@ function openState(name, peer) {
     if (isReporting) return;
     for (const [key, json, from] of unreported) listeners.emit(state, "change", { key, value: parsed(json), from });
     unreported.length = 0;
+  }
+  function follow() {
+    look();
+    const [current, isLoaded] = call("status");
+    if (current !== wasCurrent) listeners.emit(state, "current", { current: wasCurrent = current });
+    return isLoaded ? loaded2?.catch(() => {
+    }) : void 0;
   }
   function write(key, json) {
     if (!call("write", text("a key", key), 0, json)) throw failure("closed", "the peer is closed");
@@ -1018,6 +1049,7 @@ function openState(name, peer) {
   };
   Object.assign(state, { addListener: state.on, removeListener: state.off });
   Object.defineProperty(state, "loaded", { get: () => loaded2 ??= load2() });
+  Object.defineProperty(state, "current", { get: () => call("status")[0] });
   Object.defineProperty(state, "saved", { get: () => kept2?.isSaved ?? false });
   async function load2() {
     await kept2?.loaded().catch((error) => {
@@ -1046,11 +1078,12 @@ function openState(name, peer) {
     reload();
     version = 0;
     const { data } = await old.call("state", ["save", name, "", 0]);
+    call("open");
     call("merge", "", 0, data);
   }
   call("open");
-  queueMicrotask(look);
-  return { state, keep, look, reload, takeOver };
+  queueMicrotask(onOpen);
+  return { state, keep, follow, reload, takeOver, serial: () => call("status")[2] };
 }
 var parsed;
 var init_state = __esm({
@@ -1078,11 +1111,13 @@ function listen() {
   if (listening || typeof globalThis.addEventListener !== "function") return;
   listening = true;
   leaveLast();
+  addEventListener("beforeunload", leaveLast);
   addEventListener("pageshow", (event) => {
     if (event.persisted) living.forEach((life) => life.comeBack());
   });
   addEventListener("online", () => living.forEach((life) => life.retry()));
   globalThis.document?.addEventListener("visibilitychange", () => {
+    if (document.hidden) leaveLast();
     living.forEach((life) => document.hidden ? life.hide() : life.retry());
   });
 }
@@ -1139,7 +1174,8 @@ function read2(options, defaultTracker) {
     relayOnly: !!relayOnly,
     quic: options.quic === void 0 ? void 0 : !!options.quic,
     acceptBridged: !!acceptBridged,
-    compat: !!compat
+    compat: !!compat,
+    token: options.token !== void 0 && !!callable("token", options.token)
   };
 }
 function seeThroughProxies({ prototype }) {
@@ -1169,6 +1205,9 @@ function define(Peer2, defaultTracker) {
     #heard = new Heard();
     #isBatchRepeated = false;
     #allow;
+    #token;
+    /** How often the states had become current when the listeners last had their turn. */
+    #listened = 0;
     #blocked = /* @__PURE__ */ new Set();
     /** Settings that were set and are not in force yet. */
     #set = {};
@@ -1182,7 +1221,7 @@ function define(Peer2, defaultTracker) {
     #life = {
       leave: () => {
         this.#left = true;
-        this.#documents.hurry();
+        this.#documents.hurry(true);
         const unfinished = this.#outbox.size + this.#outbox.uploads;
         if (unfinished > 0) warn(`the page is left, and ${counted(unfinished, "message")} may not have arrived.`);
         this.#peer.call("leave").catch(closed);
@@ -1196,10 +1235,10 @@ function define(Peer2, defaultTracker) {
         for (const { takeOver } of this.#states.values()) takeOver(old);
       },
       // A phone may end a hidden page without another event.
-      hide: () => this.#documents.hurry(),
+      hide: () => this.#documents.hurry(true),
       // The network may be back, and timers run on time again.
       retry: () => {
-        this.#documents.hurry();
+        this.#documents.hurry(false);
         if (this.#paused || this.#left || this.#peer.call("status").trackers > 0) return;
         this.#peer.call("useTrackers", true).catch(closed);
       }
@@ -1208,6 +1247,7 @@ function define(Peer2, defaultTracker) {
       this.#topic = text("topic", topic);
       this.#options = read2(options, defaultTracker);
       this.#seed = seedOf(options.identity);
+      this.#token = options.token;
       if (options.allow !== void 0) this.#allow = gateOf(callable("allow", options.allow));
       if (!this.#options.identifier) warnUnlessComposed("topic", topic);
       warnUnlessComposed("password", this.#options.password);
@@ -1226,13 +1266,34 @@ function define(Peer2, defaultTracker) {
         this.#allow,
         () => this.#outbox.waiting
       );
+      this.#listened = 0;
       this.#requests.restart();
       this.#files = new Files(this.#peer);
       for (const address of this.#blocked) this.#peer.call("block", address);
       if (this.#paused) this.#peer.call("useTrackers", false).catch(closed);
     }
+    /** Reports what has changed in the documents. Other members get the states only after the listeners have had their turn. */
+    #look() {
+      const states = [...this.#states.values()];
+      const serial = states[0]?.serial();
+      const turns = states.map(({ follow }) => follow());
+      this.#documents.look();
+      if (!(serial > this.#listened)) return;
+      const peer = this.#peer;
+      this.#listened = serial;
+      Promise.all(turns).then(() => setTimeout(() => peer.call("listened", serial)));
+    }
+    async #fetchToken({ id, url }) {
+      const peer = this.#peer;
+      try {
+        peer.call("answer", { id, format: "bytes" }, Uint8Array.from(text("a token", await this.#token(url)), (sign) => Math.min(sign.charCodeAt(0), 127)));
+      } catch (error) {
+        peer.call("fail", { id, reason: String(error?.message ?? error) });
+      }
+    }
     #emit(name, value) {
-      if (name === "states") return this.#states.forEach(({ look }) => look());
+      if (name === "states") return this.#look();
+      if (name === "token") return this.#fetchToken(value);
       const isAllowed = !value.from || !this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true);
       if (name === "keep") return this.#documents.take(value);
       if (name === "request") return this.#requests.run(value, isAllowed || value.from === this.address);
@@ -1319,9 +1380,13 @@ function define(Peer2, defaultTracker) {
     get isHost() {
       return this.host === this.address;
     }
+    async resign() {
+      if (this.#outbox.waiting > 0) await this.#outbox.settled();
+      await this.#peer.call("resign");
+    }
     state(name, options = {}) {
       warnOfUnknown(object("options", options), ["keep"]);
-      if (!this.#states.has(name)) this.#states.set(name, openState(text("the name of a state", name), () => this.#peer));
+      if (!this.#states.has(name)) this.#states.set(name, openState(text("the name of a state", name), () => this.#peer, () => this.#look()));
       this.#states.get(name).keep(this.#documents, options.keep);
       return this.#states.get(name).state;
     }
@@ -1510,7 +1575,8 @@ var init_api = __esm({
       "compat",
       "name",
       "profile",
-      "allow"
+      "allow",
+      "token"
     ];
     EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host"];
     SEEN = 1024;

@@ -1,7 +1,6 @@
 // peer/js/yjs.js
 import Easypeers from "easypeers";
-import { Awareness, applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from "y-protocols/awareness";
-import * as Y3 from "yjs";
+import { Awareness } from "y-protocols/awareness";
 
 // peer/js/yjs-log.js
 import * as Y2 from "yjs";
@@ -12,9 +11,20 @@ function merge(updates) {
   const half = updates.length >> 1;
   return Y.mergeUpdates(updates.length <= 16 ? updates : [merge(updates.slice(0, half)), merge(updates.slice(half))]);
 }
+function applying(doc, origin, onObserverError, work) {
+  let isApplied = false;
+  try {
+    Y.transact(doc, () => {
+      work();
+      isApplied = true;
+    }, origin, false);
+  } catch (error) {
+    if (!isApplied) throw error;
+    onObserverError(error);
+  }
+}
 
 // peer/js/yjs-log.js
-var CHECK = 3e4;
 var NOTHING = new Uint8Array();
 function union(...all) {
   const result = /* @__PURE__ */ new Map();
@@ -49,22 +59,24 @@ var YjsLog = class {
   #sent = NOTHING;
   #isMerging = false;
   #isClosed = false;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #check;
   #onUpdate;
-  /** @param {Y.Doc} doc @param {unknown} origin of the updates of other members @param {import('./kept.js').Kept} kept */
-  constructor(doc, origin, kept) {
+  #onObserverError;
+  /**
+   * @param {Y.Doc} doc
+   * @param {unknown} origin of the updates of other members
+   * @param {import('./kept.js').Kept} kept
+   * @param {(error: unknown) => void} onObserverError
+   */
+  constructor(doc, origin, kept, onObserverError) {
+    this.#onObserverError = onObserverError;
     this.#doc = doc;
     this.#origin = origin;
     this.#onUpdate = (update, from) => {
       if (from === origin && this.#isMerging) return;
       if (this.#isClosed) return from === origin || kept.changed();
       this.#updates.push(update);
-      if (from !== origin) return kept.changed();
-      this.#check ??= setTimeout(() => {
-        this.#check = void 0;
-        kept.check();
-      }, CHECK);
+      if (from === origin) kept.noticed();
+      else kept.changed();
     };
     doc.on("update", this.#onUpdate);
     if (doc.store.clients.size > 0) kept.changed();
@@ -72,7 +84,6 @@ var YjsLog = class {
   /** Later edits are not saved, and only make `saved` false. */
   close() {
     this.#isClosed = true;
-    clearTimeout(this.#check);
   }
   forget() {
     this.#doc.off("update", this.#onUpdate);
@@ -80,7 +91,7 @@ var YjsLog = class {
   /** @param {string} question @param {Uint8Array} data */
   answer(question, data) {
     if (question === "load" || question === "merge") return this.#merge(split(data), question === "load");
-    if (question === "unsaved") return this.#unsaved();
+    if (question === "unsaved") return this.#unsaved(data[0] === 1);
     if (question === "snapshot") return Y2.encodeStateAsUpdate(this.#doc);
     if (this.#sent !== NOTHING) this.#note([this.#sent]);
     this.#sent = NOTHING;
@@ -95,7 +106,7 @@ var YjsLog = class {
     if (isWhole) [this.#clocks, this.#deletions, this.#updates, this.#sent] = [/* @__PURE__ */ new Map(), /* @__PURE__ */ new Map(), [], NOTHING];
     this.#isMerging = true;
     try {
-      Y2.transact(doc, () => {
+      applying(doc, this.#origin, this.#onObserverError, () => {
         for (const [at, record] of records.entries()) {
           try {
             Y2.applyUpdate(doc, record, this.#origin);
@@ -107,7 +118,7 @@ var YjsLog = class {
         const { sv, ds } = Y2.snapshot(doc);
         this.#clocks = sv;
         this.#deletions = ds.clients;
-      }, this.#origin, false);
+      });
     } finally {
       this.#isMerging = false;
     }
@@ -129,9 +140,17 @@ var YjsLog = class {
     }
     this.#deletions = union(...deletions);
   }
-  #unsaved() {
-    const updates = this.#updates.splice(0);
+  /** What the log lacks, without the content that has been deleted since. */
+  #condensed() {
+    const copy = new Y2.Doc({ gc: this.#doc.gc });
+    Y2.applyUpdate(copy, Y2.encodeStateAsUpdate(this.#doc));
+    return Y2.encodeStateAsUpdate(copy, Y2.encodeStateVector(this.#clocks));
+  }
+  /** @param {boolean} wasRefused */
+  #unsaved(wasRefused) {
+    let updates = this.#updates.splice(0);
     if (this.#sent !== NOTHING) updates.unshift(this.#sent);
+    if (wasRefused) updates = [this.#condensed()];
     this.#sent = NOTHING;
     if (updates.length === 0) return NOTHING;
     const update = Y2.diffUpdate(merge(updates), Y2.encodeStateVector(this.#clocks));
@@ -141,19 +160,61 @@ var YjsLog = class {
   }
 };
 
-// peer/js/yjs.js
+// peer/js/yjs-session.js
+import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from "y-protocols/awareness";
+import * as Y3 from "yjs";
+
+// peer/js/yjs-arrival.js
+var PATIENCE = 15e3;
+var Arrival = class {
+  /** Members whose documents we have. @type {Set<string>} */
+  #compared = /* @__PURE__ */ new Set();
+  /** Members that have the document open, and whether they have said that they are no newcomers. @type {Map<string, boolean>} */
+  #editors = /* @__PURE__ */ new Map();
+  /** @type {number | undefined} */
+  #waitsSince;
+  /** @param {string} address @param {boolean} isSame */
+  compared(address, isSame) {
+    this.#compared[isSame ? "add" : "delete"](address);
+  }
+  /** @param {string} address @param {boolean} [isNewcomer] unknown if it has only asked for the document, or answered */
+  met(address, isNewcomer) {
+    if (isNewcomer !== void 0 || !this.#editors.has(address)) this.#editors.set(address, isNewcomer === false);
+  }
+  get hasElder() {
+    return [...this.#editors].some(([address, isElder]) => isElder && this.#compared.has(address));
+  }
+  /** Members that may be waiting for us. */
+  get newcomers() {
+    return [...this.#editors].filter(([, isElder]) => !isElder).map(([address]) => address);
+  }
+  /**
+   * The members that we have yet to compare with, and those that have to be done before us.
+   * @param {string[]} members
+   * @param {string[]} earlier those that came in before us
+   */
+  missing(members, earlier) {
+    if (this.hasElder) return { unasked: [], awaited: [] };
+    this.#waitsSince ??= performance.now();
+    const isPatient = performance.now() - this.#waitsSince < PATIENCE;
+    return {
+      unasked: members.filter((address) => !this.#compared.has(address)),
+      awaited: earlier.filter((address) => isPatient && this.#editors.get(address) === false)
+    };
+  }
+};
+
+// peer/js/yjs-session.js
 var EDIT_PAUSE = 25;
 var LONGEST_BROADCAST = 2 ** 14;
 var COMPARE_PAUSE = 500;
 var COMPARE_INTERVAL = 3e4;
 var FETCH_TIMEOUT = 12e4;
 var GREETERS = 3;
-var MISSING_MEMBERS = 1e4;
 var LOOK_PAUSE = 200;
+var HEAD_START = 100;
 var UNKNOWN = -1;
 var HEIRS = 3;
-var DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
-var documentsOf = (peer) => peer[DOCUMENTS]();
 var ignore = () => {
 };
 var hashOf = (doc) => Y3.encodeSnapshot(Y3.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 16777619), 2166136261) >>> 0;
@@ -204,14 +265,13 @@ var Session = class {
   /** Runs while an edit waits for another. @type {ReturnType<typeof setTimeout> | undefined} */
   #gap;
   #isOpen = true;
-  /** We have not compared with a member that was there before, nor with all members. */
-  #isFresh = true;
-  /** While we are fresh: members whose documents we have, and members that are not fresh. @type {Set<string>} */
-  #compared = /* @__PURE__ */ new Set();
-  /** @type {Set<string>} */
-  #elders = /* @__PURE__ */ new Set();
-  /** @type {number | undefined} */
-  #waitsSince;
+  /** While we are a newcomer, which a member without links stays. @type {Arrival | null} */
+  #arrival = new Arrival();
+  /** The membership's round, and whether the document has caught up in it. */
+  #round;
+  #isCurrent = false;
+  /** @type {Promise<void> | null} */
+  #headStart = null;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #look;
   /** There are local edits, or edits that were handed over, since the document last was the same as another member's. */
@@ -227,7 +287,7 @@ var Session = class {
    * @param {EasypeersProvider} provider
    * @param {Easypeers} peer
    * @param {string} name
-   * @param {{ synced: (synced: boolean) => void, peers: (added: string[], removed: string[]) => void, error: (error: Error, isLoss?: boolean) => void }} report
+   * @param {Report} report
    */
   constructor(provider, peer, name, report) {
     const { doc, awareness } = provider;
@@ -235,12 +295,15 @@ var Session = class {
     this.#peer = peer;
     this.#name = name;
     this.#report = report;
+    this.#round = report.standing().round;
     this.#hasEdits = !isEmpty(doc);
     this.#neighbours = new Set(peer.peers().map(({ address }) => address));
     this.#edits = peer.channel(`${name} edits`);
     this.#presence = peer.channel(`${name} awareness`);
     this.#states = peer.channel(`${name} state`);
-    this.#undo.push(peer.handle(name, (vector, { from }) => {
+    this.#undo.push(peer.handle(name, async (vector, { from }) => {
+      this.#arrival?.met(from);
+      if (this.#headStart) await this.#headStart;
       const update = Y3.encodeStateAsUpdate(doc, vector);
       this.#known.set(from, { vector });
       return update;
@@ -250,6 +313,7 @@ var Session = class {
     this.#receive(this.#states, (state, { from }) => this.#onState(state, from));
     this.#listen(peer, "connect", (address) => this.#onLink(address));
     this.#listen(peer, "disconnect", (address) => this.#onLinkLost(address));
+    this.#listen(peer, "join", () => this.look());
     this.#listen(peer, "leave", ({ address }) => this.#onLeave(address));
     this.#listen(peer, "lagged", () => this.#compare.ask());
     this.#listen(doc, "update", (update, origin) => this.#onUpdate(update, origin));
@@ -260,6 +324,7 @@ var Session = class {
     this.#undo.push(() => clearInterval(interval));
     queueMicrotask(() => {
       this.#isListening = true;
+      this.look();
     });
     this.#introduce();
     for (const address of this.neighbours()) this.#tell(address, "greeting");
@@ -279,7 +344,13 @@ var Session = class {
     clearTimeout(this.#look);
     this.#fetching?.stop.abort();
     for (const undo of this.#undo) undo();
-    removeAwarenessStates(awareness, [...awareness.getStates().keys()].filter((id) => id !== awareness.clientID), this.#provider);
+    const others = [...awareness.getStates().keys()].filter((id) => id !== awareness.clientID);
+    try {
+      removeAwarenessStates(awareness, others, this.#provider);
+    } catch (error) {
+      this.#report.thrown(error);
+    }
+    for (const id of others) awareness.meta.delete(id);
     return handedOver;
   }
   /** Large edits are not broadcast, and nobody could fetch them from a peer that has left. */
@@ -310,6 +381,20 @@ var Session = class {
   }
   compare() {
     this.#compare.ask();
+  }
+  /** Right after a sleep, only the peer knows of it. */
+  get isCurrent() {
+    const { round, isIn } = this.#report.standing();
+    return this.#isCurrent && isIn && round === this.#round && this.#report.hasStore();
+  }
+  /** Whether the document has all that a member had who was there before. */
+  get isSynced() {
+    return !this.#arrival;
+  }
+  /** @param {Uint8Array} update */
+  #apply(update) {
+    const { doc } = this.#provider;
+    applying(doc, this.#provider, this.#report.thrown, () => Y3.applyUpdate(doc, update, this.#provider));
   }
   neighbours() {
     return [...this.#neighbours];
@@ -353,7 +438,7 @@ var Session = class {
   /** @param {Uint8Array} update @param {boolean} isHandedOver then it came to us alone */
   #onEdits(update, isHandedOver) {
     const { doc } = this.#provider;
-    Y3.applyUpdate(doc, update, this.#provider);
+    this.#apply(update);
     if (isHandedOver) {
       this.#hasEdits = true;
       this.#compare.ask();
@@ -383,7 +468,10 @@ var Session = class {
   }
   /** @param {string} to @param {State['kind']} kind @param {State['clients']} [clients] */
   #tell(to, kind, clients) {
-    this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#isFresh && { fresh: true } }, { to }).catch(ignore);
+    if (this.#headStart) return void this.#headStart.then(() => {
+      if (this.#isOpen) this.#tell(to, kind, clients);
+    });
+    this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#arrival && { fresh: true } }, { to }).catch(ignore);
   }
   /** @param {State} state @param {string} from */
   #onState({ kind, hash, clients = [], fresh }, from) {
@@ -395,49 +483,59 @@ var Session = class {
     if (kind === "greeting") this.#known.delete(from);
     if (kind === "greeting") this.#welcome(from);
     else if (kind === "news" && differs) this.#tell(from, "reply");
-    if (this.#isFresh) {
-      if (!fresh) this.#elders.add(from);
-      this.#compared[differs ? "delete" : "add"](from);
-    }
+    this.#arrival?.met(from, !!fresh);
+    this.#arrival?.compared(from, !differs);
     this.#hasEdits &&= differs;
     if (differs) this.#differing.set(from, hash);
     else this.#known.set(from, { vector: Y3.encodeStateVector(this.#provider.doc), hash });
     if (!this.#fetching) this.#fetchAll();
   }
   async #fetchAll() {
-    let isBehind = false;
     for (const [from, hash] of this.#differing) {
+      const arrival = this.#arrival;
       this.#differing.delete(from);
-      if (!this.#isOpen || hash === UNKNOWN && this.#hasElder()) continue;
-      isBehind = hash !== this.#ourHash() && !await this.#fetch(from, hash === UNKNOWN);
-      if (!isBehind && this.#isFresh && !this.#differing.has(from)) this.#compared.add(from);
+      if (!this.#isOpen || hash === UNKNOWN && arrival?.hasElder !== false) continue;
+      const hasAll = hash === this.#ourHash() || await this.#fetch(from, hash === UNKNOWN);
+      if (hasAll && !this.#differing.has(from)) arrival?.compared(from, true);
     }
     this.#fetching = null;
-    if (!this.#isOpen || isBehind) return;
-    if (this.#isFresh) this.#askAround();
-    if (!this.#isFresh) this.#report.synced(true);
+    this.look();
   }
-  #hasElder() {
-    return [...this.#elders].some((address) => this.#compared.has(address));
-  }
-  /** Newcomers that meet each other first agree on an empty document. So one that knows only newcomers asks every member. */
-  #askAround() {
-    clearTimeout(this.#look);
-    if (!this.#hasElder()) {
-      const members = this.#peer.members();
-      const unasked = members.filter(({ address }) => !this.#compared.has(address));
-      const isListed = members.length + 1 >= (this.#peer.stats().members ?? 0);
-      this.#waitsSince ??= performance.now();
-      if (unasked.length > 0 || !isListed && performance.now() - this.#waitsSince < MISSING_MEMBERS) {
-        this.#look = setTimeout(() => {
-          for (const { address } of unasked) if (!this.#compared.has(address) && !this.#differing.has(address)) this.#differing.set(address, UNKNOWN);
-          if (!this.#fetching && this.#neighbours.size > 0) this.#fetchAll();
-        }, LOOK_PAUSE);
-        return;
-      }
+  /** Follows the life of the membership, and takes a newcomer's next step. */
+  look() {
+    if (!this.#isOpen || !this.#isListening) return;
+    const { round, isIn, earlier } = this.#report.standing();
+    if (round !== this.#round) {
+      [this.#round, this.#isCurrent, this.#arrival] = [round, false, new Arrival()];
+      for (const address of this.neighbours()) this.#tell(address, "greeting");
     }
-    this.#isFresh = false;
-    if (this.#compared.size > this.#elders.size) this.#compare.ask();
+    const members = () => this.#peer.members().map(({ address }) => address);
+    if (this.#arrival && !this.#fetching && this.#report.hasStore() && (isIn || this.#arrival.hasElder)) this.#arrive(this.#arrival, members(), earlier);
+    this.#report.progress();
+  }
+  /** @param {Arrival} arrival @param {string[]} members @param {string[]} earlier */
+  #arrive(arrival, members, earlier) {
+    const { unasked, awaited } = arrival.missing(members, earlier);
+    if (unasked.length + awaited.length > 0) {
+      this.#look ??= setTimeout(() => {
+        this.#look = void 0;
+        const now = this.#arrival?.missing(this.#peer.members().map(({ address }) => address), this.#report.standing().earlier);
+        for (const address of now?.awaited ?? []) if (!this.#neighbours.has(address)) this.#tell(address, "greeting");
+        for (const address of now?.unasked ?? []) if (!this.#differing.has(address)) this.#differing.set(address, UNKNOWN);
+        if (!this.#fetching && this.#neighbours.size > 0) this.#fetchAll();
+      }, LOOK_PAUSE);
+      return;
+    }
+    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || arrival.hasElder);
+    if (isEmpty(this.#provider.doc) && (hasCompany || !this.#isCurrent)) {
+      const headStart = this.#headStart = new Promise((resolve) => setTimeout(resolve, HEAD_START)).then(() => {
+        if (this.#headStart === headStart) this.#headStart = null;
+      });
+    }
+    this.#isCurrent = true;
+    if (!hasCompany) return void (this.#arrival = new Arrival());
+    this.#arrival = null;
+    for (const address of arrival.newcomers) this.#tell(address, "news");
   }
   /**
    * Resolves to whether we now have all that this member had.
@@ -451,12 +549,11 @@ var Session = class {
     try {
       const update = await this.#peer.request(from, this.#name, Y3.encodeStateVector(doc), { timeout: FETCH_TIMEOUT, signal: stop.signal });
       const before = this.#ourHash();
-      Y3.applyUpdate(
-        doc,
+      this.#apply(
         /** @type {Uint8Array} */
-        update,
-        this.#provider
+        update
       );
+      this.#arrival?.met(from);
       if (this.#ourHash() !== before) this.#compare.ask();
       return true;
     } catch (cause) {
@@ -483,7 +580,8 @@ var Session = class {
     this.#neighbours.delete(address);
     if (this.#bystanders().length > 0) this.#compare.ask();
     this.#giveUp(address);
-    if (this.#neighbours.size === 0) this.#report.synced(false);
+    if (this.#neighbours.size === 0) this.#arrival = new Arrival();
+    this.#report.progress();
     this.#report.peers([], [address]);
   }
   /** @param {string} address */
@@ -492,6 +590,7 @@ var Session = class {
     const id = this.#editors.get(address);
     this.#editors.delete(address);
     this.#known.delete(address);
+    this.look();
     const { awareness } = this.#provider;
     const isHere = id === awareness.clientID || [...this.#editors.values()].includes(id);
     if (id !== void 0 && !isHere) removeAwarenessStates(awareness, [id], this.#provider);
@@ -536,6 +635,13 @@ var Session = class {
     }
   }
 };
+
+// peer/js/yjs.js
+var DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
+var documentsOf = (peer) => peer[DOCUMENTS]();
+var REFUSALS = ["no_store", "wrong_secret", "bad_token", "forbidden"];
+var ignore2 = () => {
+};
 function peerOptions({ signaling, maxConns, peerOpts, password, ...rest }) {
   delete rest.filterBcConns;
   return {
@@ -565,11 +671,22 @@ var EasypeersProvider = class {
   #log;
   #ownsAwareness;
   /** Frees the document's name on the peer. @type {(closing: Promise<unknown>) => void} */
-  #release = ignore;
+  #release = ignore2;
   /** The result of the last `disconnect`. */
   #closed = Promise.resolve(false);
-  /** @param {string | Easypeers} topicOrPeer @param {Y.Doc} doc @param {Options} [options] */
-  constructor(topicOrPeer, doc, { awareness, channel = "yjs", keep, ...options } = {}) {
+  /** The document was edited since then. */
+  #hasOfflineEdits = false;
+  #onUpdate = (_, origin) => {
+    this.#hasOfflineEdits ||= !this.#session && origin !== this;
+  };
+  #wasCurrent = false;
+  #isLoaded = false;
+  /** Why it cannot be loaded now. @type {Error | undefined} */
+  #refusal;
+  /** @type {{ promise: Promise<void>, resolve: () => void, reject: (error: Error) => void } | undefined} */
+  #loaded;
+  /** @param {string | Easypeers} topicOrPeer @param {import('yjs').Doc} doc @param {Options} [options] */
+  constructor(topicOrPeer, doc, { awareness, channel = "yjs", keep, connect = true, ...options } = {}) {
     if (typeof topicOrPeer !== "string" && typeof topicOrPeer?.channel !== "function") {
       throw new TypeError("the first argument of EasypeersProvider must be a topic or an Easypeers");
     }
@@ -587,8 +704,9 @@ var EasypeersProvider = class {
     this.awareness = awareness ?? new Awareness(doc);
     this.destroy = this.destroy.bind(this);
     doc.on("destroy", this.destroy);
+    doc.on("update", this.#onUpdate);
     try {
-      this.connect();
+      if (connect) this.connect();
     } catch (error) {
       this.destroy();
       throw error;
@@ -597,6 +715,24 @@ var EasypeersProvider = class {
   get connected() {
     return this.#session !== null;
   }
+  get current() {
+    return this.#session?.isCurrent ?? false;
+  }
+  get loaded() {
+    if (!this.#loaded) {
+      const settle = {};
+      this.#loaded = Object.assign(settle, { promise: new Promise((resolve, reject) => Object.assign(settle, { resolve, reject })) });
+    }
+    const loaded = this.#loaded?.promise;
+    this.#settleLoaded();
+    return loaded;
+  }
+  #settleLoaded() {
+    if (this.#isLoaded) return this.#loaded?.resolve();
+    if (!this.#refusal) return;
+    this.#loaded?.reject(this.#refusal);
+    this.#loaded = void 0;
+  }
   get saved() {
     return this.#kept?.isSaved ?? false;
   }
@@ -604,16 +740,19 @@ var EasypeersProvider = class {
     if (this.#session) return;
     const peer = typeof this.#source === "string" ? new Easypeers(this.#source, this.#options) : this.#source;
     const documents = documentsOf(peer);
-    const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect() });
+    const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() });
     const onError = (error, isLoss = true) => {
+      if (REFUSALS.includes(error.code ?? "")) this.#refusal = error;
+      this.#settleLoaded();
       if (!this.#emit("error", error) && isLoss) documents.warnOnce(error.message);
     };
     try {
       this.#startKeeping(documents, onError);
       this.#session = new Session(this, peer, this.#channel, {
-        synced: (synced) => {
-          if (!this.#kept) this.#setSynced(synced);
-        },
+        standing: () => documents.standing(),
+        hasStore: () => this.#kept?.isCurrent ?? true,
+        progress: () => this.#showProgress(documents),
+        thrown: (error) => this.#onThrown(error),
         peers: (added, removed) => this.#emit("peers", { added, removed, webrtcPeers: this.#session?.neighbours() ?? [], bcPeers: [] }),
         error: onError
       });
@@ -624,25 +763,38 @@ var EasypeersProvider = class {
     }
     this.peer = peer;
     this.#release = release;
+    this.#hasOfflineEdits = false;
+    this.#refusal = void 0;
     queueMicrotask(() => {
-      if (this.connected) this.#emit("status", { connected: true });
+      if (this.connected) this.#emit("status", { connected: true, status: "connected" });
     });
   }
   /** @param {import('./documents.js').Documents} documents @param {(error: Error) => void} onError */
   #startKeeping(documents, onError) {
+    let wasRead = false;
     const onProgress = () => {
       if (kept !== this.#kept) return;
-      if (this.#session && kept?.isLoaded && !this.synced) {
-        this.#session.compare();
-        this.#setSynced(true);
-      }
+      if (kept?.isRead && !wasRead) this.#session?.compare();
+      wasRead = !!kept?.isRead;
+      this.#session?.look();
       if (kept?.isSaved) this.#emit("saved", { saved: true });
     };
     const kept = documents.keep("yjs", this.#channel, this.#keep, { onProgress, onError, answer: (...question) => log?.answer(...question) });
-    const log = kept && new YjsLog(this.doc, this, kept);
+    const log = kept && new YjsLog(this.doc, this, kept, (error) => this.#onThrown(error));
     this.#log?.forget();
     this.#kept = kept;
     this.#log = log;
+  }
+  /** @param {import('./documents.js').Documents} documents */
+  #showProgress(documents) {
+    const [session, kept, current] = [this.#session, this.#kept, this.current];
+    if (!session) return;
+    const isRead = () => !!kept?.isRead && (this.synced || current || !isEmpty(this.doc) || documents.standing().isOnItsOwn);
+    const synced = kept ? isRead() : session.isSynced;
+    this.#isLoaded ||= synced || current && !kept;
+    this.#settleLoaded();
+    this.#setSynced(synced);
+    this.#setCurrent(this.current);
   }
   /** Resolves to whether all is saved. */
   #stopKeeping() {
@@ -651,19 +803,23 @@ var EasypeersProvider = class {
   }
   disconnect() {
     const { peer } = this;
-    if (!this.#session) return this.#closed;
+    if (!this.#session) return this.#closed.then((isSafe) => isSafe && !this.#hasOfflineEdits);
     const handedOver = Promise.all([this.#session.close(peer === this.#source), this.#stopKeeping()]).then(([isWithMember, isSaved]) => isSaved ?? isWithMember);
     this.#release(handedOver);
     this.#session = this.peer = null;
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close());
     this.#setSynced(false);
-    this.#emit("status", { connected: false });
+    this.#setCurrent(false);
+    this.#emit("status", { connected: false, status: "disconnected" });
     return closed;
   }
   destroy() {
     this.doc.off("destroy", this.destroy);
     const closed = this.disconnect();
     this.#log?.forget();
+    this.doc.off("update", this.#onUpdate);
+    this.#refusal = Object.assign(new Error("the provider is destroyed"), { code: "closed" });
+    this.#settleLoaded();
     if (this.#ownsAwareness) this.awareness.destroy();
     for (const name of this.#listeners.keys()) if (name !== "error") this.#listeners.delete(name);
     return closed;
@@ -684,8 +840,25 @@ var EasypeersProvider = class {
   #emit(name, value) {
     const all = this.#listeners.get(name) ?? [];
     this.#listeners.set(name, all.filter(({ once }) => !once));
-    for (const { listener } of all) listener(value);
+    for (const { listener } of all) {
+      try {
+        listener(value);
+      } catch (error) {
+        this.#onThrown(error, name === "error");
+      }
+    }
     return all.length > 0;
+  }
+  /** A listener or an observer of the application has thrown. @param {unknown} cause */
+  #onThrown(cause, isUnheard = false) {
+    const error = Object.assign(new Error(`a listener of the document "${this.#channel}" has thrown: ${String(cause)}`, { cause }), { code: "listener_failed" });
+    if (isUnheard || !this.#emit("error", error)) queueMicrotask(() => {
+      throw cause;
+    });
+  }
+  /** @param {boolean} current */
+  #setCurrent(current) {
+    if (current !== this.#wasCurrent) this.#emit("current", { current: this.#wasCurrent = current });
   }
   /** @param {boolean} synced */
   #setSynced(synced) {

@@ -26,6 +26,8 @@ mod requests;
 mod room;
 mod sender;
 mod signer;
+#[cfg(test)]
+mod tests;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

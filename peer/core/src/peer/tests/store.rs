@@ -1,0 +1,37 @@
+//! A tracker's store with one document.
+
+use easypeers_proto::store::{Action, Answer, Mark, Request};
+
+use crate::peer::keep::Trouble;
+
+#[derive(Debug, Default)]
+pub(super) struct Store {
+    pub(super) records: Vec<(Mark, Vec<u8>)>,
+    pub(super) is_full: bool,
+    marks: u128,
+}
+
+impl Store {
+    pub(super) fn post(&mut self, body: &[u8]) -> Result<Vec<u8>, Trouble> {
+        let find = |mark| self.records.iter().position(|(other, _)| *other == mark);
+        self.marks += 1;
+        let (mark, mut answer) = (self.marks.to_be_bytes(), Answer::default());
+        match Request::decode(body).unwrap().action {
+            Action::Load { after } => {
+                let first = find(after).map_or(0, |at| at + 1);
+                answer.is_whole = first == 0;
+                answer.records = (self.records[first..].iter().map(|(a, b)| (*a, &**b))).collect();
+                answer.wants_snapshot = self.records.len() > 20;
+                return Ok(answer.encode());
+            }
+            _ if self.is_full => return Err(Trouble::new("store_full", "")),
+            Action::Append { record } => self.records.push((mark, record.to_vec())),
+            Action::Compact { through, snapshot } => {
+                let at = find(through).ok_or_else(|| Trouble::new("stale", ""))?;
+                self.records.splice(..=at, [(mark, snapshot.to_vec())]);
+            }
+        }
+        answer.wants_snapshot = self.records.len() > 20;
+        Ok(answer.encode())
+    }
+}

@@ -1,0 +1,516 @@
+// Keeps a Yjs document and its awareness the same in all members of a topic.
+//
+// Edits are broadcast. A broadcast can be missed, so neighbours also compare a hash of their documents: when they meet, after a
+// gap, and now and then. A peer whose hash differs fetches what its state vector lacks, from one neighbour at a time, so a newcomer
+// gets the document once. A peer that gained something compares with its other neighbours, which carries offline edits to everybody.
+// One that leaves first sends a member what that one may lack.
+import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from 'y-protocols/awareness'
+import * as Y from 'yjs'
+import { Arrival } from './yjs-arrival.js'
+import { applying, merge } from './yjs-merge.js'
+
+/** @typedef {import('easypeers').Easypeers} Easypeers */
+/** @typedef {{ doc: Y.Doc, awareness: import('y-protocols/awareness').Awareness }} EasypeersProvider */
+/**
+ * A `greeting` always gets a `reply`, and `news` gets one if the hashes differ. `clients` says which member each awareness state
+ * belongs to. `fresh` marks a newcomer, which may not have the document yet.
+ * @typedef {{ kind: 'greeting' | 'news' | 'reply', hash: number, clients?: [string, number][], fresh?: true }} State
+ */
+
+/**
+ * What a session asks and tells its provider.
+ * @typedef {object} Report
+ * @property {() => import('./documents.js').Standing} standing
+ * @property {() => boolean} hasStore whether the store has had its say, if there is one
+ * @property {() => void} progress `isCurrent` or `isSynced` may have changed
+ * @property {(added: string[], removed: string[]) => void} peers
+ * @property {(error: Error, isLoss?: boolean) => void} error
+ * @property {(error: unknown) => void} thrown by a listener or an observer of the application
+ */
+
+/** Milliseconds between two broadcasts of edits, which are merged meanwhile. That stays below the default rate of a peer. */
+const EDIT_PAUSE = 25
+/** A longer update is not broadcast, because others may have most of it: a document that was just read from disk is one update. */
+const LONGEST_BROADCAST = 2 ** 14
+/** Milliseconds between two comparisons at least, and at most. */
+const COMPARE_PAUSE = 500
+const COMPARE_INTERVAL = 30_000
+/** Milliseconds for a difference of some megabytes on a slow line. */
+const FETCH_TIMEOUT = 120_000
+/** About how many members greet a newcomer that they may reach only through peers without this document. */
+const GREETERS = 3
+/** Milliseconds between two looks of a newcomer at the members that it waits for. */
+const LOOK_PAUSE = 200
+/** Milliseconds for the listeners to fill an empty document, before other members hear that it is current. */
+const HEAD_START = 100
+/** In place of the hash of a member that has not said whether it has the document. */
+const UNKNOWN = -1
+/** Members that a peer which leaves tries to hand its document to. */
+const HEIRS = 3
+
+/** The next comparison makes up for a message that was not sent. */
+const ignore = () => {}
+
+/**
+ * FNV-1a of the state vector and the deletions, which change no state vector.
+ * @param {Y.Doc} doc
+ */
+const hashOf = doc => Y.encodeSnapshot(Y.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 0x01000193), 0x811c9dc5) >>> 0
+
+/** @param {Y.Doc} doc */
+export const isEmpty = doc => doc.store.clients.size === 0
+
+/** Runs `work` soon after `ask()`, but with a pause between two runs. */
+class Paced {
+  #isAsked = false
+  #isBusy = false
+  #work
+  #pause
+
+  /** @param {number} pause @param {() => unknown} work */
+  constructor (pause, work) {
+    this.#work = work
+    this.#pause = pause
+  }
+
+  async ask () {
+    this.#isAsked = true
+    if (this.#isBusy) return
+    this.#isBusy = true
+    // All that the caller does in this turn counts as one.
+    await undefined
+    while (this.#isAsked) {
+      this.#isAsked = false
+      await Promise.all([this.#work(), new Promise(resolve => setTimeout(resolve, this.#pause))])
+    }
+    this.#isBusy = false
+  }
+}
+
+/** One document on one peer, from `connect` to `disconnect`. */
+export class Session {
+  #provider
+  #peer
+  #name
+  #edits
+  #presence
+  #states
+  /** As the events have told them, which may be ahead of `peers()`. @type {Set<string>} */
+  #neighbours
+  /** Local updates that wait for the next broadcast. @type {Uint8Array[]} */
+  #waiting = []
+  /** Members that have this document open, with their Yjs client ids as far as known. @type {Map<string, number | undefined>} */
+  #editors = new Map()
+  /** What editors are known to have: a state vector, and the hash if it was ours. @type {Map<string, { vector: Uint8Array, hash?: number }>} */
+  #known = new Map()
+  /** Members whose documents differ, with their hashes. @type {Map<string, number>} */
+  #differing = new Map()
+  /** @type {{ from: string, stop: AbortController } | null} */
+  #fetching = null
+  /** The document's hash, until it changes. @type {number | null} */
+  #hash = null
+  /** Runs while an edit waits for another. @type {ReturnType<typeof setTimeout> | undefined} */
+  #gap
+  #isOpen = true
+  /** While we are a newcomer, which a member without links stays. @type {Arrival | null} */
+  #arrival = new Arrival()
+  /** The membership's round, and whether the document has caught up in it. */
+  #round
+  #isCurrent = false
+  /** @type {Promise<void> | null} */
+  #headStart = null
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #look
+  /** There are local edits, or edits that were handed over, since the document last was the same as another member's. */
+  #hasEdits
+  /** What came before the document was opened is out of date, and the greetings make up for it. */
+  #isListening = false
+  /** @type {(() => unknown)[]} */
+  #undo = []
+  #broadcast = new Paced(EDIT_PAUSE, () => this.#sendEdits())
+  #compare = new Paced(COMPARE_PAUSE, () => this.#partners().forEach(address => this.#tell(address, 'news')))
+  #report
+
+  /**
+   * @param {EasypeersProvider} provider
+   * @param {Easypeers} peer
+   * @param {string} name
+   * @param {Report} report
+   */
+  constructor (provider, peer, name, report) {
+    const { doc, awareness } = provider
+    this.#provider = provider
+    this.#peer = peer
+    this.#name = name
+    this.#report = report
+    this.#round = report.standing().round
+    this.#hasEdits = !isEmpty(doc)
+    this.#neighbours = new Set(peer.peers().map(({ address }) => address))
+    this.#edits = peer.channel(`${name} edits`)
+    this.#presence = peer.channel(`${name} awareness`)
+    this.#states = peer.channel(`${name} state`)
+
+    this.#undo.push(peer.handle(name, async (/** @type {Uint8Array} */ vector, { from }) => {
+      this.#arrival?.met(from)
+      if (this.#headStart) await this.#headStart
+      const update = Y.encodeStateAsUpdate(doc, vector)
+      this.#known.set(from, { vector })
+      return update
+    }))
+    this.#receive(this.#edits, (update, { direct }) => this.#onEdits(update, direct))
+    this.#receive(this.#presence, (update, { from, meta }) => this.#onPresence(update, from, meta))
+    this.#receive(this.#states, (state, { from }) => this.#onState(state, from))
+    this.#listen(peer, 'connect', address => this.#onLink(address))
+    this.#listen(peer, 'disconnect', address => this.#onLinkLost(address))
+    this.#listen(peer, 'join', () => this.look())
+    this.#listen(peer, 'leave', ({ address }) => this.#onLeave(address))
+    this.#listen(peer, 'lagged', () => this.#compare.ask())
+    this.#listen(doc, 'update', (update, origin) => this.#onUpdate(update, origin))
+    this.#listen(awareness, 'update', ({ added, updated, removed }) => {
+      if ([...added, ...updated, ...removed].includes(awareness.clientID)) this.#sendPresence(awareness.getStates())
+    })
+    const interval = setInterval(() => this.#compare.ask(), COMPARE_INTERVAL)
+    this.#undo.push(() => clearInterval(interval))
+
+    // After what waited for the listeners above.
+    queueMicrotask(() => {
+      this.#isListening = true
+      this.look()
+    })
+
+    this.#introduce()
+    for (const address of this.neighbours()) this.#tell(address, 'greeting')
+  }
+
+  /**
+   * Resolves to whether another member has all of the document.
+   * @param {boolean} peerStays otherwise the others learn from its `leave` that our awareness state is gone
+   */
+  close (peerStays) {
+    const { awareness } = this.#provider
+    this.#sendEdits()
+    const handedOver = this.#handOver()
+    if (peerStays) this.#sendPresence(new Map())
+    this.#isOpen = false
+    this.#neighbours.clear()
+    this.#endGap()
+    clearTimeout(this.#look)
+    this.#fetching?.stop.abort()
+    for (const undo of this.#undo) undo()
+    const others = [...awareness.getStates().keys()].filter(id => id !== awareness.clientID)
+    try {
+      removeAwarenessStates(awareness, others, this.#provider)
+    } catch (error) {
+      this.#report.thrown(error)
+    }
+    // With their old clocks, it would ignore their states when we come back.
+    for (const id of others) awareness.meta.delete(id)
+    return handedOver
+  }
+
+  /** Large edits are not broadcast, and nobody could fetch them from a peer that has left. */
+  async #handOver () {
+    const { doc } = this.#provider
+    const editors = [...this.#editors.keys()]
+    if (isEmpty(doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
+    const heirs = new Set([...editors.filter(address => this.#neighbours.has(address)), ...editors])
+    const isMember = (/** @type {string} */ to) => this.#peer.members().some(({ address }) => address === to)
+    let failure
+    for (const [at, to] of [...heirs].slice(0, HEIRS).entries()) {
+      if (at > 0 && !isMember(to)) continue
+      try {
+        const vector = Y.encodeStateVector(doc)
+        const { result } = await this.#edits.send(Y.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to })
+        if (result !== 'delivered') throw new Error(`the receipt of ${to} is "${result}"`)
+        // The receipt is the peer's. This answer shows that the document was still open there.
+        await this.#peer.request(to, this.#name, vector)
+        return true
+      } catch (error) {
+        // A member that leaves or closes the document at the same time does not want it.
+        if (isMember(to) && !['no_handler', 'handler_failed'].includes(/** @type {any} */ (error).code)) failure = error
+      }
+    }
+    if (failure && this.#hasEdits) this.#report.error(new Error(`cannot hand the document "${this.#name}" to another member, who may lack its last edits`, { cause: failure }))
+    return false
+  }
+
+  compare () { this.#compare.ask() }
+
+  /** Right after a sleep, only the peer knows of it. */
+  get isCurrent () {
+    const { round, isIn } = this.#report.standing()
+    return this.#isCurrent && isIn && round === this.#round && this.#report.hasStore()
+  }
+
+  /** Whether the document has all that a member had who was there before. */
+  get isSynced () { return !this.#arrival }
+
+  /** @param {Uint8Array} update */
+  #apply (update) {
+    const { doc } = this.#provider
+    applying(doc, this.#provider, this.#report.thrown, () => Y.applyUpdate(doc, update, this.#provider))
+  }
+
+  neighbours () {
+    return [...this.#neighbours]
+  }
+
+  /** @param {{ on: Function, off: Function }} source @param {string} event @param {(...values: any[]) => unknown} listener */
+  #listen (source, event, listener) {
+    source.on(event, listener)
+    this.#undo.push(() => source.off(event, listener))
+  }
+
+  /**
+   * Any member can send anything, and Yjs throws if it cannot read it.
+   * @param {{ on: Function, off: Function }} channel
+   * @param {(value: any, facts: { from: string, direct: boolean, meta?: unknown }) => void} listener
+   */
+  #receive (channel, listener) {
+    this.#listen(channel, 'message', (value, facts) => {
+      try {
+        if (this.#isListening) listener(value, facts)
+      } catch (cause) {
+        this.#report.error(new Error(`cannot read what ${facts.from} sent for the document "${this.#name}"`, { cause }), false)
+      }
+    })
+  }
+
+  // ---------------------------------------------------------------- edits
+
+  /** @param {Uint8Array} update @param {unknown} origin */
+  #onUpdate (update, origin) {
+    this.#hash = null
+    if (origin === this.#provider) return
+    this.#hasEdits = true
+    if (update.length > LONGEST_BROADCAST) return void this.#compare.ask()
+    this.#waiting.push(update)
+    this.#broadcast.ask()
+  }
+
+  async #sendEdits () {
+    const updates = this.#waiting.splice(0)
+    // Without a link, they go out with the comparison that follows the next one.
+    if (updates.length === 0 || this.#neighbours.size === 0) return
+    await this.#edits.send(merge(updates)).catch(() => { this.#compare.ask() })
+  }
+
+  /** @param {Uint8Array} update @param {boolean} isHandedOver then it came to us alone */
+  #onEdits (update, isHandedOver) {
+    const { doc } = this.#provider
+    this.#apply(update)
+    if (isHandedOver) {
+      this.#hasEdits = true
+      this.#compare.ask()
+    }
+    if (!doc.store.pendingStructs && !doc.store.pendingDs) return this.#endGap()
+    // It builds on an edit that has not arrived. Mostly that is another author's, and on its way.
+    this.#gap ??= setTimeout(() => {
+      this.#endGap()
+      this.#compare.ask()
+    }, COMPARE_PAUSE)
+  }
+
+  #endGap () {
+    clearTimeout(this.#gap)
+    this.#gap = undefined
+  }
+
+  // ---------------------------------------------------------------- comparisons
+
+  #ourHash () {
+    return this.#hash ??= hashOf(this.#provider.doc)
+  }
+
+  /** Neighbours that pass broadcasts on, but have nothing to compare. */
+  #bystanders () {
+    return this.neighbours().filter(address => !this.#editors.has(address))
+  }
+
+  /** The neighbours, and for each bystander among them a random editor further away. */
+  #partners () {
+    const others = [...this.#editors.keys()].filter(address => !this.#neighbours.has(address))
+    return [...this.#neighbours, ...this.#bystanders().flatMap(() => others.splice(Math.random() * others.length, 1))]
+  }
+
+  /** @param {string} to @param {State['kind']} kind @param {State['clients']} [clients] */
+  #tell (to, kind, clients) {
+    if (this.#headStart) return void this.#headStart.then(() => { if (this.#isOpen) this.#tell(to, kind, clients) })
+    this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#arrival && { fresh: true } }, { to }).catch(ignore)
+  }
+
+  /** @param {State} state @param {string} from */
+  #onState ({ kind, hash, clients = [], fresh }, from) {
+    if (!this.#editors.has(from)) this.#editors.set(from, undefined)
+    for (const [address, id] of clients) {
+      if (address !== this.#peer.address) this.#editors.set(address, this.#editors.get(address) ?? id)
+    }
+    const differs = hash !== this.#ourHash()
+    // It may have opened another document under this name.
+    if (kind === 'greeting') this.#known.delete(from)
+    if (kind === 'greeting') this.#welcome(from)
+    else if (kind === 'news' && differs) this.#tell(from, 'reply')
+    this.#arrival?.met(from, !!fresh)
+    this.#arrival?.compared(from, !differs)
+    this.#hasEdits &&= differs
+    if (differs) this.#differing.set(from, hash)
+    else this.#known.set(from, { vector: Y.encodeStateVector(this.#provider.doc), hash })
+    if (!this.#fetching) this.#fetchAll()
+  }
+
+  async #fetchAll () {
+    for (const [from, hash] of this.#differing) {
+      const arrival = this.#arrival
+      this.#differing.delete(from)
+      if (!this.#isOpen || (hash === UNKNOWN && arrival?.hasElder !== false)) continue
+      const hasAll = hash === this.#ourHash() || await this.#fetch(from, hash === UNKNOWN)
+      if (hasAll && !this.#differing.has(from)) arrival?.compared(from, true)
+    }
+    this.#fetching = null
+    this.look()
+  }
+
+  /** Follows the life of the membership, and takes a newcomer's next step. */
+  look () {
+    if (!this.#isOpen || !this.#isListening) return
+    const { round, isIn, earlier } = this.#report.standing()
+    if (round !== this.#round) {
+      [this.#round, this.#isCurrent, this.#arrival] = [round, false, new Arrival()]
+      for (const address of this.neighbours()) this.#tell(address, 'greeting')
+    }
+    const members = () => this.#peer.members().map(({ address }) => address)
+    if (this.#arrival && !this.#fetching && this.#report.hasStore() && (isIn || this.#arrival.hasElder)) this.#arrive(this.#arrival, members(), earlier)
+    this.#report.progress()
+  }
+
+  /** @param {Arrival} arrival @param {string[]} members @param {string[]} earlier */
+  #arrive (arrival, members, earlier) {
+    const { unasked, awaited } = arrival.missing(members, earlier)
+    if (unasked.length + awaited.length > 0) {
+      this.#look ??= setTimeout(() => {
+        this.#look = undefined
+        const now = this.#arrival?.missing(this.#peer.members().map(({ address }) => address), this.#report.standing().earlier)
+        for (const address of now?.awaited ?? []) if (!this.#neighbours.has(address)) this.#tell(address, 'greeting')
+        for (const address of now?.unasked ?? []) if (!this.#differing.has(address)) this.#differing.set(address, UNKNOWN)
+        if (!this.#fetching && this.#neighbours.size > 0) this.#fetchAll()
+      }, LOOK_PAUSE)
+      return
+    }
+    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || arrival.hasElder)
+    if (isEmpty(this.#provider.doc) && (hasCompany || !this.#isCurrent)) {
+      const headStart = this.#headStart = new Promise(resolve => setTimeout(resolve, HEAD_START)).then(() => {
+        if (this.#headStart === headStart) this.#headStart = null
+      })
+    }
+    this.#isCurrent = true
+    if (!hasCompany) return void (this.#arrival = new Arrival())
+    this.#arrival = null
+    for (const address of arrival.newcomers) this.#tell(address, 'news')
+  }
+
+  /**
+   * Resolves to whether we now have all that this member had.
+   * @param {string} from
+   * @param {boolean} mayLackIt
+   */
+  async #fetch (from, mayLackIt) {
+    const { doc } = this.#provider
+    const stop = new AbortController()
+    this.#fetching = { from, stop }
+    try {
+      const update = await this.#peer.request(from, this.#name, Y.encodeStateVector(doc), { timeout: FETCH_TIMEOUT, signal: stop.signal })
+      const before = this.#ourHash()
+      this.#apply(/** @type {Uint8Array} */ (update))
+      this.#arrival?.met(from)
+      if (this.#ourHash() !== before) this.#compare.ask()
+      return true
+    } catch (cause) {
+      const { code } = /** @type {any} */ (cause)
+      if (mayLackIt && code === 'no_handler') return true
+      // Other members make up for one that has gone, but not for a document that is too large.
+      const isLoss = code === 'handler_failed'
+      if (!stop.signal.aborted) this.#report.error(new Error(`cannot fetch the document "${this.#name}" from ${from}`, { cause }), isLoss)
+      return false
+    }
+  }
+
+  // ---------------------------------------------------------------- who is here
+
+  /** @param {string} address */
+  #onLink (address) {
+    this.#neighbours.add(address)
+    if (this.#neighbours.size === 1) this.#introduce()
+    this.#tell(address, 'greeting')
+    this.#report.peers([address], [])
+  }
+
+  /** @param {string} address */
+  #onLinkLost (address) {
+    this.#neighbours.delete(address)
+    // A comparison with it may have been cut short.
+    if (this.#bystanders().length > 0) this.#compare.ask()
+    this.#giveUp(address)
+    if (this.#neighbours.size === 0) this.#arrival = new Arrival()
+    this.#report.progress()
+    this.#report.peers([], [address])
+  }
+
+  /** @param {string} address */
+  #onLeave (address) {
+    this.#giveUp(address)
+    const id = this.#editors.get(address)
+    this.#editors.delete(address)
+    this.#known.delete(address)
+    this.look()
+    const { awareness } = this.#provider
+    // It may be back already, under another address.
+    const isHere = id === awareness.clientID || [...this.#editors.values()].includes(id)
+    if (id !== undefined && !isHere) removeAwarenessStates(awareness, [id], this.#provider)
+  }
+
+  /** Other neighbours need not wait for one that is gone. @param {string} address */
+  #giveUp (address) {
+    this.#differing.delete(address)
+    if (this.#fetching?.from !== address) return
+    this.#fetching.stop.abort()
+    this.#compare.ask()
+  }
+
+  /** Broadcasts our awareness state under a new clock, because members that saw us leave ignore the old one. */
+  #introduce () {
+    const { awareness } = this.#provider
+    awareness.setLocalState(awareness.getLocalState())
+  }
+
+  /** @param {Map<number, any>} states has ours, unless we are leaving */
+  #sendPresence (states) {
+    const { awareness } = this.#provider
+    if (this.#neighbours.size === 0) return
+    const update = encodeAwarenessUpdate(awareness, [awareness.clientID], states)
+    this.#presence.send(update, { latest: true, meta: awareness.clientID }).catch(ignore)
+  }
+
+  /** Tells a newcomer our hash and everybody's awareness state. @param {string} to */
+  #welcome (to) {
+    const { awareness } = this.#provider
+    /** @type {[string, number][]} */
+    const clients = [[this.#peer.address, awareness.clientID]]
+    for (const [address, id] of this.#editors) if (id !== undefined) clients.push([address, id])
+    this.#tell(to, 'reply', clients)
+    this.#presence.send(encodeAwarenessUpdate(awareness, [...awareness.getStates().keys()]), { to }).catch(ignore)
+  }
+
+  /** @param {Uint8Array} update @param {string} from @param {unknown} id the sender's client id, if the state is its own */
+  #onPresence (update, from, id) {
+    applyAwarenessUpdate(this.#provider.awareness, update, this.#provider)
+    // It may have closed the document, and then no longer has it.
+    if (typeof id === 'number' && !this.#provider.awareness.getStates().has(id)) this.#known.delete(from)
+    if (typeof id !== 'number') return
+    const isNew = this.#editors.get(from) !== id && !this.#neighbours.has(from)
+    this.#editors.set(from, id)
+    if (isNew && this.#bystanders().length > 0 && Math.random() * this.#editors.size < GREETERS) {
+      this.#tell(from, 'greeting')
+      this.#welcome(from)
+    }
+  }
+}
