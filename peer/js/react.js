@@ -133,7 +133,7 @@ function withLatestFunctions (options, latest) {
   return {
     ...options,
     allow: allow && (address => (latest.current.allow ?? allow)(address)),
-    ...typeof token === 'function' && { token: () => /** @type {typeof token} */ (typeof newToken() === 'function' ? newToken() : token)() }
+    ...typeof token === 'function' && { token: tracker => /** @type {typeof token} */ (typeof newToken() === 'function' ? newToken() : token)(tracker) }
   }
 }
 

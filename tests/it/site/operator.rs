@@ -88,7 +88,7 @@ async fn the_log_says_why_a_file_is_not_served() {
 #[tokio::test]
 async fn an_unreadable_page_is_named() {
     let folder = built(&[("index.html", "")]);
-    fs::set_permissions(folder.path("dist/index.html"), Permissions::from_mode(0)).unwrap();
+    fs::set_permissions(folder.path("dist/index.html"), Permissions::from_mode(0o0)).unwrap();
     let site = folder.path("dist");
     let server = Tracker::spawn(unprivileged(&[
         "--listen",

@@ -114,7 +114,7 @@ impl Members {
         let links = || self.links.values();
         // A neighbour of an older release is never in, but has the list.
         if links().any(|it| it.fetched == Some((true, true)))
-            || (is_anybody_in && links().all(|it| it.fetched.is_some()))
+            || (is_anybody_in && !self.links.is_empty() && links().all(|it| it.fetched.is_some()))
         {
             return true;
         }

@@ -47,7 +47,7 @@ pub struct Documents {
     pub is_peer_called: bool,
     /// The last [serial](Standing::serial) that the application's listeners have had, if it reports that.
     pub listened: Option<u64>,
-    /// The members that came in before this peer.
+    /// The members that came in before this peer, or may be doing that right now.
     pub earlier: Vec<PeerId>,
     pub(super) standing: Standing,
     /// The peer has slept if the wall clock is beyond this. It learns that only with its next turn.

@@ -24,6 +24,10 @@ const PACE: Duration = Duration::from_millis(33);
 /// For this long at least, and twice that at most, a broadcast of writes counts as under way.
 const UNDER_WAY: Duration = Duration::from_secs(1);
 
+/// A link that is silent for this long leads nowhere, as far as the host is concerned. The mesh keeps it for up to minutes if the
+/// neighbour's timers have run late.
+const SILENCE: Duration = Duration::from_secs(9);
+
 /// The call of every broadcast of writes.
 pub(super) const WRITES: Call = Call(u64::MAX);
 
@@ -61,13 +65,15 @@ pub(super) struct Room {
 impl Room {
     pub(super) fn new(documents: SharedDocuments, generation: u64) -> Self {
         documents.lock().join(generation);
+        let mut exchange = Exchange::default();
+        exchange.catch_up();
         Self {
             documents,
             generation,
             life: Life::default(),
             count: Count::default(),
             has_been_in: false,
-            exchange: Exchange::default(),
+            exchange,
             host: None,
             host_for: None,
             tickets: Vec::new(),
@@ -217,10 +223,19 @@ impl Peer {
         }
     }
 
+    fn has_living_link(&self) -> bool {
+        let silent = self
+            .mesh
+            .silent_links(self.now.mono.saturating_sub(SILENCE));
+        self.mesh
+            .up_links()
+            .any(|(link, _)| !silent.contains(&link))
+    }
+
     pub(super) fn enter(&mut self) {
         let now = self.now.mono;
         let facts = |peer: &Self| Facts {
-            is_linked: peer.mesh.up_links().next().is_some(),
+            is_linked: peer.has_living_link(),
             is_in: peer.members.is_in(),
             has_members: peer.members.list().next().is_some(),
             others: peer.others(),
@@ -286,7 +301,12 @@ impl Peer {
         };
         let (mut documents, mut has_changed) = (self.room.documents.lock(), false);
         if self.room.has_documents && documents.is_for(self.room.generation) {
-            let earlier: Vec<_> = earlier().map(|it| it.1).collect();
+            let listed = self
+                .members
+                .list()
+                .filter(|it| own.is_none() || rank::of(it) < own);
+            let listed = listed.map(|it| it.address());
+            let earlier: Vec<_> = listed.filter(|it| !self.hidden.contains(it)).collect();
             has_changed = documents.earlier != earlier;
             documents.earlier = earlier;
         }

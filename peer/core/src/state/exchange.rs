@@ -5,8 +5,8 @@
 //! a partner too. So partners connect all members, also across neighbours of an older release.
 //!
 //! A member asks one partner at a time, so it gets everything once. It is *loaded* after the answer of an earlier member, and
-//! answers later ones only then. The earliest one is loaded at once, unless it returns to a room with a past: then it first asks
-//! its neighbours.
+//! answers later ones only then. The earliest one first asks its neighbours, which may have newer states, or have come in at the
+//! same moment.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -105,8 +105,8 @@ pub struct Exchange {
     is_loaded: bool,
     /// No member that we deal with came before us.
     is_first: bool,
-    /// We catch up for the second time or later, and as the first we poll our neighbours until this time.
-    is_returning: bool,
+    /// As the first we poll our neighbours, until this time at most.
+    polls: bool,
     poll_end: Option<Mono>,
     /// Our own rank.
     own: Option<Rank>,
@@ -152,7 +152,7 @@ impl Exchange {
 
     /// The tables may be out of date, so it loads again.
     pub(crate) fn catch_up(&mut self) {
-        (self.is_loaded, self.is_returning, self.poll_end) = (false, true, None);
+        (self.is_loaded, self.polls, self.poll_end) = (false, true, None);
         (self.asked, self.chosen_for, self.pause, self.tell) = (None, None, None, None);
         for partner in self.partners.values_mut() {
             (partner.has_answered, partner.told) = (false, None);
@@ -283,7 +283,7 @@ impl Exchange {
             let has_answered =
                 |it: &Neighbor| (self.partners.get(&it.peer)).is_some_and(|it| it.has_answered);
             let end = *self.poll_end.get_or_insert(now + POLL);
-            self.is_loaded = !self.is_returning || now >= end || neighbors.iter().all(has_answered);
+            self.is_loaded = !self.polls || now >= end || neighbors.iter().all(has_answered);
         }
         self.poll_end.take_if(|_| self.is_loaded || !self.is_first);
     }

@@ -270,7 +270,8 @@ impl Keeper {
             if self.progress.saved.others < self.progress.changes.others {
                 // The readers of a room do not all append at once.
                 let part = self.random.random_range(0.7..1.0);
-                self.check_at.get_or_insert(now + CHECK.mul_f64(part));
+                self.check_at
+                    .get_or_insert_with(|| now + CHECK.mul_f64(part));
             }
             if self.is_hurried || self.poll_timeout().is_some_and(|due| due <= now) {
                 self.restart.get_or_insert(Goal::Save);

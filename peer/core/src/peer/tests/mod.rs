@@ -86,7 +86,11 @@ impl Room {
         let is_with_most = 2 * node.peer.mesh().neighbors().count() >= all.count().max(3);
         if is_with_most && node.is_online && world.is_current(at) {
             let before = self.seen.insert(at, count).unwrap_or(0);
-            assert!(before <= count, "{at} saw {before}, then {count}");
+            assert!(
+                before <= count,
+                "{:?}: {at} saw {before}, then {count}",
+                world.now
+            );
         } else {
             self.seen.remove(&at);
         }
@@ -144,6 +148,10 @@ impl Room {
         let (at, coin) = (*awake.choose(rng).unwrap(), rng.random_bool(0.5));
         let time = SECOND * *[1, 3, 7, 15, 30].choose(rng).unwrap();
         let kind = rng.random_range(0..9);
+        println!(
+            "{:?}: mishap {kind} for {at} of {awake:?}, {coin}, {time:?}",
+            self.world.now
+        );
         self.write(at);
         match kind {
             0 | 1 => self.sleep(at, time, coin),
@@ -192,34 +200,41 @@ impl Room {
 
 #[test]
 fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
-    let seeds = std::env::var("LIFE_SEEDS").map_or(100, |it| it.parse().unwrap());
-    for seed in 0..seeds {
-        let mut room = Room::new(seed, 1 + seed as usize % 5, seed % 7 != 0);
-        (0..6).for_each(|_| room.mishap());
-        room.is_counting = false;
-        room.run(60 * SECOND);
-        let (world, awake, stored) = (&room.world, room.world.awake(), room.stored());
-        let board = world.board(awake[0]);
+    let seeds = std::env::var("LIFE_SEEDS").map_or(300, |it| it.parse().unwrap());
+    let fails = |seed: &u64| std::panic::catch_unwind(|| live(*seed)).is_err();
+    assert_eq!(
+        (0..seeds).filter(fails).collect::<Vec<_>>(),
+        [0; 0],
+        "these seeds fail"
+    );
+}
+
+fn live(seed: u64) {
+    let mut room = Room::new(seed, 1 + seed as usize % 5, !seed.is_multiple_of(7));
+    (0..6).for_each(|_| room.mishap());
+    room.is_counting = false;
+    room.run(60 * SECOND);
+    let (world, awake, stored) = (&room.world, room.world.awake(), room.stored());
+    let board = world.board(awake[0]);
+    assert!(
+        room.saved.is_subset(&stored),
+        "{:?}",
+        room.saved.difference(&stored)
+    );
+    let is_from_home = |key: &String| !key.starts_with('1');
+    assert!(board.keys().chain(&stored).all(is_from_home), "{board:?}");
+    assert_eq!(awake.iter().filter(|at| world.is_host(**at)).count(), 1);
+    for at in awake {
+        let node = &world.nodes[at];
         assert!(
-            room.saved.is_subset(&stored),
-            "{:?}",
-            room.saved.difference(&stored)
+            node.documents.lock().is_loaded("board") && world.is_current(at),
+            "{at}"
         );
-        let is_from_home = |key: &String| !key.starts_with('1');
-        assert!(board.keys().chain(&stored).all(is_from_home), "{board:?}");
-        assert_eq!(awake.iter().filter(|at| world.is_host(**at)).count(), 1);
-        for at in awake {
-            let node = &world.nodes[at];
-            assert!(
-                node.documents.lock().is_loaded("board") && world.is_current(at),
-                "{at}"
-            );
-            assert_eq!(world.board(at), board, "{at}");
-            assert!(
-                !node.keeps || board.keys().all(|key| stored.contains(key)),
-                "{at}"
-            );
-        }
+        assert_eq!(world.board(at), board, "{at}");
+        assert!(
+            !node.keeps || board.keys().all(|key| stored.contains(key)),
+            "{at}"
+        );
     }
 }
 
