@@ -18,6 +18,7 @@
 mod addition;
 mod broadcast;
 mod direct;
+mod extra;
 mod link;
 mod members;
 mod routing;
@@ -31,6 +32,7 @@ pub use broadcast::{
     Chunk, ChunkRequest, Digest, Gossip, Graft, IHave, Missed, Mute, Prune, Pull, Pushed,
 };
 pub use direct::{Direct, Receipt};
+pub use extra::{Extra, ExtraStep, Progress};
 pub use link::{Auth, Goodbye, GoodbyeReason, Neighbor, Ping, Pong};
 pub use members::{Index, MAX_MEMBERS, MAX_RECORDS, Members, Present, Roster};
 pub use routing::{Ack, Keys, Route, RouteError, Sealed, Who};
