@@ -50,6 +50,9 @@ const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', '
 /** Senders that are remembered, to notice an address where a text should be. */
 const SEEN = 1024
 
+/** In place of the id of values that came in a datagram. */
+const NO_ID = '0'.repeat(40)
+
 /** The key of a function that returns the peer itself. */
 const SELF = Symbol('easypeers')
 
@@ -294,7 +297,7 @@ export function define (Peer, defaultTracker) {
     /** A page that comes back gets its history again. Of the values that a channel got together, the first has their id. */
     #isRepeated (name, { id, direct, batch, name: channel }) {
       if (name === 'message') return !direct && !this.#heard.add(id)
-      if (batch !== undefined) this.#isBatchRepeated = batch !== null && !this.#heard.add(batch + channel)
+      if (batch !== undefined) this.#isBatchRepeated = batch !== null && batch !== NO_ID && !this.#heard.add(batch + channel)
       return name === 'channel' && this.#isBatchRepeated
     }
 

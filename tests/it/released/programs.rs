@@ -77,6 +77,11 @@ async fn assert_routes(tracker: &Tracker, name: &str) {
         let path = line.split(' ').next().unwrap();
         let answer = tracker.get(path).await;
         let kind = answer.header("content-type");
+        // The pages of a site had no charset, so browsers showed their UTF-8 wrongly.
+        let line = match line.ends_with(" text/html") {
+            true => format!("{line}; charset=utf-8"),
+            false => line.to_owned(),
+        };
         assert_eq!(format!("{path} {} {kind}", answer.status).trim_end(), line);
     }
 }

@@ -1319,7 +1319,7 @@ function define(Peer2, defaultTracker) {
     /** A page that comes back gets its history again. Of the values that a channel got together, the first has their id. */
     #isRepeated(name, { id, direct, batch, name: channel }) {
       if (name === "message") return !direct && !this.#heard.add(id);
-      if (batch !== void 0) this.#isBatchRepeated = batch !== null && !this.#heard.add(batch + channel);
+      if (batch !== void 0) this.#isBatchRepeated = batch !== null && batch !== NO_ID && !this.#heard.add(batch + channel);
       return name === "channel" && this.#isBatchRepeated;
     }
     on(name, callback) {
@@ -1537,7 +1537,7 @@ function trackerOf(script) {
   if (protocol === "https:") return `wss://${place}`;
   return protocol === "http:" ? `ws://${place}` : "ws://localhost:3000";
 }
-var living, listening, leave, OPTIONS, EVENTS, SEEN, SELF, closed, plain, profileOf, gateOf, isAddress;
+var living, listening, leave, OPTIONS, EVENTS, SEEN, NO_ID, SELF, closed, plain, profileOf, gateOf, isAddress;
 var init_api = __esm({
   "peer/js/api.js"() {
     init_abort();
@@ -1580,6 +1580,7 @@ var init_api = __esm({
     ];
     EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host"];
     SEEN = 1024;
+    NO_ID = "0".repeat(40);
     SELF = /* @__PURE__ */ Symbol("easypeers");
     closed = () => {
     };
