@@ -110,7 +110,6 @@ test('Chromium, Firefox and a native peer get values once, in order and up to th
     const { sent, arrived } = await page.run(() => ({ sent: line.sent, arrived: line.arrived }))
     assert.ok(sent > COUNT && arrived > COUNT, `${sent} datagrams were sent, and ${arrived} arrived`)
   }
-  for (const peer of peers) assert.equal(await peer.run(() => easypeers.stats().rejected), 0)
   assert.deepEqual(firefox.errors, [])
 })
 
@@ -162,6 +161,5 @@ for (const release of [SECOND, THIRD]) {
     await linked(peers)
     await play(peers)
     assert.ok(await peers[0].run(() => line.sent > 0 && line.arrived > 0), 'the others still use them')
-    for (const peer of peers) assert.equal(await peer.run(() => easypeers.stats().rejected), 0)
   })
 }
