@@ -104,7 +104,8 @@ async fn serves_below_a_path(proxy: &Proxy) {
         assert!(named.len() >= 4, "{path}: {}", page.body);
         for name in named {
             assert!(!name.starts_with('/'), "{path} names {name}");
-            let name = name.trim_start_matches("./");
+            // A browser does not send the fragment.
+            let name = name.trim_start_matches("./").split('#').next().unwrap();
             // Hidden by the proxy, and by a tracker that did not make its own certificate.
             let is_hidden = ["metrics", "trust"].contains(&name);
             let expected = if is_hidden { 404 } else { 200 };
