@@ -49,7 +49,8 @@ export class EasypeersProvider {
   constructor (topicOrPeer: string | Easypeers, doc: Doc, options?: ProviderOptions)
 
   readonly doc: Doc
-  readonly awareness: Awareness
+  /** Its states have any type, so it fits what an editor expects. */
+  readonly awareness: { getLocalState (): any, getStates (): Map<number, any> } & Awareness
   /** The topic, or `channel` if the provider was given a peer. */
   readonly roomName: string
   /** `null` while it is disconnected. */
