@@ -10,8 +10,9 @@ let refusal = ''
 
 function sentence () {
   const { links, trackers, state, reason } = me.status()
-  const others = Math.max(links, graph.nodes.size - 1)
-  const isAlone = others === demoPeers().length
+  const apart = [...graph.nodes.values()].filter(({ id, isLocal }) => isLocal && !graph.paths.has(id))
+  const others = Math.max(links, graph.nodes.size - apart.length - 1)
+  const isAlone = graph.nodes.size - 1 === demoPeers().length
   const trouble = reason.replace(/^\d+ of \d+ links(, )?/, '').replace(/retrying in \d+ s/g, 'trying again')
   const parts = []
   if (links) {
