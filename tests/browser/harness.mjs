@@ -449,7 +449,12 @@ export class Lab {
     if (script) await context.addInitScript(script)
     const page = await context.newPage()
     page.setDefaultTimeout(DEADLINE)
-    const peer = { page, errors: [], sockets: [], close: () => context.close() }
+    let isClosing = false
+    const close = () => {
+      isClosing = true
+      return context.close()
+    }
+    const peer = { page, errors: [], sockets: [], close }
     page.on('console', message => {
       if (message.type() === 'error') peer.errors.push(`console: ${message.text()} (${message.location().url})`)
     })
@@ -458,7 +463,8 @@ export class Lab {
       const seen = { url: socket.url(), closed: false }
       peer.sockets.push(seen)
       socket.on('close', () => { seen.closed = true })
-      socket.on('socketerror', error => peer.errors.push(`socket: ${error}`))
+      // The browser also reports a socket that is still opening when its page is closed.
+      socket.on('socketerror', error => isClosing || peer.errors.push(`socket: ${error}`))
       socket.on('framesent', ({ payload }) => this.recorder.add(client, 'client-to-tracker', payload))
       socket.on('framereceived', ({ payload }) => this.recorder.add(client, 'tracker-to-client', payload))
     })
