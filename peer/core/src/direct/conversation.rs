@@ -25,6 +25,9 @@ const RESEND: Duration = Duration::from_secs(10);
 /// Time without an acknowledgement after which messages to a neighbour are given up.
 const STANDSTILL: Duration = Duration::from_secs(30);
 
+/// A sealed part up to this size is cheap to send once more.
+const SMALL: usize = PART / 4;
+
 /// A message that is accepted and not finished.
 #[derive(Debug)]
 pub(super) struct Message {
@@ -220,16 +223,17 @@ impl Conversation {
         Some(whole.part(index, message.count).of_stream(self.lane.1))
     }
 
-    /// Notes where DIRECT frames go now. Those that went along another link have to be sent again.
+    /// Notes where DIRECT frames go now. Those that went along another link have to be sent again. So do small sealed parts: the
+    /// receiver may have been away, and all later messages would wait for the mesh's next try.
     pub(super) fn set_link(&mut self, link: Option<LinkId>) {
         if std::mem::replace(&mut self.link, link) != link {
-            self.repeat_frames();
+            self.repeat(|it| it.way == Some(Way::Link) || (link.is_some() && it.cost <= SMALL));
         }
     }
 
-    fn repeat_frames(&mut self) {
+    fn repeat(&mut self, these: impl Fn(&Flight) -> bool) {
         let flights = self.flights.iter_mut();
-        for flight in flights.filter(|it| it.way == Some(Way::Link)) {
+        for flight in flights.filter(|it| it.way.is_some() && these(it)) {
             flight.way = None;
             self.repeats = self.repeats.saturating_add(1);
             let cost = std::mem::take(&mut flight.cost);
@@ -250,7 +254,7 @@ impl Conversation {
         }
         if now < self.moved + STANDSTILL {
             self.resent = now;
-            return self.repeat_frames();
+            return self.repeat(|it| it.way == Some(Way::Link));
         }
         let moved = std::mem::replace(&mut self.moved, now);
         self.end_those(|it| it.accepted <= moved, Outcome::Timeout, ended);
@@ -317,6 +321,11 @@ impl Conversation {
         let Some(failed) = message.filter(|it| it.first <= sequence) else {
             return;
         };
+        let flight = self.flights.get(self.flight_at(sequence));
+        if flight.is_none_or(|it| (it.sequence, it.way) != (sequence, Some(Way::Sealed))) {
+            // It has taken a link since.
+            return;
+        }
         // A receiver that has acknowledged nothing since is gone. Trying each message that waits would take minutes.
         let is_gone = self.heard <= sent;
         // The mesh waits longer for the parts of a large message than for a short one.
