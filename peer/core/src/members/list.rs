@@ -148,7 +148,7 @@ impl List {
     }
 
     /// Ends what is due. `missed` is the time since which a member must have been heard of, if a roll call is over.
-    /// Neighbours stay. Returns whether a reported member is gone.
+    /// Neighbours stay. Returns whether that calls for a roll call: a reported member is gone, or one stays only because it is new here.
     pub(super) fn sweep(
         &mut self,
         now: Mono,
@@ -157,11 +157,12 @@ impl List {
         out: &mut Outputs,
     ) -> bool {
         self.entries.retain(|it| it.is_listed() || now < it.until);
-        let mut has_lost = false;
+        let mut wants_call = false;
         for entry in self.entries.iter_mut().filter(|it| it.is_listed()) {
             let heard = entry.present.unwrap_or_default().max(entry.learned);
             let is_reported = entry.until <= now;
             if !is_reported && missed.is_none_or(|missed| heard >= missed) {
+                wants_call |= missed > entry.present && !is_neighbor(entry.record.address());
                 continue;
             }
             (entry.status, entry.until) = if is_neighbor(entry.record.address()) {
@@ -172,14 +173,14 @@ impl List {
                 (Status::Absent, now + ABSENT)
             };
             if !entry.is_listed() {
-                (has_lost, self.shrunk) = (has_lost || is_reported, now);
+                (wants_call, self.shrunk) = (wants_call || is_reported, now);
                 uncount(&mut self.digest, &entry.record);
                 out.push_back(Output::Leave(Arc::clone(&entry.record)));
             }
         }
         let ends = self.entries.iter().map(|it| it.until);
         self.due = ends.min().filter(|due| *due < Mono::MAX);
-        has_lost
+        wants_call
     }
 
     /// Forgets the members that are gone.
