@@ -63,6 +63,11 @@ impl Mesh {
         self.neighbors.silent(since)
     }
 
+    /// When a link that is up last brought something.
+    pub(crate) fn last_heard(&self) -> Option<Mono> {
+        self.neighbors.last_heard()
+    }
+
     /// The links that are up, with the peers at their other ends.
     pub(crate) fn up_links(&self) -> impl Iterator<Item = (LinkId, PeerId)> {
         self.neighbors.up_links().map(|(id, link)| (id, link.peer))

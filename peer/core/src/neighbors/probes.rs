@@ -142,6 +142,15 @@ impl Neighbors {
         silent.map(|(id, _)| *id).collect()
     }
 
+    /// When a link that is up last brought something. Those of Easypeers 1 take no probes, and never count as silent.
+    pub(crate) fn last_heard(&self) -> Option<Mono> {
+        let heard = self.up_links().map(|(_, it)| match it.is_v1() {
+            true => Mono::MAX,
+            false => it.last_heard.into(),
+        });
+        heard.max()
+    }
+
     /// Notes that a timer was due at `due` and fires only now.
     pub(crate) fn note_lateness(&mut self, now: Mono, due: Mono) {
         // What was due during a sleep is not late.

@@ -48,12 +48,21 @@ const HOST_FIRST: Duration = Duration::from_millis(400);
 const AWAKE_NEXT: Duration = Duration::from_millis(900);
 const SLEEPERS_LAST: Duration = Duration::from_millis(1400);
 
+/// From a sign of life until a new host has the last writes of the old one. An old one that was cut off has written for longer.
+const HAND_OVER: Duration = Duration::from_secs(3);
+
+/// From a sign of life until a host that was apart has what the others wrote. Messages from before may hold that up.
+const REUNION: Duration = Duration::from_secs(10);
+
 /// What a life reads of the other parts.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Facts {
     pub(super) is_linked: bool,
     pub(super) is_in: bool,
-    pub(super) has_members: bool,
+    /// The other members on the list, counted up to two.
+    pub(super) listed: usize,
+    /// When a link last brought something.
+    pub(super) heard: Option<Mono>,
     /// The other members, as the trackers count them now.
     pub(super) others: Option<usize>,
 }
@@ -65,7 +74,7 @@ pub(super) enum Need {
     Count,
     /// Begin a round.
     CatchUp,
-    /// Take the members off the list, since no link leads to them.
+    /// Close the silent links and take the members off the list, since no link leads to them.
     Forget,
     /// Close the links that have been silent since this time.
     CloseSilent(Mono),
@@ -93,6 +102,14 @@ enum Loss {
     Old,
 }
 
+/// A host cannot be sure that it has the room's last writes.
+#[derive(Debug, Clone, Copy)]
+enum Doubt {
+    /// No link has brought anything since this time. Once one does, the doubt lasts this much longer.
+    Since(Mono, Duration),
+    Until(Mono),
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Life {
     began: Mono,
@@ -107,6 +124,7 @@ pub(super) struct Life {
     was_cut_off: bool,
     /// It is in, and has met nobody since its list became empty.
     is_alone: bool,
+    doubt: Option<Doubt>,
     unlinked: Option<Mono>,
     loss: Loss,
     /// While it has no link: since when trackers count others, and since when none answers.
@@ -140,10 +158,33 @@ impl Life {
     }
 
     /// Whether a room may be going on without this member, which acts as its host all the same. Its writes then give way to theirs.
-    pub(super) fn is_behind(&self, others: Option<usize>) -> bool {
+    pub(super) const fn is_behind(&self) -> bool {
         match self.may_host {
-            true => self.unlinked.is_some() && others.is_some_and(|it| it > 1),
+            true => self.doubt.is_some(),
             false => self.was_host,
+        }
+    }
+
+    /// This member takes over from another host. That one may only be out of its reach, or have writes under way.
+    pub(super) const fn succeed(&mut self, now: Mono) {
+        self.doubt = Some(Doubt::Since(now, HAND_OVER));
+    }
+
+    fn watch_doubt(&mut self, now: Mono, facts: Facts) {
+        // Two others can go on together.
+        let is_apart = !facts.is_linked && facts.listed.max(facts.others.unwrap_or(0)) > 1;
+        self.doubt = match self.doubt {
+            _ if is_apart => Some(Doubt::Since(now, REUNION)),
+            Some(Doubt::Since(..)) if facts.listed == 0 && !facts.is_linked => None,
+            Some(Doubt::Since(since, rest)) if facts.heard > Some(since) => {
+                Some(Doubt::Until(now + rest))
+            }
+            other => other,
+        };
+        if let Some(Doubt::Until(end)) = self.doubt
+            && self.has_passed(now, end)
+        {
+            self.doubt = None;
         }
     }
 
@@ -214,6 +255,7 @@ impl Life {
     /// Looks at the links and the trackers. Call it once a turn, until it wants nothing.
     pub(super) fn watch(&mut self, now: Mono, facts: Facts) -> Option<Need> {
         self.due = None;
+        self.watch_doubt(now, facts);
         if let Some(woke) = self.woke
             && self.has_passed(now, woke + SIGN_OF_LIFE)
         {
@@ -227,7 +269,7 @@ impl Life {
         }
         let Some(since) = self.unlinked else {
             self.unlinked = Some(now);
-            if facts.has_members {
+            if facts.listed > 0 {
                 self.loss = Loss::Fresh;
                 return Some(Need::Count);
             }
@@ -236,7 +278,7 @@ impl Life {
         let since_first = |first: Option<Mono>, holds: bool| holds.then(|| first.unwrap_or(now));
         self.counted = since_first(self.counted, facts.others.is_some_and(|it| it > 0));
         self.uncounted = since_first(self.uncounted, facts.others.is_none());
-        self.is_alone |= facts.is_in && !facts.has_members;
+        self.is_alone |= facts.is_in && facts.listed == 0;
         if self.loss == Loss::Fresh && self.has_passed(now, since + CUT_OFF) {
             self.loss = Loss::Old;
             if facts.is_in && facts.others != Some(0) {

@@ -199,7 +199,7 @@ impl Peer {
         let mut documents = room.documents.lock();
         if documents.is_for(room.generation) {
             documents.catch_up();
-            documents.standing.is_behind = room.life.is_behind(None);
+            documents.standing.is_behind = room.life.is_behind();
             documents.standing.is_host = false;
         }
         drop(documents);
@@ -223,21 +223,13 @@ impl Peer {
         }
     }
 
-    fn has_living_link(&self) -> bool {
-        let silent = self
-            .mesh
-            .silent_links(self.now.mono.saturating_sub(SILENCE));
-        self.mesh
-            .up_links()
-            .any(|(link, _)| !silent.contains(&link))
-    }
-
     pub(super) fn enter(&mut self) {
         let now = self.now.mono;
         let facts = |peer: &Self| Facts {
-            is_linked: peer.has_living_link(),
+            heard: peer.mesh.last_heard(),
+            is_linked: peer.mesh.last_heard() >= Some(now.saturating_sub(SILENCE)),
             is_in: peer.members.is_in(),
-            has_members: peer.members.list().next().is_some(),
+            listed: peer.members.list().take(2).count(),
             others: peer.others(),
         };
         loop {
@@ -245,7 +237,11 @@ impl Peer {
             match self.room.life.watch(now, facts) {
                 Some(Need::Count) => self.ask_trackers(false),
                 Some(Need::CatchUp) => self.catch_up(false),
-                Some(Need::Forget) => self.members.forget_others(now),
+                Some(Need::Forget) => {
+                    self.close_links(now.saturating_sub(SILENCE));
+                    self.members.advance(now, &self.mesh.member_neighbors());
+                    self.members.forget_others(now);
+                }
                 Some(Need::CloseSilent(since)) => self.close_links(since),
                 None => break,
             }
@@ -312,7 +308,11 @@ impl Peer {
         }
         drop(documents);
         self.out.extend(has_changed.then_some(Output::Documents));
-        if std::mem::replace(&mut self.room.host, host) != host {
+        let old = std::mem::replace(&mut self.room.host, host);
+        if old != host {
+            if old.is_some() && host == Some(self.me) {
+                self.room.life.succeed(self.now.mono);
+            }
             self.out.push_back(Output::Host);
         }
     }
@@ -390,7 +390,7 @@ impl Peer {
         new.is_stranded = room.life.is_stranded(now);
         new.lacks_tracker = room.count.is_lost();
         new.is_host = room.host == Some(self.me);
-        new.is_behind = room.life.is_behind(room.count.others);
+        new.is_behind = room.life.is_behind();
         if *new != old {
             documents.note_loaded();
             self.out.push_back(Output::Documents);

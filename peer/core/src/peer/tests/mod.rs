@@ -1,5 +1,5 @@
-//! Members of a room write, sleep, crash, close, change swarm and lose their links, while the tracker restarts, is restored and
-//! fills up. `LIFE_SEEDS` sets how many seeds run.
+//! Members of a room write, sleep for seconds or hours, crash, close, change swarm and lose their links, while the tracker restarts, is restored and
+//! fills up. `LIFE_SEEDS=300..4000` chooses the seeds.
 
 mod store;
 mod world;
@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::kept::unbundle;
 use rand::RngExt;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 
 use crate::state::Tables;
+use crate::time::Mono;
 use world::{SECOND, STEP, World, keys};
 
 /// A world whose members run an application: the first fills an empty board, and the host counts.
@@ -20,6 +21,8 @@ struct Room {
     has_loaded: BTreeSet<usize>,
     fills: usize,
     is_counting: bool,
+    /// Until then most members were asleep, and the others may have counted on from different values.
+    morning: Mono,
     /// The count that each member has seen since it last was apart from most others.
     seen: BTreeMap<usize, u64>,
     /// Keys that a member has written, and those that have to be in the store.
@@ -35,6 +38,7 @@ impl Room {
             has_loaded: BTreeSet::new(),
             fills: 0,
             is_counting: false,
+            morning: Mono::ZERO,
             seen: BTreeMap::new(),
             written: Vec::new(),
             saved: BTreeSet::new(),
@@ -84,7 +88,7 @@ impl Room {
         }
         let all = (world.nodes.iter()).filter(|it| it.is_alive && it.swarm == 0);
         let is_with_most = 2 * node.peer.mesh().neighbors().count() >= all.count().max(3);
-        if is_with_most && node.is_online && world.is_current(at) {
+        if is_with_most && world.now > self.morning && node.is_online && world.is_current(at) {
             let before = self.seen.insert(at, count).unwrap_or(0);
             assert!(
                 before <= count,
@@ -125,6 +129,57 @@ impl Room {
         (self.world).wake(at, if is_suspended { time } else { Duration::ZERO });
     }
 
+    /// One falls asleep before the others. Hours later, they wake one by one.
+    fn night(&mut self, first: usize, time: Duration) {
+        let mut all = self.world.awake();
+        self.world.nodes[first].is_asleep = true;
+        self.world.cut(first, false);
+        self.run(time);
+        for &at in &all {
+            self.world.nodes[at].is_asleep = true;
+            self.world.cut(at, false);
+        }
+        self.seen.clear();
+        self.morning = Mono::MAX;
+        let night = 3600 * SECOND * self.world.rng.random_range(1..12);
+        self.world.now += night;
+        all.shuffle(&mut self.world.rng);
+        for &at in &all {
+            let is_suspended = self.world.rng.random();
+            (self.world).wake(at, if is_suspended { night } else { Duration::ZERO });
+            self.write(at);
+            if self.world.awake().len() == all.len() {
+                self.morning = self.world.now + 3 * SECOND;
+            }
+            let pause = SECOND * *[0, 0, 1, 3, 15].choose(&mut self.world.rng).unwrap();
+            self.run(pause);
+        }
+    }
+
+    fn crash(&mut self, at: usize) {
+        self.world.cut(at, false);
+        self.world.nodes[at].is_alive = false;
+    }
+
+    fn go_offline(&mut self, at: usize, time: Duration, is_noticed: bool) {
+        self.world.cut(at, is_noticed);
+        self.world.nodes[at].is_online = false;
+        self.run(time);
+        self.world.nodes[at].is_online = true;
+    }
+
+    /// The members in the order in which they become the host.
+    fn line(&self) -> Vec<usize> {
+        let mut awake = self.world.awake();
+        awake.sort_by_key(|at| self.world.nodes[*at].peer.members().rank());
+        awake
+    }
+
+    fn hosts(&self) -> usize {
+        let awake = self.world.awake().into_iter();
+        awake.filter(|at| self.world.is_host(*at)).count()
+    }
+
     fn close(&mut self, at: usize) {
         let seen = self.world.board(at);
         let documents = self.world.nodes[at].documents.clone();
@@ -147,7 +202,7 @@ impl Room {
         let (awake, rng) = (self.world.awake(), &mut self.world.rng);
         let (at, coin) = (*awake.choose(rng).unwrap(), rng.random_bool(0.5));
         let time = SECOND * *[1, 3, 7, 15, 30].choose(rng).unwrap();
-        let kind = rng.random_range(0..9);
+        let kind = rng.random_range(0..10);
         println!(
             "{:?}: mishap {kind} for {at} of {awake:?}, {coin}, {time:?}",
             self.world.now
@@ -155,17 +210,9 @@ impl Room {
         self.write(at);
         match kind {
             0 | 1 => self.sleep(at, time, coin),
-            2 if awake.len() > 1 => {
-                self.world.cut(at, false);
-                self.world.nodes[at].is_alive = false;
-            }
+            2 if awake.len() > 1 => self.crash(at),
             3 if awake.len() > 1 => self.close(at),
-            4 => {
-                self.world.cut(at, coin);
-                self.world.nodes[at].is_online = false;
-                self.run(time);
-                self.world.nodes[at].is_online = true;
-            }
+            4 => self.go_offline(at, time, coin),
             5 => {
                 for key in ["moved", "back"] {
                     self.world.change_swarm(at, key);
@@ -189,6 +236,7 @@ impl Room {
                 self.run(time);
                 self.world.store.is_full = false;
             }
+            9 => self.night(at, time),
             _ if awake.len() < 6 => drop(self.world.add(coin)),
             _ => {}
         }
@@ -200,10 +248,12 @@ impl Room {
 
 #[test]
 fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
-    let seeds = std::env::var("LIFE_SEEDS").map_or(300, |it| it.parse().unwrap());
+    let seeds = std::env::var("LIFE_SEEDS").unwrap_or_else(|_| "0..300".into());
+    let (first, end) = seeds.split_once("..").unwrap();
+    let seeds = first.parse().unwrap()..end.parse().unwrap();
     let fails = |seed: &u64| std::panic::catch_unwind(|| live(*seed)).is_err();
     assert_eq!(
-        (0..seeds).filter(fails).collect::<Vec<_>>(),
+        seeds.filter(fails).collect::<Vec<_>>(),
         [0; 0],
         "these seeds fail"
     );
@@ -223,7 +273,7 @@ fn live(seed: u64) {
     );
     let is_from_home = |key: &String| !key.starts_with('1');
     assert!(board.keys().chain(&stored).all(is_from_home), "{board:?}");
-    assert_eq!(awake.iter().filter(|at| world.is_host(**at)).count(), 1);
+    assert_eq!(room.hosts(), 1);
     for at in awake {
         let node = &world.nodes[at];
         assert!(
@@ -242,7 +292,7 @@ fn live(seed: u64) {
 fn a_host_that_has_slept_returns_as_a_newcomer_within_two_seconds() {
     for is_suspended in [false, true] {
         let mut room = Room::new(1, 4, true);
-        let host = (0..4).find(|at| room.world.is_host(*at)).unwrap();
+        let host = room.line()[0];
         room.sleep(host, 30 * SECOND, is_suspended);
         assert!(!room.world.is_host(host) && !room.world.is_current(host));
         room.run(2 * SECOND);
@@ -275,4 +325,42 @@ fn a_newcomer_whose_only_companion_sleeps_is_loaded_within_fifteen_seconds() {
         room.run(time);
         assert!(room.has_loaded.contains(&new));
     }
+}
+
+#[test]
+fn a_member_whose_last_link_is_to_a_crashed_one_does_not_set_the_count_back() {
+    for seed in 0..10 {
+        let mut room = Room::new(seed, 4, false);
+        let line = room.line();
+        room.crash(line[3]);
+        room.go_offline(line[2], 7 * SECOND, true);
+        room.run(20 * SECOND);
+        assert_eq!(room.hosts(), 1);
+    }
+}
+
+#[test]
+fn a_crashed_member_that_only_newcomers_know_does_not_stay_the_host() {
+    let mut room = Room::new(4, 2, false);
+    let line = room.line();
+    room.crash(line[1]);
+    room.world.add(false);
+    room.world.add(false);
+    room.run(2 * SECOND);
+    room.close(line[0]);
+    room.run(45 * SECOND);
+    assert_eq!(room.hosts(), 1);
+}
+
+#[test]
+fn two_members_give_up_a_dead_link_although_their_timers_were_late() {
+    let mut room = Room::new(5, 2, false);
+    for (at, seconds) in [(0, 7), (1, 15)] {
+        room.sleep(at, seconds * SECOND, false);
+        room.run(2 * SECOND);
+    }
+    room.sleep(1, SECOND, true);
+    room.run(20 * SECOND);
+    assert_eq!(room.hosts(), 1);
+    assert!(room.world.is_current(0) && room.world.is_current(1));
 }

@@ -160,7 +160,9 @@ impl World {
             author: self.nodes[at].identity.address(),
             value,
         };
-        self.nodes[at].documents.lock().set("board", write).unwrap();
+        let mut documents = self.nodes[at].documents.lock();
+        documents.set("board", write).unwrap();
+        documents.is_peer_called = true;
     }
 
     pub(super) fn board(&self, at: usize) -> BTreeMap<String, String> {
@@ -232,12 +234,18 @@ impl World {
             }
             self.keep(at);
             let now = self.clocks(at);
-            let peer = &mut self.nodes[at].peer;
-            if peer.poll_timeout().is_some_and(|due| due <= now.mono) {
+            let Node {
+                peer, documents, ..
+            } = &mut self.nodes[at];
+            let is_due = peer.poll_timeout().is_some_and(|due| due <= now.mono);
+            if is_due {
                 peer.on_timeout(now);
             }
-            peer.advance(now, &Plain);
-            self.settle(at);
+            // As with a driver, there is no turn without a cause.
+            if is_due || count > 0 || documents.lock().is_peer_called {
+                peer.advance(now, &Plain);
+                self.settle(at);
+            }
         }
         if self.steps.is_multiple_of(SLOW) {
             awake.iter().for_each(|at| self.announce(*at, &awake));
@@ -256,6 +264,7 @@ impl World {
             is_starting: started.is_some_and(|it| self.now < it + age),
             is_off: false,
         });
+        self.nodes[at].documents.lock().is_peer_called = true;
         for &other in awake.iter().filter(|it| **it > at && started.is_some()) {
             let knows = |a: usize, b: usize| {
                 (self.nodes[a].peer.mesh()).is_neighbor(self.nodes[b].identity.address())
@@ -295,6 +304,7 @@ impl World {
                 false => Err(Trouble::unreachable()),
             };
             documents.on_job(0, now.mono, answer);
+            documents.is_peer_called = true;
         }
         if let Some(Job::Post(body, _)) = documents.poll_job(0, now) {
             node.post = Some((body, now.mono + STEP * self.rng.random_range(1..SLOW)));
