@@ -1,6 +1,7 @@
 // Browser peers in Firefox: with each other, with Chromium and with native peers.
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
+import { cut, linked } from './extra.mjs'
 import { startFirefox } from './firefox.mjs'
 import { Lab, hex20, pagePeer, standIn, startPeer, withoutDemo } from './harness.mjs'
 import { files, notes, pair, pointers } from './together.mjs'
@@ -60,6 +61,11 @@ test('two Firefox tabs talk, and one notices that the other is closed', { skip, 
 test('Firefox and Chromium talk', { skip, timeout: 180_000 }, async () => {
   const topic = hex20()
   await talk(await tab(topic), await lab.browserPeer(topic))
+})
+
+test('files take extra connections between Firefox and Chromium, and are whole when those are cut', { skip, timeout: 300_000 }, async () => {
+  const topic = hex20()
+  await cut(await linked(await tab(topic), await lab.browserPeer(topic)))
 })
 
 test('Firefox and a native peer talk', { skip, timeout: 180_000 }, async () => {

@@ -12,8 +12,8 @@
 //! that keep it hold to them.
 
 use easypeers_proto::wire::frame::{
-    Addition, Beacons, Capabilities, ChunkRequest, Digest, Flip, Frame, Graft, IHave, Index, Keys,
-    Latest, LinkRequest, Missed, Mute, Neighbor, Ping, Prune, Pull, Roster, Route, Shuffle,
+    Addition, Beacons, Capabilities, ChunkRequest, Digest, Extra, Flip, Frame, Graft, IHave, Index,
+    Keys, Latest, LinkRequest, Missed, Mute, Neighbor, Ping, Prune, Pull, Roster, Route, Shuffle,
     ShuffleReply, Signal, Split, Summary, Tree, Who,
 };
 
@@ -116,10 +116,11 @@ pub const PRICES: [Price; 18] = [
     price(ChunkRequest::KIND, "CHUNK_REQUEST", 1.0, false, "none while it fetches a message: each piece goes out at most twice"),
 ];
 
-/// The same for [`Addition`]s. None of them spreads. DIRECT and RECEIPT cause no more than their bytes.
+/// The same for [`Addition`]s. None of them spreads. DIRECT, RECEIPT and PROGRESS cause no more than their bytes.
 #[rustfmt::skip]
 pub const ADDITION_PRICES: &[Price] = &[
     price(Capabilities::KIND, "CAPABILITIES", 1.0, false, "we note what the neighbour can do"),
+    price(Extra::KIND, "EXTRA", 25.0, false, "we may make extra connections, within their own limits"),
     price(Roster::KIND, "ROSTER", 1.0, false, "we may send INDEX"),
     price(Index::KIND, "INDEX", 100.0, false, "we send up to 768 KiB of records"),
     price(Mute::KIND, "MUTE", 1.0, false, "we announce an author's messages in place of sending them"),

@@ -16,6 +16,7 @@
 //! - After an error, every call returns the same error.
 
 pub mod lanes;
+pub mod stripes;
 
 use std::borrow::Cow;
 

@@ -1,5 +1,5 @@
 //! A link's byte stream, cut into pieces in two ways, gives the same events; what it owns is bounded. The same holds
-//! for the streams of QUIC.
+//! for the streams of QUIC, and for stripes in any order.
 //!
 //! Input: one byte of piece size, then the stream.
 
@@ -8,6 +8,7 @@
 use libfuzzer_sys::fuzz_target;
 use easypeers_proto::wire::extension::ExtensionHandshake;
 use easypeers_proto::wire::stream::lanes::{self, Counts, CountsReader, LaneReader};
+use easypeers_proto::wire::stream::stripes::Joiner;
 use easypeers_proto::wire::stream::{Decoder, Event};
 
 /// Events as text, up to the end or the error.
@@ -44,11 +45,26 @@ fn read_lane(bytes: &[u8], piece: usize) -> (Vec<Vec<u8>>, bool, Counts) {
     (frames, is_valid, counts.latest())
 }
 
+/// The frames of a lane with these messages, in stripes that arrive last first. `None` if it is not valid.
+fn read_stripes(bytes: &[u8], piece: usize) -> Option<Vec<Vec<u8>>> {
+    let mut joiner = Joiner::default();
+    for (number, bytes) in bytes.chunks(piece).enumerate().rev() {
+        joiner.push([&(number as u64).to_be_bytes(), &[0; 8], bytes].concat()).ok()?;
+    }
+    joiner.read(0, usize::MAX).ok()
+}
+
 fuzz_target!(|bytes: &[u8]| {
     if let Some((piece, stream)) = bytes.split_first() {
         let piece = usize::from(*piece).max(1);
         let whole = stream.len().max(1);
         assert_eq!(read_lane(stream, piece), read_lane(stream, whole));
+        if stream.len() <= 16 << 10 {
+            let (frames, is_valid, _) = read_lane(stream, whole);
+            assert_eq!(read_stripes(stream, piece), is_valid.then_some(frames));
+        }
+        let mut joiner = Joiner::default();
+        let _ = stream.chunks(piece).try_for_each(|stripe| joiner.push(stripe.to_vec()).and(joiner.read(1, 1).map(drop)));
         for decoder in [Decoder::new, Decoder::with_v1] {
             assert_eq!(read(decoder(), stream, piece), read(decoder(), stream, whole));
         }

@@ -1,7 +1,7 @@
 //! How many bytes may be in flight to a neighbour.
 //!
 //! A page may handle messages more slowly than its browser receives them, and what waits there holds up everything else on
-//! the link. So the window follows the time to an acknowledgement, as in TCP Vegas. A link over QUIC needs none of this.
+//! the link. So the window follows the time to an acknowledgement, as in TCP Vegas. A side channel has its own window.
 
 use super::{Outlet, PART};
 

@@ -149,6 +149,8 @@ impl Mesh {
         match frame {
             _ if verdict != Verdict::Paid => add(&mut self.rejected, 1),
             Addition::Capabilities(theirs) => self.neighbors.note_capabilities(link, theirs),
+            // The link has acted on it.
+            Addition::Extra(_) => {}
             Addition::Mute(_) | Addition::Tree(_) | Addition::Summary(_)
                 if self.neighbors.is_up(link) =>
             {

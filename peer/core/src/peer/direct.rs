@@ -141,7 +141,8 @@ impl Peer {
             let neighbor = mesh.direct_neighbor(peer);
             // Sealed messages do not show their stream.
             let source = own_source(me, if neighbor.is_some() { stream } else { 0 });
-            Some(Outlet::new(neighbor, around.queued(link, source)).paced(around.is_paced(link)))
+            let outlet = Outlet::new(neighbor, around.queued(link, source));
+            Some(outlet.paced(around.is_paced(link, source)))
         };
         self.directs.advance(self.now, around.unread(), outlet);
         let Some(first) = self.directs.poll_output() else {

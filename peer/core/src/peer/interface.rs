@@ -46,8 +46,8 @@ pub trait Surroundings {
         0
     }
 
-    /// Whether a link paces direct messages itself.
-    fn is_paced(&self, _link: LinkId) -> bool {
+    /// Whether a link paces the direct messages of this source itself.
+    fn is_paced(&self, _link: LinkId, _source: [u8; 20]) -> bool {
         false
     }
 

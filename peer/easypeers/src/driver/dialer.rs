@@ -16,6 +16,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::action::Action;
 use super::keyed::{DialError, KeyedAnswer, KeyedLink, KeyedOffer};
+use crate::link::framed::Extras;
 use crate::link::{LinkError, Transport};
 use crate::model::{IceServer, IceServers, Options, Token, TrackerUrl};
 use crate::rt;
@@ -88,6 +89,7 @@ pub(super) struct Dialer {
     has_connected: bool,
     /// WebRTC connections made so far.
     connections: u64,
+    extras: Arc<Extras>,
 }
 
 impl Dialer {
@@ -98,6 +100,7 @@ impl Dialer {
         jobs: mpsc::Sender<Job>,
     ) -> Self {
         Self {
+            extras: Extras::new(Arc::clone(&transport)),
             transport,
             credentials,
             jobs,
@@ -209,8 +212,13 @@ impl Dialer {
     }
 
     /// WebRTC connections made so far.
-    pub(super) const fn connections(&self) -> u64 {
-        self.connections
+    pub(super) fn connections(&self) -> u64 {
+        self.connections + self.extras.made()
+    }
+
+    /// What links make their extra connections with.
+    pub(super) fn extras(&self) -> Arc<Extras> {
+        Arc::clone(&self.extras)
     }
 
     /// Drops all offers; that closes them.

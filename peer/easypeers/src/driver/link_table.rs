@@ -19,8 +19,8 @@ use super::frames::{self, Read};
 use super::keyed::KeyedLink;
 use super::signatures::Signatures;
 use crate::link::framed::{
-    DatagramQueue, DatagramSender, Ends, FromLink, LinkTask, Outbox, SIDE_CAPABILITIES, Source,
-    Traffic,
+    DatagramQueue, DatagramSender, Ends, Extras, FromLink, LinkTask, Outbox, Source, Traffic,
+    side_capabilities,
 };
 use crate::model::{Limits, Options};
 use crate::rt;
@@ -59,7 +59,7 @@ pub(super) struct LinkTable {
     events: mpsc::Sender<(LinkId, FromLink)>,
     room: Arc<Notify>,
     signatures: Signatures,
-    uses_side_channel: bool,
+    uses_quic: bool,
 }
 
 impl LinkTable {
@@ -78,7 +78,7 @@ impl LinkTable {
             events,
             room: Arc::default(),
             signatures: Signatures::default(),
-            uses_side_channel: options.quic,
+            uses_quic: options.quic,
         }
     }
 
@@ -93,7 +93,13 @@ impl LinkTable {
     }
 
     /// Starts the task of a new link, which runs the handshakes first.
-    pub(super) fn open(&mut self, attempt: AttemptId, peer: PeerId, link: KeyedLink) {
+    pub(super) fn open(
+        &mut self,
+        attempt: AttemptId,
+        peer: PeerId,
+        link: KeyedLink,
+        extras: Arc<Extras>,
+    ) {
         let (id, outbox) = self.insert(attempt, peer);
         let task = LinkTask {
             ends: Ends {
@@ -104,7 +110,9 @@ impl LinkTable {
             },
             credentials: Arc::clone(&self.credentials),
             limits: self.limits,
-            uses_side_channel: self.uses_side_channel,
+            extras,
+            #[cfg(quic)]
+            uses_quic: self.uses_quic,
         };
         let (sender, datagrams) = DatagramQueue::new();
         (self.links.entry(id)).and_modify(|entry| entry.datagrams = Some(sender));
@@ -399,9 +407,9 @@ impl LinkTable {
 
     /// Adds what the links can do to the capabilities that the mesh names.
     pub(super) fn with_capabilities(&self, frame: Addition) -> Addition {
-        match (frame, SIDE_CAPABILITIES.filter(|_| self.uses_side_channel)) {
-            (Addition::Capabilities(ours), Some(more)) => (ours | more).into(),
-            (frame, _) => frame,
+        match frame {
+            Addition::Capabilities(ours) => (ours | side_capabilities(self.uses_quic)).into(),
+            frame => frame,
         }
     }
 }

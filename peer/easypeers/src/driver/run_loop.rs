@@ -124,8 +124,8 @@ impl Surroundings for Io {
         (self.links.outbox(link)).map_or(0, |it| it.direct_bytes(source))
     }
 
-    fn is_paced(&self, link: LinkId) -> bool {
-        self.links.outbox(link).is_some_and(Outbox::is_paced)
+    fn is_paced(&self, link: LinkId, source: [u8; 20]) -> bool {
+        (self.links.outbox(link)).is_some_and(|it| it.is_paced(source))
     }
 
     fn is_held(&self, link: LinkId) -> bool {
@@ -435,7 +435,10 @@ impl Membership {
                 attempt,
                 peer,
                 link,
-            } => self.io.links.open(attempt, peer, *link),
+            } => self
+                .io
+                .links
+                .open(attempt, peer, *link, self.dialer.extras()),
             Action::Announce { tracker, offers } => self.trackers.announce(tracker, offers),
             Action::Answer {
                 tracker,

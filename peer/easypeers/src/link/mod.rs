@@ -45,13 +45,6 @@ pub use crate::model::{ParsePortsError, UdpPorts};
 /// Longest message sent. Every implementation takes 16 KiB (RFC 8831, section 6.6).
 const MAX_PIECE: usize = 16 * 1024;
 
-/// Bytes that a page leaves its browser to send, above which it waits, and below which it goes on. The browser
-/// finds out itself what the path carries.
-#[cfg(target_family = "wasm")]
-const HIGH_WATER: usize = 256 * 1024;
-#[cfg(target_family = "wasm")]
-const LOW_WATER: usize = 64 * 1024;
-
 /// A link on which nothing is acknowledged for this long is given up. After an outage of 10 s, SCTP tries again
 /// 15 s after the last acknowledgement (RFC 9260, section 6.3.3).
 pub(crate) const STALL: Duration = Duration::from_secs(20);

@@ -9,6 +9,7 @@ use super::{
     Direct, FrameError, FrameFields, HEADER_LEN, Index, Latest, Members, Missed, Mute, Present,
     Receipt, Roster, Summary, Tree, U64_LEN, write_numbers,
 };
+use crate::wire::frame::extra::{Extra, Progress};
 use crate::wire::varint::Reader;
 
 macro_rules! additions {
@@ -93,6 +94,10 @@ additions! {
     Direct,
     /// 0x36: acknowledges DIRECT frames.
     Receipt,
+    /// 0x38: makes or ends extra connections for large data.
+    Extra,
+    /// 0x39: confirms what those have carried.
+    Progress,
     /// 0x60: records of members, and reports of lost ones.
     Members,
     /// 0x61: the digest of the sender's member list.
@@ -126,6 +131,9 @@ impl Capabilities {
 
     /// Takes QUIC connections on the path of the link, with [lanes](crate::wire::stream::lanes).
     pub const QUIC: Self = Self(8);
+
+    /// Takes [`Extra`] and [`Progress`] on a link with a page, and [stripes](crate::wire::stream::stripes).
+    pub const EXTRA: Self = Self(64);
 
     /// Takes [`Tree`] and [`Summary`].
     pub const TREE: Self = Self(16);
@@ -169,7 +177,7 @@ impl FrameFields for Capabilities {
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::Frame;
+    use super::super::{ExtraStep, Frame};
     use super::*;
     use crate::InfoHash;
     use crate::crypto::Identity;
@@ -212,6 +220,17 @@ mod tests {
                 "receipt_of_stream",
                 Receipt::new(1, 1, true).of_stream(300).into(),
             ),
+            ("extra_want", Extra::new(ExtraStep::Want, 0, 3, "").into()),
+            (
+                "extra_offer",
+                Extra::new(ExtraStep::Offer, 300, 1, "v=0").into(),
+            ),
+            (
+                "extra_refusal",
+                Extra::new(ExtraStep::Answer, 300, 1, "").into(),
+            ),
+            ("extra_end", Extra::new(ExtraStep::End, 1, 0, "").into()),
+            ("progress", Progress::new(1, 300, 7, 0).into()),
             ("members", members.into()),
             ("roster", Roster { count: 3, hash: 1 }.into()),
             (

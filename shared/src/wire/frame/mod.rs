@@ -18,6 +18,7 @@
 mod addition;
 mod broadcast;
 mod direct;
+mod extra;
 mod latest;
 mod link;
 mod members;
@@ -32,6 +33,7 @@ pub use broadcast::{
     Chunk, ChunkRequest, Digest, Gossip, Graft, IHave, Missed, Mute, Prune, Pull, Pushed,
 };
 pub use direct::{Direct, Receipt};
+pub use extra::{Extra, ExtraStep, Progress};
 pub use latest::Latest;
 pub use link::{Auth, Goodbye, GoodbyeReason, Neighbor, Ping, Pong};
 pub use members::{Index, MAX_MEMBERS, MAX_RECORDS, Members, Present, Roster};

@@ -38,6 +38,9 @@ pub enum LaneError {
     /// A message that belongs on the data channel.
     #[error("message that no lane carries")]
     OutOfPlace,
+    /// A [stripe](super::stripes) that is malformed, came before, or is beyond the window.
+    #[error("stripe that no sender makes")]
+    Stripe,
 }
 
 /// Whether lanes carry this frame.
@@ -81,6 +84,14 @@ pub struct LaneReader {
 }
 
 impl LaneReader {
+    /// For a lane that begins with its first message.
+    pub(super) fn without_head() -> Self {
+        Self {
+            head: head(0).to_vec(),
+            decoder: Decoder::new(),
+        }
+    }
+
     /// How many bytes may be read next, when the data channel has brought this many frames.
     #[must_use]
     pub fn wanted(&self, arrived: u64) -> usize {

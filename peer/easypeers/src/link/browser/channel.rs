@@ -3,6 +3,7 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
+use std::time::Duration;
 
 use easypeers_core::time::Mono;
 use easypeers_proto::crypto::admission::Role;
@@ -12,8 +13,16 @@ use web_sys::RtcDataChannel;
 use super::connection::{Connection, ConnectionState};
 use super::{LinkError, LinkEvent, Terms};
 use crate::link::state::State;
-use crate::link::{HIGH_WATER, LOW_WATER, MAX_PIECE, STALL};
+use crate::link::{MAX_PIECE, STALL};
 use crate::rt::{self, Clock};
+
+/// Bounds of the bytes that a page leaves its browser to send. The browser finds out itself what the path carries. What it has
+/// cannot be overtaken or take another connection, so on a slow path it gets little.
+const LEAST_BUFFER: usize = 32 << 10;
+const MOST_BUFFER: usize = 256 << 10;
+
+/// The buffer grows if half of it is sent within this time, and shrinks if that takes four times as long.
+const QUICK: Duration = Duration::from_millis(20);
 
 /// Shared by both halves. Dropping the last one closes the connection.
 #[derive(Debug)]
@@ -61,6 +70,7 @@ impl Link {
             piece: self.terms.remote_max_message.clamp(1, MAX_PIECE),
             turn: Mutex::new(()),
             clock: Clock::start(),
+            buffer: Cell::new(LEAST_BUFFER),
             handed_over: Cell::new(0),
             progress: Cell::default(),
         };
@@ -82,6 +92,8 @@ pub struct LinkSender {
     /// Held while the pieces of one slice are sent, so the pieces of two slices do not mix.
     turn: Mutex<()>,
     clock: Clock,
+    /// Bytes that the browser may have to send before we wait.
+    buffer: Cell<usize>,
     /// Bytes handed to the browser so far.
     handed_over: Cell<u64>,
     progress: Cell<Progress>,
@@ -106,8 +118,8 @@ impl LinkSender {
     pub async fn send(&self, bytes: &[u8]) -> Result<usize, LinkError> {
         let _turn = self.turn.lock().await;
         for piece in bytes.chunks(self.piece) {
-            if self.outstanding()? >= HIGH_WATER {
-                self.wait_for(LOW_WATER).await?;
+            if self.outstanding()? >= self.buffer.get() {
+                self.wait_for_room().await?;
             }
             let sent = self.open.channel.send_with_u8_array(piece);
             sent.map_err(|_| LinkError::Closed)?;
@@ -144,6 +156,21 @@ impl LinkSender {
             return Err(LinkError::Timeout);
         }
         Ok(outstanding)
+    }
+
+    /// Waits until half of the buffer is sent, and fits the buffer to the time that this took.
+    async fn wait_for_room(&self) -> Result<(), LinkError> {
+        let (start, mut buffer) = (self.clock.now(), self.buffer.get());
+        self.wait_for(buffer / 2).await?;
+        let took = self.clock.now().saturating_sub(start);
+        // A busy page hears of it late, and then finds the buffer empty.
+        if took < QUICK || self.outstanding()? == 0 {
+            buffer *= 2;
+        } else if took > 4 * QUICK {
+            buffer /= 2;
+        }
+        self.buffer.set(buffer.clamp(LEAST_BUFFER, MOST_BUFFER));
+        Ok(())
     }
 
     /// Waits until the browser has at most `most` bytes left to send.

@@ -18,7 +18,6 @@ use web_sys::{
     RtcIceGatheringState, RtcPeerConnection, RtcPeerConnectionIceEvent,
 };
 
-use crate::link::LOW_WATER;
 use crate::link::state::{Gathering, State};
 
 /// Bytes that may wait for their reader, twice as many as any of our senders leaves unacknowledged. A page cannot slow the
@@ -280,7 +279,8 @@ fn handler(
 
 fn adopt(shared: &Rc<Shared>, handlers: &RefCell<Handlers>, channel: &RtcDataChannel) {
     channel.set_binary_type(RtcDataChannelType::Arraybuffer);
-    channel.set_buffered_amount_low_threshold(LOW_WATER as u32);
+    // Its event costs a turn of the page, so it comes only once a sender has waited for it.
+    channel.set_buffered_amount_low_threshold(u32::MAX);
     let open = |shared: &Rc<Shared>| shared.change(|facts| facts.open = true);
     channel.set_onopen(Some(&handler(shared, handlers, move |shared, _| {
         open(shared)

@@ -177,6 +177,37 @@ impl Transport {
         })
     }
 
+    /// Most extra connections that are open at once. Through a relay, each has an allocation at every TURN URL.
+    #[expect(clippy::unused_self, reason = "a native one may have few ports")]
+    pub(crate) const fn most_extra(&self) -> usize {
+        24
+    }
+
+    /// Makes an offer for an extra connection of a link. It asks no TURN server unless that link is relayed.
+    pub(crate) async fn offer_extra(&self, is_relayed: bool) -> Result<PendingOffer, LinkError> {
+        Ok(PendingOffer {
+            pending: self.offer_with(self.urls(is_relayed), true).await?,
+            loopback: self.loopback,
+            twins: None,
+        })
+    }
+
+    /// Answers such an offer.
+    pub(crate) async fn answer_extra(
+        &self,
+        offer: &str,
+        is_relayed: bool,
+    ) -> Result<PendingAnswer, LinkError> {
+        self.answer_with(self.urls(is_relayed), offer).await
+    }
+
+    const fn urls(&self, is_relayed: bool) -> Urls {
+        match is_relayed || self.relay_only {
+            true => Urls::All,
+            false => Urls::Stun,
+        }
+    }
+
     async fn offer_with(&self, urls: Urls, names_channel: bool) -> Result<Pending, LinkError> {
         let connection = self.connect(urls)?;
         connection.adopt(&create_channel(connection.peer(), names_channel));
@@ -190,8 +221,12 @@ impl Transport {
     ///
     /// [`LinkError::Sdp`] for an offer that is refused, and as [`Transport::offer`].
     pub async fn answer(&self, offer: &str) -> Result<PendingAnswer, LinkError> {
+        self.answer_with(Urls::All, offer).await
+    }
+
+    async fn answer_with(&self, mut urls: Urls, offer: &str) -> Result<PendingAnswer, LinkError> {
         let mut offer = read(offer, Kind::Offer, self.loopback)?;
-        let (mut urls, mut twin) = (Urls::All, None);
+        let mut twin = None;
         if let Some(twins) = Twins::of(offer.fingerprint).filter(|_| !self.relay_only) {
             if !offer.text.contains(RELAYED) {
                 urls = Urls::Stun;

@@ -5,7 +5,6 @@
 //! broadcasts, small ones, and at last those of our own. Direct messages are not dropped for others: each of
 //! their senders has a share of its own, and an honest one does not exceed it.
 
-#[cfg_attr(not(quic), path = "outbox/undiverted.rs")]
 mod diverted;
 
 use std::cmp::Reverse;
@@ -19,7 +18,6 @@ use easypeers_proto::wire::stream::write_extended;
 
 use easypeers_core::message::{Class, LinkId};
 
-#[cfg(quic)]
 pub(super) use self::diverted::Taken;
 
 /// Most broadcasts that wait, and most control frames.
@@ -73,7 +71,7 @@ struct Bulk {
     frames: VecDeque<Frame>,
     /// Bytes of its direct messages. Broadcasts of the same member do not use up their room.
     direct_bytes: usize,
-    /// How many of the first frames QUIC has put back. They count towards no limit.
+    /// How many of the first frames the side channel has put back. They count towards no limit.
     restored: usize,
 }
 
@@ -120,8 +118,7 @@ pub(crate) struct Outbox {
     changed: Notify,
     closing: Notify,
     room: Arc<Notify>,
-    #[cfg(quic)]
-    for_quic: Notify,
+    for_side: Notify,
 }
 
 impl Outbox {
@@ -181,9 +178,8 @@ impl Outbox {
             return 0;
         }
         let source = queue.source_for(source, &frame);
-        #[cfg(quic)]
-        if queue.concerns_quic(&frame) {
-            self.for_quic.notify_one();
+        if queue.concerns_side(&frame) {
+            self.for_side.notify_one();
         }
         let is_held = holds
             && source.is_none()
@@ -248,9 +244,12 @@ impl Outbox {
                     if std::mem::take(&mut queue.awaited) {
                         self.room.notify_one();
                     }
+                    if queue.has_more_for_side() {
+                        self.for_side.notify_one();
+                    }
                     return Some(batch);
                 }
-                if queue.closed && !queue.waits_for_quic() {
+                if queue.closed && !queue.waits_for_side() {
                     return None;
                 }
             }
@@ -472,7 +471,7 @@ impl Queue {
             self.push_broadcast(Class::OwnBulk, None, frame);
             return self.next();
         }
-        if self.waits_for_quic() {
+        if self.waits_for_side() {
             return None;
         }
         let goodbye = self.goodbye.take()?;
@@ -510,7 +509,7 @@ impl Queue {
         self.raw = VecDeque::new();
         self.control = VecDeque::new();
         self.small = VecDeque::new();
-        if !self.waits_for_quic() {
+        if !self.waits_for_side() {
             self.bulk = VecDeque::new();
         }
     }

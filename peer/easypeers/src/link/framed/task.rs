@@ -9,9 +9,10 @@ use easypeers_proto::wire::stream::write_keep_alive;
 
 use super::datagrams::DatagramQueue;
 use super::ends::{Ends, FromLink};
+use super::extra::Extras;
 use super::outbox::Outbox;
-use super::quic::SideChannel;
-use super::throttle::{SMALL, Throttle, weight};
+use super::side::SideChannel;
+use super::throttle::{SMALL, weight};
 use crate::link::{Link, LinkEvent, LinkReceiver, LinkSender};
 use crate::model::{Limits, LinkError};
 use crate::rt::{self, Clock};
@@ -32,8 +33,10 @@ pub(crate) struct LinkTask {
     pub(crate) ends: Ends,
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) limits: Limits,
-    /// Large data may take a side channel, if both ends have one.
-    pub(crate) uses_side_channel: bool,
+    pub(crate) extras: Arc<Extras>,
+    /// Large data may take QUIC, if both ends have it.
+    #[cfg(quic)]
+    pub(crate) uses_quic: bool,
 }
 
 /// Whether the sender learns what has arrived. A page learns only that its buffer is empty, at the price of an event for each send.
@@ -61,8 +64,7 @@ impl LinkTask {
     /// Runs until the link is closed by either side. [`FromLink::Closed`] is the last report.
     pub(crate) async fn run(self, link: Link, channel: Channel, datagrams: DatagramQueue) {
         let datagrams = datagrams.carry(link.datagrams().await, &self.ends);
-        let throttle = Throttle::new(self.limits);
-        let (link, side) = SideChannel::split_off(link, self.uses_side_channel, throttle);
+        let (link, side) = SideChannel::split_off(link, &self);
         let (sender, receiver) = link.split();
         let mut read = Box::pin(self.read(channel, receiver, side));
         let closed = tokio::select! {
@@ -107,7 +109,7 @@ impl LinkTask {
                 let looked = rt::timeout(LOOKS.0, receiver.is_relayed()).await;
                 if let Some(relayed) = looked.flatten().filter(|is| *is != was_relayed) {
                     was_relayed = relayed;
-                    self.ends.tell(FromLink::Relayed(relayed)).await;
+                    side.tell(FromLink::Relayed(relayed)).await;
                 }
             }
             let event = tokio::select! {
@@ -162,7 +164,7 @@ impl LinkTask {
                         FromLink::V1 { peer, offered }
                     }
                 };
-                side.tell(&self.ends, told).await;
+                side.tell(told).await;
             }
             let wait = side.charge(frames, data.len());
             if !wait.is_zero() {

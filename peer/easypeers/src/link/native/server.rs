@@ -113,6 +113,12 @@ impl Usable {
         usable
     }
 
+    pub(super) fn drop_relays(&mut self) {
+        let is_relay = |server: &RTCIceServer| server.urls.iter().any(|it| has_scheme(it, "turn:"));
+        self.udp.retain(|server| !is_relay(server));
+        self.streams.clear();
+    }
+
     pub(super) fn has_udp_relay(&self) -> bool {
         let mut urls = self.udp.iter().flat_map(|server| &server.urls);
         urls.any(|url| has_scheme(url, "turn:"))

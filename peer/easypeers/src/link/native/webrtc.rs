@@ -44,10 +44,15 @@ use easypeers_proto::wire::sdp::{
 /// Ports of a range that are tried for one link. The first one is seldom lost to a race.
 const PORT_TRIES: u32 = 4;
 
+/// Most extra connections that are open at once. Each has a socket for every address.
+const MOST_EXTRA: usize = 96;
+
 /// Makes links. Cheap to clone; all clones share one DTLS certificate.
 #[derive(Clone)]
 pub struct Transport {
     inner: Arc<Inner>,
+    /// Whether connections ask TURN servers.
+    uses_relays: bool,
 }
 
 struct Inner {
@@ -214,6 +219,7 @@ impl Transport {
                 local: Mutex::new(local),
                 shared: Mutex::new(shared),
             }),
+            uses_relays: true,
         };
         transport.set_ice_servers(transport.inner.options.ice_servers.clone());
         Ok(transport)
@@ -266,6 +272,36 @@ impl Transport {
         PendingAnswer::make(self, connection, signals, &offer).await
     }
 
+    /// Most extra connections that are open at once. Links keep most of a range of ports.
+    pub(crate) fn most_extra(&self) -> usize {
+        match &self.inner.options.udp_ports {
+            UdpPorts::Range(range) => MOST_EXTRA.min(range.len() / 4),
+            UdpPorts::Any | UdpPorts::One(_) => MOST_EXTRA,
+        }
+    }
+
+    /// Makes an offer for an extra connection of a link. It asks no TURN server unless that link is relayed.
+    pub(crate) async fn offer_extra(&self, is_relayed: bool) -> Result<PendingOffer, LinkError> {
+        let transport = self.for_extra(is_relayed);
+        transport.offer_with(Some(named_channel())).await
+    }
+
+    /// Answers such an offer.
+    pub(crate) async fn answer_extra(
+        &self,
+        offer: &str,
+        is_relayed: bool,
+    ) -> Result<PendingAnswer, LinkError> {
+        self.for_extra(is_relayed).answer(offer).await
+    }
+
+    fn for_extra(&self, is_relayed: bool) -> Self {
+        Self {
+            inner: Arc::clone(&self.inner),
+            uses_relays: is_relayed || self.inner.options.relay_only,
+        }
+    }
+
     /// Reads the description of another peer. Candidates on its loopback addresses would lead us to our own
     /// host, and make us ask TURN servers for permissions that they do not give.
     pub(super) fn read(&self, sdp: &str, kind: Kind) -> Result<Description, SdpError> {
@@ -312,7 +348,10 @@ impl Transport {
         let inner = Arc::clone(&self.inner);
         let (addresses, shared) = rt::blocking(move || inner.addresses()).await?;
         let mut settings = self.settings();
-        let usable = self.inner.ice_servers().clone();
+        let mut usable = self.inner.ice_servers().clone();
+        if !self.uses_relays {
+            usable.drop_relays();
+        }
         let streams = Streams::new(&usable, &self.inner.experience);
         let mut servers = usable.udp;
         servers.extend(streams.iter().flat_map(|streams| streams.stand_ins()));

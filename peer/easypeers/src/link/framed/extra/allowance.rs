@@ -1,0 +1,157 @@
+//! How many extra connections a peer makes. A page can make only some 500 connections in its life, and its links need most of them.
+//! A native peer pays with sockets, and through a relay both pay with allocations.
+//!
+//! Invariant: a link without any gets one before others get more, and no neighbour can use up all of them.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use easypeers_core::rate::{Rate, TokenBucket};
+use easypeers_core::time::Mono;
+
+use super::pace::MOST;
+use crate::link::Transport;
+use crate::rt::Clock;
+
+/// New connections of one link: two full rounds at once, and then one in two minutes.
+const PER_LINK: Rate = Rate::new(1.0 / 120.0, 2.0 * MOST as f32);
+
+/// New connections of all links. For a page that is fewer than its links need under churn.
+const IN_ALL: Rate = match cfg!(target_family = "wasm") {
+    true => Rate::new(1.0 / 100.0, 64.0),
+    false => Rate::new(2.0, 256.0),
+};
+
+/// The part of [`IN_ALL`] and of the open ones that only links without a connection get.
+const RESERVED: f32 = 1.0 / 3.0;
+
+#[derive(Debug)]
+struct Allowance {
+    new: TokenBucket,
+    open: usize,
+    most_open: usize,
+    made: u64,
+}
+
+impl Allowance {
+    const fn new(most_open: usize) -> Self {
+        Self {
+            new: TokenBucket::full(Mono::ZERO, IN_ALL),
+            open: 0,
+            most_open,
+            made: 0,
+        }
+    }
+
+    /// Counts another connection of a link that `has` some, if it may have one.
+    fn take(&mut self, now: Mono, link: &mut TokenBucket, has: usize) -> bool {
+        let reserved = if has == 0 { 0.0 } else { RESERVED };
+        let may = has < MOST
+            && link.level(now, PER_LINK) >= 1.0
+            && self.new.level(now, IN_ALL) >= 1.0 + reserved * IN_ALL.burst
+            && self.open + ((reserved * self.most_open as f32) as usize) < self.most_open;
+        if may {
+            link.charge(now, PER_LINK, 1.0);
+            self.new.charge(now, IN_ALL, 1.0);
+            (self.open, self.made) = (self.open + 1, self.made + 1);
+        }
+        may
+    }
+}
+
+/// What all links of a peer make their extra connections with.
+#[derive(Debug)]
+pub(crate) struct Extras {
+    transport: Arc<Transport>,
+    clock: Clock,
+    allowance: Mutex<Allowance>,
+}
+
+impl Extras {
+    #[cfg_attr(
+        target_family = "wasm",
+        expect(clippy::arc_with_non_send_sync, reason = "a page has one thread")
+    )]
+    pub(crate) fn new(transport: Arc<Transport>) -> Arc<Self> {
+        Arc::new(Self {
+            allowance: Mutex::new(Allowance::new(transport.most_extra())),
+            clock: Clock::start(),
+            transport,
+        })
+    }
+
+    /// Extra connections made so far.
+    pub(crate) fn made(&self) -> u64 {
+        self.lock().made
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Allowance> {
+        (self.allowance.lock()).unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// What one link has of the allowance.
+pub(super) struct Share {
+    extras: Arc<Extras>,
+    new: TokenBucket,
+    count: usize,
+}
+
+impl Share {
+    pub(super) const fn new(extras: Arc<Extras>) -> Self {
+        Self {
+            extras,
+            new: TokenBucket::full(Mono::ZERO, PER_LINK),
+            count: 0,
+        }
+    }
+
+    /// Connections that are open or being made.
+    pub(super) const fn count(&self) -> usize {
+        self.count
+    }
+
+    /// What to make another connection with, if that is allowed.
+    pub(super) fn take(&mut self) -> Option<Arc<Transport>> {
+        let now = self.extras.clock.now();
+        let may = self.extras.lock().take(now, &mut self.new, self.count);
+        self.count += usize::from(may);
+        may.then(|| Arc::clone(&self.extras.transport))
+    }
+
+    /// This many of them are closed.
+    pub(super) fn give_back(&mut self, count: usize) {
+        self.count -= count;
+        self.extras.lock().open -= count;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many connections a link without any gets.
+    fn round(allowance: &mut Allowance, now: Mono, link: &mut TokenBucket) -> usize {
+        let taken = (0..).take_while(|has| allowance.take(now, link, *has));
+        taken.count()
+    }
+
+    #[test]
+    fn busy_links_leave_a_connection_for_each_of_some_others() {
+        let mut allowance = Allowance::new(24);
+        let rounds = [(); 11].map(|()| {
+            let mut link = TokenBucket::full(Mono::ZERO, PER_LINK);
+            round(&mut allowance, Mono::ZERO, &mut link)
+        });
+        assert_eq!(rounds, [8, 8, 1, 1, 1, 1, 1, 1, 1, 1, 0]);
+    }
+
+    #[test]
+    fn a_neighbour_that_asks_without_end_gets_fewer_than_fifty_in_an_hour() {
+        let mut allowance = Allowance::new(24);
+        let mut link = TokenBucket::full(Mono::ZERO, PER_LINK);
+        for second in 0..3600 {
+            allowance.open -= round(&mut allowance, Mono::from_secs(second), &mut link);
+        }
+        assert!((40..50).contains(&allowance.made), "{}", allowance.made);
+    }
+}

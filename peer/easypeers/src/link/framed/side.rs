@@ -1,0 +1,358 @@
+//! The side channel of one link, which carries large data: QUIC between native peers, and extra connections where one end is a page.
+//! This is what both have in common: when they start, which frame takes which lane, and what happens when they end.
+//!
+//! Invariants:
+//! - A frame is kept until the neighbour confirms it. When a side channel ends, what is left goes on the data channel.
+//! - The frames of one source first arrive in the order in which they were queued. Lanes are not read before what the data channel
+//!   has of it, and a small frame does not overtake a large one.
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use easypeers_proto::crypto::admission::Role;
+use easypeers_proto::wire::description::PeerKind;
+use easypeers_proto::wire::frame::{Addition, Capabilities, Extra, Progress};
+use easypeers_proto::wire::stream::lanes::{Counts, Lane};
+use futures_util::future::{Fuse, FusedFuture, FutureExt};
+use tokio::sync::{mpsc, watch};
+
+use super::ends::{Ends, FromLink};
+use super::extra::{self, Extras};
+use super::outbox::{Outbox, Taken};
+use super::task::LinkTask;
+use super::throttle::{SMALL, Throttle, weight};
+use crate::link::{Link, STALL};
+use crate::rt::{self, Clock, MaybeSend};
+
+/// The pause after a side channel has failed. After each failure in a row, this side waits twice as long before it starts another.
+pub(super) const PAUSE: Duration = Duration::from_secs(1);
+const LONGEST_PAUSE: Duration = Duration::from_secs(300);
+
+/// One that has lasted this long begins a new row of failures.
+const LASTING: Duration = Duration::from_secs(30);
+
+/// Bytes of each lane that are handed to the loop at once.
+const BATCH: usize = 256 << 10;
+
+/// The least that a kept frame counts.
+const LEAST: usize = 256;
+
+/// Frames about extra connections that wait for their task. Beyond that the data channel is not read.
+const SIGNALS: usize = 32;
+
+/// The side channels that our links take.
+pub(crate) fn capabilities(uses_quic: bool) -> Capabilities {
+    match cfg!(quic) && uses_quic {
+        true => Capabilities::EXTRA | Capabilities::QUIC,
+        false => Capabilities::EXTRA,
+    }
+}
+
+/// The pause after a side channel that failed after this time.
+pub(super) fn next_pause(pause: Duration, lasted: Duration) -> Duration {
+    match lasted > LASTING {
+        true => PAUSE,
+        false => (2 * pause).clamp(PAUSE, LONGEST_PAUSE),
+    }
+}
+
+/// A side channel that is up.
+pub(super) trait Lanes {
+    type Error;
+
+    /// The error for frames that are not confirmed in time.
+    const STALLED: Self::Error;
+
+    /// It ends when it has carried nothing for this long.
+    const REST: Duration;
+
+    /// Without a quick lane, small frames stay on the data channel.
+    const HAS_QUICK_LANE: bool;
+
+    /// Comes first. What the lanes get follows this many frames on the data channel.
+    fn begin(&mut self, _after: u64) {}
+
+    /// Whether the lane takes another frame, while this many bytes of it are not confirmed.
+    fn has_room(&mut self, lane: Lane, kept: usize) -> Result<bool, Self::Error>;
+
+    /// Queues a frame in a lane that has room.
+    fn send(&mut self, lane: Lane, frame: &[u8]);
+
+    /// How many of our frames the other side has confirmed.
+    fn taken(&mut self) -> Result<Counts, Self::Error>;
+
+    /// Those that were new among them had this many bytes.
+    fn on_confirmed(&mut self, ends: &Ends, bytes: usize);
+
+    /// Frames that have arrived, about `most` bytes of each lane. `after` is how many the data channel has brought.
+    fn receive(&mut self, after: u64, most: usize) -> Result<Vec<Vec<u8>>, Self::Error>;
+
+    /// Confirms all frames that were received.
+    fn confirm(&mut self);
+
+    /// Sends what may be sent, then waits until something happens. Loses nothing when dropped before it is ready.
+    async fn turn(&mut self) -> Result<(), Self::Error>;
+}
+
+/// What the reader of the data channel has of the side channel. Dropping it ends the side channel.
+pub(super) struct SideChannel {
+    side: Side,
+    /// Frames that the data channel has brought.
+    arrived: watch::Sender<u64>,
+    role: Role,
+    has_page: bool,
+    /// `None` once the neighbour has named its capabilities.
+    extras: Option<Arc<Extras>>,
+    signals: Option<mpsc::Sender<Addition>>,
+    #[cfg(quic)]
+    quic: Option<Box<crate::link::native::quic::Quic>>,
+    #[cfg(quic)]
+    token: u64,
+}
+
+impl SideChannel {
+    pub(super) fn split_off(link: Link, task: &LinkTask) -> (Link, Self) {
+        #[cfg(quic)]
+        let mut link = link;
+        let (arrived, count) = watch::channel(0);
+        let side = Self {
+            side: Side {
+                ends: task.ends.clone(),
+                is_relayed: Arc::default(),
+                throttle: Arc::new(Mutex::new(Throttle::new(task.limits))),
+                arrived: count,
+            },
+            arrived,
+            role: link.role(),
+            has_page: task.credentials.kind == PeerKind::Browser,
+            extras: Some(Arc::clone(&task.extras)),
+            signals: None,
+            #[cfg(quic)]
+            quic: link.quic.take().filter(|_| task.uses_quic).map(Box::new),
+            #[cfg(quic)]
+            token: 0,
+        };
+        (link, side)
+    }
+
+    /// As [`Throttle::charge`].
+    pub(super) fn charge(&self, frames: f32, bytes: usize) -> Duration {
+        self.side.charge(frames, bytes)
+    }
+
+    /// Tells the loop what the data channel has brought.
+    pub(super) async fn tell(&mut self, event: FromLink) {
+        let (mut is_frame, mut is_for_loop) = (false, true);
+        match &event {
+            #[cfg_attr(not(quic), expect(unused_variables, reason = "for QUIC"))]
+            FromLink::Admitted { token, kind, .. } => {
+                self.has_page |= *kind == PeerKind::Browser;
+                #[cfg(quic)]
+                (self.token = *token);
+            }
+            FromLink::Relayed(is) => self.side.is_relayed.store(*is, Ordering::Relaxed),
+            FromLink::Frame(frame) => (is_frame, is_for_loop) = (true, self.on_frame(frame).await),
+            _ => {}
+        }
+        if is_for_loop {
+            self.side.ends.tell(event).await;
+        }
+        (self.arrived).send_modify(|frames| *frames += u64::from(is_frame));
+    }
+
+    /// Returns whether the loop needs the frame too. It charges the prices, and ends a link for a malformed frame.
+    async fn on_frame(&mut self, frame: &[u8]) -> bool {
+        let [Capabilities::KIND | Extra::KIND | Progress::KIND, ..] = frame else {
+            return true;
+        };
+        match (Addition::decode(frame), &self.signals) {
+            (Ok(Some(Addition::Capabilities(theirs))), _) => self.start(theirs),
+            (Ok(Some(signal)), Some(signals)) => drop(signals.send(signal).await),
+            (Ok(_), _) => {}
+            (Err(_), _) => return true,
+        }
+        frame[0] != Progress::KIND
+    }
+
+    /// Starts the task of the side channel that both ends have. Only an admitted neighbour's frames get here.
+    fn start(&mut self, theirs: Capabilities) {
+        let Some(extras) = self.extras.take() else {
+            return;
+        };
+        let side = self.side.clone();
+        if self.has_page && theirs.contains(Capabilities::EXTRA) {
+            let (sender, signals) = mpsc::channel(SIGNALS);
+            self.signals = Some(sender);
+            return self.spawn(extra::run(side, extras, self.role, signals));
+        }
+        #[cfg(quic)]
+        if let Some(quic) = (self.quic.take()).filter(|_| theirs.contains(Capabilities::QUIC)) {
+            self.spawn(super::quic::run(side, quic.listen(self.token)));
+        }
+    }
+
+    fn spawn(&self, task: impl Future<Output = ()> + MaybeSend + 'static) {
+        let mut arrived = self.arrived.subscribe();
+        rt::spawn(async move {
+            tokio::select! {
+                biased;
+                _ = arrived.wait_for(|_| false).map(drop) => {}
+                () = task => {}
+            }
+        });
+    }
+}
+
+/// The frames of one lane that the neighbour has not confirmed.
+#[derive(Default)]
+struct Kept {
+    frames: VecDeque<Taken>,
+    /// Their bytes, at least [`LEAST`] for each.
+    cost: usize,
+    confirmed: u64,
+}
+
+/// Our frames in one side channel. However that ends, they go back to the outbox.
+struct Sending<'a> {
+    outbox: &'a Outbox,
+    lanes: [Kept; 2],
+}
+
+impl Sending<'_> {
+    fn is_empty(&self) -> bool {
+        self.lanes.iter().all(|lane| lane.frames.is_empty())
+    }
+
+    /// Forgets the frames up to these counts, and returns their bytes.
+    fn confirm(&mut self, counts: Counts) -> usize {
+        let mut bytes = 0;
+        for (lane, count) in self.lanes.iter_mut().zip(counts) {
+            while lane.confirmed < count
+                && let Some(taken) = lane.frames.pop_front()
+            {
+                lane.confirmed += 1;
+                lane.cost -= taken.frame.len().max(LEAST);
+                bytes += taken.frame.len();
+                self.outbox.confirm(&taken);
+            }
+        }
+        bytes
+    }
+
+    /// Moves frames from the outbox into the lanes while those have room, and returns their bytes.
+    fn fill<L: Lanes>(&mut self, lanes: &mut L) -> Result<usize, L::Error> {
+        let mut bytes = 0;
+        loop {
+            let [quick, bulk] = &self.lanes;
+            let room = [
+                L::HAS_QUICK_LANE && lanes.has_room(Lane::Quick, quick.cost)?,
+                lanes.has_room(Lane::Bulk, bulk.cost)?,
+            ];
+            let lane = |source: &[u8; 20], length| {
+                let is_bulk = !L::HAS_QUICK_LANE
+                    || length > SMALL
+                    || bulk.frames.iter().rev().any(|it| it.source == *source);
+                let lane = if is_bulk { Lane::Bulk } else { Lane::Quick };
+                room[lane as usize].then_some(lane)
+            };
+            let Some((lane, taken)) = self.outbox.take_diverted(lane) else {
+                return Ok(bytes);
+            };
+            lanes.send(lane, &taken.frame);
+            bytes += taken.frame.len();
+            let kept = &mut self.lanes[lane as usize];
+            kept.cost += taken.frame.len().max(LEAST);
+            kept.frames.push_back(taken);
+        }
+    }
+}
+
+impl Drop for Sending<'_> {
+    fn drop(&mut self) {
+        // What a source has in the quick lane is older than what it has in the other.
+        let [quick, bulk] = std::mem::take(&mut self.lanes);
+        (self.outbox).restore(quick.frames.into_iter().chain(bulk.frames));
+    }
+}
+
+/// What the task of a side channel has of its link.
+#[derive(Clone)]
+pub(super) struct Side {
+    pub(super) ends: Ends,
+    /// Whether the link goes through a TURN server.
+    pub(super) is_relayed: Arc<AtomicBool>,
+    /// The limits of the neighbour, for the data channel and the side channel together.
+    throttle: Arc<Mutex<Throttle>>,
+    arrived: watch::Receiver<u64>,
+}
+
+impl Side {
+    fn charge(&self, frames: f32, bytes: usize) -> Duration {
+        let mut throttle = self.throttle.lock().unwrap_or_else(PoisonError::into_inner);
+        throttle.charge(frames, bytes)
+    }
+
+    /// Carries frames both ways, until the side channel fails or is not needed any more.
+    pub(super) async fn carry<L: Lanes>(&self, lanes: &mut L) -> Result<(), L::Error> {
+        let mut sending = Sending {
+            outbox: &self.ends.outbox,
+            lanes: Default::default(),
+        };
+        lanes.begin(self.ends.outbox.divert(L::HAS_QUICK_LANE));
+        let mut arrived = self.arrived.clone();
+        let mut handing_over = pin!(Fuse::terminated());
+        let clock = Clock::start();
+        // When our frames last made progress, and when one of the neighbour last arrived.
+        let (mut moved, mut heard) = (Duration::ZERO, Duration::ZERO);
+        let mut look = pin!(rt::sleep(PAUSE));
+        loop {
+            let was_empty = sending.is_empty();
+            let confirmed = sending.confirm(lanes.taken()?);
+            if confirmed > 0 {
+                lanes.on_confirmed(&self.ends, confirmed);
+            }
+            let sent = sending.fill(lanes)?;
+            self.ends.traffic.sent.add(sent);
+            if confirmed > 0 || (was_empty && sent > 0) {
+                moved = clock.now();
+            }
+            if handing_over.is_terminated() {
+                let after = *arrived.borrow_and_update();
+                let frames = lanes.receive(after, BATCH)?;
+                if !frames.is_empty() {
+                    heard = clock.now();
+                    handing_over.set(self.hand_over(frames).fuse());
+                }
+            }
+            tokio::select! {
+                biased;
+                () = &mut handing_over => lanes.confirm(),
+                () = &mut look => match sending.is_empty() {
+                    true if clock.now() > moved.max(heard) + L::REST => return Ok(()),
+                    false if clock.now() > moved + STALL => return Err(L::STALLED),
+                    true => look.set(rt::sleep(5 * PAUSE)),
+                    false => look.set(rt::sleep(PAUSE)),
+                },
+                turn = lanes.turn() => turn?,
+                () = self.ends.outbox.more_for_side() => {}
+                Ok(()) = arrived.changed() => {}
+            }
+        }
+    }
+
+    /// Waits if the loop is busy or the neighbour too fast. Nothing is confirmed meanwhile, so the neighbour waits too.
+    async fn hand_over(&self, frames: Vec<Vec<u8>>) {
+        for frame in frames {
+            let (weight, bytes) = (weight(&frame), frame.len());
+            self.ends.traffic.received.add(bytes);
+            self.ends.tell(FromLink::Frame(frame)).await;
+            let wait = self.charge(weight, bytes);
+            if !wait.is_zero() {
+                rt::sleep(wait).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Frames that make the extra connections of a link, and confirm what those carry. They travel on the link itself.
+//!
+//! The connections of a link end together. A *round* lasts from one such end to the next, and frames of an earlier round mean nothing.
+
+use super::{FrameError, FrameFields, HEADER_LEN, U64_LEN, read_rest, write_numbers};
+use crate::wire::sdp::MAX_SDP;
+use crate::wire::varint::Reader;
+
+/// What an [`Extra`] does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExtraStep {
+    /// The link's answerer asks its offerer for `number` connections in all.
+    Want = 0,
+    /// The link's offerer offers the connection with this `number`.
+    Offer = 1,
+    /// The answer to that offer. An empty description refuses it.
+    Answer = 2,
+    /// All connections of earlier rounds are closed.
+    End = 3,
+}
+
+/// EXTRA: one step in making or ending extra connections.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Extra {
+    /// What it does.
+    pub step: ExtraStep,
+    /// The sender's round.
+    pub round: u64,
+    /// A number whose meaning depends on the step.
+    pub number: u64,
+    /// A session description, or nothing. Decoding does not check it.
+    pub sdp: std::sync::Arc<[u8]>,
+}
+
+impl Extra {
+    /// A step of this round.
+    #[must_use]
+    pub fn new(step: ExtraStep, round: u64, number: u64, sdp: &str) -> Self {
+        Self {
+            step,
+            round,
+            number,
+            sdp: sdp.as_bytes().into(),
+        }
+    }
+}
+
+impl FrameFields for Extra {
+    const KIND: u8 = 0x38;
+    const MAX_LEN: usize = HEADER_LEN + 2 * U64_LEN + MAX_SDP;
+
+    fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
+        Ok(Self {
+            step: match flags & 3 {
+                0 => ExtraStep::Want,
+                1 => ExtraStep::Offer,
+                2 => ExtraStep::Answer,
+                _ => ExtraStep::End,
+            },
+            round: reader.u64()?,
+            number: reader.u64()?,
+            sdp: read_rest(reader, MAX_SDP)?,
+        })
+    }
+
+    fn flags(&self) -> u8 {
+        self.step as u8
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        write_numbers(&[self.round, self.number], out);
+        out.extend_from_slice(&self.sdp);
+    }
+}
+
+/// PROGRESS: confirms frames that came over extra connections, and measures the round trip of the link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Progress {
+    /// The sender's round.
+    pub round: u64,
+    /// How many frames the sender has taken in this round.
+    pub taken: u64,
+    /// A number that the receiver is to send back at once, or 0.
+    pub probe: u64,
+    /// The probe that this answers, or 0.
+    pub echo: u64,
+}
+
+impl Progress {
+    /// Confirms `taken` frames of this round.
+    #[must_use]
+    pub const fn new(round: u64, taken: u64, probe: u64, echo: u64) -> Self {
+        Self {
+            round,
+            taken,
+            probe,
+            echo,
+        }
+    }
+}
+
+impl FrameFields for Progress {
+    const KIND: u8 = 0x39;
+    const MAX_LEN: usize = HEADER_LEN + 4 * U64_LEN;
+
+    fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
+        let (round, taken) = (reader.u64()?, reader.u64()?);
+        Ok(Self::new(round, taken, reader.u64()?, reader.u64()?))
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        write_numbers(&[self.round, self.taken, self.probe, self.echo], out);
+    }
+}
