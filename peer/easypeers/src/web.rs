@@ -55,7 +55,7 @@ impl Peer {
             Outcome::Later(work) | Outcome::Sending(work) => future_to_promise(async move {
                 let mut batch = Batch::default();
                 batch.push(0, work.await?);
-                Ok(parts(batch).into())
+                Ok(parts(batch).await.into())
             })
             .into(),
         })
@@ -90,12 +90,27 @@ fn read(body: &JsValue) -> Option<Data> {
     })
 }
 
-fn parts(batch: Batch) -> Array {
-    let (heads, bodies) = batch.finish();
-    let bodies = bodies
-        .into_iter()
-        .map(|body| Uint8Array::from(body.as_bytes()));
-    Array::of2(&heads.into(), &bodies.collect::<Array>())
+async fn parts(batch: Batch) -> Array {
+    let ((heads, bodies), arrays) = (batch.finish(), Array::new());
+    for body in bodies {
+        arrays.push(&copy(body.as_bytes()).await.into());
+    }
+    Array::of2(&heads.into(), &arrays)
+}
+
+/// Memory that is written for the first time is slow: 16 MiB hold a page up for 40 ms or more. Putting a message together has just
+/// done that twice, so the page gets a turn before each slice.
+async fn copy(bytes: &[u8]) -> Uint8Array {
+    const SLICE: usize = 2 << 20;
+    if bytes.len() <= SLICE {
+        return bytes.into();
+    }
+    let array = Uint8Array::new_with_length(bytes.len() as u32);
+    for (slice, at) in bytes.chunks(SLICE).zip((0..).step_by(SLICE)) {
+        crate::rt::sleep(std::time::Duration::ZERO).await;
+        array.subarray(at, at + slice.len() as u32).copy_from(slice);
+    }
+    array
 }
 
 /// Calls the listener with all events that wait, until the peer ends.
@@ -107,6 +122,6 @@ async fn forward(mut entries: Entries, listener: Function) {
             batch.push(0, entry);
         }
         // The wrapper's listener throws nothing: it reports what the page's listeners throw.
-        let _ = listener.apply(&JsValue::NULL, &parts(batch));
+        let _ = listener.apply(&JsValue::NULL, &parts(batch).await);
     }
 }
