@@ -1,6 +1,7 @@
 // The moments at which the React hooks load, write and send. tests/packages/hooks.test.mjs has hot reload, servers and types.
 /* global app, easypeers */
 import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { openSlowly, serveJsx } from './bundled.mjs'
@@ -141,6 +142,30 @@ test('with keep, it waits for the store, and the hook says when it is saved', { 
     return document.querySelector('main').textContent
   }), 'Cem,true,false')
   await bob.shows('Cem,true,true')
+})
+
+test('an update right after a sleep waits for what was saved meanwhile', { skip, timeout }, async () => {
+  const topic = hex20()
+  const ann = await open('List', { topic, name: 'Ann', keep: true })
+  await ann.shows('Ann,true,true')
+  const { processInfo } = await (await lab.browser.newBrowserCDPSession()).send('SystemInfo.getProcessInfo')
+  const signal = name => processInfo.forEach(({ type, id }) => type === 'renderer' && existsSync(`/proc/${id}`) && process.kill(id, name))
+  signal('SIGSTOP')
+  let update
+  try {
+    const { page } = await lab.nodePeer(topic)
+    await page.evaluate(async () => {
+      const state = easypeers.state('default', { keep: true })
+      await Promise.all([state.loaded, easypeers.joined()])
+      state.set('list', [...state.get('list'), 'Bob'])
+      await easypeers.close()
+    })
+    update = ann.page.evaluate(() => app.set(list => [...list, 'Cem']))
+  } finally {
+    signal('SIGCONT')
+  }
+  await update
+  await ann.shows('Ann+Bob+Cem,true,true')
 })
 
 test('a value that is set before the load takes the place of earlier updates, and later ones build on it', { skip, timeout }, async () => {

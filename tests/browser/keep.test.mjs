@@ -229,6 +229,20 @@ test('a full document is compacted or refused, and saved once there is room', { 
   assert.equal((await stored(topic, options)).length, 80_000)
 })
 
+test('saving goes on when a paste that the full store has refused is deleted', { timeout }, async () => {
+  const server = await own(startStore('--store-max-size', '128KiB', '--store-max-document', '128KiB'))
+  const [topic, options] = [hex20(), { trackers: server.ws }]
+  const [other, author] = [open(hex20(), options), open(topic, options)]
+  type(other, 'a'.repeat(100_000))
+  await saved(other)
+  type(author, 'b'.repeat(100_000))
+  await fails(author, 'store_full')
+  text(author).delete(0, 100_000)
+  type(author, 'short')
+  await saved(author)
+  assert.equal(await stored(topic, options), 'short')
+})
+
 test('a tracker without a store says so, and `keep` names the one that has it, with its token', { timeout }, async () => {
   const key = path.join(folder, 'key')
   await writeFile(key, hex20())

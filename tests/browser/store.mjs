@@ -65,7 +65,7 @@ export async function startProxy (store, before = () => {}) {
       requests.push(request)
       await before(request)
       const answer = await fetch(store.http + incoming.url.slice(1), { method: 'POST', body })
-      response.writeHead(answer.status).end(Buffer.from(await answer.arrayBuffer()))
+      response.writeHead(answer.status, { 'access-control-allow-origin': '*' }).end(Buffer.from(await answer.arrayBuffer()))
       request.status = answer.status
     } catch {
       response.writeHead(502).end()

@@ -143,6 +143,23 @@ test('20 clients with 3 links each agree after a partition, restarts and offline
   assert.deepEqual(clients[0].doc.getArray('words').toArray().sort(ascending), [...kept].sort(ascending))
 })
 
+test('a member that connects again sees idle members before they renew their awareness', { timeout: 2 * LONG }, async () => {
+  const topic = hex20()
+  const providers = ['Ann', 'Bob', 'Cem'].map(user => {
+    const provider = open(topic)
+    provider.awareness.setLocalStateField('user', user)
+    return provider
+  })
+  const [back, ...idle] = providers
+  await until('all see all', () => providers.every(it => users(it) === 'Ann,Bob,Cem' && it.peer.wireCount === 2), LONG)
+  // This timer would raise their clocks every 15 s.
+  for (const { awareness } of idle) clearInterval(awareness._checkInterval)
+  await back.disconnect()
+  assert.equal(users(back), 'Ann')
+  back.connect()
+  await until('it sees them again', () => users(back) === 'Ann,Bob,Cem', LONG)
+})
+
 test('a document of 5 MB reaches a newcomer once, however many neighbours have it', { timeout: 3 * LONG }, async () => {
   const topic = hex20()
   const clients = [open(topic), open(topic), open(topic)]

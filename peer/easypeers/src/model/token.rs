@@ -61,3 +61,17 @@ impl fmt::Debug for Token {
         f.write_str("Token")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_function_that_hangs_fails_after_ten_seconds() {
+        let token = Token::new(|_| std::future::pending::<Result<String, String>>());
+        let (url, start) = ("ws://a".parse().unwrap(), tokio::time::Instant::now());
+        let reason = Token::add(Some(&token), &url).await.unwrap_err();
+        assert!(reason.starts_with(TOKEN_FAILED), "{reason}");
+        assert_eq!(start.elapsed(), PATIENCE);
+    }
+}

@@ -1,5 +1,5 @@
-//! Members of a room write, sleep for seconds or hours, crash, close, change swarm and lose their links, while the tracker restarts, is restored and
-//! fills up. `LIFE_SEEDS=300..4000` chooses the seeds.
+//! Members of a room write, sleep for seconds or hours, crash, close, change swarm and lose their links, while the tracker restarts,
+//! is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds.
 
 mod store;
 mod world;
