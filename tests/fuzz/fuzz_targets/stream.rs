@@ -64,7 +64,7 @@ fuzz_target!(|bytes: &[u8]| {
             assert_eq!(read_stripes(stream, piece), is_valid.then_some(frames));
         }
         let mut joiner = Joiner::default();
-        let _ = stream.chunks(piece).try_for_each(|stripe| joiner.push(stripe.to_vec()).and(joiner.read(1, 1).map(drop)));
+        let _ = stream.chunks(piece).try_for_each(|stripe| joiner.push(stripe.to_vec()).and_then(|()| joiner.read(1, 1).map(drop)));
         for decoder in [Decoder::new, Decoder::with_v1] {
             assert_eq!(read(decoder(), stream, piece), read(decoder(), stream, whole));
         }
