@@ -115,9 +115,13 @@ impl Peer {
                 self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
             }
             members::Output::Join(record) | members::Output::Update(record) => {
+                self.sender.is_deserted = false;
                 self.show(record, around);
             }
             members::Output::Leave(record) => {
+                // Without a link, it was given up and has said nothing.
+                let is_linked = self.mesh.neighbors().next().is_some();
+                self.sender.is_deserted = is_linked && self.members.list().next().is_none();
                 self.hidden.retain(|it| *it != record.address());
                 self.hide(record.address());
             }

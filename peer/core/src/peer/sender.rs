@@ -103,6 +103,9 @@ pub(super) struct Sender {
     linked: Mono,
     /// The copy of a datagram has found no link since. It has no caller, so the next flush says so.
     has_lost_copy: bool,
+    /// Such copies that may be unconfirmed. No flush waits for them once the last other member has said goodbye.
+    copies: Vec<MessageId>,
+    pub(super) is_deserted: bool,
     uses_channels: bool,
     /// When there was a neighbour last that takes channels.
     had_channels: Mono,
@@ -207,7 +210,10 @@ impl Sender {
         let (now, is_linked) = (clocks.mono, has_room(0).is_some());
         let lacks_room = |first: &Queued| first.size() > WHOLE && !mesh.has_room(now, first.size());
         // The first person in a room is no error. Plain broadcasts wait for a link all the same, as they were released.
-        let is_for_nobody = |first: &Queued| is_alone && first.lane != Lane::PLAIN;
+        let is_deserted = self.is_deserted;
+        let is_for_nobody = |first: &Queued| {
+            (is_alone && first.lane != Lane::PLAIN) || (is_deserted && first.callers.is_empty())
+        };
         while self.current.is_none() {
             if let Some(first) = self.queue.front()
                 && has_room(0) == Some(true)
@@ -272,6 +278,11 @@ impl Sender {
                     }
                     let whole = (Kind::Broadcast, data.0, &*data.1);
                     self.publish(clocks, whole, Vec::new(), signer);
+                    if let Some(copy) = self.current.as_ref().filter(|it| it.callers.is_empty()) {
+                        let most = mesh.unconfirmed().count();
+                        self.copies.drain(..self.copies.len().saturating_sub(most));
+                        self.copies.extend(copy.id);
+                    }
                     return true;
                 }
             }
@@ -327,7 +338,8 @@ impl Sender {
         }
         let waiting: HashMap<MessageId, Mono> = mesh.unconfirmed().collect();
         for (mut ids, call) in std::mem::take(&mut self.flushes) {
-            ids.retain(|id| waiting.contains_key(id));
+            let is_needless = |id| self.is_deserted && self.copies.contains(&id);
+            ids.retain(|id| waiting.contains_key(id) && !is_needless(*id));
             let moved = ids.iter().filter_map(|id| waiting.get(id)).max();
             let result = match moved.map(|moved| *moved + PATIENCE) {
                 None => Ok(Answer::Flushed),

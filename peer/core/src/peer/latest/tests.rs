@@ -324,3 +324,18 @@ fn a_flush_fails_if_the_link_is_lost_before_the_copy_and_not_if_the_receiver_has
         assert_eq!(pair.ends[0].answers[1..], [expected]);
     }
 }
+
+#[test]
+fn a_flush_does_not_wait_for_a_copy_whose_receiver_leaves_meanwhile() {
+    let mut pair = Pair::new(|_| false);
+    pair.send(1, false);
+    pair.delays = |_| true;
+    pair.ends[0].peer.flush(clocks(pair.now), Call(2));
+    pair.turn(0);
+    pair.ends[1].frames.clear();
+    pair.ends[1].peer.leave();
+    pair.carry_out(1);
+    pair.delays = |_| false;
+    pair.turn(0);
+    assert_eq!(pair.ends[0].answers[1..], [Ok(Answer::Flushed)]);
+}
