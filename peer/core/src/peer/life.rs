@@ -175,7 +175,7 @@ impl Life {
         let is_apart = !facts.is_linked && facts.listed.max(facts.others.unwrap_or(0)) > 1;
         self.doubt = match self.doubt {
             _ if is_apart => Some(Doubt::Since(now, REUNION)),
-            Some(Doubt::Since(..)) if facts.listed == 0 && !facts.is_linked => None,
+            Some(Doubt::Since(..)) if facts.listed == 0 && facts.others == Some(0) => None,
             Some(Doubt::Since(since, rest)) if facts.heard > Some(since) => {
                 Some(Doubt::Until(now + rest))
             }

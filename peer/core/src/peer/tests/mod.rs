@@ -87,7 +87,7 @@ impl Room {
             world.set(at, "count", &(count + 1).to_string());
         }
         let all = (world.nodes.iter()).filter(|it| it.is_alive && it.swarm == 0);
-        let is_with_most = 2 * node.peer.mesh().neighbors().count() >= all.count().max(3);
+        let is_with_most = 2 * world.links_of(at) >= all.count().max(3);
         if is_with_most && world.now > self.morning && node.is_online && world.is_current(at) {
             let before = self.seen.insert(at, count).unwrap_or(0);
             assert!(
@@ -348,7 +348,7 @@ fn a_crashed_member_that_only_newcomers_know_does_not_stay_the_host() {
     room.world.add(false);
     room.run(2 * SECOND);
     room.close(line[0]);
-    room.run(45 * SECOND);
+    room.run(20 * SECOND);
     assert_eq!(room.hosts(), 1);
 }
 

@@ -183,6 +183,10 @@ impl World {
         documents.is_current("board", self.clocks(at).wall_ms)
     }
 
+    pub(super) fn links_of(&self, at: usize) -> usize {
+        self.links.values().filter(|it| it.contains(&at)).count()
+    }
+
     /// Its links end, and with `is_noticed` both ends learn that at once.
     pub(super) fn cut(&mut self, at: usize, is_noticed: bool) {
         for (link, ends) in self.links.extract_if(.., |_, ends| ends.contains(&at)) {
