@@ -43,7 +43,7 @@ function listen () {
   })
 }
 
-const OPTIONS = ['trackers', 'tracker', 'maxPeers', 'timeout', 'history', 'rate', 'identifier', 'identity', 'address', 'password',
+const OPTIONS = ['trackers', 'tracker', 'maxPeers', 'timeout', 'history', 'rate', 'identifier', 'identity', 'address', 'password', 'key',
   'iceServers', 'relayOnly', 'quic', 'acceptBridged', 'compat', 'name', 'profile', 'allow', 'token']
 const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', 'update', 'leave', 'file', 'host']
 
@@ -134,6 +134,7 @@ function read (options, defaultTracker) {
     identifier: identifier === undefined ? undefined : hex('identifier', identifier),
     address: address === undefined ? undefined : hex('address', address),
     password: password === undefined ? undefined : text('password', password),
+    key: options.key === undefined ? undefined : text('key', options.key),
     iceServers: iceServers ? JSON.parse(JSON.stringify(iceServers)) : undefined,
     ...rateOf(options.rate),
     name: options.name === undefined ? '' : text('name', options.name),
@@ -355,6 +356,8 @@ export function define (Peer, defaultTracker) {
     }
 
     get self () { return this.#peer.call('me') }
+    get viewKey () { return this.#peer.call('viewKey') }
+    get canWrite () { return this.self.canWrite }
     get host () { return this.#peer.call('host') }
     get isHost () { return this.host === this.address }
 
@@ -413,6 +416,8 @@ export function define (Peer, defaultTracker) {
       const settled = () => { if (this.#set[name] === value) delete this.#set[name] }
       work.then(settled, settled)
     }
+
+    static newKey () { return Peer.newKey() }
 
     static nicknameOf (address) { return JSON.parse(Peer.nicknameOf(hex('address', address))) }
 

@@ -13,7 +13,7 @@ export const DOCUMENTS = Symbol.for('easypeers documents')
  * @property {number} round counts the times that it began to catch up
  * @property {boolean} isIn it has the list of members
  * @property {boolean} isOnItsOwn it has had neither a link nor a tracker for a while
- * @property {string[]} earlier the members that came in before it
+ * @property {string[]} earlier the writers that came in before it, or for a viewer all writers
  */
 
 export class Documents {

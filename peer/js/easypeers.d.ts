@@ -134,6 +134,8 @@ export interface Member {
   /** The name that it gave itself, or else its nickname. Only the address says who it is. */
   name: string
   profile: Profile
+  /** `false` with a view key. It is proven. */
+  canWrite: boolean
 }
 
 /** The part of an `AbortSignal` that is used, for programs that have no types of the DOM. */
@@ -163,6 +165,7 @@ export interface ChannelSendOptions {
 export interface ChannelContext {
   /** The author's address. */
   from: string
+  canWrite: boolean
   meta?: Json
   /** Sent with `to`. */
   direct: boolean
@@ -211,7 +214,7 @@ export interface SharedState<T = Record<string, any>> {
   readonly saved: boolean
   /** A copy of the value. To change it, call `set`. */
   get<Key extends keyof T & string> (key: Key): T[Key] | undefined
-  /** Shows here at once. Throws `bad_value`, `too_long` or `closed`, and then changes nothing. */
+  /** Shows here at once. Throws `bad_value`, `too_long`, `read_only` or `closed`, and then changes nothing. */
   set<Key extends keyof T & string> (key: Key, value: T[Key]): void
   delete (key: keyof T & string): void
   toJSON (): Partial<T>
@@ -233,6 +236,7 @@ export interface SharedState<T = Record<string, any>> {
 export interface RequestContext {
   /** The address of the member that asks. */
   from: string
+  canWrite: boolean
   /** Aborts when nobody waits for the answer any more. */
   signal: PlatformSignal
 }
@@ -301,6 +305,8 @@ export interface SendFileOptions {
 export type ErrorCode =
   /** An argument or option cannot work. */
   | 'invalid_argument' | 'foreign_address' | 'to_self' | 'not_for_v1'
+  /** A key is cut short or of a later version, or a viewer writes. */
+  | 'bad_key' | 'read_only'
   /** JSON cannot carry a value, or a value, name or profile is above its limit. */
   | 'bad_value' | 'too_long'
   /** There is no WebRTC or native peer here, or no address or port to use. */
@@ -355,6 +361,8 @@ export interface Options {
   address?: string
   /** Only peers that use the same password can connect. Cannot be combined with `compat`. */
   password?: string
+  /** An edit key or a view key, in place of `password`. */
+  key?: string
   /** Default: what the tracker's `ice.json` names, else `stun:stun.l.google.com:19302`. Use `[]` for none. */
   iceServers?: IceServer[]
   /** Use TURN servers only. */
@@ -424,7 +432,10 @@ export class Easypeers {
   joined (options?: { signal?: Signal }): Promise<void>
   /** This peer as the others see it. */
   readonly self: Member
-  /** The address of the member that has been here longest, or `null` before `joined`. Each half of a split topic has its own. */
+  /** Admits viewers. `null` without a `key`. */
+  readonly viewKey: string | null
+  readonly canWrite: boolean
+  /** The address of the writer that has been here longest. `null` without one, and before `joined`. Each half of a split topic has its own. */
   readonly host: string | null
   readonly isHost: boolean
   /** Makes the next member the host. Rejects with `not_host` or `alone`. */
@@ -467,6 +478,8 @@ export class Easypeers {
   /** The option of this name. A connection of your own should respect it too. */
   readonly relayOnly: boolean
 
+  /** A new edit key. It fits into a URL. */
+  static newKey (): string
   /** What to call the peer with this address. */
   static nicknameOf (address: string): Nickname
 

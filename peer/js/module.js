@@ -30,6 +30,11 @@ class Peer extends pagePeer(WasmPeer) {
     super(...args)
   }
 
+  static newKey () {
+    load()
+    return super.newKey()
+  }
+
   static nicknameOf (address) {
     load()
     return super.nicknameOf(address)

@@ -44,6 +44,7 @@ function loaded () {
 
 const tracker = process.env.EASYPEERS_TRACKER || 'ws://localhost:3000'
 const Peer = function (...args) { return new (loaded())(...args) }
+Peer.newKey = () => loaded().newKey()
 Peer.nicknameOf = address => loaded().nicknameOf(address)
 const Easypeers = define(Peer, tracker)
 

@@ -10,7 +10,7 @@ export function usePeer (topic: string | null | undefined, options?: Options): E
 /** The other members. */
 export function useMembers (peer: Easypeers | null | undefined): Member[]
 
-/** The host's address, or `null` until the peer has joined. `peer.isHost` is current in the same render. */
+/** The host's address, or `null` until the peer has joined and while only viewers are here. `peer.isHost` is current in the same render. */
 export function useHost (peer: Easypeers | null | undefined): string | null
 
 /**

@@ -184,7 +184,7 @@ export function useMembers (peer) {
 
 /** @param {MaybePeer} peer */
 export function useHost (peer) {
-  return useValue(() => peer ? { read: () => peer.host, listen: listenTo(peer, ['host', 'state', 'lagged']) } : undefined, null, [peer])
+  return useValue(() => peer ? { read: () => peer.host, listen: listenTo(peer, ['host', 'leave', 'state', 'lagged']) } : undefined, null, [peer])
 }
 
 // ---------------------------------------------------------------- writing

@@ -5,7 +5,7 @@ import { failure } from './errors.js'
 import { decode, encode, jsonOf } from './values.js'
 
 /** @typedef {import('./batch.js').Peer} Peer */
-/** @typedef {(value: unknown, context: { from: string, signal: AbortSignal }) => unknown} Handler */
+/** @typedef {(value: unknown, context: { from: string, canWrite: boolean, signal: AbortSignal }) => unknown} Handler */
 
 const MOST = 2 ** 24
 const LONGEST = 3_600_000
@@ -91,18 +91,18 @@ export class Requests {
 
   /**
    * Runs the handler of a request that arrived.
-   * @param {{ id: number, name: string, from: string } & import('./values.js').Arrived} request
+   * @param {{ id: number, name: string, from: string, canWrite: boolean } & import('./values.js').Arrived} request
    * @param {boolean} isAllowed
    */
   async run (request, isAllowed) {
-    const { id, name, from } = request
+    const { id, name, from, canWrite } = request
     const peer = this.#peer()
     const running = new AbortController()
     this.#running.set(id, running)
     try {
       const handler = isAllowed ? this.#handlers.get(name) : undefined
       if (!handler) throw new Error('it is no longer available')
-      const answer = await handler(decode(request), { from, signal: running.signal })
+      const answer = await handler(decode(request), { from, canWrite, signal: running.signal })
       await withValue(answer, (format, data) => peer.call('answer', { id, format }, data))
     } catch (error) {
       // The requester gets the message and the cause, and no stack.

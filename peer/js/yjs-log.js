@@ -50,6 +50,7 @@ export class YjsLog {
   #sent = NOTHING
   #isMerging = false
   #isClosed = false
+  #canWrite
   #onUpdate
   #onObserverError
 
@@ -58,20 +59,22 @@ export class YjsLog {
    * @param {unknown} origin of the updates of other members
    * @param {import('./kept.js').Kept} kept
    * @param {(error: unknown) => void} onObserverError
+   * @param {boolean} canWrite
    */
-  constructor (doc, origin, kept, onObserverError) {
+  constructor (doc, origin, kept, onObserverError, canWrite) {
+    this.#canWrite = canWrite
     this.#onObserverError = onObserverError
     this.#doc = doc
     this.#origin = origin
     this.#onUpdate = (/** @type {Uint8Array} */ update, /** @type {unknown} */ from) => {
-      if (from === origin && this.#isMerging) return
+      if (from === origin ? this.#isMerging : !canWrite) return
       if (this.#isClosed) return from === origin || kept.changed()
       this.#updates.push(update)
       if (from === origin) kept.noticed()
       else kept.changed()
     }
     doc.on('update', this.#onUpdate)
-    if (doc.store.clients.size > 0) kept.changed()
+    if (canWrite && doc.store.clients.size > 0) kept.changed()
   }
 
   /** Later edits are not saved, and only make `saved` false. */
@@ -151,7 +154,7 @@ export class YjsLog {
     if (this.#sent !== NOTHING) updates.unshift(this.#sent)
     if (wasRefused) updates = [this.#condensed()]
     this.#sent = NOTHING
-    if (updates.length === 0) return NOTHING
+    if (updates.length === 0 || !this.#canWrite) return NOTHING
     const update = Y.diffUpdate(merge(updates), Y.encodeStateVector(this.#clocks))
     const { structs, ds } = Y.decodeUpdate(update)
     // What waits behind an unreadable record came from the log.

@@ -4,10 +4,14 @@
 // gap, and now and then. A peer whose hash differs fetches what its state vector lacks, from one neighbour at a time, so a newcomer
 // gets the document once. A peer that gained something compares with its other neighbours, which carries offline edits to everybody.
 // One that leaves first sends a member what that one may lack.
+//
+// With a key, all that is between writers. They also broadcast their hashes, and a viewer with another one fetches from them.
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from 'y-protocols/awareness'
 import * as Y from 'yjs'
 import { Arrival } from './yjs-arrival.js'
 import { applying, merge } from './yjs-merge.js'
+import { Paced } from './yjs-paced.js'
+import { Roles } from './yjs-roles.js'
 
 /** @typedef {import('easypeers').Easypeers} Easypeers */
 /** @typedef {{ doc: Y.Doc, awareness: import('y-protocols/awareness').Awareness }} EasypeersProvider */
@@ -22,6 +26,7 @@ import { applying, merge } from './yjs-merge.js'
  * @typedef {object} Report
  * @property {() => import('./documents.js').Standing} standing
  * @property {() => boolean} hasStore whether the store has had its say, if there is one
+ * @property {() => boolean} awaitsStore whether a store has neither answered nor failed yet
  * @property {() => void} progress `isCurrent` or `isSynced` may have changed
  * @property {(added: string[], removed: string[]) => void} peers
  * @property {(error: Error, isLoss?: boolean) => void} error
@@ -60,33 +65,6 @@ const hashOf = doc => Y.encodeSnapshot(Y.snapshot(doc)).reduce((hash, byte) => M
 /** @param {Y.Doc} doc */
 export const isEmpty = doc => doc.store.clients.size === 0
 
-/** Runs `work` soon after `ask()`, but with a pause between two runs. */
-class Paced {
-  #isAsked = false
-  #isBusy = false
-  #work
-  #pause
-
-  /** @param {number} pause @param {() => unknown} work */
-  constructor (pause, work) {
-    this.#work = work
-    this.#pause = pause
-  }
-
-  async ask () {
-    this.#isAsked = true
-    if (this.#isBusy) return
-    this.#isBusy = true
-    // All that the caller does in this turn counts as one.
-    await undefined
-    while (this.#isAsked) {
-      this.#isAsked = false
-      await Promise.all([this.#work(), new Promise(resolve => setTimeout(resolve, this.#pause))])
-    }
-    this.#isBusy = false
-  }
-}
-
 /** One document on one peer, from `connect` to `disconnect`. */
 export class Session {
   #provider
@@ -95,6 +73,9 @@ export class Session {
   #edits
   #presence
   #states
+  #roles
+  /** The last hash that a viewer has fetched for. Its own may differ for good. @type {number | undefined} */
+  #fetchedFor
   /** As the events have told them, which may be ahead of `peers()`. @type {Set<string>} */
   #neighbours
   /** Local updates that wait for the next broadcast. @type {Uint8Array[]} */
@@ -128,7 +109,7 @@ export class Session {
   /** @type {(() => unknown)[]} */
   #undo = []
   #broadcast = new Paced(EDIT_PAUSE, () => this.#sendEdits())
-  #compare = new Paced(COMPARE_PAUSE, () => this.#partners().forEach(address => this.#tell(address, 'news')))
+  #compare = new Paced(COMPARE_PAUSE, () => this.#compareNow())
   #report
 
   /**
@@ -143,6 +124,7 @@ export class Session {
     this.#peer = peer
     this.#name = name
     this.#report = report
+    this.#roles = new Roles(peer)
     this.#round = report.standing().round
     this.#hasEdits = !isEmpty(doc)
     this.#neighbours = new Set(peer.peers().map(({ address }) => address))
@@ -150,16 +132,17 @@ export class Session {
     this.#presence = peer.channel(`${name} awareness`)
     this.#states = peer.channel(`${name} state`)
 
-    this.#undo.push(peer.handle(name, async (/** @type {Uint8Array} */ vector, { from }) => {
+    this.#undo.push(peer.handle(name, async (/** @type {Uint8Array} */ vector, { from, canWrite }) => {
+      if (!this.#roles.canWrite) throw new Error('a viewer passes no document on')
       this.#arrival?.met(from)
       if (this.#headStart) await this.#headStart
       const update = Y.encodeStateAsUpdate(doc, vector)
-      this.#known.set(from, { vector })
+      if (canWrite) this.#known.set(from, { vector })
       return update
     }))
-    this.#receive(this.#edits, (update, { direct }) => this.#onEdits(update, direct))
+    this.#receive(this.#edits, (update, facts) => this.#roles.accepts(facts) && this.#onEdits(update, facts))
     this.#receive(this.#presence, (update, { from, meta }) => this.#onPresence(update, from, meta))
-    this.#receive(this.#states, (state, { from }) => this.#onState(state, from))
+    this.#receive(this.#states, (state, facts) => this.#onState(state, facts))
     this.#listen(peer, 'connect', address => this.#onLink(address))
     this.#listen(peer, 'disconnect', address => this.#onLinkLost(address))
     this.#listen(peer, 'join', () => this.look())
@@ -169,7 +152,7 @@ export class Session {
     this.#listen(awareness, 'update', ({ added, updated, removed }) => {
       if ([...added, ...updated, ...removed].includes(awareness.clientID)) this.#sendPresence(awareness.getStates())
     })
-    const interval = setInterval(() => this.#compare.ask(), COMPARE_INTERVAL)
+    const interval = setInterval(() => this.#roles.canWrite && this.#compare.ask(), COMPARE_INTERVAL)
     this.#undo.push(() => clearInterval(interval))
 
     // After what waited for the listeners above.
@@ -211,7 +194,8 @@ export class Session {
   /** Large edits are not broadcast, and nobody could fetch them from a peer that has left. */
   async #handOver () {
     const { doc } = this.#provider
-    const editors = [...this.#editors.keys()]
+    if (!this.#roles.canWrite) return true
+    const editors = this.#roles.hasKey ? this.#roles.writers().filter(address => this.#editors.has(address)) : [...this.#editors.keys()]
     if (isEmpty(doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
     const heirs = new Set([...editors.filter(address => this.#neighbours.has(address)), ...editors])
     const isMember = (/** @type {string} */ to) => this.#peer.members().some(({ address }) => address === to)
@@ -220,7 +204,7 @@ export class Session {
       if (at > 0 && !isMember(to)) continue
       try {
         const vector = Y.encodeStateVector(doc)
-        const { result } = await this.#edits.send(Y.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to })
+        const { result } = await this.#edits.send(Y.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() })
         if (result !== 'delivered') throw new Error(`the receipt of ${to} is "${result}"`)
         // The receipt is the peer's. This answer shows that the document was still open there.
         await this.#peer.request(to, this.#name, vector)
@@ -234,7 +218,8 @@ export class Session {
     return false
   }
 
-  compare () { this.#compare.ask() }
+  /** Others may lack what the document has gained. */
+  compare () { if (this.#roles.canWrite) this.#compare.ask() }
 
   /** Right after a sleep, only the peer knows of it. */
   get isCurrent () {
@@ -264,7 +249,7 @@ export class Session {
   /**
    * Any member can send anything, and Yjs throws if it cannot read it.
    * @param {{ on: Function, off: Function }} channel
-   * @param {(value: any, facts: { from: string, direct: boolean, meta?: unknown }) => void} listener
+   * @param {(value: any, facts: import('easypeers').ChannelContext) => unknown} listener
    */
   #receive (channel, listener) {
     this.#listen(channel, 'message', (value, facts) => {
@@ -281,7 +266,7 @@ export class Session {
   /** @param {Uint8Array} update @param {unknown} origin */
   #onUpdate (update, origin) {
     this.#hash = null
-    if (origin === this.#provider) return
+    if (origin === this.#provider || !this.#roles.canWrite) return
     this.#hasEdits = true
     if (update.length > LONGEST_BROADCAST) return void this.#compare.ask()
     this.#waiting.push(update)
@@ -292,14 +277,16 @@ export class Session {
     const updates = this.#waiting.splice(0)
     // Without a link, they go out with the comparison that follows the next one.
     if (updates.length === 0 || this.#neighbours.size === 0) return
-    await this.#edits.send(merge(updates)).catch(() => { this.#compare.ask() })
+    await this.#edits.send(merge(updates), { meta: this.#roles.meta() }).catch(() => { this.#compare.ask() })
   }
 
-  /** @param {Uint8Array} update @param {boolean} isHandedOver then it came to us alone */
-  #onEdits (update, isHandedOver) {
+  /** Edits that came to us alone were handed over. @param {Uint8Array} update @param {import('easypeers').ChannelContext} facts */
+  #onEdits (update, facts) {
     const { doc } = this.#provider
+    const hash = this.#roles.hashIn(facts)
+    if (hash !== undefined) return this.#roles.canWrite ? undefined : this.#onState({ kind: 'reply', hash }, facts)
     this.#apply(update)
-    if (isHandedOver) {
+    if (facts.direct) {
       this.#hasEdits = true
       this.#compare.ask()
     }
@@ -327,10 +314,23 @@ export class Session {
     return this.neighbours().filter(address => !this.#editors.has(address))
   }
 
-  /** The neighbours, and for each bystander among them a random editor further away. */
+  /** The neighbours, and for each bystander among them a random editor further away. With a key, viewers are bystanders too. */
   #partners () {
-    const others = [...this.#editors.keys()].filter(address => !this.#neighbours.has(address))
-    return [...this.#neighbours, ...this.#bystanders().flatMap(() => others.splice(Math.random() * others.length, 1))]
+    const all = this.#roles.hasKey ? this.#roles.writers() : [...this.#editors.keys()]
+    if (!this.#roles.canWrite) return all.splice(Math.random() * all.length, 1)
+    const near = this.neighbours().filter(address => !this.#roles.hasKey || all.includes(address))
+    const others = all.filter(address => !this.#neighbours.has(address))
+    const bystanders = this.neighbours().filter(address => !this.#editors.has(address) || !near.includes(address))
+    return [...near, ...bystanders.flatMap(() => others.splice(Math.random() * others.length, 1))]
+  }
+
+  #compareNow () {
+    if (!this.#isOpen) return
+    for (const address of this.#partners()) this.#tell(address, 'news')
+    if (!this.#roles.hasKey || !this.#roles.canWrite || this.#arrival) return
+    // The hash follows the edits in it, so a viewer that has missed none has the same.
+    this.#sendEdits()
+    this.#edits.send(new Uint8Array(), { meta: this.#roles.meta(this.#ourHash()) }).catch(ignore)
   }
 
   /** @param {string} to @param {State['kind']} kind @param {State['clients']} [clients] */
@@ -339,8 +339,8 @@ export class Session {
     this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#arrival && { fresh: true } }, { to }).catch(ignore)
   }
 
-  /** @param {State} state @param {string} from */
-  #onState ({ kind, hash, clients = [], fresh }, from) {
+  /** @param {State} state @param {import('easypeers').ChannelContext} facts */
+  #onState ({ kind, hash, clients = [], fresh }, { from, canWrite }) {
     if (!this.#editors.has(from)) this.#editors.set(from, undefined)
     for (const [address, id] of clients) {
       if (address !== this.#peer.address) this.#editors.set(address, this.#editors.get(address) ?? id)
@@ -349,8 +349,9 @@ export class Session {
     // It may have opened another document under this name.
     if (kind === 'greeting') this.#known.delete(from)
     if (kind === 'greeting') this.#welcome(from)
-    else if (kind === 'news' && differs) this.#tell(from, 'reply')
-    this.#arrival?.met(from, !!fresh)
+    else if (kind === 'news' && differs && this.#roles.canWrite) this.#tell(from, 'reply')
+    this.#arrival?.met(from, !!fresh || !canWrite)
+    if (!canWrite) return
     this.#arrival?.compared(from, !differs)
     this.#hasEdits &&= differs
     if (differs) this.#differing.set(from, hash)
@@ -360,15 +361,20 @@ export class Session {
 
   async #fetchAll () {
     for (const [from, hash] of this.#differing) {
+      if (this.#waitsForStore()) break
       const arrival = this.#arrival
       this.#differing.delete(from)
       if (!this.#isOpen || (hash === UNKNOWN && arrival?.hasElder !== false)) continue
-      const hasAll = hash === this.#ourHash() || await this.#fetch(from, hash === UNKNOWN)
+      const hasAll = hash === this.#ourHash() || hash === this.#fetchedFor || await this.#fetch(from, hash === UNKNOWN)
+      if (hasAll && !this.#roles.canWrite && hash !== UNKNOWN) this.#fetchedFor = hash
       if (hasAll && !this.#differing.has(from)) arrival?.compared(from, true)
     }
     this.#fetching = null
     this.look()
   }
+
+  /** The store has room for an audience, and a writer's line has not. */
+  #waitsForStore () { return !this.#roles.canWrite && this.#report.awaitsStore() }
 
   /** Follows the life of the membership, and takes a newcomer's next step. */
   look () {
@@ -378,7 +384,8 @@ export class Session {
       [this.#round, this.#isCurrent, this.#arrival] = [round, false, new Arrival()]
       for (const address of this.neighbours()) this.#tell(address, 'greeting')
     }
-    const members = () => this.#peer.members().map(({ address }) => address)
+    if (!this.#roles.canWrite && this.#differing.size > 0 && !this.#fetching && !this.#waitsForStore()) this.#fetchAll()
+    const members = () => this.#roles.canWrite ? this.#roles.writers() : earlier
     if (this.#arrival && !this.#fetching && this.#report.hasStore() && (isIn || this.#arrival.hasElder)) this.#arrive(this.#arrival, members(), earlier)
     this.#report.progress()
   }
@@ -389,14 +396,14 @@ export class Session {
     if (unasked.length + awaited.length > 0) {
       this.#look ??= setTimeout(() => {
         this.#look = undefined
-        const now = this.#arrival?.missing(this.#peer.members().map(({ address }) => address), this.#report.standing().earlier)
+        const now = this.#arrival?.missing(this.#roles.writers(), this.#report.standing().earlier)
         for (const address of now?.awaited ?? []) if (!this.#neighbours.has(address)) this.#tell(address, 'greeting')
         for (const address of now?.unasked ?? []) if (!this.#differing.has(address)) this.#differing.set(address, UNKNOWN)
         if (!this.#fetching && this.#neighbours.size > 0) this.#fetchAll()
       }, LOOK_PAUSE)
       return
     }
-    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || arrival.hasElder)
+    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || arrival.hasElder || (this.#roles.canWrite && this.#peer.members().length > 0))
     if (isEmpty(this.#provider.doc) && (hasCompany || !this.#isCurrent)) {
       const headStart = this.#headStart = new Promise(resolve => setTimeout(resolve, HEAD_START)).then(() => {
         if (this.#headStart === headStart) this.#headStart = null
@@ -406,6 +413,7 @@ export class Session {
     if (!hasCompany) return void (this.#arrival = new Arrival())
     this.#arrival = null
     for (const address of arrival.newcomers) this.#tell(address, 'news')
+    if (this.#roles.hasKey) this.compare()
   }
 
   /**
@@ -422,7 +430,7 @@ export class Session {
       const before = this.#ourHash()
       this.#apply(/** @type {Uint8Array} */ (update))
       this.#arrival?.met(from)
-      if (this.#ourHash() !== before) this.#compare.ask()
+      if (this.#ourHash() !== before) this.compare()
       return true
     } catch (cause) {
       const { code } = /** @type {any} */ (cause)
@@ -448,7 +456,7 @@ export class Session {
   #onLinkLost (address) {
     this.#neighbours.delete(address)
     // A comparison with it may have been cut short.
-    if (this.#bystanders().length > 0) this.#compare.ask()
+    if (this.#bystanders().length > 0) this.compare()
     this.#giveUp(address)
     if (this.#neighbours.size === 0) this.#arrival = new Arrival()
     this.#report.progress()

@@ -38,7 +38,7 @@ export interface ProviderEvents {
   /** A link came up or was lost. `webrtcPeers` are the addresses of the neighbours, and `bcPeers` is empty. */
   peers: { added: string[], removed: string[], webrtcPeers: string[], bcPeers: string[] }
   /**
-   * A member sent what Yjs cannot read, a listener or an observer threw (`listener_failed`), or a fetch, a handover or the store failed. The store's errors have a `code`.
+   * A member sent what Yjs cannot read, a listener or an observer threw (`listener_failed`), a viewer edited (`read_only`), or a fetch, a handover or the store failed. The store's errors have a `code`.
    * The provider goes on. Without a listener, what may lose data is a warning.
    */
   error: Error & { code?: string }

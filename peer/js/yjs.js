@@ -13,7 +13,7 @@ const DOCUMENTS = Symbol.for('easypeers documents')
 const documentsOf = peer => peer[DOCUMENTS]()
 
 /** Errors of the store that do not pass by themselves, and keep a document from being loaded. */
-const REFUSALS = ['no_store', 'wrong_secret', 'bad_token', 'forbidden']
+const REFUSALS = ['no_store', 'old_store', 'wrong_secret', 'bad_token', 'forbidden']
 
 const ignore = () => {}
 
@@ -56,7 +56,20 @@ export class EasypeersProvider {
   #closed = Promise.resolve(false)
   /** The document was edited since then. */
   #hasOfflineEdits = false
-  #onUpdate = (/** @type {Uint8Array} */ _, /** @type {unknown} */ origin) => { this.#hasOfflineEdits ||= !this.#session && origin !== this }
+  /** With a view key: where a warning goes, and whether the document has a local edit. @type {((message: string) => void) | undefined} */
+  #warnViewer
+  #hasStrayEdits = false
+  /** @type {(update: Uint8Array, origin: unknown, doc: unknown, transaction: { local: boolean }) => void} */
+  #onUpdate = (_update, origin, _doc, { local }) => {
+    this.#hasOfflineEdits ||= !this.#session && origin !== this
+    if (!this.#warnViewer || !local || origin === this) return
+    this.#hasStrayEdits = true
+    const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`
+    if (!this.#emit('error', Object.assign(new Error(message), { code: 'read_only' }))) this.#warnViewer(message)
+  }
+
+  /** The store has failed since this connection began. */
+  #hasStoreFailed = false
   #wasCurrent = false
   #isLoaded = false
   /** Why it cannot be loaded now. @type {Error | undefined} */
@@ -116,7 +129,7 @@ export class EasypeersProvider {
     this.#loaded = undefined
   }
 
-  get saved () { return this.#kept?.isSaved ?? false }
+  get saved () { return !this.#hasStrayEdits && (this.#kept?.isSaved ?? false) }
 
   connect () {
     if (this.#session) return
@@ -128,11 +141,13 @@ export class EasypeersProvider {
       this.#settleLoaded()
       if (!this.#emit('error', error) && isLoss) documents.warnOnce(error.message)
     }
+    this.#warnViewer = peer.canWrite ? undefined : documents.warnOnce
     try {
       this.#startKeeping(documents, onError)
       this.#session = new Session(this, peer, this.#channel, {
         standing: () => documents.standing(),
         hasStore: () => this.#kept?.isCurrent ?? true,
+        awaitsStore: () => !!this.#kept && !this.#kept.isRead && !this.#hasStoreFailed,
         progress: () => this.#showProgress(documents),
         thrown: error => this.#onThrown(error),
         peers: (added, removed) => this.#emit('peers', { added, removed, webrtcPeers: this.#session?.neighbours() ?? [], bcPeers: [] }),
@@ -160,10 +175,16 @@ export class EasypeersProvider {
       if (kept?.isRead && !wasRead) this.#session?.compare()
       wasRead = !!kept?.isRead
       this.#session?.look()
-      if (kept?.isSaved) this.#emit('saved', { saved: true })
+      if (this.saved) this.#emit('saved', { saved: true })
     }
-    const kept = documents.keep('yjs', this.#channel, this.#keep, { onProgress, onError, answer: (...question) => log?.answer(...question) })
-    const log = kept && new YjsLog(this.doc, this, kept, error => this.#onThrown(error))
+    const onFailure = (/** @type {Error} */ error) => {
+      this.#hasStoreFailed = true
+      onError(error)
+      this.#session?.look()
+    }
+    this.#hasStoreFailed = false
+    const kept = documents.keep('yjs', this.#channel, this.#keep, { onProgress, onError: onFailure, answer: (...question) => log?.answer(...question) })
+    const log = kept && new YjsLog(this.doc, this, kept, error => this.#onThrown(error), !this.#warnViewer)
     this.#log?.forget()
     this.#kept = kept
     this.#log = log
@@ -192,7 +213,7 @@ export class EasypeersProvider {
     const { peer } = this
     if (!this.#session) return this.#closed.then(isSafe => isSafe && !this.#hasOfflineEdits)
     const handedOver = Promise.all([this.#session.close(peer === this.#source), this.#stopKeeping()])
-      .then(([isWithMember, isSaved]) => isSaved ?? isWithMember)
+      .then(([isWithMember, isSaved]) => !this.#hasStrayEdits && (isSaved ?? isWithMember))
     this.#release(handedOver)
     this.#session = this.peer = null
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close())

@@ -109,6 +109,16 @@ pub(crate) struct Arguments {
     )]
     pub(crate) password: Option<String>,
 
+    /// An edit key or a view key, in place of --password. The environment variable is safer here too
+    #[arg(
+        long,
+        env = "EASYPEERS_KEY",
+        value_name = "KEY",
+        hide_env_values = true,
+        conflicts_with_all = ["password", "compat"]
+    )]
+    pub(crate) key: Option<String>,
+
     /// Print events and messages as JSON, one object per line
     #[arg(long)]
     pub(crate) json: bool,
@@ -231,6 +241,7 @@ impl Arguments {
         options.trackers = self.all_trackers();
         options.identifier = self.identifier;
         options.password = self.password.clone();
+        options.key = self.key.clone();
         options.ice_servers = if self.no_stun || !self.ice_servers.is_empty() {
             IceServers::Only(self.ice_servers.clone())
         } else {
@@ -439,6 +450,7 @@ mod tests {
             (&["--ice-server", "http://x"], "stun:HOST"),
             (&["--log-level", "loud=very"], "off, error"),
             (&["--compat", "--password", "x"], "cannot be used with"),
+            (&["--key", "x", "--password", "x"], "cannot be used with"),
             (&[""], "at least one character"),
             (&["--jsom"], "--json"),
         ] {
@@ -450,7 +462,7 @@ mod tests {
 
     #[test]
     fn secrets_of_the_environment_are_not_in_the_help() {
-        for name in ["password", "ice_servers"] {
+        for name in ["password", "key", "ice_servers"] {
             let command = Arguments::command();
             let argument = command
                 .get_arguments()

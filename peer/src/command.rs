@@ -17,8 +17,9 @@ const RECEIVE_FORM: &str = "peer receive CODE";
 /// Flags by their long names.
 const OF_SEND: [&str; 3] = ["text", "exclude", "gitignore"];
 const OF_RECEIVE: [&str; 4] = ["dir", "overwrite", "stdout", "yes"];
-const NOT_OF_FILES: [&str; 6] = [
+const NOT_OF_FILES: [&str; 7] = [
     "password",
+    "key",
     "history",
     "rate",
     "accept-bridged",

@@ -11,6 +11,12 @@ pub const PATH: &str = "/easypeers/store";
 /// What requests and answers begin with. The last byte is the version.
 const MAGIC: [u8; 4] = *b"eps\x01";
 
+/// The same for a request with a [`Writer`]. Trackers that would not check it refuse this version.
+pub const SIGNED_MAGIC: [u8; 4] = *b"eps\x02";
+
+/// Bytes that a [`Writer`] adds to a request.
+pub const WRITER_LEN: usize = 32 + 64;
+
 /// Bytes of a request before its record.
 pub const REQUEST_HEAD: usize = 105;
 
@@ -31,7 +37,7 @@ pub enum StoreError {
     #[error("this is no message of an Easypeers store")]
     Foreign,
     /// The version is not known.
-    #[error("this is version {0} of the store's protocol, and only version 1 is known")]
+    #[error("this is version {0} of the store's protocol, which is not known here")]
     Version(u8),
     /// It is cut off, too long, or has a value that is not allowed.
     #[error("this message of the store is cut off or malformed")]
@@ -60,6 +66,15 @@ pub enum Action<'a> {
     },
 }
 
+/// Who may change a document of a topic with a key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Writer {
+    /// The edit key's public key of Ed25519. It is part of what identifies the document, so nobody else can write first.
+    pub key: [u8; 32],
+    /// The end of the body, over all bytes before it. A load needs none, and has zeros.
+    pub signature: [u8; 64],
+}
+
 /// A request for one document.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Request<'a> {
@@ -69,6 +84,8 @@ pub struct Request<'a> {
     pub name: [u8; 32],
     /// The first write sets it. Every later request must have the same.
     pub secret: [u8; 32],
+    /// Only in a topic with a key.
+    pub writer: Option<Writer>,
     /// What to do.
     pub action: Action<'a>,
 }
@@ -91,14 +108,20 @@ impl<'a> Request<'a> {
             Action::Compact { through, snapshot } => (3, through, snapshot),
         };
         let info_hash = self.info_hash.as_bytes();
-        let parts: [&[u8]; 7] = [
-            &MAGIC,
+        let (magic, key, signature): (_, &[u8], &[u8]) = match &self.writer {
+            Some(writer) => (SIGNED_MAGIC, &writer.key, &writer.signature),
+            None => (MAGIC, &[], &[]),
+        };
+        let parts: [&[u8]; 9] = [
+            &magic,
             &[action],
             info_hash,
             &self.name,
             &self.secret,
             &mark,
+            key,
             record,
+            signature,
         ];
         parts.concat()
     }
@@ -108,10 +131,17 @@ impl<'a> Request<'a> {
     /// # Errors
     /// [`StoreError`].
     pub fn decode(body: &'a [u8]) -> Result<Self, StoreError> {
-        let mut rest = after_magic(body)?;
+        let signed = body.strip_prefix(&SIGNED_MAGIC);
+        let mut rest = signed.map_or_else(|| after_magic(body), Ok)?;
         let [action] = take(&mut rest)?;
         let info_hash = InfoHash::from(take::<20>(&mut rest)?);
         let (name, secret, mark) = (take(&mut rest)?, take(&mut rest)?, take(&mut rest)?);
+        let mut writer = None;
+        if signed.is_some() {
+            let key = take(&mut rest)?;
+            let (record, &signature) = rest.split_last_chunk().ok_or(StoreError::Malformed)?;
+            (rest, writer) = (record, Some(Writer { key, signature }));
+        }
         let action = match (action, rest.is_empty(), mark == START) {
             (1, true, _) => Action::Load { after: mark },
             (2, false, true) => Action::Append { record: rest },
@@ -125,6 +155,7 @@ impl<'a> Request<'a> {
             info_hash,
             name,
             secret,
+            writer,
             action,
         })
     }
@@ -217,6 +248,7 @@ mod tests {
             info_hash: [0x11; 20].into(),
             name: [0x22; 32],
             secret: [0x33; 32],
+            writer: None,
             action,
         }
     }
@@ -270,8 +302,9 @@ mod tests {
         }
 
         #[test]
-        fn a_request_has_one_encoding(action in 0..5_u8, rest in vec(0..2_u8, 98..104)) {
-            let body = [&MAGIC[..], &[action], &rest].concat();
+        fn a_request_has_one_encoding(action in 0..5_u8, mut rest in vec(0..2_u8, 98..104), is_signed: bool) {
+            rest.resize(rest.len() + usize::from(is_signed) * WRITER_LEN, 7);
+            let body = [&if is_signed { SIGNED_MAGIC } else { MAGIC }[..], &[action], &rest].concat();
             if let Ok(request) = Request::decode(&body) {
                 prop_assert_eq!(request.encode(), body.clone());
             }

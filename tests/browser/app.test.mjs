@@ -49,7 +49,7 @@ for (const kind in kinds) {
     test('members join, change and leave, also a native one', { timeout }, async () => {
       const { topic, ann, bob } = await pair(kind)
       assert.deepEqual(await ann.run(() => [easypeers.members(), easypeers.membersArePartial]),
-        [[{ address: bob.address, name: 'Bob', profile: { colour: 'red' } }], false])
+        [[{ address: bob.address, name: 'Bob', profile: { colour: 'red' }, canWrite: true }], false])
       await ann.run(() => ['join', 'update', 'leave'].forEach(name => easypeers.on(name, member => got.push([name, member.name, member.profile]))))
       await bob.run(() => easypeers.setProfile({ name: '<b>Rob</b>', x: 1 }))
       assert.deepEqual(await ann.got(1), [['update', '<b>Rob</b>', { colour: 'red', x: 1 }]])
@@ -89,7 +89,7 @@ for (const kind in kinds) {
         await Promise.all([chat.send(new Blob(['hi'], { type: 'text/plain' }), { meta: { name: 'a.txt' } }), chat.send({ text: '\u00fc\ud800', list: [null] }),
           easypeers.send('plain'), chat.send(Uint8Array.of(1, 2).buffer), chat.send('text'), chat.send(null)])
       })
-      const context = { from: ann.address, direct: false }
+      const context = { from: ann.address, direct: false, canWrite: true }
       assert.deepEqual(await heard(5), [['text/plain: hi', { ...context, meta: { name: 'a.txt' } }],
         [{ text: '\u00fc\ud800', list: [null] }, context], ['bytes 1,2', context], ['text', context], [null, context]])
 

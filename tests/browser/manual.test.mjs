@@ -57,6 +57,7 @@ test('every snippet has a test', () => {
     'docs/files.md': 3, // files.test.mjs
     'docs/first-app.md': 2, // tests/packages/first-app.test.mjs
     'docs/javascript.md': 2, // start.test.mjs has the last
+    'docs/keys.md': 2, // keys.test.mjs
     'docs/node.md': 2,
     'docs/yjs.md': 2
   })

@@ -35,7 +35,7 @@ for (const [kind, other] of [['page', 'Node'], ['Node', 'page']]) {
     const topic = hex20()
     const ann = await start(kind, topic, { name: 'Ann', profile: { seat: 1 } })
     assert.deepEqual(await ann.run(() => [easypeers.self, easypeers.host, easypeers.isHost, easypeers.status().code]),
-      [{ address: ann.address, name: 'Ann', profile: { seat: 1 } }, ann.address, true, 'alone'])
+      [{ address: ann.address, name: 'Ann', profile: { seat: 1 }, canWrite: true }, ann.address, true, 'alone'])
 
     assert.deepEqual(await ann.run(async () => {
       const board = easypeers.state('board')

@@ -5,6 +5,7 @@ mod bulk;
 mod doctor;
 mod heal;
 mod keep;
+mod keys;
 mod membership;
 mod order;
 pub(crate) mod process;

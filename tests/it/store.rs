@@ -1,9 +1,25 @@
 //! `--store`, by its protocol. tests/browser has the same with real documents.
 
+macro_rules! on_both {
+    ($($name:ident),* $(,)?) => {
+        on_both!(sqlite: $($name)*);
+        on_both!(redis: $($name)*);
+    };
+    ($database:ident: $($name:ident)*) => {
+        mod $database {
+            $(#[tokio::test]
+            async fn $name() {
+                Box::pin(super::$name(&super::Database::$database())).await;
+            })*
+        }
+    };
+}
+
 mod access;
 mod crashes;
 mod files;
 mod full;
+mod keys;
 mod log;
 mod operator;
 mod redis;
@@ -121,6 +137,7 @@ impl Document {
                 info_hash,
                 name,
                 secret,
+                writer: None,
                 action,
             }
             .encode(),

@@ -21,12 +21,13 @@ impl SendError {
 }
 
 impl JoinError {
-    /// The kind of this error as a word that never changes: `invalid_argument`, `foreign_address`, `too_long`, `unsupported` for a
-    /// browser without WebRTC, or `network` if this host has no address or port to use.
+    /// The kind of this error as a word that never changes: `invalid_argument`, `bad_key`, `foreign_address`, `too_long`,
+    /// `unsupported` for a browser without WebRTC, or `network` if this host has no address or port to use.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
             Self::ForeignAddress(_) => "foreign_address",
+            Self::BadKey(_) => "bad_key",
             Self::Profile(error) => error.code(),
             Self::Link(LinkError::NoWebRtc) => "unsupported",
             Self::Link(LinkError::IceServer { .. } | LinkError::NoRelay) => "invalid_argument",

@@ -9,7 +9,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{future_to_promise, spawn_local};
 
 use crate::binding::{self, Batch, Binding, Entries, Failure, Outcome};
-use crate::{Allow, Data};
+use crate::{Allow, Data, Easypeers};
 
 /// A peer.
 #[wasm_bindgen]
@@ -68,6 +68,13 @@ impl Peer {
     #[wasm_bindgen(js_name = nicknameOf)]
     pub fn nickname_of(address: &str) -> Result<String, JsValue> {
         Ok(binding::nickname_of(address)?)
+    }
+
+    /// A new edit key.
+    #[wasm_bindgen(js_name = newKey)]
+    #[must_use]
+    pub fn new_key() -> String {
+        Easypeers::new_key()
     }
 }
 

@@ -142,6 +142,13 @@ impl Peer {
         binding::nickname_of(&address).map_err(error)
     }
 
+    /// A new edit key.
+    #[napi]
+    #[must_use]
+    pub fn new_key() -> String {
+        easypeers::Easypeers::new_key()
+    }
+
     /// For the end of the process: starts to finish what was sent, and to say goodbye.
     #[napi]
     pub fn start_exit(&mut self) -> Result<()> {

@@ -1,18 +1,25 @@
-//! The keys of a document that a tracker keeps, and the records of its log. docs/keep.md has the format.
+//! The keys of a document that a tracker keeps, and the records of its log. docs/internals/documents.md has the format.
 //!
 //! A *sealed record* is its version, a random nonce, and ChaCha20-Poly1305 (RFC 8439) over the content. A *bundle* is several
 //! records in the place of one. It carries records that a member cannot read through a compaction, unchanged.
+//!
+//! In a topic with a key, viewers can seal too. So a record there ends with a signature of the edit key.
 
 use std::fmt;
+use std::sync::Arc;
 
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, Nonce};
 use zeroize::Zeroizing;
 
+use super::key::Key;
 use super::{Secret, TopicKey, hkdf_sha256};
+use crate::InfoHash;
+use crate::store::{Action, Request, Writer};
 
 const NAME_LABEL: &[u8] = b"easypeers/2 name of a document";
 const KEYS_LABEL: &[u8] = b"easypeers/2 keys of a document";
+const RECORD_LABEL: &[u8] = b"easypeers/2 kept record";
 
 /// The first byte of a record.
 const SEALED: u8 = 1;
@@ -35,6 +42,7 @@ pub struct DocumentKeys {
     /// What the tracker asks for before it reads or writes.
     pub access: [u8; 32],
     key: Zeroizing<[u8; 32]>,
+    writer: Option<Arc<Key>>,
 }
 
 impl DocumentKeys {
@@ -42,17 +50,61 @@ impl DocumentKeys {
     #[must_use]
     pub fn new(topic: &str, password: Option<&Secret>, kind: Kind, name: &str) -> Self {
         let topic = TopicKey::from_topic(topic);
-        let secret = password.map_or(&topic, Secret::key).as_bytes();
+        let secret = password.map_or(&topic, Secret::key);
+        Self::derive(&topic, [&topic, secret], kind, name)
+    }
+
+    /// For a topic with a key. Each key has documents of its own.
+    #[must_use]
+    pub fn with_key(topic: &str, key: &Arc<Key>, kind: Kind, name: &str) -> Self {
+        let secret = key.topic_key(&InfoHash::of_topic(topic));
+        Self {
+            writer: Some(Arc::clone(key)),
+            ..Self::derive(&TopicKey::from_topic(topic), [&secret; 2], kind, name)
+        }
+    }
+
+    fn derive(topic: &TopicKey, secrets: [&TopicKey; 2], kind: Kind, name: &str) -> Self {
+        let [of_name, secret] = secrets.map(TopicKey::as_bytes);
         let about = |label: &[u8]| [label, &[kind as u8], name.as_bytes()].concat();
         let derive =
             |secret: &[u8], label: &[u8]| *hkdf_sha256::<32>(topic.as_bytes(), secret, &[label]);
         let keys = about(KEYS_LABEL);
         let seed = Zeroizing::new(derive(secret, &keys));
         Self {
-            name: derive(topic.as_bytes(), &about(NAME_LABEL)),
+            name: derive(of_name, &about(NAME_LABEL)),
             access: derive(&*seed, b"access"),
             key: Zeroizing::new(derive(&*seed, b"records")),
+            writer: None,
         }
+    }
+
+    /// Whether the store and the other members take records from this peer.
+    #[must_use]
+    pub fn can_write(&self) -> bool {
+        self.writer.as_ref().is_none_or(|it| it.can_write())
+    }
+
+    /// The body of a request for this document. An edit key signs it, unless it only loads.
+    #[must_use]
+    pub fn request(&self, info_hash: InfoHash, action: Action<'_>) -> Vec<u8> {
+        let request = Request {
+            info_hash,
+            name: self.name,
+            secret: self.access,
+            writer: self.writer.as_ref().map(|key| Writer {
+                key: key.public(),
+                signature: [0; 64],
+            }),
+            action,
+        };
+        let mut body = request.encode();
+        if let (Some(key), false) = (&self.writer, matches!(action, Action::Load { .. }))
+            && let Some((signed, signature)) = body.split_last_chunk_mut()
+        {
+            *signature = key.sign(signed).unwrap_or([0; 64]);
+        }
+        body
     }
 
     /// A record with this content. `nonce` must be fresh random bytes.
@@ -60,15 +112,31 @@ impl DocumentKeys {
     pub fn seal(&self, content: &[u8], nonce: [u8; 12]) -> Vec<u8> {
         let sealed = self.cipher().encrypt(&Nonce::from(nonce), payload(content));
         // That fails only for 256 GiB.
-        [&[SEALED][..], &nonce, &sealed.unwrap_or_default()].concat()
+        let mut record = [&[SEALED][..], &nonce, &sealed.unwrap_or_default()].concat();
+        if let Some(signature) =
+            (self.writer.as_ref()).and_then(|it| it.sign(&self.labelled(&record)))
+        {
+            record.extend_from_slice(&signature);
+        }
+        record
     }
 
-    /// The content. `None` if the record is damaged, of another document or of a later version.
+    /// The content. `None` if the record is damaged, of another document, of a later version or by a viewer.
     #[must_use]
-    pub fn open(&self, record: &[u8]) -> Option<Vec<u8>> {
+    pub fn open(&self, mut record: &[u8]) -> Option<Vec<u8>> {
+        if let Some(key) = &self.writer {
+            let (sealed, signature) = record.split_last_chunk()?;
+            record = key
+                .verify(&self.labelled(sealed), signature)
+                .then_some(sealed)?;
+        }
         let (nonce, sealed) = record.strip_prefix(&[SEALED])?.split_first_chunk::<12>()?;
         let opened = self.cipher().decrypt(&Nonce::from(*nonce), payload(sealed));
         opened.ok()
+    }
+
+    fn labelled(&self, sealed: &[u8]) -> Vec<u8> {
+        [RECORD_LABEL, &self.name, sealed].concat()
     }
 
     fn cipher(&self) -> ChaCha20Poly1305 {
@@ -122,7 +190,6 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::InfoHash;
 
     /// An independent implementation in Python made them from the description.
     #[test]

@@ -9,6 +9,7 @@
 //! - [`envelope`]: signed messages. [`manifest`] and [`part`] are the payloads of large ones.
 //! - [`file_tree`]: the hashes of a file and its chunks.
 //! - `kept`: the keys and records of a document that a tracker keeps.
+//! - `key`: edit keys and view keys.
 //! - [`place`]: the order of an author's broadcasts.
 //! - [`record`]: a member's signed entry in the member list.
 //! - [`seal`]: encryption of direct messages, which only the receiver can open.
@@ -24,6 +25,8 @@ pub mod file_tree;
 pub mod identity;
 #[doc(hidden)]
 pub mod kept;
+#[doc(hidden)]
+pub mod key;
 pub mod manifest;
 pub mod part;
 pub mod place;

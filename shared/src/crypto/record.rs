@@ -4,11 +4,13 @@
 //! | --- | --- |
 //! | public keys | 64 |
 //! | incarnation | number: a higher one replaces a lower one |
-//! | has left | 1: 0 or 1 |
+//! | flags | 1: 1 if it has left, plus 2 if it has a proof |
 //! | name | length and UTF-8 |
 //! | profile | length and UTF-8: JSON, or empty |
+//! | proof | 64, only in a topic with a key: the edit key says that this member can write |
 //! | signature | 64: Ed25519 over a label, the topic's infohash and all bytes before it |
 
+use super::key::Key;
 use super::{Identity, PublicKeys, Signature};
 use crate::wire::varint::{self, ReadError, Reader};
 use crate::{InfoHash, PeerId};
@@ -20,7 +22,7 @@ pub const MAX_NAME: usize = 256;
 pub const MAX_PROFILE: usize = 1024;
 
 /// Bytes of the longest record.
-pub(crate) const MAX_LEN: usize = 64 + 10 + 1 + 2 + MAX_NAME + 2 + MAX_PROFILE + 64;
+pub(crate) const MAX_LEN: usize = 64 + 10 + 1 + 2 + MAX_NAME + 2 + MAX_PROFILE + 64 + 64;
 
 const LABEL: &[u8] = b"easypeers/2 member record";
 
@@ -33,6 +35,7 @@ pub struct Record {
     has_left: bool,
     name: String,
     profile: String,
+    proof: Option<Box<Signature>>,
     signature: Signature,
 }
 
@@ -46,6 +49,19 @@ impl Record {
         incarnation: u64,
         about: Option<(&str, &str)>,
     ) -> Self {
+        Self::sign_with(identity, topic, incarnation, about, None)
+    }
+
+    /// The same with the proof of a writer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sign_with(
+        identity: &Identity,
+        topic: &InfoHash,
+        incarnation: u64,
+        about: Option<(&str, &str)>,
+        proof: Option<Signature>,
+    ) -> Self {
         let (name, profile) = about.unwrap_or_default();
         let mut record = Self {
             address: identity.address(),
@@ -54,16 +70,32 @@ impl Record {
             has_left: about.is_none(),
             name: name.to_owned(),
             profile: profile.to_owned(),
+            proof: proof.map(Box::new),
             signature: [0; 64],
         };
         record.signature = identity.sign(&record.labelled(topic));
         record
     }
 
-    /// Whether its member signed it for this topic.
+    /// Whether its member signed it for this topic. A record that claims to be a writer's needs the topic's key, and fails here.
     #[must_use]
     pub fn verify(&self, topic: &InfoHash) -> bool {
-        self.keys.verify(&self.labelled(topic), &self.signature)
+        self.proof.is_none() && self.keys.verify(&self.labelled(topic), &self.signature)
+    }
+
+    /// Whether its member signed it for this topic, and the edit key says that this member can write.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn verify_writer(&self, topic: &InfoHash, key: &Key) -> bool {
+        (self.proof.as_ref()).is_some_and(|proof| key.is_proof(topic, &self.keys, proof))
+            && self.keys.verify(&self.labelled(topic), &self.signature)
+    }
+
+    /// Whether it claims to be a writer's.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_proof(&self) -> bool {
+        self.proof.is_some()
     }
 
     fn labelled(&self, topic: &InfoHash) -> Vec<u8> {
@@ -75,10 +107,13 @@ impl Record {
     fn write_fields(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.keys.as_bytes());
         varint::write(self.incarnation, out);
-        out.push(self.has_left.into());
+        out.push(u8::from(self.has_left) | u8::from(self.has_proof()) << 1);
         for text in [&self.name, &self.profile] {
             varint::write(text.len() as u64, out);
             out.extend_from_slice(text.as_bytes());
+        }
+        if let Some(proof) = &self.proof {
+            out.extend_from_slice(&**proof);
         }
     }
 
@@ -90,18 +125,17 @@ impl Record {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let keys = PublicKeys::new(reader.array()?);
         let incarnation = reader.u64()?;
-        let has_left = match reader.u8()? {
-            0 => false,
-            1 => true,
-            _ => return Err(ReadError::Number),
+        let flags @ 0..4 = reader.u8()? else {
+            return Err(ReadError::Number);
         };
         Ok(Self {
             address: keys.address(),
             keys,
             incarnation,
-            has_left,
+            has_left: flags & 1 != 0,
             name: reader.text(MAX_NAME)?.to_owned(),
             profile: reader.text(MAX_PROFILE)?.to_owned(),
+            proof: ((flags & 2 != 0).then(|| reader.array().map(Box::new))).transpose()?,
             signature: reader.array()?,
         })
     }

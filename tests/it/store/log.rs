@@ -8,21 +8,6 @@ use futures_util::future::join_all;
 
 use super::{Database, Document, documents, operate};
 
-macro_rules! on_both {
-    ($($name:ident),* $(,)?) => {
-        on_both!(sqlite: $($name)*);
-        on_both!(redis: $($name)*);
-    };
-    ($database:ident: $($name:ident)*) => {
-        mod $database {
-            $(#[tokio::test]
-            async fn $name() {
-                Box::pin(super::$name(&super::Database::$database())).await;
-            })*
-        }
-    };
-}
-
 on_both!(
     a_log_is_read_whole_or_from_a_mark_and_outlives_its_tracker,
     another_secret_neither_reads_nor_writes,

@@ -31,6 +31,7 @@ impl From<Failure> for Refused {
     fn from(failure: Failure) -> Self {
         let code = match failure {
             Failure::WrongSecret => StoreRefused::WrongSecret,
+            Failure::ReadOnly => StoreRefused::ReadOnly,
             Failure::Stale => StoreRefused::Stale,
             Failure::DocumentFull => StoreRefused::DocumentFull,
             Failure::AddressFull => StoreRefused::AddressFull,
@@ -48,7 +49,9 @@ impl IntoResponse for Refused {
         let status = match code {
             StoreRefused::BadRequest => StatusCode::BAD_REQUEST,
             StoreRefused::BadToken => StatusCode::UNAUTHORIZED,
-            StoreRefused::Forbidden | StoreRefused::WrongSecret => StatusCode::FORBIDDEN,
+            StoreRefused::Forbidden | StoreRefused::WrongSecret | StoreRefused::ReadOnly => {
+                StatusCode::FORBIDDEN
+            }
             StoreRefused::Stale => StatusCode::CONFLICT,
             StoreRefused::DocumentFull => StatusCode::PAYLOAD_TOO_LARGE,
             StoreRefused::AddressFull | StoreRefused::Busy => StatusCode::TOO_MANY_REQUESTS,

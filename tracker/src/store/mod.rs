@@ -15,7 +15,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Bytes;
-use easypeers_proto::store::{Action, Answer, REQUEST_HEAD, Request};
+use easypeers_proto::store::{Action, Answer, REQUEST_HEAD, Request, WRITER_LEN, Writer};
+use ring::signature::{ED25519, UnparsedPublicKey};
 use tokio::time::{sleep, timeout};
 
 use self::model::{
@@ -174,7 +175,7 @@ impl Store {
 
     /// Bytes of the longest request that can succeed.
     pub(crate) fn max_request(&self) -> u64 {
-        REQUEST_HEAD as u64 + self.settings.store_max_document
+        (REQUEST_HEAD + WRITER_LEN) as u64 + self.settings.store_max_document
     }
 
     pub(crate) fn lease(&self, client: IpAddr) -> Lease {
@@ -188,6 +189,12 @@ impl Store {
         body: &Bytes,
         lease: Lease,
     ) -> Result<Bytes, Failure> {
+        if let (Some(writer), false) = (
+            request.writer,
+            matches!(request.action, Action::Load { .. }),
+        ) {
+            check_writer(writer, body.clone()).await?;
+        }
         let key = Key::of(&request);
         let write = |record, through| Write {
             key,
@@ -377,6 +384,14 @@ impl Store {
         }
         answer
     }
+}
+
+/// Hashing megabytes would hold up other connections, so it has a thread of its own.
+async fn check_writer(Writer { key, signature }: Writer, body: Bytes) -> Result<(), Failure> {
+    let signed = body.slice(..body.len().saturating_sub(signature.len()));
+    let check = move || UnparsedPublicKey::new(&ED25519, key).verify(&signed, &signature);
+    let checked = tokio::task::spawn_blocking(check).await;
+    (checked.map_err(|_| Failure::Busy)?).map_err(|_| Failure::ReadOnly)
 }
 
 /// Bytes that count against a lease until the last copy of them is dropped.

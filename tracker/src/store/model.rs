@@ -45,9 +45,12 @@ pub(super) struct Key {
 impl Key {
     pub(super) fn of(request: &Request<'_>) -> Self {
         let info_hash = *request.info_hash.as_bytes();
+        // With a writer the input is longer, so no request without one names the same document.
+        let writer = request.writer.as_ref().map_or(&[][..], |it| &it.key);
         let hash = Sha256::new()
             .chain_update(info_hash)
-            .chain_update(request.name);
+            .chain_update(request.name)
+            .chain_update(writer);
         let mut id = Id::default();
         id.copy_from_slice(&hash.clone().finalize()[..16]);
         let verifier = hash.chain_update(request.secret).finalize().into();
@@ -179,6 +182,8 @@ pub(super) struct Totals {
 pub(crate) enum Failure {
     #[error("this document was saved with another password; use that one, or another name")]
     WrongSecret,
+    #[error("only the edit key of this document can change it")]
+    ReadOnly,
     #[error("another snapshot has replaced these records; load the document again")]
     Stale,
     #[error(

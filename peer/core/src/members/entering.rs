@@ -133,7 +133,8 @@ impl Members {
             is_in: true,
             ..Entering::default()
         };
-        let known = self.list().map(|it| it.incarnation()).max();
+        // A viewer could claim the last rank there is, and so end the order of later writers.
+        let known = self.writers().map(|it| it.incarnation()).max();
         let highest = known.max(own).max(self.outdated.take()).unwrap_or(0);
         self.sign(rank::after(highest, now.wall_ms), true);
         // Later newcomers rank after this record, so it does not wait for a batch.

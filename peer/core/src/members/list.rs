@@ -89,6 +89,21 @@ impl List {
         self.digest.count as usize >= MAX_MEMBERS
     }
 
+    /// On a full list, a writer takes the place of a viewer. Returns whether the record has a place.
+    pub(super) fn make_room(&mut self, now: Mono, record: &Record, out: &mut Outputs) -> bool {
+        if !self.is_full() || self.get(record.address()).is_some_and(Entry::is_listed) {
+            return true;
+        }
+        let is_viewer = |it: &&mut Entry| it.is_listed() && !it.record.has_proof();
+        let Some(viewer) = self.entries.iter_mut().find(is_viewer) else {
+            return false;
+        };
+        (viewer.status, viewer.until) = (Status::Absent, now);
+        uncount(&mut self.digest, &viewer.record);
+        out.push_back(Output::Leave(Arc::clone(&viewer.record)));
+        true
+    }
+
     /// Takes a record that is newer than what is known of its member.
     pub(super) fn put(&mut self, now: Mono, record: &Arc<Record>, out: &mut Outputs) {
         if self.entries.len() >= 2 * MAX_MEMBERS {
@@ -118,7 +133,7 @@ impl List {
             self.digest.hash ^= record.fingerprint();
             match old {
                 None => out.push_back(Output::Join(Arc::clone(record))),
-                Some(old) if (old.name(), old.profile()) == (record.name(), record.profile()) => {}
+                Some(old) if about(&old) == about(record) => {}
                 Some(_) => out.push_back(Output::Update(Arc::clone(record))),
             }
         }
@@ -199,6 +214,10 @@ impl List {
     pub(super) fn forget_gone(&mut self) {
         self.entries.retain(Entry::is_listed);
     }
+}
+
+fn about(record: &Record) -> (&str, &str, bool) {
+    (record.name(), record.profile(), record.has_proof())
 }
 
 const fn uncount(digest: &mut Roster, record: &Record) {

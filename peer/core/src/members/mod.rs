@@ -6,6 +6,7 @@
 //! - When a link breaks without a goodbye, each end reports the other. A member that is alive refutes that with a new
 //!   record (SWIM: Das, Gupta and Motivala, 2002).
 //! - A roll call after a loss finds the members that were cut off along with all their neighbours.
+//! - In a topic with a key, the record of a writer has a proof. See `writers`.
 //! - A newcomer is *in* once it has the list. Of those that are in, the one that came first is the host.
 //!
 //! The driver hands over frames, calls [`Members::advance`] and [`Members::enter`] once a turn, and then takes the outputs.
@@ -17,13 +18,15 @@ pub(crate) mod rank;
 mod roll_call;
 #[cfg(test)]
 mod tests;
+mod writers;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::crypto::Identity;
+use easypeers_proto::crypto::key::Key;
 use easypeers_proto::crypto::record::Record;
+use easypeers_proto::crypto::{Identity, Signature};
 use easypeers_proto::wire::frame::{self, Addition, Index, Present, Roster};
 use easypeers_proto::{InfoHash, PeerId};
 
@@ -80,6 +83,9 @@ pub struct Members {
     identity: Arc<Identity>,
     topic: InfoHash,
     own: Arc<Record>,
+    /// In a topic with a key: that, and our proof if we can write.
+    key: Option<Arc<Key>>,
+    proof: Option<Signature>,
     /// Our name and profile, which may be newer than `own`.
     about: (String, String),
     /// We owe a record with a higher incarnation than this.
@@ -114,6 +120,8 @@ impl Members {
             own: Record::sign(&identity, &topic, now.wall_ms, Some((name, profile))).into(),
             identity,
             topic,
+            key: None,
+            proof: None,
             about: (name.to_owned(), profile.to_owned()),
             outdated: None,
             next_signature: Mono::ZERO,
@@ -245,12 +253,19 @@ impl Members {
             if !self.is_new(now, from, &record) {
                 continue;
             }
-            if !verify(&record) {
+            let key = self.key.as_ref().filter(|_| record.has_proof());
+            if !key.map_or_else(
+                || verify(&record),
+                |it| record.verify_writer(&self.topic, it),
+            ) {
                 return self.out.push_back(Output::BrokenRule(from));
             }
             if record.address() == self.own.address() {
                 // An earlier run signed it, with a clock that was ahead.
                 self.outdate(record.incarnation());
+                continue;
+            }
+            if !self.list.make_room(now, &record, &mut self.out) {
                 continue;
             }
             self.list.put(now, &record, &mut self.out);
@@ -306,7 +321,7 @@ impl Members {
             _ if record.has_left() => false,
             _ => {
                 self.is_partial |= self.list.is_full();
-                !self.list.is_full()
+                !self.list.is_full() || record.has_proof()
             }
         };
         // A batch has a limit, however often a neighbour repeats what is out of date.
@@ -457,11 +472,12 @@ impl Members {
     fn sign(&mut self, outdated: u64, is_here: bool) {
         let about = is_here.then_some((self.about.0.as_str(), self.about.1.as_str()));
         let incarnation = rank::next(outdated.max(self.own.incarnation()), self.entering.is_in);
-        let own = Arc::new(Record::sign(
+        let own = Arc::new(Record::sign_with(
             &self.identity,
             &self.topic,
             incarnation,
             about,
+            self.proof,
         ));
         self.pass_on(None, |link| link.records.push(Arc::clone(&own)));
         self.own = own;

@@ -6,6 +6,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use easypeers_proto::crypto::kept::Kind;
+use easypeers_proto::crypto::key::Key;
 use easypeers_proto::wire::state::Write;
 use easypeers_proto::{InfoHash, PeerId};
 
@@ -38,6 +39,8 @@ pub struct Standing {
 #[derive(Debug)]
 pub struct Documents {
     pub tables: Tables,
+    /// In a topic with a key. It must be set before the first membership.
+    pub key: Option<Arc<Key>>,
     /// The application has opened a state, or any document.
     pub is_open: bool,
     pub is_used: bool,
@@ -47,7 +50,7 @@ pub struct Documents {
     pub is_peer_called: bool,
     /// The last [serial](Standing::serial) that the application's listeners have had, if it reports that.
     pub listened: Option<u64>,
-    /// The members that came in before this peer, or may be doing that right now.
+    /// The writers that came in before this peer, or may be doing that right now. For a viewer these are all writers.
     pub earlier: Vec<PeerId>,
     pub(super) standing: Standing,
     /// The peer has slept if the wall clock is beyond this. It learns that only with its next turn.
@@ -239,6 +242,7 @@ impl SharedDocuments {
     pub fn new(home: InfoHash, swarm: InfoHash, is_json: fn(&str) -> bool) -> Self {
         Self(Arc::new(Mutex::new(Documents {
             tables: Tables::new(is_json),
+            key: None,
             is_open: false,
             is_used: false,
             is_closed: false,

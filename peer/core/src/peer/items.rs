@@ -8,6 +8,7 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::callers::Waiter;
+use super::room::MARK;
 use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::members;
 use crate::message::Class;
@@ -84,11 +85,21 @@ impl Peer {
     }
 
     fn deliver_items(&mut self, origin: Origin, body: Body) {
-        let mut is_for_application = false;
+        let (mut is_for_application, mut is_for_room) = (false, self.room.mark.is_empty());
         for item in Item::decode_all(body.as_bytes()) {
             match item {
                 Ok(item) if item.kind == ItemKind::Message => is_for_application = true,
-                Ok(item) if item.kind == ItemKind::State => self.on_state_item(origin, &item),
+                Ok(item)
+                    if item.kind == ItemKind::State
+                        && item.number == MARK
+                        && !self.room.mark.is_empty() =>
+                {
+                    is_for_room = item.encode() == self.room.mark;
+                }
+                Ok(item) if item.kind == ItemKind::State => match is_for_room {
+                    true => self.on_state_item(origin, &item),
+                    false => self.out.push_back(Output::Rejected),
+                },
                 Ok(item) if origin.is_direct && item.kind == ItemKind::File => {
                     is_for_application = true;
                 }
@@ -123,6 +134,9 @@ impl Peer {
                 let is_linked = self.mesh.neighbors().next().is_some();
                 self.sender.is_deserted = is_linked && self.members.list().next().is_none();
                 self.hidden.retain(|it| *it != record.address());
+                if record.has_proof() {
+                    self.room.on_writer_left(&mut self.out);
+                }
                 self.hide(record.address());
             }
             members::Output::BrokenRule(link) => self.broken_rule(link),

@@ -119,6 +119,13 @@ impl Peer {
         let mut mesh = Mesh::new(settings.mesh);
         mesh.listen(CHANNEL);
         mesh.resume(delivered);
+        let mut members = Members::new(now, Arc::clone(&identity), topic, name, profile);
+        let key = settings.documents.lock().key.clone();
+        let mut room = Room::new(settings.documents, settings.generation);
+        if let Some(key) = key {
+            room.set_key(&key, &topic);
+            members.set_key(key);
+        }
         Self {
             now,
             me,
@@ -130,7 +137,7 @@ impl Peer {
                 seed: !seed,
             }),
             directs: Directs::new(Arc::clone(&identity), epoch, settings.seed),
-            members: Members::new(now, Arc::clone(&identity), topic, name, profile),
+            members,
             signer: Signer::new(identity, epoch, settings.crypto),
             sender: Sender::default(),
             callers: Callers::default(),
@@ -138,7 +145,7 @@ impl Peer {
             seen: Seen::default(),
             requests: Requests::default(),
             early: Early::default(),
-            room: Room::new(settings.documents, settings.generation),
+            room,
             pacer: Pacer::default(),
             hidden: Vec::new(),
             is_sending: false,

@@ -1,13 +1,18 @@
 //! Being in, the host and the shared states: runs their cores as the [`Life`] of the membership says, and shows the results to the
 //! application.
 
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
 use std::time::Duration;
 
-use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::crypto::key::Key;
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::frame::Roster;
-use easypeers_proto::wire::item::Item;
+use easypeers_proto::wire::item::{Item, ItemKind};
+use easypeers_proto::{InfoHash, PeerId};
 
 use super::life::{Facts, Life, Need, Progress};
 use super::{CHANNEL, Call, Count, Encoded, Origin, Output, Peer, SharedDocuments, Surroundings};
@@ -31,6 +36,9 @@ const SILENCE: Duration = Duration::from_secs(9);
 /// The call of every broadcast of writes.
 pub(super) const WRITES: Call = Call(u64::MAX);
 
+/// The `number` of the item that [`Room::mark`] is.
+pub(super) const MARK: u64 = 4;
+
 /// Why a peer cannot resign.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoResignation {
@@ -42,6 +50,10 @@ pub enum NoResignation {
 pub(super) struct Room {
     documents: SharedDocuments,
     generation: u64,
+    /// With a key, state items count only after this one, which names the room. Otherwise a viewer could bring what a writer has
+    /// signed in another topic. Empty without a key.
+    pub(super) mark: Vec<u8>,
+    is_viewer: bool,
     life: Life,
     count: Count,
     has_been_in: bool,
@@ -70,6 +82,8 @@ impl Room {
         Self {
             documents,
             generation,
+            mark: Vec::new(),
+            is_viewer: false,
             life: Life::default(),
             count: Count::default(),
             has_been_in: false,
@@ -83,6 +97,25 @@ impl Room {
             has_documents: false,
             under_way: (0, 0, Mono::ZERO),
             ahead: Vec::new(),
+        }
+    }
+
+    pub(super) fn set_key(&mut self, key: &Key, topic: &InfoHash) {
+        let (mut item, room) = (Item::new(ItemKind::State, ""), key.room(topic));
+        (item.number, item.body) = (MARK, &room);
+        (self.mark, self.is_viewer) = (item.encode(), !key.can_write());
+    }
+
+    fn marked(&self, mut items: Vec<u8>) -> Vec<u8> {
+        items.splice(..0, self.mark.iter().copied());
+        items
+    }
+
+    /// What a viewer has missed of that writer is now in the store alone.
+    pub(super) fn on_writer_left(&self, out: &mut VecDeque<Output>) {
+        if self.is_viewer {
+            self.documents.lock().keepers().for_each(|it| it.noticed());
+            out.push_back(Output::Documents);
         }
     }
 
@@ -122,7 +155,7 @@ impl Room {
 }
 
 impl Peer {
-    /// The member that has been in longest. `None` until this peer is in, and while it has to catch up before it is the host.
+    /// The writer that has been in longest. `None` without one, until this peer is in, and while it has to catch up before it is the host.
     #[must_use]
     pub const fn host(&self) -> Option<PeerId> {
         self.room.host
@@ -269,7 +302,15 @@ impl Peer {
     /// Call it after the member list has had its turn.
     pub(super) fn advance_room(&mut self, around: &dyn Surroundings) {
         self.release_early(self.now.mono, around);
+        if self.room.is_viewer {
+            self.check_host();
+        }
         self.advance_exchange();
+        self.check_host();
+        self.show_standing();
+    }
+
+    fn check_host(&mut self) {
         let list = Some((
             self.members.digest(),
             self.members.is_in(),
@@ -278,18 +319,17 @@ impl Peer {
         if std::mem::replace(&mut self.room.host_for, list) != list {
             self.find_host();
         }
-        self.show_standing();
     }
 
-    /// The ranks of the other members that are in and allowed.
+    /// The ranks of the other writers that are in and allowed.
     fn ranks(&self) -> impl Iterator<Item = rank::Rank> {
-        let ranks = self.members.list().filter_map(|it| rank::of(it));
+        let ranks = self.members.writers().filter_map(|it| rank::of(it));
         ranks.filter(|it| !self.hidden.contains(&it.1))
     }
 
     /// Works the host out again.
     pub(super) fn find_host(&mut self) {
-        let own = self.members.rank();
+        let own = self.members.rank().filter(|_| !self.room.is_viewer);
         let earlier = || self.ranks().filter(|it| own.is_none_or(|own| *it < own));
         let host = match earlier().min() {
             Some((_, first)) => self.room.has_been_in.then_some(first),
@@ -299,7 +339,7 @@ impl Peer {
         if self.room.has_documents && documents.is_for(self.room.generation) {
             let listed = self
                 .members
-                .list()
+                .writers()
                 .filter(|it| own.is_none() || rank::of(it) < own);
             let listed = listed.map(|it| it.address());
             let earlier: Vec<_> = listed.filter(|it| !self.hidden.contains(it)).collect();
@@ -346,7 +386,15 @@ impl Peer {
             allows: &|it| !self.hidden.contains(&it),
         };
         room.exchange.hold(!room.life.is_serving(now));
-        room.exchange.advance(now, tables, around);
+        let mut digest = Vec::new();
+        if room.is_viewer {
+            (room.exchange).follow(now, tables, around, room.host, progress.is_reading);
+        } else {
+            room.exchange.advance(now, tables, around);
+            if !room.mark.is_empty() {
+                digest = room.exchange.serve(now, tables, around);
+            }
+        }
         progress.is_compared = room.exchange.progress();
         if room.life.advance(now, progress) {
             room.exchange.give_up();
@@ -359,14 +407,16 @@ impl Peer {
         }
         drop(documents);
         while let Some(message) = room.exchange.poll_output() {
-            let (to, items) = (message.to, message.items.into());
+            let (to, items) = (message.to, room.marked(message.items).into());
             match self.directs.send_items(now, to, Exchange::STREAM, items) {
                 Ok(ticket) => room.tickets.push((ticket, to)),
                 Err(_) => room.exchange.on_receipt(now, to, false),
             }
         }
-        if room.has_writes && room.broadcasts == 0 && now >= room.next_broadcast {
-            self.broadcast_writes();
+        if !digest.is_empty()
+            || (room.has_writes && room.broadcasts == 0 && now >= room.next_broadcast)
+        {
+            self.broadcast_writes_and(&digest);
         }
         if is_store_empty && self.room.count.is_lost() {
             // The store answers, so the tracker may be back too.
@@ -407,15 +457,21 @@ impl Peer {
 
     /// Sends this peer's writes without further delay.
     pub(super) fn broadcast_writes(&mut self) {
+        self.broadcast_writes_and(&[]);
+    }
+
+    fn broadcast_writes_and(&mut self, item: &[u8]) {
         let (now, room) = (self.now.mono, &mut self.room);
-        let items = (room.exchange).take_writes(room.documents.lock().tables_of(room.generation));
+        let mut items =
+            (room.exchange).take_writes(room.documents.lock().tables_of(room.generation));
+        items.extend_from_slice(item);
         room.has_writes = false;
         if items.is_empty() {
             return;
         }
         (room.broadcasts, room.next_broadcast) = (room.broadcasts.saturating_add(1), now + PACE);
         let (data, lane) = (
-            (Content::Binary, items.into()),
+            (Content::Binary, room.marked(items).into()),
             Lane::new(CHANNEL, Exchange::STREAM),
         );
         self.sender.broadcast(now, data, lane, None, vec![WRITES]);
@@ -433,8 +489,10 @@ impl Peer {
         let after = had.map_or(room.under_way.0, |(_, version)| *version);
         let mut documents = room.documents.lock();
         let tables = documents.tables_of(room.generation);
-        let mut items = Exchange::writes_after(tables, after);
-        if items.is_empty() || items.len().saturating_add(message.item.len()) > MAX_MESSAGE {
+        let mut items = room.marked(Exchange::writes_after(tables, after));
+        if items.len() == room.mark.len()
+            || items.len().saturating_add(message.item.len()) > MAX_MESSAGE
+        {
             return message;
         }
         room.ahead.retain(|(other, _)| *other != key);
@@ -451,7 +509,15 @@ impl Peer {
         let mut documents = room.documents.lock();
         let tables = documents.tables_of(room.generation);
         let version = tables.version();
-        if !room.exchange.on_item(self.now, from, item, tables) {
+        let exchange = &mut room.exchange;
+        let is_valid = match (self.members.can_write(origin.from), room.is_viewer) {
+            (false, true) => false,
+            (false, false) => origin.is_direct && exchange.on_viewers_item(origin.from, item),
+            (true, true) => exchange.on_writers_item(self.now, origin.from, item, tables),
+            _ if !room.mark.is_empty() && Exchange::is_announcement(item, origin.is_direct) => true,
+            (true, false) => exchange.on_item(self.now, from, item, tables),
+        };
+        if !is_valid {
             self.out.push_back(Output::Rejected);
         }
         if tables.version() != version && documents.is_for(room.generation) {

@@ -7,6 +7,10 @@
 //! A member asks one partner at a time, so it gets everything once. It is *loaded* after the answer of an earlier member, and
 //! answers later ones only then. The earliest one first asks its neighbours, which may have newer states, or have come in at the
 //! same moment.
+//!
+//! In a topic with a key, all this is between writers. `audience` is how viewers follow them.
+
+mod audience;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,6 +19,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::wire::frame::Roster;
 use easypeers_proto::wire::item::{Item, ItemKind};
 
+use self::audience::Audience;
 use super::Tables;
 use crate::map::Map;
 use crate::members::Members;
@@ -127,6 +132,7 @@ pub struct Exchange {
     was_repaired: bool,
     /// Own writes up to this version are broadcast.
     published: u64,
+    audience: Audience,
     out: VecDeque<Message>,
 }
 
@@ -154,6 +160,7 @@ impl Exchange {
     pub(crate) fn catch_up(&mut self) {
         (self.is_loaded, self.polls, self.poll_end) = (false, true, None);
         (self.asked, self.chosen_for, self.pause, self.tell) = (None, None, None, None);
+        self.audience.catch_up();
         for partner in self.partners.values_mut() {
             (partner.has_answered, partner.told) = (false, None);
         }
@@ -223,12 +230,7 @@ impl Exchange {
                 if item.number == DIGEST {
                     partner.theirs = Some(item.id);
                 } else {
-                    let mut known = Vec::new();
-                    for bytes in item.body.as_chunks().0 {
-                        known.push(u64::from_be_bytes(*bytes));
-                    }
-                    known.sort_unstable();
-                    partner.question = Some(known);
+                    partner.question = Some(fingerprints(item.body));
                 }
             }
             _ => {}
@@ -238,6 +240,7 @@ impl Exchange {
 
     /// A [`Message`] has ended.
     pub fn on_receipt(&mut self, now: Mono, to: PeerId, is_delivered: bool) {
+        self.on_audience_receipt(now, to, is_delivered);
         let Some(partner) = self.partners.get_mut(&to) else {
             return;
         };
@@ -267,7 +270,7 @@ impl Exchange {
             self.chosen_for = None;
         }
         self.choose_partners(own, around);
-        self.poll(now, around.neighbors);
+        self.poll(now, around);
         self.note_digest(now, tables.digest());
         self.pause.take_if(|end| *end <= now);
         if self.pause.is_some() {
@@ -278,12 +281,14 @@ impl Exchange {
     }
 
     /// Decides whether the earliest member is loaded.
-    fn poll(&mut self, now: Mono, neighbors: &[Neighbor]) {
+    fn poll(&mut self, now: Mono, around: Around<'_>) {
         if self.is_first && !self.is_loaded {
-            let has_answered =
-                |it: &Neighbor| (self.partners.get(&it.peer)).is_some_and(|it| it.has_answered);
+            let has_answered = |it: &Neighbor| {
+                !around.members.can_write(it.peer)
+                    || (self.partners.get(&it.peer)).is_some_and(|it| it.has_answered)
+            };
             let end = *self.poll_end.get_or_insert(now + POLL);
-            self.is_loaded = !self.polls || now >= end || neighbors.iter().all(has_answered);
+            self.is_loaded = !self.polls || now >= end || around.neighbors.iter().all(has_answered);
         }
         self.poll_end.take_if(|_| self.is_loaded || !self.is_first);
     }
@@ -301,12 +306,12 @@ impl Exchange {
         }
         let ranks = neighbors
             .iter()
-            .filter_map(|it| rank::of(members.get(it.peer)?));
+            .filter_map(|it| members.rank_of_writer(it.peer));
         let mut chosen: Vec<Rank> = ranks.collect();
         let mut afar = None;
         self.is_first = false;
         if !chosen.iter().any(|it| *it < own) {
-            let ranks = members.list().filter_map(|it| rank::of(it));
+            let ranks = members.writers().filter_map(|it| rank::of(it));
             let earlier = ranks.filter(|it| *it < own && allows(it.1));
             afar = earlier.max_by_key(|it| (Some(it.1) != self.silent, *it));
             self.is_first = afar.is_none();
@@ -403,6 +408,7 @@ impl Exchange {
             self.tell.map(|it| it.0),
             self.pause,
             self.poll_end,
+            self.audience.due,
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -419,6 +425,16 @@ impl Partner {
         self.in_flight = self.in_flight.saturating_add(1);
         Message { to, items }
     }
+}
+
+/// The fingerprints of a question, sorted.
+fn fingerprints(body: &[u8]) -> Vec<u64> {
+    let mut known = Vec::new();
+    for bytes in body.as_chunks().0 {
+        known.push(u64::from_be_bytes(*bytes));
+    }
+    known.sort_unstable();
+    known
 }
 
 /// An item for each state that has writes.

@@ -46,6 +46,12 @@ impl Builder {
         self
     }
 
+    /// An edit key or a view key, in place of a password: see [`Easypeers::new_key`].
+    pub fn key(mut self, key: impl Into<String>) -> Self {
+        self.options.key = Some(key.into());
+        self
+    }
+
     /// Uses these keys, and with them the same address each time. Default: a new identity.
     pub fn identity(mut self, identity: Identity) -> Self {
         self.options.identity = Some(Arc::new(identity));

@@ -198,6 +198,7 @@ fn typed<T: Payload>(message: Received<crate::Value>) -> Result<Received<T>, App
     Ok(Received {
         value: T::from_value(message.value).map_err(|error| error.sent_by(message.from))?,
         from: message.from,
+        can_write: message.can_write,
         meta: message.meta,
         direct: message.direct,
         late: message.late,

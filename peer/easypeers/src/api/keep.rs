@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use easypeers_proto::crypto::kept::Kind;
+use easypeers_proto::crypto::key::Key;
 
 use super::Easypeers;
 use crate::driver::{AppCommand, Command};
@@ -18,9 +19,9 @@ pub(super) struct Keeping {
 }
 
 impl Keeping {
-    pub(super) fn new(topic: &str, options: &Options) -> Self {
+    pub(super) fn new(topic: &str, options: &Options, key: Option<Arc<Key>>) -> Self {
         Self {
-            keys: Arc::new(Keys::new(topic, options)),
+            keys: Arc::new(Keys::new(topic, options, key)),
             states: Mutex::default(),
         }
     }

@@ -1,5 +1,6 @@
 //! Who is in the topic, and whom this peer deals with.
 
+use easypeers_core::peer::Documents;
 use easypeers_proto::PeerId;
 
 use super::Easypeers;
@@ -46,11 +47,15 @@ impl Easypeers {
     }
 
     /// Waits until [`members`](Self::members) has those that were there before this peer, or a tracker says that nobody is.
-    /// From then on there is a [`host`](Self::host).
+    /// From then on there is a [`host`](Self::host), unless all members are viewers.
     ///
     /// # Errors
     /// [`SendError::Closed`].
     pub async fn joined(&self) -> Result<(), SendError> {
+        if !self.can_write() {
+            let is_in = |it: &Documents| it.standing(Clock::start().wall_ms()).is_in.then_some(());
+            return self.states().until(is_in).await.ok_or(SendError::Closed);
+        }
         let mut events = self.events.subscribe_to(Wanted::Changes);
         while self.host().is_none() {
             events.recv().await.ok_or(SendError::Closed)?;
@@ -62,11 +67,16 @@ impl Easypeers {
     #[must_use]
     pub fn me(&self) -> Member {
         let about = self.shared.lock().about.clone();
-        Member::new(self.address(), &about.name, &about.profile)
+        Member::new(
+            self.address(),
+            &about.name,
+            &about.profile,
+            self.can_write(),
+        )
     }
 
     /// The member that has been in the topic longest, which may be this peer. `None` before [`joined`](Self::joined),
-    /// and while this peer catches up and knows of no other member.
+    /// and while this peer catches up and knows of no other member. With a key, only writers count.
     /// [`Event::Host`] reports changes. This is no consensus: each half of a split topic has its own host.
     #[must_use]
     pub fn host(&self) -> Option<PeerId> {

@@ -5,6 +5,7 @@ mod channel;
 mod events;
 mod files;
 mod keep;
+mod key;
 mod members;
 mod request;
 mod state;
@@ -91,8 +92,10 @@ impl Easypeers {
         let files = Files::new(commands.downgrade());
         let home = InfoHash::of_topic(topic);
         let states = States::new(home, options.identifier.unwrap_or(home));
+        let key = key::read(&options)?;
+        states.lock().key.clone_from(&key);
         let shared = Shared::new(state, options.allow.clone(), files, states);
-        let keeping = Arc::new(Keeping::new(topic, &options));
+        let keeping = Arc::new(Keeping::new(topic, &options, key));
         let events = EventSender::new();
         let weak = events.downgrade();
         let view =

@@ -83,7 +83,7 @@ impl SharedState {
     ///
     /// # Errors
     /// [`AppError::BadValue`] for bytes and for the key `__proto__`, [`AppError::TooLong`] for a key above 255 bytes,
-    /// [`AppError::StateFull`], and if the peer is closed. Then nothing has changed.
+    /// [`AppError::StateFull`], [`AppError::ReadOnly`], and if the peer is closed. Then nothing has changed.
     pub fn set<T: Payload>(&self, key: &str, value: &T) -> Result<(), AppError> {
         match value.to_value()? {
             Value::Json(text) => self.write(key, checked_json(&text)?),
@@ -100,6 +100,9 @@ impl SharedState {
     }
 
     fn write(&self, key: &str, value: &str) -> Result<(), AppError> {
+        if !self.peer.can_write() {
+            return Err(AppError::ReadOnly);
+        }
         within("the key", key.len(), MAX_KEY)?;
         if key == RESERVED_KEY {
             return Err(AppError::bad_value(

@@ -44,6 +44,7 @@ enum Call {
     Joined(u64),
     Abort(u64),
     Me,
+    ViewKey,
     Host,
     Resign,
     /// How far the membership has caught up.
@@ -176,6 +177,7 @@ impl Binding {
                     self.abortable(id, async move { Ok(peer.joined().await.map(Entry::ok)?) })
                 }
                 Call::Me => now(events::member(&peer.me())),
+                Call::ViewKey => now(peer.view_key()),
                 Call::Host => now(peer.host().map(|it| it.to_string())),
                 Call::Resign => later(async move { peer.resign().await }),
                 Call::Standing => now(state::standing(&peer)),

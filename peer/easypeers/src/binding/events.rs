@@ -113,6 +113,9 @@ fn on_channel(name: &str, message: &Result<Received<Value>, AppError>) -> Entry 
     if message.late {
         fields["late"] = true.into();
     }
+    if !message.can_write {
+        fields["canWrite"] = false.into();
+    }
     with_value("channel", fields, message.value.clone())
 }
 
@@ -130,7 +133,7 @@ pub(super) fn failed_request(failed: RequestError) -> Result<Entry, Failure> {
 pub(super) fn member(member: &Member) -> Json {
     let profile = Some(&member.profile).filter(|profile| !profile.is_null());
     let profile = profile.map_or_else(|| json!({}), Json::clone);
-    json!({"address": member.address.to_string(), "name": member.name, "profile": profile})
+    json!({"address": member.address.to_string(), "name": member.name, "profile": profile, "canWrite": member.can_write})
 }
 
 fn message(message: Message) -> Entry {

@@ -19,6 +19,7 @@ struct Given<'a> {
     identifier: Option<String>,
     address: Option<String>,
     password: Option<String>,
+    key: Option<String>,
     #[serde(borrow)]
     ice_servers: Option<&'a RawValue>,
     rate: Option<u32>,
@@ -46,6 +47,7 @@ pub(super) fn read(json: &str, requests: &Requests) -> Result<Options, Failure> 
     options.identifier = given.identifier.as_deref().map(parse).transpose()?;
     options.address = given.address.as_deref().map(parse).transpose()?;
     options.password = given.password;
+    options.key = given.key;
     if let Some(servers) = given.ice_servers {
         // The parser's own words could quote a credential.
         let words = "iceServers: expected a list of { urls, username, credential }";

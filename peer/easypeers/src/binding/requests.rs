@@ -43,7 +43,8 @@ impl Requests {
         value: Value,
         request: Request,
     ) -> impl Future<Output = Answer> {
-        let fields = json!({"name": name, "from": request.from.to_string()});
+        let fields =
+            json!({"name": name, "from": request.from.to_string(), "canWrite": request.can_write});
         self.hand_over("request", fields, value)
     }
 

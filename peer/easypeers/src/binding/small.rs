@@ -29,8 +29,13 @@ pub(super) fn small_value(batch: &ChannelBatch, at: usize) -> Option<Entry> {
         (0, true) => r#","batch":null"#.to_owned(),
         _ => String::new(),
     };
+    let role = if message.can_write {
+        ""
+    } else {
+        r#","canWrite":false"#
+    };
     let json = format!(
-        r#"{{"name":{name},"from":"{from}","direct":{direct},"binary":false,"message":{text}{id}}}"#
+        r#"{{"name":{name},"from":"{from}","direct":{direct},"binary":false,"message":{text}{id}{role}}}"#
     );
     Some(Entry::written("channel", json))
 }

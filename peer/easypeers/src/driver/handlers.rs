@@ -41,17 +41,17 @@ impl Handlers {
     /// Starts the handler that a request names. If it cannot, returns the request's id and the refusal.
     pub(super) fn start(
         &mut self,
-        from: PeerId,
+        asker: Request,
         request: &[u8],
         shared: &Shared,
     ) -> Option<(u64, Encoded)> {
         let item = Item::decode_all(request).next()?.ok()?;
-        let refusal = self.spawn(from, &item, shared).err()?;
+        let refusal = self.spawn(asker, &item, shared).err()?;
         Some((item.id, failure(item.name, item.id, &refusal.into())))
     }
 
-    fn spawn(&mut self, from: PeerId, item: &Item<'_>, shared: &Shared) -> Result<(), AppError> {
-        let (name, id) = (item.name.to_owned(), item.id);
+    fn spawn(&mut self, asker: Request, item: &Item<'_>, shared: &Shared) -> Result<(), AppError> {
+        let (name, id, from) = (item.name.to_owned(), item.id, asker.from);
         let handler = shared.lock().handlers.get(item.name).cloned();
         let handler = handler.ok_or_else(|| AppError::NoHandler(name.clone()))?;
         let value = Value::read(item)?;
@@ -60,7 +60,7 @@ impl Handlers {
         self.running.insert((from, id), stop);
         let handled = self.handled.clone();
         rt::spawn(async move {
-            let work = AssertUnwindSafe(async { handler(value, Request { from }).await });
+            let work = AssertUnwindSafe(async { handler(value, asker).await });
             let result = tokio::select! {
                 biased;
                 result = rt::timeout(timeout, work.catch_unwind()) => result,

@@ -16,13 +16,14 @@ pub(crate) fn with_value<'a>(mut item: Item<'a>, value: &'a Value) -> Result<Enc
 }
 
 /// Messages of one channel as one event. `None` without any.
-pub(super) fn batch(items: &[Item<'_>], origin: Origin) -> Option<ChannelBatch> {
+pub(super) fn batch(items: &[Item<'_>], origin: Origin, can_write: bool) -> Option<ChannelBatch> {
     let read = |item: &Item<'_>| {
         let meta = (!item.meta.is_empty()).then(|| checked_json(item.meta));
         Ok(Received {
             meta: meta.transpose()?.map(str::to_owned),
             value: Value::read(item)?,
             from: origin.from,
+            can_write,
             direct: origin.is_direct,
             late: origin.is_late,
         })

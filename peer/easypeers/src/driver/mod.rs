@@ -247,15 +247,17 @@ impl Node {
 
     async fn credentials(&self) -> Result<Arc<Credentials>, TopicError> {
         let info_hash = self.identifier;
-        let secret = match self.options.password.clone() {
+        let key = self.shared.states.lock().key.clone();
+        let secret = match (key, self.options.password.clone()) {
+            (Some(key), _) => key.topic_key(&info_hash).into(),
             // Argon2 takes a good part of a second, by intention.
-            Some(password) => {
+            (_, Some(password)) => {
                 rt::blocking(move || Secret::from_password(&password, &info_hash)).await?
             }
-            None if info_hash == InfoHash::of_topic(&self.topic) => {
+            _ if info_hash == InfoHash::of_topic(&self.topic) => {
                 TopicKey::from_topic(&self.topic).into()
             }
-            None => TopicKey::from_info_hash(&info_hash).into(),
+            _ => TopicKey::from_info_hash(&info_hash).into(),
         };
         Ok(Arc::new(Credentials {
             identity: Arc::clone(&self.identity),

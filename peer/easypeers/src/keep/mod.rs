@@ -14,6 +14,7 @@ use easypeers_core::peer::keep::{Keeper, Progress, Question, Trouble};
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Secret;
 use easypeers_proto::crypto::kept::{DocumentKeys, Kind};
+use easypeers_proto::crypto::key::Key;
 
 pub use self::error::KeepError;
 use self::store::Store;
@@ -41,6 +42,7 @@ pub(crate) type Listener = Box<dyn Fn(Option<&KeepError>) + Send + Sync>;
 /// What the documents of one peer share.
 pub(crate) struct Keys {
     topic: String,
+    key: Option<Arc<Key>>,
     password: Option<String>,
     /// The password after Argon2, which takes a while.
     secret: Mutex<Option<Secret>>,
@@ -49,9 +51,10 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    pub(crate) fn new(topic: &str, options: &Options) -> Self {
+    pub(crate) fn new(topic: &str, options: &Options, key: Option<Arc<Key>>) -> Self {
         Self {
             topic: topic.to_owned(),
+            key,
             password: options.password.clone(),
             secret: Mutex::default(),
             trackers: options.trackers.clone(),
@@ -73,6 +76,9 @@ impl Keys {
     }
 
     fn of(&self, kind: Kind, name: &str) -> DocumentKeys {
+        if let Some(key) = &self.key {
+            return DocumentKeys::with_key(&self.topic, key, kind, name);
+        }
         let mut secret = lock(&self.secret);
         if let (None, Some(password)) = (&*secret, &self.password) {
             let Ok(hashed) = Secret::from_password(password, &InfoHash::of_topic(&self.topic))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use easypeers_core::peer::keep::Trouble;
-use easypeers_proto::store::PATH;
+use easypeers_proto::store::{PATH, SIGNED_MAGIC};
 
 use crate::model::{Token, TrackerUrl};
 use crate::rt;
@@ -48,6 +48,7 @@ impl Store {
         time: Duration,
     ) -> Result<Vec<u8>, Trouble> {
         let path = url.path_of(PATH.trim_start_matches('/'));
+        let has_key = body.starts_with(&SIGNED_MAGIC);
         let answer = rt::timeout(time, self.connector.post(url, &path, body)).await;
         let (status, body) = answer.flatten().ok_or_else(Trouble::unreachable)?;
         if status == 200 && body.starts_with(b"eps") {
@@ -59,6 +60,10 @@ impl Store {
             refusal["message"].as_str(),
             status,
         ) {
+            (Some("bad_request"), ..) if has_key => (
+                "old_store",
+                "it is of an earlier release, which cannot check keys. Upgrade the tracker",
+            ),
             (Some(code), Some(message), _) => (code, message),
             // A proxy, another program or an older tracker has answered.
             (.., 413) => (

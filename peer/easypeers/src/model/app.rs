@@ -26,16 +26,19 @@ pub struct Member {
     pub name: String,
     /// What else it says about itself. `null` if it says nothing, or something that is not JSON.
     pub profile: serde_json::Value,
+    /// `false` for a member with a view key. It is proven.
+    pub can_write: bool,
 }
 
 impl Member {
-    pub(crate) fn of(record: &Record) -> Self {
-        Self::new(record.address(), record.name(), record.profile())
+    pub(crate) fn of(record: &Record, can_write: bool) -> Self {
+        Self::new(record.address(), record.name(), record.profile(), can_write)
     }
 
-    pub(crate) fn new(address: PeerId, name: &str, profile: &str) -> Self {
+    pub(crate) fn new(address: PeerId, name: &str, profile: &str, can_write: bool) -> Self {
         Self {
             address,
+            can_write,
             name: match name {
                 "" => Nickname::of(&address).to_string(),
                 name => name.to_owned(),
@@ -230,6 +233,8 @@ pub struct Received<T> {
     pub value: T,
     /// Its sender, which is proven.
     pub from: PeerId,
+    /// Its sender [can write](Member::can_write).
+    pub can_write: bool,
     /// The JSON text that was sent with it.
     pub meta: Option<String>,
     /// It was sent to this peer alone.
@@ -259,6 +264,8 @@ pub struct ChannelBatch {
 pub struct Request {
     /// The member that asks, which is proven.
     pub from: PeerId,
+    /// That member [can write](Member::can_write).
+    pub can_write: bool,
 }
 
 /// What goes wrong with members, channels, requests and states.
@@ -309,8 +316,8 @@ pub enum AppError {
     /// One of the two peers has [`MAX_REQUESTS`](super::MAX_REQUESTS) unanswered already. The handler did not run.
     #[error("too many requests are waiting for their answers")]
     TooManyRequests,
-    /// A request to the host before this peer has joined, or after it has left.
-    #[error("there is no host, because this peer is not in the topic: wait for `joined` first")]
+    /// A request to the host before this peer has joined, or after it has left, or in a topic with viewers alone.
+    #[error("there is no host: wait for `joined` first, and with a view key for a writer")]
     NoHost,
     /// A write does not fit into a shared state. This is the limit in words.
     #[error("the write does not fit: {0}. Delete keys, or keep large data in Yjs")]
@@ -321,6 +328,9 @@ pub enum AppError {
     /// No other member could take the host's place.
     #[error("no other member could become the host")]
     Alone,
+    /// This peer has a view key.
+    #[error("this peer has a view key, and only an edit key can write")]
+    ReadOnly,
 }
 
 impl AppError {
@@ -333,6 +343,7 @@ impl AppError {
             Self::NoHost => "no_host",
             Self::NotHost => "not_host",
             Self::Alone => "alone",
+            Self::ReadOnly => "read_only",
             Self::BadValue { .. } => "bad_value",
             Self::Lagged(_) => "lagged",
             Self::NoHandler(_) => "no_handler",

@@ -41,6 +41,12 @@ pub enum JoinError {
         "a password cannot be combined with compatibility mode, because peers of Easypeers 1 know no password"
     )]
     PasswordWithCompat,
+    /// The key is none, is damaged or is of a later version. The text says which.
+    #[error("{0}")]
+    BadKey(String),
+    /// A key together with a password, or in compatibility mode.
+    #[error("a key cannot be combined with {0}")]
+    KeyWith(&'static str),
     /// An address that is not that of the identity's keys, outside compatibility mode.
     #[error("the address {0} does not belong to this peer's keys")]
     ForeignAddress(PeerId),

@@ -171,6 +171,8 @@ pub struct Options {
     /// Only peers that use the same password can connect. Peers of Easypeers 1 know no password, so it
     /// cannot be combined with `compat`.
     pub password: Option<String>,
+    /// An edit key or a view key, in place of a `password`: see [`Easypeers::new_key`](crate::Easypeers::new_key).
+    pub key: Option<String>,
     /// STUN and TURN servers.
     pub ice_servers: IceServers,
     /// Uses relayed candidates only, which hides this host's addresses behind a TURN server.
@@ -215,6 +217,7 @@ impl Default for Options {
             #[cfg(feature = "compat")]
             address: None,
             password: None,
+            key: None,
             ice_servers: IceServers::Auto,
             relay_only: false,
             #[cfg(not(target_family = "wasm"))]

@@ -10,7 +10,8 @@ labels! {
     /// Why it did not. Clients get the label as the refusal's code.
     StoreRefused {
         BadRequest = "bad_request", BadToken = "bad_token", Forbidden = "forbidden",
-        WrongSecret = "wrong_secret", Stale = "stale", DocumentFull = "document_full",
+        WrongSecret = "wrong_secret", ReadOnly = "read_only",
+        Stale = "stale", DocumentFull = "document_full",
         AddressFull = "address_full", Busy = "busy", NoStore = "no_store",
         Unavailable = "unavailable", StoreFull = "store_full",
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::kept::{DocumentKeys, bundle, unbundle};
-use easypeers_proto::store::{Action, Answer, Mark, Request, START};
+use easypeers_proto::store::{Action, Answer, Mark, START};
 
 use super::job::{Job, Question};
 
@@ -62,6 +62,10 @@ impl Log {
             unreadable: Vec::new(),
             wants_snapshot: false,
         }
+    }
+
+    pub(super) fn can_write(&self) -> bool {
+        self.keys.can_write()
     }
 
     /// Makes the next load read everything.
@@ -144,13 +148,7 @@ impl Log {
     }
 
     fn post(&self, action: Action<'_>) -> Job {
-        let request = Request {
-            info_hash: self.info_hash,
-            name: self.keys.name,
-            secret: self.keys.access,
-            action,
-        };
-        let request = request.encode();
+        let request = self.keys.request(self.info_hash, action);
         let time = match action {
             Action::Load { .. } => LOAD,
             _ => WRITE + Duration::from_secs((request.len() / SLOW_LINE) as u64),

@@ -363,7 +363,7 @@ impl Keeper {
                     _ => self.ask_unsaved(),
                 }
             }
-            Step::Unsaved if bytes.is_empty() => self.on_saved(now),
+            Step::Unsaved if bytes.is_empty() || !log.can_write() => self.on_saved(now),
             Step::Unsaved => {
                 if let Goal::Verify(trouble) = &self.goal {
                     return Err(trouble.clone());
@@ -415,7 +415,12 @@ impl Keeper {
         if std::mem::replace(&mut self.progress.saved, self.saving).own < self.saving.own {
             self.news.push(None);
         }
-        match self.log.as_ref().is_some_and(|it| it.wants_snapshot) && !self.is_away {
+        match self
+            .log
+            .as_ref()
+            .is_some_and(|it| it.wants_snapshot && it.can_write())
+            && !self.is_away
+        {
             true => self.compact(now, Goal::Tidy),
             false => self.end(now, None),
         }

@@ -17,7 +17,7 @@ use crate::driver::action::{Action, Count};
 use crate::driver::v1_bridge::Waiting;
 use crate::driver::{bridged, content, frames, items};
 use crate::link::framed::relayed;
-use crate::model::{Event, Member};
+use crate::model::{Event, Member, Request};
 use crate::rt;
 
 impl Membership {
@@ -76,7 +76,9 @@ impl Membership {
             Output::Direct(delivery) => self.io.report.deliver(content::direct(delivery)),
             Output::Items(origin, body) => self.deliver_items(origin, body.as_bytes()),
             Output::Request(from, item) => {
-                if let Some((id, refusal)) = self.handlers.start(from, &item, &self.io.shared) {
+                let can_write = self.peer.members().can_write(from);
+                let asker = Request { from, can_write };
+                if let Some((id, refusal)) = self.handlers.start(asker, &item, &self.io.shared) {
                     (self.peer).respond(self.clock.both(), (from, id), Some(refusal));
                 }
             }
@@ -167,8 +169,9 @@ impl Membership {
                 _ => {}
             }
         }
+        let can_write = self.peer.members().can_write(origin.from);
         let channels = messages.chunk_by(|a, b| a.name == b.name);
-        for batch in channels.filter_map(|items| items::batch(items, origin)) {
+        for batch in channels.filter_map(|items| items::batch(items, origin, can_write)) {
             self.io.report.deliver_batch(batch);
         }
     }
@@ -184,7 +187,7 @@ impl Membership {
     }
 
     fn show(&self, record: &Record) {
-        let member = Member::of(record);
+        let member = Member::of(record, self.peer.members().can_write(record.address()));
         let old = (self.io.shared.lock().members).insert(member.address, member.clone());
         match old {
             None => self.io.report.tell(Event::Join(member)),

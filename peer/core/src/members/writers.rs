@@ -1,0 +1,39 @@
+//! Who can write. Without a key every member can. With one, only a member whose record has the proof of the edit key.
+//!
+//! A record is listed only after its proof was checked. The proof names the member's keys, so it is of no use to another.
+
+use std::sync::Arc;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::crypto::key::Key;
+use easypeers_proto::crypto::record::Record;
+
+use super::{Members, rank};
+
+impl Members {
+    /// Call it before anything else.
+    pub(crate) fn set_key(&mut self, key: Arc<Key>) {
+        self.proof = key.prove(&self.topic, self.identity.public());
+        self.key = Some(key);
+        self.sign(0, true);
+    }
+
+    /// Whether this peer or another member can write. That is known for a while after a member has left.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn can_write(&self, address: PeerId) -> bool {
+        self.key.is_none()
+            || (address == self.own.address() && self.proof.is_some())
+            || (self.list.get(address)).is_some_and(|it| it.record.has_proof())
+    }
+
+    /// The other members that can write.
+    pub(crate) fn writers(&self) -> impl Iterator<Item = &Arc<Record>> {
+        (self.list()).filter(|it| self.key.is_none() || it.has_proof())
+    }
+
+    /// The rank of a listed member that is in and can write.
+    pub(crate) fn rank_of_writer(&self, address: PeerId) -> Option<rank::Rank> {
+        rank::of(self.get(address)?).filter(|_| self.can_write(address))
+    }
+}

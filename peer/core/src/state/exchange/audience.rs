@@ -1,0 +1,199 @@
+//! How viewers follow the writers of a topic with a key. A viewer answers nobody, and is nobody's partner.
+//!
+//! The earliest writer broadcasts its digest after its states or the member list have changed. A viewer with the same digest is
+//! loaded without a message. One with another asks that writer for what it lacks. It reads its store first, so a writer sends
+//! little, however many viewers there are.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::wire::frame::Roster;
+use easypeers_proto::wire::item::Item;
+
+use super::{
+    ANSWER, ASK, Around, DIGEST, DONE, Exchange, Partner, RETRY, Tables, WRITES, fingerprints,
+    items_of,
+};
+use crate::time::{Mono, Now};
+
+/// Shortest time between two broadcasts of the digest.
+const ANNOUNCE: Duration = Duration::from_millis(500);
+
+/// How long a viewer waits for its store, and then for a digest, before it asks.
+const STORE: Duration = Duration::from_secs(12);
+const LISTEN: Duration = Duration::from_secs(2);
+
+/// Questions that wait at a writer, and their bytes. Further ones are ignored, and their viewers ask again.
+const QUESTIONS: (usize, usize) = (4096, 16 << 20);
+
+/// Answers without a receipt, and their bytes, at which questions wait.
+const ANSWERS: (usize, usize) = (256, 8 << 20);
+
+#[derive(Debug, Default)]
+pub(super) struct Audience {
+    /// As a writer: the fingerprints that viewers have, and the sizes of the answers under way.
+    questions: VecDeque<(PeerId, Vec<u64>)>,
+    answers: Vec<(PeerId, usize)>,
+    /// The list and the digest at our last broadcast, and when the next one may go out.
+    announced: Option<(Roster, u64)>,
+    next_announce: Mono,
+    /// As a viewer: a writer's digest that was not ours, and the last one that made us ask. We may have more than that writer.
+    heard: Option<(PeerId, u64)>,
+    asked_for: Option<u64>,
+    /// When our waits for the store and for a digest end.
+    store_end: Option<Mono>,
+    listen_end: Option<Mono>,
+    /// Our last question got no answer.
+    asks_again: bool,
+    pub(super) due: Option<Mono>,
+}
+
+impl Audience {
+    pub(super) const fn catch_up(&mut self) {
+        (self.announced, self.heard, self.asked_for) = (None, None, None);
+        (self.store_end, self.listen_end, self.due) = (None, None, None);
+    }
+
+    /// Whether a time has come. If not, it is noted as due.
+    fn has_come(&mut self, now: Mono, time: Mono) -> bool {
+        self.due = (now < time).then_some(time);
+        now >= time
+    }
+}
+
+impl Exchange {
+    /// A writer takes an item of a viewer, who may only ask. Returns whether it was taken.
+    pub(crate) fn on_viewers_item(&mut self, from: PeerId, item: &Item<'_>) -> bool {
+        if item.number != ASK {
+            return false;
+        }
+        self.is_active = true;
+        let questions = &mut self.audience.questions;
+        questions.retain(|(other, _)| *other != from);
+        let bytes: usize = questions.iter().map(|it| size_of_val(&*it.1)).sum();
+        let fits =
+            questions.len() < QUESTIONS.0 && bytes.saturating_add(item.body.len()) <= QUESTIONS.1;
+        questions.extend(fits.then(|| (from, fingerprints(item.body))));
+        fits
+    }
+
+    /// Whether this is the digest that a writer broadcasts. Other writers have their partners, and skip it.
+    pub(crate) const fn is_announcement(item: &Item<'_>, is_direct: bool) -> bool {
+        item.number == DIGEST && !is_direct
+    }
+
+    /// A writer answers its viewers. Call it after [`advance`](Self::advance). Returns an item to broadcast after its own writes.
+    pub(crate) fn serve(&mut self, now: Mono, tables: &Tables, around: Around<'_>) -> Vec<u8> {
+        let (audience, members) = (&mut self.audience, around.members);
+        audience.due = None;
+        if !self.is_loaded || self.is_held {
+            return Vec::new();
+        }
+        while audience.answers.len() < ANSWERS.0
+            && audience.answers.iter().map(|it| it.1).sum::<usize>() < ANSWERS.1
+            && let Some(at) = (audience.questions.iter())
+                .position(|(from, _)| audience.answers.iter().all(|it| it.0 != *from))
+            && let Some((to, known)) = audience.questions.remove(at)
+        {
+            let mut items = items_of(&mut tables.others_than(&known), 0);
+            items.extend(Partner::default().item(DONE, 0, &[]));
+            audience.answers.push((to, items.len()));
+            self.out.push_back(Partner::default().send(to, items));
+        }
+        let is_news = audience.announced.is_none_or(|(list, digest)| {
+            list != members.digest() || (digest != self.digest && self.tell.is_none())
+        });
+        if !self.is_first || !is_news || !audience.has_come(now, audience.next_announce) {
+            return Vec::new();
+        }
+        audience.announced = Some((members.digest(), self.digest));
+        if !members.is_partial() && members.list().all(|it| it.has_proof()) {
+            return Vec::new();
+        }
+        audience.next_announce = now + ANNOUNCE;
+        Partner::default().item(DIGEST, self.digest, &[])
+    }
+
+    pub(super) fn on_audience_receipt(&mut self, now: Mono, to: PeerId, is_delivered: bool) {
+        self.audience.answers.retain(|it| it.0 != to);
+        if !is_delivered && let Some((_, end)) = self.asked.as_mut().filter(|it| it.0 == to) {
+            *end = now;
+        }
+    }
+
+    /// A viewer takes an item of a writer. Returns whether all of it was valid.
+    pub(crate) fn on_writers_item(
+        &mut self,
+        now: Now,
+        from: PeerId,
+        item: &Item<'_>,
+        tables: &mut Tables,
+    ) -> bool {
+        match item.number {
+            WRITES => return tables.merge(item.name, item.body, now.wall_ms) == Ok(0),
+            DIGEST => {
+                self.audience.heard = Some((from, item.id));
+                self.compare(tables);
+            }
+            DONE => self.is_loaded |= self.asked.take_if(|it| it.0 == from).is_some(),
+            _ => {}
+        }
+        true
+    }
+
+    fn compare(&mut self, tables: &Tables) {
+        let is_same = |it: &mut (PeerId, u64)| it.1 == tables.digest() || it.1 == 0;
+        if self.audience.heard.take_if(is_same).is_some() {
+            (self.is_loaded, self.audience.asks_again) = (true, false);
+        }
+    }
+
+    /// What a viewer does in place of [`advance`](Self::advance). `is_reading` says that it waits for a store.
+    pub(crate) fn follow(
+        &mut self,
+        now: Mono,
+        tables: &Tables,
+        around: Around<'_>,
+        host: Option<PeerId>,
+        is_reading: bool,
+    ) {
+        let members = around.members;
+        self.audience.due = None;
+        self.pause.take_if(|end| *end <= now);
+        let is_over = |(to, end): &mut (PeerId, Mono)| *end <= now || members.get(*to).is_none();
+        if let Some((silent, _)) = self.asked.take_if(is_over) {
+            (self.silent, self.pause) = (Some(silent), Some(now + RETRY));
+            self.audience.asks_again = true;
+        }
+        if !self.is_active || !members.is_in() || self.asked.is_some() || self.pause.is_some() {
+            return;
+        }
+        let store_end = *self.audience.store_end.get_or_insert(now + STORE);
+        if is_reading && !self.audience.has_come(now, store_end) {
+            return;
+        }
+        self.compare(tables);
+        let audience = &mut self.audience;
+        let heard = (audience.heard.take()).filter(|it| Some(it.1) != audience.asked_for);
+        if self.is_loaded && heard.is_none() && !audience.asks_again {
+            return;
+        }
+        let near = around.neighbors.iter().map(|it| it.peer);
+        let mut near = near.filter(|it| Some(*it) != self.silent);
+        let near = near.find(|it| members.rank_of_writer(*it).is_some());
+        let Some(to) = heard.map(|it| it.0).or(near).or(host) else {
+            return (self.is_loaded, audience.asks_again) = (true, false);
+        };
+        // A question through the mesh takes a search, which every member has to pass on.
+        let may_listen = heard.is_none() && near.is_none() && !self.is_loaded;
+        let listen_end = *audience.listen_end.get_or_insert(now + LISTEN);
+        if may_listen && tables.digest() != 0 && !audience.has_come(now, listen_end) {
+            return;
+        }
+        (audience.asked_for, audience.asks_again) = (heard.map(|it| it.1), false);
+        self.asked = Some((to, now + ANSWER));
+        let items = Partner::default().item(ASK, 0, &tables.fingerprints());
+        self.out.push_back(Partner::default().send(to, items));
+    }
+}

@@ -1,0 +1,57 @@
+//! Edit keys and view keys.
+
+use std::sync::Arc;
+
+use easypeers_proto::crypto::key::{Key, KeyError};
+
+use super::Easypeers;
+use crate::model::{JoinError, Options};
+use crate::rt;
+
+impl Easypeers {
+    /// A new edit key, as text that fits into a URL. Members that join with it are *writers*. Those with its
+    /// [`view_key`](Self::view_key) are *viewers*: they change no state and are never the host.
+    ///
+    /// ```no_run
+    /// # use easypeers::Easypeers;
+    /// # async fn run() -> Result<(), easypeers::JoinError> {
+    /// let teacher = Easypeers::topic("quiz").key(Easypeers::new_key()).join().await?;
+    /// let pupil = Easypeers::topic("quiz").key(teacher.view_key().unwrap()).join().await?;
+    /// assert!(!pupil.can_write());
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn new_key() -> String {
+        Key::edit_text(&rt::random())
+    }
+
+    /// The key that admits viewers, if this peer has a key of either kind. The edit key cannot be worked out from it.
+    #[must_use]
+    pub fn view_key(&self) -> Option<String> {
+        self.states().lock().key.as_ref().map(|it| it.view_text())
+    }
+
+    /// `false` only with a view key.
+    #[must_use]
+    pub fn can_write(&self) -> bool {
+        (self.states().lock().key.as_ref()).is_none_or(|it| it.can_write())
+    }
+}
+
+pub(super) fn read(options: &Options) -> Result<Option<Arc<Key>>, JoinError> {
+    let Some(text) = &options.key else {
+        return Ok(None);
+    };
+    if options.password.is_some() {
+        return Err(JoinError::KeyWith("a password, whose place it takes"));
+    }
+    #[cfg(feature = "compat")]
+    if options.compat {
+        return Err(JoinError::KeyWith(
+            "compatibility mode, because peers of Easypeers 1 know no keys",
+        ));
+    }
+    let key = (text.parse()).map_err(|error: KeyError| JoinError::BadKey(error.to_string()))?;
+    Ok(Some(Arc::new(key)))
+}
