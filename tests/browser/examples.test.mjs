@@ -1,4 +1,5 @@
 // The folder examples/, built with its own command and used as a person would.
+/* global easypeers */
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -162,16 +163,33 @@ test('editor and game: they show before the WebAssembly is there, and try a fail
 test('service: a page gets an answer from Rust, and its errors', { skip, timeout: 240_000 }, async t => {
   const topic = hex20()
   const service = start(t, path.join(path.dirname(trackerProgram()), 'examples/service'), [topic, lab.ws])
-  const page = await open('ask', topic)
+  const { page } = await lab.browserPeer(topic)
   await service.says('joined')
-  const ask = async numbers => {
-    await page.getByLabel('Whole numbers').fill(numbers)
+  await until('the page knows the service', () => page.evaluate(() => easypeers.members().length > 0))
+  const ask = numbers => page.evaluate(numbers => {
+    const { address } = easypeers.members().find(({ name }) => name === 'adder')
+    return easypeers.request(address, 'sum', numbers).catch(({ code, message }) => `${code}: ${message}`)
+  }, numbers)
+  assert.equal(await ask([1, 2, 39]), 42)
+  assert.match(await ask([4e9, 4e9]), /^\S+: .*the sum is too large/)
+})
+
+test('quiz: a pupil answers, and finds the question when the teacher is gone', { skip, timeout: 240_000 }, async () => {
+  const send = async (page, label, words) => {
+    await page.getByLabel(label).fill(words)
     await page.getByRole('button').click()
   }
-  await until('the page knows the service', async () => {
-    await ask('1 2 39')
-    return /The sum is 42\./.test(await page.locator('#answer').textContent())
+  const teacher = await open('quiz', '')
+  await send(teacher, 'Next question', '2 + 2?')
+  const link = (await teacher.locator('#link').getAttribute('href')).slice(1)
+  const pupil = await open('quiz', link)
+  await says(pupil, '#question', /^2 \+ 2\?$/)
+  assert.equal(await pupil.locator('#teacher').isVisible(), false)
+  await until('the teacher has the answer', async () => {
+    await send(pupil, 'Your answer', 'four')
+    return /: four/.test(await teacher.locator('#answers').textContent())
   })
-  await ask('4000000000 4000000000')
-  await says(page, '#answer', /^\S+: .*the sum is too large/)
+  await picture(teacher, 'example-quiz')
+  for (const page of [teacher, pupil]) await page.goto('about:blank')
+  await says(await open('quiz', link), '#question', /^2 \+ 2\?$/)
 })

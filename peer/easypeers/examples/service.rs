@@ -5,7 +5,7 @@
 //! cargo run -p easypeers --example service     # in another
 //! ```
 //!
-//! Arguments: topic and tracker. `examples/ask.html` in the repository is a page that asks it.
+//! Arguments: topic and tracker.
 
 #![expect(clippy::print_stdout, reason = "printing is what it is for")]
 

@@ -1,7 +1,7 @@
 // The peers of this page: its own, and extra ones that fill the mesh. The other modules listen here for a new peer and for changes.
 import { graphOf, linksFor } from './graph.js'
 import { Easypeers } from './library.js'
-import { topicOf, tracker } from './place.js'
+import { keyOf, topicOf, tracker } from './place.js'
 import { preferences, tab } from './storage.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
@@ -24,6 +24,8 @@ export let extras = []
 /** @type {Graph} */
 export let graph = { nodes: new Map(), links: [], paths: new Map() }
 export let isPaused = false
+/** The key in the link, with which this page has joined. @type {string | undefined} */
+export let key
 
 /** @type {((peer: Peer) => void)[]} */
 const joinListeners = []
@@ -39,7 +41,7 @@ let isDue = false
 /** Extra peers take no room on a relay. A visitor who needs one links to them through its own. @type {import('easypeers').IceServer[]} */
 let stunServers = []
 
-/** Calls the listener with each new own peer, that is, after each change of topic or password. @param {(peer: Peer) => void} listener */
+/** Calls the listener with each new own peer, that is, after each change of topic, key or password. @param {(peer: Peer) => void} listener */
 export const onJoin = listener => { joinListeners.push(listener) }
 /** Calls the listener when `graph` is new, and once a second while the page is visible. @param {() => void} listener */
 export const onChange = listener => { changeListeners.push(listener) }
@@ -84,14 +86,14 @@ export function maxPeers () {
 
 /** @param {import('easypeers').Options} options */
 function start (options) {
-  const peer = new Easypeers(tab.topic, { tracker, maxPeers: maxPeers(), password: tab.password || undefined, ...options })
+  const peer = new Easypeers(tab.topic, { tracker, maxPeers: maxPeers(), key, password: tab.password || undefined, ...options })
   peer.on('connect', refresh).on('disconnect', refresh)
   if (isPaused) peer.pauseTrackers()
   refresh()
   return peer
 }
 
-/** Joins the topic in the page's address, with this tab's password. */
+/** Joins the topic in the page's address, with its key or this tab's password. */
 export async function join () {
   const attempt = ++joins
   // The tracker refuses a peer that it still has.
@@ -99,7 +101,8 @@ export async function join () {
   if (attempt !== joins) return
   me?.removeAllListeners()
   removeExtras(extras)
-  if (topicOf() !== tab.topic) Object.assign(tab, { topic: topicOf(), password: '' })
+  key = keyOf()
+  if (topicOf() !== tab.topic || key) Object.assign(tab, { topic: topicOf(), password: '' })
   me = start({ identity: Uint8Array.from(tab.seed), history: HISTORY, name: preferences.name || undefined, profile: { page: 'person' } })
   me.on('state', refresh).on('join', refresh).on('update', refresh).on('leave', refresh)
   me.iceServers().then(servers => {

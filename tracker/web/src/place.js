@@ -1,4 +1,4 @@
-// Where the page is: its own address, the tracker's, and the topic in the fragment.
+// Where the page is: its own address, the tracker's, and the topic and its key in the fragment.
 
 /** `/`, unless a proxy serves the tracker below a path of its site. */
 const folder = new URL('.', location.href).pathname
@@ -13,12 +13,16 @@ export const tracker = location.origin.replace(/^http/, 'ws') + (folder === '/' 
 /** The code in a link of `peer send`, if this is one. In the link of a topic, `=` is escaped. */
 export const codeOf = () => /^#receive=(.*)/.exec(location.hash)?.[1]
 
+const KEY = /&key=((?:edit|view).*)$/
+export const keyOf = () => KEY.exec(location.hash)?.[1]
+
 export function topicOf () {
   try {
-    return decodeURIComponent(location.hash.slice(1)) || 'demo'
+    return decodeURIComponent(location.hash.slice(1).replace(KEY, '')) || 'demo'
   } catch {
     return 'demo'
   }
 }
 
-export const linkOf = (/** @type {string} */ topic) => `${home}${query}#${encodeURIComponent(topic)}`
+/** @param {string} topic @param {string | null} [key] */
+export const linkOf = (topic, key) => `${home}${query}#${encodeURIComponent(topic)}${key ? `&key=${key}` : ''}`

@@ -5,11 +5,11 @@ import { byId, messageOf } from './dom.js'
 import { startFiles } from './files/files.js'
 import { loadLibrary } from './library.js'
 import { createMap } from './map/map.js'
-import { graph, join, onChange, onJoin } from './mesh.js'
+import { graph, join, key, onChange, onJoin } from './mesh.js'
 import { news } from './news.js'
 import { startNotes } from './notes/notes.js'
 import { startPanel } from './panel.js'
-import { codeOf, topicOf } from './place.js'
+import { codeOf, keyOf, topicOf } from './place.js'
 import { startPointers } from './pointers.js'
 import { startServer } from './server.js'
 import { startSettings } from './settings.js'
@@ -56,12 +56,15 @@ export async function startRoom () {
   try {
     await loadLibrary(offerRetry)
     await join()
-    addEventListener('hashchange', () => { if (codeOf() === undefined && topicOf() !== tab.topic) join() })
+    addEventListener('hashchange', () => {
+      if (codeOf() === undefined && (topicOf() !== tab.topic || keyOf() !== key)) join().catch(() => location.reload())
+    })
     console.log(`Easypeers: this page's peer is \`easypeers\`. Try
   easypeers.send('your message')
   easypeers.on('message', data => console.log(data.from, data.message))
   easypeers.members()`)
   } catch (error) {
     fail(messageOf(error))
+    addEventListener('hashchange', () => location.reload())
   }
 }

@@ -1,7 +1,7 @@
 // The topic, and the form with name, password and number of links.
 import { byId, field, onSubmit } from './dom.js'
 import { Easypeers } from './library.js'
-import { extras, join, maxPeers, me, onJoin } from './mesh.js'
+import { extras, join, key, maxPeers, me, onJoin } from './mesh.js'
 import { topicOf } from './place.js'
 import { prefer, preferences, tab } from './storage.js'
 
@@ -30,7 +30,7 @@ export function startSettings () {
   onJoin(({ address }) => {
     field('topic').value = tab.topic
     offerJoin()
-    field('password').value = tab.password
+    Object.assign(field('password'), { value: tab.password, disabled: !!key, placeholder: key ? 'none: the link has a key' : 'none' })
     field('name').placeholder = Easypeers.nicknameOf(address).name
     byId('address').textContent = address
   })

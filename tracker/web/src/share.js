@@ -1,7 +1,7 @@
 // The link to this topic, to copy and as a QR code.
 import { encode } from 'uqr'
 import { byId, copies } from './dom.js'
-import { linkOf, topicOf } from './place.js'
+import { keyOf, linkOf, topicOf } from './place.js'
 
 /** Pixels for each module of the code. */
 const MODULE = 6
@@ -23,7 +23,7 @@ function drawCode (text) {
 }
 
 export function startShare () {
-  const link = () => linkOf(topicOf())
+  const link = () => linkOf(topicOf(), keyOf())
   const show = () => {
     byId('link').textContent = link()
     drawCode(link())

@@ -1,6 +1,6 @@
-// Code to copy, with this tracker and topic filled in. The password is for the reader to fill in.
+// Code to copy, with this tracker and topic filled in. The password or key is for the reader to fill in.
 
-/** @typedef {{ tracker: string, home: string, topic: string, hasPassword: boolean, hasStore: boolean }} Place `home` ends with a slash. */
+/** @typedef {{ tracker: string, home: string, topic: string, secret: string, hasStore: boolean }} Place `home` ends with a slash. `secret` names an option, or is empty. */
 
 /** A word for a shell. @param {string} text */
 const word = text => /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
@@ -9,15 +9,15 @@ const word = text => /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", 
  * The line that joins the topic. A script knows which tracker it came from, but no access token.
  * @param {Place} place
  */
-function joining ({ tracker, topic, hasPassword }, knowsTracker = !tracker.includes('?')) {
-  const options = [!knowsTracker && `trackers: '${tracker}'`, hasPassword && "password: 'PASSWORD'"].filter(Boolean).join(', ')
+function joining ({ tracker, topic, secret }, knowsTracker = !tracker.includes('?')) {
+  const options = [!knowsTracker && `trackers: '${tracker}'`, secret && `${secret}: '${secret.toUpperCase()}'`].filter(Boolean).join(', ')
   return `const peer = new Easypeers(${JSON.stringify(topic).replaceAll('<', '\\u003c')}${options && `, { ${options} }`})`
 }
 
 /** @param {Place} place */
 function chat (place) {
-  const { tracker, home, topic, hasPassword } = place
-  const password = hasPassword ? 'EASYPEERS_PASSWORD=PASSWORD ' : ''
+  const { tracker, home, topic, secret } = place
+  const password = secret && `EASYPEERS_${secret}=${secret} `.toUpperCase()
   return {
     'Script tag': `<script type="module">
   import Easypeers from '${home}easypeers.mjs'
@@ -37,7 +37,7 @@ peer.on('join', async ({ address }) => {
     Rust: `use easypeers::{Easypeers, Event};
 
 let peer = Easypeers::topic(${JSON.stringify(topic)})
-    .tracker("${tracker}")${hasPassword ? '\n    .password("PASSWORD")' : ''}
+    .tracker("${tracker}")${secret && `\n    .${secret}("${secret.toUpperCase()}")`}
     .join()
     .await?;
 let mut events = peer.events();

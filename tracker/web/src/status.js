@@ -75,5 +75,7 @@ export function fail (reason) {
   byId('notice').hidden = false
   byId('notice').textContent = /no WebRTC/.test(reason)
     ? 'This browser blocks WebRTC, so no peer can be reached. In Firefox: about:config, media.peerconnection.enabled. An add-on may do it too.'
-    : `The peer did not start: ${reason}. Reload the page. If that does not help, this browser may be too old.`
+    : /\bkey\b/.test(reason)
+      ? `The link does not work: ${reason}.`
+      : `The peer did not start: ${reason}. Reload the page. If that does not help, this browser may be too old.`
 }

@@ -2,7 +2,7 @@
 import { byId, copies, element, tabs } from './dom.js'
 import { onJoin } from './mesh.js'
 import { onView, view } from './panel.js'
-import { home, topicOf, tracker } from './place.js'
+import { home, keyOf, topicOf, tracker } from './place.js'
 import { hasStore } from './server.js'
 import { snippets } from './snippets.js'
 import { tab } from './storage.js'
@@ -18,7 +18,7 @@ const coloured = code => code.split(TOKENS).map((part, at) =>
 export function startUse () {
   let chosen = ''
   let isKept = false
-  const all = () => snippets[view]({ tracker, home, topic: topicOf(), hasPassword: Boolean(tab.password), hasStore: isKept })
+  const all = () => snippets[view]({ tracker, home, topic: topicOf(), secret: keyOf() ? 'key' : tab.password && 'password', hasStore: isKept })
   const showCode = () => byId('snippet-code').replaceChildren(...coloured(all()[chosen]))
 
   function show () {

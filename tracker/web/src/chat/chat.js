@@ -1,5 +1,5 @@
 // The chat. It uses plain messages, which terminals and pages of every release read. Each message is shown once, however often it
-// arrives. What is said in a topic without a password is kept in this browser.
+// arrives. What is said in a topic without a password or key is kept in this browser.
 import { byId, field, messageOf, onSubmit, plural } from '../dom.js'
 import { Easypeers } from '../library.js'
 import { graph, labelOf, me, onJoin } from '../mesh.js'
@@ -122,7 +122,7 @@ export function startChat (map) {
     if (!byId('earlier').hidden) flag('chat')
     joinedAt = Date.now()
     talk.store()
-    talk = new Conversation(tab.password ? null : tab.topic)
+    talk = new Conversation(tab.password || me.viewKey ? null : tab.topic)
     names.clear()
     list.reset(talk.messages)
     aim(null)

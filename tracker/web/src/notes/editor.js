@@ -11,8 +11,9 @@ import { difference } from './difference.js'
  * @param {HTMLTextAreaElement} box
  * @param {boolean} keep whether the tracker has a store
  * @param {{ onEdit: () => void, onState: (state: State) => void }} listeners `onEdit` is for edits of others
+ * @param {string} first the text of new notes
  */
-export function edit (peer, box, keep, { onEdit, onState }) {
+export function edit (peer, box, keep, { onEdit, onState }, first = '') {
   // Writing to a textarea ends the word that an input method is composing. So the box has a copy, which waits meanwhile.
   const shared = new Y.Doc()
   const copy = new Y.Doc()
@@ -94,7 +95,8 @@ export function edit (peer, box, keep, { onEdit, onState }) {
   shared.on('update', report)
   provider.awareness.on('change', report)
   provider.awareness.setLocalStateField('editor', 'textarea')
-  box.readOnly = false
+  box.readOnly = !peer.canWrite
+  if (first) text.insert(0, box.value = first)
 
   return () => {
     ended.abort()

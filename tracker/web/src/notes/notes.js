@@ -1,11 +1,14 @@
 // The view "Notes". Yjs is large, so the editor is a bundle of its own, which loads when the view is first opened.
-import { byId, messageOf, plural, setText } from '../dom.js'
+import { byId, copies, messageOf, plural, setText } from '../dom.js'
+import { Easypeers } from '../library.js'
 import { me, onJoin } from '../mesh.js'
 import { flag, onView, view } from '../panel.js'
+import { linkOf, topicOf } from '../place.js'
 import { hasStore } from '../server.js'
 
 /** @param {boolean} keep @param {import('./editor.js').State} state */
 function wordsFor (keep, { others, isSaved, trouble }) {
+  if (!me.canWrite) return `This is a link to view. ${keep ? 'You see each edit as it is made.' : 'You see the text while an editor has it open.'}${trouble ? ` It is not loaded, because of ${trouble.message}.` : ''}`
   const who = others ? `Open here and in ${plural(others, 'other place')}.` : 'Only you have the notes open.'
   if (!keep) return `${who} ${others ? 'The text lasts while anyone has it open.' : 'They are gone when you leave.'}`
   if (trouble) return `${who} Not saved, because of ${trouble.message}.`
@@ -17,14 +20,29 @@ export function startNotes () {
   const tell = (/** @type {string} */ words) => setText(byId('note-state'), words)
   /** @type {{ peer: unknown, close: () => void } | null} */
   let editor = null
+  /** Notes on their way to a topic of their own. */
+  let copy = { topic: '', text: '' }
+
+  // Anyone who knows a topic without a key can edit, so a link to view needs a new topic.
+  byId('note-copy').addEventListener('click', () => {
+    copy = { topic: `notes-${Math.random().toString(36).slice(2, 10)}`, text: box.value }
+    location.assign(linkOf(copy.topic, Easypeers.newKey()))
+  })
+  copies(byId('note-view'), () => linkOf(topicOf(), me.viewKey))
 
   async function open () {
     if (view !== 'notes' || !me || editor?.peer === me) return
     try {
       const [{ edit }, keep] = await Promise.all([import('./editor.js'), hasStore()])
       if (editor?.peer === me) return
-      const close = edit(me, box, keep, { onEdit: () => flag('notes'), onState: state => tell(wordsFor(keep, state)) })
+      const first = copy.topic === topicOf() ? copy.text : undefined
+      if (first !== undefined) copy = { topic: '', text: '' }
+      const close = edit(me, box, keep, { onEdit: () => flag('notes'), onState: state => tell(wordsFor(keep, state)) }, first)
       editor = { peer: me, close }
+      byId('note-links').hidden = !me.canWrite
+      byId('note-copy').hidden = !!me.viewKey
+      byId('note-keyed').hidden = !me.viewKey
+      if (first !== undefined) byId('note-view').focus()
     } catch (error) {
       tell(`The editor did not load: ${messageOf(error)}. Reload the page.`)
     }
@@ -34,6 +52,7 @@ export function startNotes () {
   onJoin(() => {
     editor?.close()
     editor = null
+    byId('note-links').hidden = true
     open()
   })
 }
