@@ -25,7 +25,7 @@ use foldhash::quality::FixedState;
 
 use crate::direct::MAX_MESSAGE;
 use crate::map::Map;
-use crate::mesh::LinkId;
+use crate::mesh::{LinkId, Near};
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
@@ -60,17 +60,6 @@ pub struct Value {
     pub key: String,
     /// One message item.
     pub item: Arc<[u8]>,
-}
-
-/// A neighbour that takes datagrams.
-#[derive(Debug, Clone, Copy)]
-pub struct Near {
-    /// Its link.
-    pub link: LinkId,
-    /// Its address.
-    pub peer: PeerId,
-    /// The round trip, or zero if it is not known.
-    pub rtt: Duration,
 }
 
 /// Where the members are.

@@ -44,7 +44,7 @@ pub use crate::message::LinkId;
 pub use crate::neighbors::{Goodbye, NeighborView, Reason};
 pub use crate::routing::{MAX_SENDS, Opened, SHORT};
 pub use crate::tree::pace::Pace;
-pub use additions::{Effect, Neighbor};
+pub use additions::{Effect, Near, Neighbor};
 pub use interface::{Counters, Input, Output, Settings};
 
 /// The states of a mesh, and what they want done.
@@ -296,7 +296,7 @@ impl Mesh {
             _ => 0,
         };
         let verdict = self.budget.charge(now.mono, link, frame, answer);
-        add(&mut self.rejected, u64::from(verdict != Verdict::Paid));
+        add(&mut self.rejected, u64::from(verdict == Verdict::Overdrawn));
         if verdict == Verdict::Crowded && matches!(frame, Frame::Who(_)) {
             self.routing.note_dropped_question(now.mono);
         }

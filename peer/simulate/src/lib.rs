@@ -1,4 +1,4 @@
-//! A simulator of the mesh in virtual time. It runs the cores of thousands of peers and models
+//! A simulator of the mesh in virtual time. It runs thousands of the peers that the library runs, and models
 //! everything between them. In: a [`Scenario`], a number of peers and a seed. Out: a [`Report`]. The
 //! same inputs give the same report, down to the last event.
 //!
@@ -9,14 +9,14 @@
 //!  └─ script       does the steps of the scenario
 //!      └─ lifecycle        starts and stops peers
 //!          └─ connections  opens, severs and closes connections, delivers packets
-//!              └─ turn     gives one peer its turn: the driver of the cores
+//!              └─ turn     gives one peer its turn: the driver
 //!                  └─ world    composes the parts:
 //!                      ├─ queue, event    the events by time
 //!                      ├─ network         latency, loss, connections, partitions
 //!                      ├─ packet          packets under way
 //!                      ├─ exchange        offers and answers under way
 //!                      ├─ tracker         the tracker
-//!                      ├─ peers, node     all peers, and the cores of each
+//!                      ├─ peers, node     all peers, and what the driver keeps for each
 //!                      ├─ hostile         what hostile peers send
 //!                      ├─ measure, graph  what is measured
 //!                      └─ check           rules that must hold at every step, in debug builds

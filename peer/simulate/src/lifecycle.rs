@@ -2,22 +2,15 @@
 //!
 //! In: orders of the script. Out: new nodes, and events for everything that learns of the change.
 
-use std::sync::Arc;
-
-use easypeers_core::members::Members;
-use easypeers_core::mesh::{Input, Settings};
-use easypeers_core::rate::AUTHOR_RATE;
-use easypeers_core::signal;
-use easypeers_core::topology::BROWSER_FLIP_INTERVAL;
-use easypeers_proto::InfoHash;
+use easypeers_core::mesh::Input;
 use easypeers_proto::crypto::Identity;
 use rand::RngExt;
 
 use crate::connections;
 use crate::event::Event;
-use crate::node::Node;
+use crate::node::{Node, Tab};
 use crate::peers::Peer;
-use crate::time::{EPOCH_MS, MS, Time, to_duration};
+use crate::time::{MS, Time};
 use crate::turn;
 use crate::world::World;
 
@@ -27,35 +20,16 @@ const TRACKER_LOST: Time = 50 * MS;
 /// A new peer starts. Returns its number.
 pub(crate) fn start(world: &mut World) -> u32 {
     let timer_grid = world.network.timer_grid(&mut world.rng);
-    let identity = Arc::new(Identity::from_seed(&world.rng.random()));
-    let keys = *identity.public();
-    let id = keys.address();
-    let settings = Settings {
-        me: id,
-        keys,
-        started_ms: EPOCH_MS + world.now / MS,
-        max_peers: world.max_peers,
-        rate: AUTHOR_RATE,
-        history: to_duration(world.history),
-        flip_interval: BROWSER_FLIP_INTERVAL,
-        seed: world.rng.random(),
-    };
-    let seed = world.rng.random();
-    let mut node = Node::new(
-        settings,
-        signal::Settings {
-            me: id,
-            has_password: false,
-            seed,
-        },
-        Arc::clone(&identity),
+    let identity = Identity::from_seed(&world.rng.random());
+    let mut peer = Peer::new(
+        *identity.public(),
+        identity.address(),
         world.now,
+        timer_grid,
     );
-    if world.has_members {
-        let (topic, name) = (InfoHash::of_topic("simulated"), "A name of usual length");
-        node.members = Some(Members::new(node.clocks(), identity, topic, name, "").into());
-    }
-    let mut peer = Peer::new(keys, id, world.now, timer_grid);
+    let (max_peers, history) = (world.max_peers, world.history);
+    let (start, tab) = ((max_peers, history), Tab(timer_grid > 0));
+    let node = Node::new(identity, start, tab, world.now, &mut world.rng);
     peer.node = Some(Box::new(node));
     let p = world.peers.add(peer);
     turn::take(world, p, |turn| turn.mesh(Input::Timeout));
@@ -65,7 +39,7 @@ pub(crate) fn start(world: &mut World) -> u32 {
 /// A peer says goodbye and stops, or dies silently.
 pub(crate) fn stop(world: &mut World, p: u32, silently: bool) {
     if !silently && world.has_members {
-        turn::take(world, p, |turn| turn.leave_members());
+        turn::take(world, p, |turn| turn.leave());
     }
     let Some(node) = world.peers.remove(p) else {
         return;

@@ -2,11 +2,14 @@
 //! that a signature takes is charged where it is made or checked.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use easypeers_core::message::Signed;
-use easypeers_proto::crypto::PublicKeys;
-use easypeers_proto::crypto::envelope::{Content, Kind, NONCE_AT};
-use easypeers_proto::{MessageId, PeerId};
+use easypeers_core::peer::Crypto;
+use easypeers_proto::crypto::envelope::{Content, Draft, Kind, NONCE_AT};
+use easypeers_proto::crypto::record::Record;
+use easypeers_proto::crypto::{Identity, PublicKeys};
+use easypeers_proto::{InfoHash, MessageId, PeerId};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -15,6 +18,9 @@ use crate::time::{EPOCH_MS, MS, Time};
 /// The bytes that an envelope adds to its payload, and those of them that are before it.
 pub(crate) const ENVELOPE: usize = 156;
 const BEFORE_PAYLOAD: usize = 92;
+
+/// The time to check or make a signature.
+pub(crate) const VERIFY: Time = 50;
 
 /// An author of messages.
 #[derive(Debug, Clone, Copy)]
@@ -43,33 +49,56 @@ impl Author {
         sequence: u64,
         now: Time,
     ) -> Arc<Signed> {
-        self.sign_with(rng, kind, payload, (sequence, [0; 8]), now)
-    }
-
-    /// The same with a nonce, which holds the place of a broadcast.
-    pub(crate) fn sign_with(
-        &self,
-        rng: &mut StdRng,
-        kind: Kind,
-        payload: &[u8],
-        (sequence, nonce): (u64, [u8; 8]),
-        now: Time,
-    ) -> Arc<Signed> {
-        let range = BEFORE_PAYLOAD..BEFORE_PAYLOAD + payload.len();
-        let mut bytes = vec![0; payload.len() + ENVELOPE];
-        bytes[range.clone()].copy_from_slice(payload);
-        bytes[NONCE_AT..][..nonce.len()].copy_from_slice(&nonce);
-        Arc::new(Signed {
-            id: MessageId::new(rng.random()),
-            origin: self.id,
-            keys: self.keys,
+        let draft = Draft {
             kind,
             content: Content::Binary,
             epoch: EPOCH_MS + self.born / MS,
             sequence,
             time_ms: EPOCH_MS + now / MS,
-            bytes: bytes.into(),
-            payload: range,
-        })
+            recipients: &[],
+            nonce: [0; 8],
+            payload,
+        };
+        Arc::new(envelope(rng, self.id, self.keys, &draft))
+    }
+}
+
+fn envelope(rng: &mut StdRng, origin: PeerId, keys: PublicKeys, draft: &Draft<'_>) -> Signed {
+    let payload = BEFORE_PAYLOAD..BEFORE_PAYLOAD + draft.payload.len();
+    let mut bytes = vec![0; draft.payload.len() + ENVELOPE];
+    bytes[payload.clone()].copy_from_slice(draft.payload);
+    bytes[NONCE_AT..][..draft.nonce.len()].copy_from_slice(&draft.nonce);
+    Signed {
+        id: MessageId::new(rng.random()),
+        origin,
+        keys,
+        kind: draft.kind,
+        content: draft.content,
+        epoch: draft.epoch,
+        sequence: draft.sequence,
+        time_ms: draft.time_ms,
+        bytes: bytes.into(),
+        payload,
+    }
+}
+
+/// The signatures of one peer. No scenario sends an extension.
+#[derive(Debug)]
+pub(crate) struct Signatures {
+    pub(crate) rng: StdRng,
+    /// How many were made or checked, and have not taken their time yet.
+    pub(crate) unpaid: Arc<AtomicU64>,
+}
+
+impl Crypto for Signatures {
+    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, _: u8) -> Option<Signed> {
+        self.unpaid.fetch_add(1, Ordering::Relaxed);
+        let (origin, keys) = (identity.address(), *identity.public());
+        Some(envelope(&mut self.rng, origin, keys, draft))
+    }
+
+    fn verify(&self, _: &Record, _: &InfoHash) -> bool {
+        self.unpaid.fetch_add(1, Ordering::Relaxed);
+        true
     }
 }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use easypeers_core::message::Signed;
+// The envelope of a GOSSIP frame stays decoded, because a thousand receivers would decode the same bytes.
+pub(crate) use easypeers_core::peer::Outgoing as Packet;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::{Addition, Frame, Gossip, IHave, Pushed};
 use easypeers_proto::{MessageId, PeerId};
@@ -17,61 +19,33 @@ const SDP_BYTES: u64 = 700;
 /// Length, type and number before each frame, in bytes.
 const FRAME_HEADER: u64 = 6;
 
-/// What travels along links.
-#[derive(Debug, Clone)]
-pub(crate) enum Packet {
-    Frame(Frame),
-    Addition(Addition),
-    /// A GOSSIP frame. Its envelope stays decoded, because a thousand receivers would decode the same
-    /// bytes.
-    Gossip {
-        hops: u8,
-        pushed: Pushed,
-        has: Vec<PeerId>,
-        message: Arc<Signed>,
-    },
+/// Whether a packet counts as control traffic: everything but messages and their chunks.
+pub(crate) fn is_control(packet: &Packet) -> bool {
+    match packet {
+        Packet::Gossip { message, .. } => message.kind == Kind::Beacon,
+        Packet::Frame(Frame::Chunk(_)) => false,
+        Packet::Frame(_) | Packet::Addition(_) => true,
+    }
 }
 
-impl Packet {
-    /// Whether the packet counts as control traffic: everything but messages and their chunks.
-    pub(crate) fn is_control(&self) -> bool {
-        match self {
-            Self::Gossip { message, .. } => message.kind == Kind::Beacon,
-            Self::Frame(Frame::Chunk(_)) => false,
-            Self::Frame(_) | Self::Addition(_) => true,
+/// Whether a peer sends this packet on behalf of other peers. `is_ours` says whether the broadcast whose id
+/// begins with these bytes is its own.
+pub(crate) fn is_relayed(packet: &Packet, me: PeerId, is_ours: impl Fn(&[u8]) -> bool) -> bool {
+    let frame = match packet {
+        Packet::Gossip { message, .. } => return message.origin != me,
+        Packet::Addition(Addition::Summary(it)) => {
+            return !it.asks && !it.ids.iter().any(|prefix| is_ours(prefix));
         }
-    }
-
-    /// Whether it may wait for the next tick.
-    pub(crate) fn may_wait(&self) -> bool {
-        match self {
-            Self::Gossip {
-                message, pushed, ..
-            } => !message.is_large() && *pushed != Pushed::Pulled,
-            Self::Addition(frame) => matches!(frame, Addition::Summary(it) if !it.asks),
-            Self::Frame(_) => false,
-        }
-    }
-
-    /// Whether a peer sends this packet on behalf of other peers. `is_ours` says whether the broadcast whose id
-    /// begins with these bytes is its own.
-    pub(crate) fn is_relayed_by(&self, me: PeerId, is_ours: impl Fn(&[u8]) -> bool) -> bool {
-        let frame = match self {
-            Self::Gossip { message, .. } => return message.origin != me,
-            Self::Addition(Addition::Summary(it)) => {
-                return !it.asks && !it.ids.iter().any(|prefix| is_ours(prefix));
-            }
-            Self::Addition(_) => return false,
-            Self::Frame(frame) => frame,
-        };
-        match frame {
-            Frame::IHave(IHave { ids, .. }) => !ids.iter().any(|id| is_ours(id.as_bytes())),
-            Frame::Chunk(chunk) => !is_ours(chunk.message.as_bytes()),
-            Frame::Who(_) | Frame::Keys(_) => true,
-            Frame::Route(route) => route.sealed.from != me,
-            Frame::Ack(ack) => ack.from != me,
-            _ => false,
-        }
+        Packet::Addition(_) => return false,
+        Packet::Frame(frame) => frame,
+    };
+    match frame {
+        Frame::IHave(IHave { ids, .. }) => !ids.iter().any(|id| is_ours(id.as_bytes())),
+        Frame::Chunk(chunk) => !is_ours(chunk.message.as_bytes()),
+        Frame::Who(_) | Frame::Keys(_) => true,
+        Frame::Route(route) => route.sealed.from != me,
+        Frame::Ack(ack) => ack.from != me,
+        _ => false,
     }
 }
 

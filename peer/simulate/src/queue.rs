@@ -102,6 +102,13 @@ impl<T: Copy> Queue<T> {
         self.place(entry);
     }
 
+    /// The next event, if it is due at the same time as the last one taken, which is `now`.
+    pub(crate) fn next_at(&self, now: Time) -> Option<T> {
+        let added = self.added.peek().map(|Reverse(entry)| entry);
+        let next = self.current.last().into_iter().chain(added).min()?;
+        (next.at == now).then_some(next.event)
+    }
+
     fn place(&mut self, entry: Entry<T>) {
         let bucket = entry.at >> WIDTH;
         if bucket <= self.bucket {

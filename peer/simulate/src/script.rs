@@ -248,9 +248,7 @@ impl Script {
             && from != to
         {
             if new {
-                turn::take(world, to, |turn| {
-                    turn.publish(16);
-                });
+                turn::take(world, to, |turn| turn.publish(16, None));
             }
             let at = world.now + if warm { 2 * SECOND } else { 0 };
             let direct = world.directs.plan(step, from, to, size, at);
@@ -372,14 +370,11 @@ pub(crate) fn kill(world: &mut World) {
 
 /// A peer broadcasts a message that is followed.
 fn publish(world: &mut World, step: u32, p: u32, size: usize) {
-    let mut id = None;
-    turn::take(world, p, |turn| id = Some(turn.publish(size)));
-    let (Some(id), Some(live_at)) = (id, world.peers.live_at(p)) else {
+    let Some(live_at) = world.peers.live_at(p) else {
         return;
     };
     let expected = world.members_except(p);
     let depth = graph::depth(world.peers.live().len(), world.edges(), live_at);
-    let broadcasts = &mut world.broadcasts;
-    // The first copies are still on their way, because every link takes time.
-    broadcasts.follow(step, p, id, world.now, expected, depth);
+    let number = world.broadcasts.follow(step, p, world.now, expected, depth);
+    turn::take(world, p, |turn| turn.publish(size, Some(number)));
 }

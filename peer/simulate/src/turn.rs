@@ -1,36 +1,30 @@
-//! A peer's turn: hands an input to its cores and does what they want done, in virtual time. This is the
-//! driver of the simulator. It does what the driver of the crate `easypeers` does with real
-//! connections.
+//! A peer's turn: hands it an input and does what it wants done, in virtual time. This is the driver of the simulator. It does what
+//! the driver of the crate `easypeers` does with real connections.
 //!
 //! In: an event for one peer. Out: frames on the network, events in the queue, counts in the
 //! measurements.
 
 mod attack;
-mod directs;
 mod exchanges;
 mod links;
-mod members;
 mod messages;
 mod packets;
 mod tracker;
 
 use easypeers_core::mesh;
-use easypeers_core::message::Class;
-use easypeers_core::signal::{self};
-use easypeers_proto::wire::frame::{Addition, Capabilities};
-use easypeers_proto::{OfferId, PeerId};
+use easypeers_core::peer::{Output, Pieces};
+use easypeers_core::signal;
+use easypeers_proto::PeerId;
 
 use crate::check::{self, TurnLinks};
 use crate::event::Event;
 use crate::measure::Costs;
-use crate::node::{self, Node};
-use crate::packet::Packet;
+use crate::message::VERIFY;
+use crate::network::Stage;
+use crate::node::Node;
 use crate::peers::Peer;
 use crate::time::{MS, SECOND, Time};
 use crate::world::World;
-
-/// The time to check or make a signature.
-const VERIFY: Time = 50;
 
 /// The time within which a connection must open and finish its handshakes.
 const OPEN: Time = 25 * SECOND;
@@ -67,7 +61,9 @@ pub(crate) fn take(world: &mut World, p: u32, act: impl FnOnce(&mut Turn<'_>)) {
     };
     act(&mut turn);
     turn.settle();
-    turn.on_time();
+    if !turn.has_more_frames() {
+        turn.end();
+    }
     if turn.changed {
         turn.note_links();
     }
@@ -97,8 +93,7 @@ pub(crate) fn wake(world: &mut World, p: u32) {
     let due = node.deadline();
     if due <= world.now {
         take(world, p, |turn| {
-            turn.mesh(mesh::Input::Timeout);
-            turn.release();
+            turn.node.peer.on_timeout(turn.node.clocks())
         });
     } else if let Some(mut node) = world.peers[p].node.take() {
         plan_wake(world, p, &mut node, due);
@@ -106,7 +101,6 @@ pub(crate) fn wake(world: &mut World, p: u32) {
     }
 }
 
-/// The cores.
 impl Turn<'_> {
     fn peer(&self) -> &Peer {
         &self.world.peers[self.p]
@@ -124,142 +118,76 @@ impl Turn<'_> {
     }
 
     pub(crate) fn mesh(&mut self, input: mesh::Input) {
-        self.node.mesh(input);
+        self.node.peer.handle(self.node.clocks(), input);
     }
 
     pub(crate) fn signal(&mut self, input: signal::Input) {
         self.node.signal(input);
     }
 
-    /// Does everything that the cores want done.
+    /// Tells the other members that this peer leaves.
+    pub(crate) fn leave(&mut self) {
+        self.node.peer.leave();
+    }
+
+    /// Each frame is an event of its own, but the peer handles all frames of a packet before it ends its turn.
+    fn has_more_frames(&self) -> bool {
+        let World {
+            queue,
+            network,
+            now,
+            ..
+        } = &*self.world;
+        matches!(
+            queue.next_at(*now),
+            Some(Event::Packet { conn, side, .. }) if network.peer_at(conn, side.into()) == self.p && network.stage_at(conn, side.into()) == Stage::Admitted
+        )
+    }
+
+    fn end(&mut self) {
+        self.tend_tracker();
+        self.node.advance();
+        self.settle();
+        // A wait of no time ends with the browser's task, also in a hidden tab.
+        if self.peer().timer_grid > 0 && self.node.peer.poll_timeout() <= Some(self.node.now()) {
+            self.node.peer.on_timeout(self.node.clocks());
+            self.node.advance();
+            self.settle();
+        }
+    }
+
+    /// Does everything that the peer wants done.
     fn settle(&mut self) {
         while let Some(output) = self.node.poll_output() {
             match output {
-                node::Output::Mesh(effect) => self.on_effect(effect),
-                node::Output::Direct(output) => self.on_direct(output),
-                node::Output::Members(output) => self.on_members(output),
-                node::Output::Signal(output) => self.on_signal(output),
-            }
-        }
-    }
-
-    fn on_time(&mut self) {
-        if self.node.signal_timeout() {
-            self.settle();
-        }
-        self.tend_tracker();
-        self.settle();
-        self.node.advance_members();
-        self.settle();
-        while let Some(first) = self.node.advance_directs() {
-            self.on_direct(first);
-            self.settle();
-        }
-    }
-
-    fn on_effect(&mut self, effect: mesh::Effect) {
-        match effect {
-            mesh::Effect::Output(output) => self.on_mesh(output),
-            mesh::Effect::Send {
-                links,
-                frame,
-                class,
-            } => {
-                let frame = match frame {
-                    Addition::Capabilities(_) if self.world.floods_all => {
-                        (Capabilities::DIRECT | Capabilities::BROADCASTS | Capabilities::MEMBERS)
-                            .into()
-                    }
-                    frame => frame,
-                };
-                if let Addition::Tree(place) = &frame {
-                    self.world.peers[self.p].path.clone_from(&place.path);
+                Output::Send {
+                    links,
+                    frame,
+                    class,
+                    turn,
+                } => self.send(&links, frame, class, turn),
+                Output::Release(link) => self.flush(&[link]),
+                Output::Close(link, goodbye) => self.close(link, goodbye.as_ref()),
+                Output::Signal(output) => self.on_signal(output),
+                Output::AskTrackers { .. } => self.node.tracker.refresh(self.node.now()),
+                Output::Cut(data) => {
+                    (self.node.peer).on_pieces(self.node.clocks(), Pieces::new(&data));
                 }
-                self.send(&links, Packet::Addition(frame), class);
-            }
-            mesh::Effect::Members(from, frame) => self.on_members_frame(from, frame),
-            mesh::Effect::Direct(from, frame) => {
-                let now = self.node.clocks();
-                self.node.directs.on_frame(now, from, &frame, 0);
-            }
-            _ => {}
-        }
-    }
-
-    fn on_mesh(&mut self, output: mesh::Output) {
-        use mesh::{Input, Output};
-        match output {
-            Output::Send {
-                links,
-                frame,
-                class,
-            } => self.send(&links, Packet::Frame(frame), class),
-            Output::Relay { to, frame, .. } => {
-                self.send(&[to], Packet::Frame(frame), Class::Control);
-            }
-            Output::SendGossip {
-                links,
-                hops,
-                pushed,
-                has,
-                message,
-                class,
-            } => {
-                let packet = Packet::Gossip {
-                    hops,
-                    pushed,
-                    has,
+                Output::Answer(call, result) => self.on_answer(call, result.ok()),
+                Output::Broadcast {
                     message,
-                };
-                self.send(&links, packet, class);
-            }
-            Output::Close { link, goodbye } => self.close(link, goodbye.as_ref()),
-            Output::Invite { id, peer } => {
-                let offer_id = OfferId::new(*id.as_bytes());
-                self.signal(signal::Input::Invite { peer, offer_id });
-            }
-            Output::Signal(signal) => self.on_mesh_signal(&signal),
-            Output::Withdraw(id) => {
-                let offer_id = OfferId::new(*id.as_bytes());
-                self.signal(signal::Input::Withdraw(offer_id));
-            }
-            Output::SameMesh => self.signal(signal::Input::SameMesh),
-            Output::MaybeSplit => self.signal(signal::Input::MaybeSplit),
-            Output::Connect(_) | Output::Disconnect(_) => {
-                self.changed = true;
-                self.set_deficit();
-            }
-            Output::Deliver { message, hops } | Output::DeliverLarge { message, hops, .. } => {
-                let (p, at) = (self.p, self.node.clock());
-                if check::ON {
-                    let verdict = self.world.checks.on_delivered(p, message.id);
-                    self.world.hold(p, verdict);
-                    let late = self.node.is_late(&message.id);
-                    let verdict = self.world.checks.on_order(p, &message, late);
-                    self.world.hold(p, verdict);
+                    hops,
+                    is_late,
+                    ..
+                } => {
+                    self.on_broadcast(&message, hops, is_late);
                 }
-                let broadcasts = &mut self.world.broadcasts;
-                broadcasts.count_delivery(p, &message.id, hops, at);
-            }
-            Output::Published(_) | Output::NotPublished { .. } | Output::ClockOff(_) => {}
-            Output::Sign { kind, payload } => {
-                self.node.work(VERIFY);
-                let message = self.sign(kind, &payload);
-                let chunks = Vec::new();
-                self.mesh(Input::Publish { message, chunks });
-            }
-            Output::Keys { peer, keys } => self.node.directs.on_keys(peer, keys),
-            Output::Open { sealed, hops } => {
-                self.node.work(2 * VERIFY);
-                let now = self.node.clocks();
-                self.node.directs.on_sealed(now, &sealed, hops, 0);
-            }
-            Output::CheckAck { id, proof, hops } => {
-                let now = self.node.now();
-                self.node.directs.on_proof(now, id, proof, hops);
-            }
-            Output::Undelivered { id, reachable } => {
-                self.node.directs.on_undelivered(id, reachable);
+                Output::Direct(delivery) => self.on_direct(&delivery),
+                Output::Connect(_) | Output::Disconnect(_) => {
+                    self.changed = true;
+                    self.set_deficit();
+                }
+                _ => {}
             }
         }
     }

@@ -100,14 +100,11 @@ impl World {
     pub(crate) fn lists_agree(&self, components: usize) -> bool {
         let mut owners = BTreeMap::new();
         for p in self.peers.live() {
-            let Some(members) = self.peers[*p]
-                .node
-                .as_ref()
-                .and_then(|it| it.members.as_ref())
-            else {
+            let node = self.peers[*p].node.as_ref();
+            let Some(node) = node.filter(|_| self.has_members) else {
                 return false;
             };
-            let digest = members.digest();
+            let digest = node.peer.members().digest();
             *owners.entry((digest.count, digest.hash)).or_insert(0) += 1;
         }
         owners.len() == components && owners.iter().all(|((count, _), owners)| count == owners)

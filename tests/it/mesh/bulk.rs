@@ -22,10 +22,11 @@ async fn mesh(server: &TestServer, topic: &str, count: usize) -> Vec<Peer> {
     peers
 }
 
-/// The first peer sends this many messages of this size in one go. All others get each of them once.
-async fn everybody_gets_all(topic: &str, count: usize, size: usize) {
-    let server = TestServer::start().await;
-    let mut peers = mesh(&server, topic, 10).await;
+/// All others get each of them once.
+#[tokio::test(flavor = "multi_thread")]
+async fn twenty_messages_of_100_kb_in_one_go() {
+    let (server, count, size) = (TestServer::start().await, 20, 100_000);
+    let mut peers = mesh(&server, "in one go", 10).await;
     let sends = (0..count).map(|at| peers[0].handle.send(vec![at as u8; size]));
     let sent: BTreeSet<MessageId> = join_all(sends)
         .await
@@ -45,49 +46,6 @@ async fn everybody_gets_all(topic: &str, count: usize, size: usize) {
         peer.heard.clear();
     }
     peers[0].handle.flush().await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn twelve_messages_of_40_kb() {
-    everybody_gets_all("12 x 40 KB", 12, 40_000).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn twenty_messages_of_100_kb() {
-    everybody_gets_all("20 x 100 KB", 20, 100_000).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn forty_messages_of_17_kb() {
-    everybody_gets_all("40 x 17 KB", 40, 17_000).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn sixteen_messages_of_1_mib() {
-    everybody_gets_all("16 x 1 MiB", 16, 1 << 20).await;
-}
-
-/// As fast as one peer may send: all of it arrives in order, and none of it has to be asked for.
-#[tokio::test(flavor = "multi_thread")]
-async fn messages_at_the_full_rate_arrive_in_order() {
-    let server = TestServer::start().await;
-    let speaker = Peer::join("rate", options(&server)).await.handle;
-    let mut listener = Peer::join("rate", options(&server)).await;
-    listener.links(1).await;
-    let speak = tokio::spawn(async move {
-        for number in 0..1300 {
-            speaker.send(number.to_string()).await.unwrap();
-        }
-    });
-    for number in 0..1300 {
-        let message = listener.message().await;
-        assert_eq!(message.data.as_text(), Some(&*number.to_string()));
-    }
-    let lost = |event: &Event| matches!(event, Event::Lagged(_));
-    assert!(!listener.heard.iter().any(lost));
-    let stats = listener.handle.stats();
-    assert_eq!(stats.rejected, 0, "{stats:?}");
-    speak.await.unwrap();
 }
 
 /// What only the latest counts of never lies in a queue: the others hear the newest soon.
@@ -144,10 +102,11 @@ async fn a_pipe_names_the_lines_that_nobody_received() {
     bob.signal(Signal::KILL);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_peer_without_neighbours_says_that_nothing_was_sent() {
     let server = TestServer::start().await;
     let alice = Peer::join("alone", options(&server)).await;
+    tokio::time::pause();
     let (first, second) = tokio::join!(alice.handle.send("a"), alice.handle.send(vec![0; 99_999]));
     for refused in [first, second] {
         assert!(

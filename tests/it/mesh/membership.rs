@@ -18,9 +18,15 @@ async fn a_wrong_password_or_topic_lets_nobody_in() {
         options.password = password.map(str::to_owned);
         options
     };
-    let mut alice = Peer::join(topic, with(Some("opensesame"))).await;
-    let mallory = Peer::join(topic, with(Some("guess"))).await;
     let eve = Peer::join(topic, with(None)).await;
+    eve.handle.joined().await.unwrap();
+    let mut alice = Peer::join(topic, with(Some("opensesame"))).await;
+    e2e::until("the code", || async {
+        alice.handle.status().code == "password_mismatch"
+    })
+    .await;
+    assert_eq!(alice.handle.host(), None);
+    let mallory = Peer::join(topic, with(Some("guess"))).await;
     // Knows the infohash from the tracker, not the topic's text.
     let mut by_hash = options(&server);
     by_hash.identifier = Some(InfoHash::of_topic(topic));

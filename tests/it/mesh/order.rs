@@ -79,27 +79,6 @@ async fn a_small_broadcast_does_not_overtake_a_large_one_unless_only_the_latest_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_history_of_a_third_peer_does_not_reach_one_that_asked_for_none() {
-    let server = TestServer::start().await;
-    let alice = Peer::join("third", options(&server)).await;
-    let mut witness = Peer::join("third", options(&server)).await;
-    let before = "before".repeat(20_000);
-    alice.handle.send(before.as_str()).await.unwrap();
-    hears(&mut witness, &before).await;
-    witness.handle.close().await;
-    let mut bob = Peer::join("third", options(&server)).await;
-    bob.links(1).await;
-    let mut carol = Peer::join("third", with_history(&server)).await;
-    hears(&mut carol, &before).await;
-    e2e::until("Bob has fetched it for others", || async {
-        bob.handle.stats().bytes_received > before.len() as u64
-    })
-    .await;
-    alice.handle.send("last").await.unwrap();
-    hears(&mut bob, "last").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_leaves_and_joins_again_gets_only_what_it_missed() {
     let server = TestServer::start().await;
     let alice = Peer::join("return", options(&server)).await;

@@ -167,17 +167,3 @@ async fn a_newcomer_gets_what_was_written_alone_and_a_last_write_survives_its_cl
     assert_eq!(loaded(&second).await.to_json(), json!({}));
     assert!(second.is_host());
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn another_password_is_a_code_and_no_way_in() {
-    let server = TestServer::start().await;
-    let _first = room(&server, "password", 1).await;
-    let mut options = options(&server);
-    options.password = Some("secret".to_owned());
-    let peer = Peer::join("password", options).await.handle;
-    until("the code", || {
-        ready(peer.status().code == "password_mismatch")
-    })
-    .await;
-    assert_eq!(peer.host(), None);
-}

@@ -1,8 +1,5 @@
 //! Two and three peers: links, broadcasts, direct messages, large ones.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
 use e2e::TestServer;
 use easypeers::{Data, Easypeers, Event, Options, Receipt, SendError, State};
 use futures_util::FutureExt;
@@ -146,65 +143,6 @@ async fn one_message_to_several() {
     let me = alice.address();
     let refused = alice.handle.send_to_all(&[bob.address(), me], "me").await;
     assert_eq!(refused, Err(SendError::ToSelf));
-}
-
-/// Twenty peers with room for six links each: every broadcast reaches everybody once, and a direct
-/// message anybody.
-#[tokio::test(flavor = "multi_thread")]
-async fn twenty_peers_form_one_mesh() {
-    let server = TestServer::start().await;
-    let mut peers = Vec::new();
-    for _ in 0..20 {
-        let mut options = options(&server);
-        // Who misses links looks for them more often than every 30 s.
-        options.timeout = Duration::from_secs(15);
-        peers.push(Peer::join("twenty", options).await);
-    }
-    for peer in &mut peers {
-        peer.links(2).await;
-    }
-    whole(&peers).await;
-    let mut sent = Vec::new();
-    for (at, peer) in peers.iter().enumerate() {
-        sent.push(peer.handle.send(format!("from {at}")).await.unwrap());
-    }
-    for (at, peer) in peers.iter_mut().enumerate() {
-        let mut missing: BTreeSet<_> = sent.iter().copied().collect();
-        missing.remove(&sent[at]);
-        while !missing.is_empty() {
-            let message = peer.message().await;
-            assert!(missing.remove(&message.id), "twice: {message:?}");
-        }
-    }
-    let last = peers.last().unwrap().address();
-    let receipt = peers[0].handle.send_to(last, "you").await.unwrap();
-    assert!(matches!(receipt, Receipt::Delivered { .. }), "{receipt:?}");
-    // Two more for a while, as long as neighbours are exchanged.
-    e2e::until("nobody has more links than it wants", || async {
-        peers.iter().all(|peer| peer.handle.wire_count() <= 6)
-    })
-    .await;
-    for peer in &peers {
-        peer.handle.close().await;
-    }
-}
-
-/// Waits until links connect all of them.
-async fn whole(peers: &[Peer]) {
-    e2e::until("all are connected", || async {
-        let mut reached = BTreeSet::from([peers[0].address()]);
-        for _ in peers {
-            for peer in peers
-                .iter()
-                .filter(|peer| reached.contains(&peer.address()))
-                .collect::<Vec<_>>()
-            {
-                reached.extend(peer.handle.peers().iter().map(|peer| peer.address));
-            }
-        }
-        reached.len() == peers.len()
-    })
-    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

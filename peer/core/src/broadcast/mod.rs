@@ -28,7 +28,7 @@ mod large;
 mod missing;
 mod order;
 mod outgoing;
-mod publisher;
+pub(crate) mod publisher;
 mod repair;
 mod strangers;
 #[cfg(test)]

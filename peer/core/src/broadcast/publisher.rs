@@ -14,10 +14,10 @@ use crate::time::Mono;
 const PENDING: usize = 64;
 
 /// How long they wait for a link.
-const PENDING_AGE: Duration = Duration::from_secs(10);
+pub(crate) const PENDING_AGE: Duration = Duration::from_secs(10);
 
 /// Between two looks whether there is room for pieces.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+pub(crate) const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 /// A message that waits, with its pieces if it is a manifest.
 #[derive(Debug)]

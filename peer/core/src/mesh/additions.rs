@@ -4,6 +4,7 @@
 //! [`Mesh::poll_output`] names none to its neighbours and learns of none, so its mesh uses no addition.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::frame::{Addition, Capabilities, Latest};
@@ -11,7 +12,6 @@ use easypeers_proto::wire::frame::{Addition, Capabilities, Latest};
 use super::{LinkId, Mesh, Output};
 use crate::budget::Verdict;
 use crate::count::add;
-use crate::latest::Near;
 use crate::message::Class;
 use crate::neighbors::Penalty;
 use crate::time::{Mono, Now};
@@ -56,6 +56,17 @@ pub struct Neighbor {
     pub peer: PeerId,
     /// When it started, in milliseconds since 1970.
     pub epoch: u64,
+}
+
+/// A neighbour that takes datagrams.
+#[derive(Debug, Clone, Copy)]
+pub struct Near {
+    /// Its link.
+    pub link: LinkId,
+    /// Its address.
+    pub peer: PeerId,
+    /// The round trip, or zero if it is not known.
+    pub rtt: Duration,
 }
 
 /// Effects that wait for the driver, in order.
@@ -147,7 +158,8 @@ impl Mesh {
             self.penalize(now, link, Penalty::Overdrawn);
         }
         match frame {
-            _ if verdict != Verdict::Paid => add(&mut self.rejected, 1),
+            _ if verdict == Verdict::Crowded => {}
+            _ if verdict == Verdict::Overdrawn => add(&mut self.rejected, 1),
             Addition::Capabilities(theirs) => self.neighbors.note_capabilities(link, theirs),
             // The link has acted on it.
             Addition::Extra(_) => {}

@@ -271,7 +271,7 @@ pub struct Counters {
     pub forwarded: u64,
     /// Copies of known broadcasts.
     pub duplicates: u64,
-    /// Frames that broke a rule or a limit.
+    /// Frames that broke a rule, or a limit that an honest neighbour keeps.
     pub rejected: u64,
     /// Large broadcasts that did not come in whole.
     pub lost: u64,

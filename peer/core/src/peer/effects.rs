@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::{self, Addition, Frame, Pushed, SignalKind};
-use easypeers_proto::{OfferId, PeerId};
+use easypeers_proto::{MessageId, OfferId, PeerId};
 
 use super::pacer::Hold;
 use super::{Body, CHANNEL, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn};
@@ -206,6 +206,35 @@ impl Peer {
             },
         };
         self.handle_signal(self.now, input, around);
+    }
+
+    /// Descriptions for members travel over the mesh. Everything else needs a connection or a tracker.
+    pub(super) fn on_signal_output(&mut self, output: signal::Output) {
+        use signal::Output as Signal;
+        let exchange = |offer_id: OfferId| MessageId::new(*offer_id.as_bytes());
+        let describe = |offer_id, to, kind, sdp: &str| Input::Signal {
+            id: exchange(offer_id),
+            to,
+            kind,
+            sdp: sdp.as_bytes().into(),
+        };
+        let input = match output {
+            Signal::SendOffer {
+                peer,
+                offer_id,
+                sdp,
+            } => describe(offer_id, peer, SignalKind::Offer, &sdp),
+            Signal::SendAnswer {
+                via: Via::Mesh,
+                peer,
+                offer_id,
+                sdp,
+            } => describe(offer_id, peer, SignalKind::Answer, &sdp),
+            Signal::ExchangeFailed(offer_id) => Input::ExchangeFailed(exchange(offer_id)),
+            Signal::ExchangeDeclined(offer_id) => Input::ExchangeDeclined(exchange(offer_id)),
+            output => return self.out.push_back(Output::Signal(output)),
+        };
+        self.tell_mesh(input);
     }
 
     /// Gives a broadcast to the application.

@@ -28,6 +28,8 @@ mod sender;
 mod signer;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+pub(crate) mod world;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -162,6 +164,17 @@ impl Peer {
     #[must_use]
     pub const fn members(&self) -> &Members {
         &self.members
+    }
+
+    /// For a simulated peer that breaks the rules.
+    pub const fn signer(&mut self) -> &mut Signer {
+        &mut self.signer
+    }
+
+    /// For a simulation that weighs them.
+    #[must_use]
+    pub fn into_mesh_and_signal(self) -> (Mesh, Signal) {
+        (self.mesh, self.signal)
     }
 
     /// Takes a checked frame, news of a link, or a setting.
@@ -323,7 +336,7 @@ impl Peer {
             } else if let Some(output) = self.members.poll_output() {
                 self.on_members_output(output, around);
             } else if let Some(output) = self.signal.poll_output() {
-                return Some(Output::Signal(output));
+                self.on_signal_output(output);
             } else if let Some(event) = self.sender.poll_event() {
                 self.on_sender_event(event);
             } else if self.is_sending {

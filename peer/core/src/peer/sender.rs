@@ -16,6 +16,7 @@ use easypeers_proto::crypto::place::Lane;
 
 use super::interface::{Answer, Call, Data, Failure};
 use super::signer::Signer;
+use crate::broadcast::publisher::{LOOK_AGAIN, PENDING_AGE as NO_LINK};
 use crate::mesh::Mesh;
 use crate::message::Signed;
 use crate::time::{Mono, Now};
@@ -24,14 +25,8 @@ use queue::{Queue, Queued, WHOLE, Waiting};
 /// The kind of the extension that carries the items of channels.
 pub const CHANNEL: u8 = 7;
 
-/// Between two looks whether the mesh has room for a large broadcast.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
-
 /// A broadcast that has waited this long is held up. Small ones with a key or of another lane take turns with it.
 const HELD_UP: Duration = Duration::from_millis(250);
-
-/// How long a broadcast waits for a link.
-const NO_LINK: Duration = Duration::from_secs(10);
 
 /// Time without progress after which messages count as lost.
 const PATIENCE: Duration = Duration::from_secs(15);

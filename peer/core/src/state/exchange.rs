@@ -257,6 +257,8 @@ impl Exchange {
     /// Runs the timers and sends what is due. Call it once a turn, after [`Members::enter`].
     pub fn advance(&mut self, now: Mono, tables: &Tables, around: Around<'_>) {
         self.is_active |= tables.digest() != 0;
+        // A message may fail while this peer is not in.
+        self.pause.take_if(|end| *end <= now);
         let Some(own) = around.members.rank().filter(|_| self.is_active) else {
             return;
         };
@@ -272,7 +274,6 @@ impl Exchange {
         self.choose_partners(own, around);
         self.poll(now, around);
         self.note_digest(now, tables.digest());
-        self.pause.take_if(|end| *end <= now);
         if self.pause.is_some() {
             return;
         }

@@ -6,12 +6,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_core::mesh;
 use easypeers_core::session::Credentials;
 use easypeers_core::signal::{AttemptId, Input, Output, Via};
 use easypeers_core::time::Mono;
-use easypeers_proto::wire::frame::SignalKind;
-use easypeers_proto::{MessageId, OfferId, PeerId};
+use easypeers_proto::PeerId;
 use tokio::sync::{mpsc, watch};
 
 use super::action::Action;
@@ -295,32 +293,21 @@ impl Dialer {
                 None
             }
             Output::SendAnswer {
-                via,
+                via: Via::Tracker(tracker),
                 peer,
                 offer_id,
                 sdp,
-            } => Some(match via {
-                Via::Tracker(tracker) => Action::Answer {
-                    tracker,
-                    to: peer,
-                    offer_id,
-                    sdp,
-                },
-                Via::Mesh => over_mesh(offer_id, peer, SignalKind::Answer, sdp.into()),
+            } => Some(Action::Answer {
+                tracker,
+                to: peer,
+                offer_id,
+                sdp,
             }),
-            Output::SendOffer {
-                peer,
-                offer_id,
-                sdp,
-            } => Some(over_mesh(offer_id, peer, SignalKind::Offer, sdp)),
-            Output::ExchangeFailed(offer_id) => {
-                let id = MessageId::new(*offer_id.as_bytes());
-                Some(Action::Mesh(mesh::Input::ExchangeFailed(id)))
-            }
-            Output::ExchangeDeclined(offer_id) => {
-                let id = MessageId::new(*offer_id.as_bytes());
-                Some(Action::Mesh(mesh::Input::ExchangeDeclined(id)))
-            }
+            // The peer gives these to its mesh.
+            Output::SendAnswer { .. }
+            | Output::SendOffer { .. }
+            | Output::ExchangeFailed(_)
+            | Output::ExchangeDeclined(_) => None,
             Output::Drop { attempt } => {
                 // Dropping an offer closes it.
                 self.offers.remove(&attempt);
@@ -454,13 +441,6 @@ impl Dialer {
 async fn settled(mut named: watch::Receiver<Named>) -> Named {
     let known = named.wait_for(|named| *named != Named::Asking).await;
     known.map_or(Named::Nothing, |named| *named)
-}
-
-/// Sends a description to a peer over the mesh.
-fn over_mesh(exchange: OfferId, to: PeerId, kind: SignalKind, sdp: Arc<str>) -> Action {
-    let id = MessageId::new(*exchange.as_bytes());
-    let sdp = sdp.into();
-    Action::Mesh(mesh::Input::Signal { id, to, kind, sdp })
 }
 
 #[cfg(test)]

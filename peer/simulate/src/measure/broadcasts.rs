@@ -48,18 +48,15 @@ pub(crate) struct Broadcasts {
 }
 
 impl Broadcasts {
-    /// Follows a broadcast from now on. `expected` are the peers that should get it.
+    /// Follows a broadcast from now on. `expected` are the peers that should get it. Returns its number.
     pub(crate) fn follow(
         &mut self,
         step: u32,
         origin: u32,
-        id: MessageId,
         at: Time,
         expected: IndexSet,
         depth: usize,
-    ) {
-        self.by_id.insert(id, index(self.all.len()));
-        (self.origins).extend(id.as_bytes().first_chunk().map(|prefix| (*prefix, origin)));
+    ) -> u32 {
         self.all.push(Broadcast {
             step,
             origin,
@@ -74,6 +71,15 @@ impl Broadcasts {
             waited: (0, 0),
             depth,
         });
+        index(self.all.len() - 1)
+    }
+
+    /// The broadcast with this number has gone out under this id.
+    pub(crate) fn name(&mut self, number: u32, id: MessageId) {
+        if let Some(Broadcast { origin, .. }) = self.all.get(number as usize) {
+            self.by_id.insert(id, number);
+            (self.origins).extend(id.as_bytes().first_chunk().map(|prefix| (*prefix, *origin)));
+        }
     }
 
     /// The author of the latest broadcast among those of the steps that `of_step` accepts.
@@ -204,7 +210,8 @@ mod tests {
             let mut expected = IndexSet::default();
             expected.insert(1);
             expected.insert(2);
-            broadcasts.follow(0, origin, MessageId::new([number; 20]), 0, expected, 1);
+            let followed = broadcasts.follow(0, origin, 0, expected, 1);
+            broadcasts.name(followed, MessageId::new([number; 20]));
         }
         broadcasts.count_delivery(1, &MessageId::new([2; 20]), 1, SECOND);
         let mut all = Measures::default();
@@ -222,7 +229,8 @@ mod tests {
             expected.insert(p);
         }
         let id = MessageId::new([1; 20]);
-        broadcasts.follow(0, 9, id, SECOND, expected, 3);
+        let followed = broadcasts.follow(0, 9, SECOND, expected, 3);
+        broadcasts.name(followed, id);
         assert_eq!(broadcasts.last_origin(|step| step == 0), Some(9));
         assert_eq!(broadcasts.last_origin(|step| step == 1), None);
         for _ in 0..6 {

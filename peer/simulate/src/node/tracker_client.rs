@@ -118,6 +118,11 @@ impl TrackerClient {
         };
     }
 
+    /// The peer wants to announce at once.
+    pub(crate) fn refresh(&mut self, now: Mono) {
+        self.schedule.connected(now);
+    }
+
     /// The tracker has replied to an announce.
     pub(crate) fn on_interval(&mut self) {
         self.schedule.interval(to_duration(INTERVAL));

@@ -5,11 +5,14 @@ use easypeers_core::message::Class;
 
 use super::Turn;
 use crate::hostile::Target;
+use crate::message::Author;
+use crate::peers::Peer;
 
 impl Turn<'_> {
     /// Sends each honest neighbor as much of the attack as the link lets through.
     pub(crate) fn attack(&mut self) {
-        let (now, me) = (self.node.clock(), self.author());
+        let Peer { id, keys, born, .. } = *self.peer();
+        let (now, me) = (self.node.clock(), Author { id, keys, born });
         let up = self.node.links.all().iter().copied();
         let up: Vec<_> = up.filter(|c| self.node.counts(*c)).collect();
         for conn in up {

@@ -1,11 +1,6 @@
 //! Offers and answers.
 
-use std::sync::Arc;
-
-use easypeers_core::mesh;
-use easypeers_core::signal::{self, Via};
-use easypeers_proto::wire::frame::{Signal, SignalKind};
-use easypeers_proto::{MessageId, OfferId, PeerId};
+use easypeers_core::signal;
 
 use super::{GATHER, OPEN, Turn};
 use crate::event::Event;
@@ -54,61 +49,17 @@ impl Turn<'_> {
                 let at = self.node.clock() + GATHER;
                 self.world.queue.push(at, Event::AnswerMade(answer));
             }
-            Output::SendAnswer {
-                via,
-                peer,
-                offer_id,
-                sdp,
-            } => match (via, sdp.parse()) {
-                (Via::Tracker(_), Ok(answer)) => self.answer_by_tracker(answer),
-                (Via::Tracker(_), Err(_)) => {}
-                (Via::Mesh, _) => {
-                    self.send_signal(offer_id, peer, SignalKind::Answer, sdp.into());
+            Output::SendAnswer { sdp, .. } => {
+                if let Ok(answer) = sdp.parse() {
+                    self.answer_by_tracker(answer);
                 }
-            },
-            Output::SendOffer {
-                peer,
-                offer_id,
-                sdp,
-            } => self.send_signal(offer_id, peer, SignalKind::Offer, sdp),
-            Output::ExchangeFailed(offer_id) => {
-                let id = MessageId::new(*offer_id.as_bytes());
-                self.mesh(mesh::Input::ExchangeFailed(id));
             }
-            Output::ExchangeDeclined(offer_id) => {
-                let id = MessageId::new(*offer_id.as_bytes());
-                self.mesh(mesh::Input::ExchangeDeclined(id));
-            }
+            // The peer gives these to its mesh.
+            Output::SendOffer { .. } | Output::ExchangeFailed(_) | Output::ExchangeDeclined(_) => {}
             Output::Drop { attempt } => {
                 self.node.take_offer(attempt);
             }
         }
-    }
-
-    fn send_signal(&mut self, exchange: OfferId, to: PeerId, kind: SignalKind, sdp: Arc<str>) {
-        let id = MessageId::new(*exchange.as_bytes());
-        let sdp = sdp.into();
-        self.mesh(mesh::Input::Signal { id, to, kind, sdp });
-    }
-
-    pub(super) fn on_mesh_signal(&mut self, signal: &Signal) {
-        let offer_id = OfferId::new(*signal.id.as_bytes());
-        let sdp = String::from_utf8_lossy(&signal.sdp).into_owned();
-        let peer = signal.from;
-        self.signal(match signal.kind {
-            SignalKind::Offer => signal::Input::Offer {
-                via: Via::Mesh,
-                peer,
-                offer_id,
-                sdp,
-                acceptable_links: self.node.acceptable_links(),
-            },
-            SignalKind::Answer | SignalKind::Refusal => signal::Input::Answer {
-                peer,
-                offer_id,
-                sdp,
-            },
-        });
     }
 
     pub(crate) fn on_offer_made(&mut self, offer: u32) {

@@ -44,7 +44,7 @@ impl Turn<'_> {
         let other = network.peer_at(c, 1 - side);
         // Goodbyes do not travel here. A peer that lives and can be reached has sent one.
         if self.world.peers[other].alive && network.reaches(self.p, other) {
-            self.node.note_goodbye(LinkId(c.into()));
+            self.node.peer.on_goodbye(LinkId(c.into()));
         }
         self.world.network.close_side(c, side);
         self.changed = true;
@@ -86,9 +86,6 @@ impl Turn<'_> {
     pub(super) fn close(&mut self, link: LinkId, goodbye: Option<&Goodbye>) {
         self.changed = true;
         self.flush(&[link]);
-        if goodbye.is_some() {
-            self.node.note_goodbye(link);
-        }
         let conn = index(link.0 as usize);
         let now = self.node.clock();
         let side = self.world.network.side_of(conn, self.p);

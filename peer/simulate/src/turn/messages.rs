@@ -1,38 +1,36 @@
-//! Broadcasts of the peer itself.
+//! The application of a peer: it sends what the script says, and counts what it gets. Direct messages are really sealed and opened.
 
 use std::sync::Arc;
 
-use easypeers_core::mesh::{self, LinkId};
+use easypeers_core::direct::{Delivery, Outcome};
+use easypeers_core::mesh::LinkId;
 use easypeers_core::message::{Class, Signed};
-use easypeers_proto::MessageId;
-use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
+use easypeers_core::peer::{Answer, Call};
+use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::wire::frame::Pushed;
 
 use super::{Turn, VERIFY};
-use crate::message::Author;
+use crate::check;
 use crate::packet::Packet;
-use crate::peers::Peer;
+
+/// Added to the number of a broadcast to name its call. The call of a direct message is its number.
+const BROADCAST: u64 = 1 << 32;
 
 impl Turn<'_> {
-    /// Broadcasts a message with a payload of this size in bytes. Returns its id.
-    pub(crate) fn publish(&mut self, size: usize) -> MessageId {
-        self.node.work(VERIFY);
-        let data = vec![0; size];
-        let (message, chunks) = if size <= CHUNK {
-            (self.sign(Kind::Broadcast, &data), Vec::new())
-        } else {
-            let message = self.sign(Kind::Manifest, &Manifest::encode(&data));
-            (message, data.chunks(CHUNK).map(Arc::from).collect())
-        };
-        let id = message.id;
-        self.mesh(mesh::Input::Publish { message, chunks });
-        id
+    /// Broadcasts this many bytes. `followed` is its number among the broadcasts that are measured.
+    pub(crate) fn publish(&mut self, size: usize, followed: Option<u32>) {
+        let call = Call(BROADCAST + u64::from(followed.unwrap_or(u32::MAX)));
+        let data = (Content::Binary, vec![0; size].into());
+        (self.node.peer).broadcast(self.node.clocks(), None, data, None, call);
     }
 
     /// Sends a broadcast along every link without asking the mesh, as a client without limits would.
     pub(crate) fn flood(&mut self, size: usize) {
-        let message = self.sign(Kind::Broadcast, &vec![0; size]);
+        let (time_ms, signer) = (self.node.clocks().wall_ms, self.node.peer.signer());
+        let signed = signer.sign(time_ms, Kind::Broadcast, Content::Binary, &vec![0; size]);
+        let Some(message) = signed.map(Arc::new) else {
+            return;
+        };
         let up = self.node.links.all().iter().copied();
         let up = up.filter(|c| self.node.counts(*c));
         let links: Vec<_> = up.map(|c| LinkId(c.into())).collect();
@@ -45,18 +43,49 @@ impl Turn<'_> {
         self.transmit(&links, packet, Class::Own);
     }
 
-    pub(super) fn sign(&mut self, kind: Kind, payload: &[u8]) -> Arc<Signed> {
-        let (sequence, now) = (self.node.next_sequence(), self.node.clock());
-        let author = self.author();
-        let nonce = match kind {
-            Kind::Broadcast | Kind::Manifest => self.node.next_place(sequence),
-            _ => [0; 8],
-        };
-        author.sign_with(&mut self.world.rng, kind, payload, (sequence, nonce), now)
+    /// Sends a planned direct message. Its payload begins with its number.
+    pub(crate) fn send_direct(&mut self, direct: u32) {
+        let planned = self.world.directs.planned(direct);
+        let mut data = direct.to_be_bytes().to_vec();
+        data.resize(planned.size.max(data.len()), 0);
+        let (to, data) = (
+            self.world.peers[planned.to].id,
+            (Content::Binary, data.into()),
+        );
+        self.node.work(2 * VERIFY);
+        self.node.directs.push((to, direct));
+        (self.node.peer).send_to(self.node.clocks(), to, data, Call(direct.into()));
     }
 
-    pub(super) fn author(&self) -> Author {
-        let Peer { id, keys, born, .. } = *self.peer();
-        Author { id, keys, born }
+    /// A call has ended, or failed. A message that failed counts as missed.
+    pub(super) fn on_answer(&mut self, call: Call, answer: Option<Answer>) {
+        self.node.directs.retain(|it| call != Call(it.1.into()));
+        match answer {
+            Some(Answer::Sent(id)) => self.world.broadcasts.name(call.0 as u32, id),
+            Some(Answer::Receipt(Outcome::Delivered { hops, .. })) => {
+                (self.world.directs).count_receipt(call.0 as u32, hops, self.node.clock());
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_broadcast(&mut self, message: &Signed, hops: u8, is_late: bool) {
+        let (p, at) = (self.p, self.node.clock());
+        if check::ON {
+            let verdict = self.world.checks.on_delivered(p, message.id);
+            self.world.hold(p, verdict);
+            let verdict = self.world.checks.on_order(p, message, is_late);
+            self.world.hold(p, verdict);
+        }
+        (self.world.broadcasts).count_delivery(p, &message.id, hops, at);
+    }
+
+    pub(super) fn on_direct(&mut self, message: &Delivery) {
+        self.node.work(2 * VERIFY);
+        let number = message.payload.as_bytes().first_chunk();
+        let direct = number.map_or(u32::MAX, |number| u32::from_be_bytes(*number));
+        let (directs, at) = (&mut self.world.directs, self.node.clock());
+        let verdict = directs.count_arrival(direct, self.p, message.is_late, at);
+        self.world.hold(self.p, verdict);
     }
 }

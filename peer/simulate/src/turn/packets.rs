@@ -3,7 +3,8 @@
 use easypeers_core::broadcast::Arrival;
 use easypeers_core::mesh::{self, LinkId};
 use easypeers_core::message::Class;
-use easypeers_proto::wire::frame::Frame;
+use easypeers_core::peer;
+use easypeers_proto::wire::frame::{Addition, Capabilities, Frame};
 
 use super::{Turn, VERIFY};
 use crate::check;
@@ -11,19 +12,74 @@ use crate::event::Event;
 use crate::index::index;
 use crate::measure::Costs;
 use crate::network::{Departure, Sent, Stage};
-use crate::node::HeldFrame;
-use crate::packet::Packet;
+use crate::packet::{Packet, is_control, is_relayed};
 use crate::time::Time;
 
 impl Turn<'_> {
-    /// Sends what the mesh wants sent.
-    pub(super) fn send(&mut self, links: &[LinkId], packet: Packet, class: Class) {
+    /// Sends what the peer wants sent.
+    pub(super) fn send(
+        &mut self,
+        links: &[LinkId],
+        mut packet: Packet,
+        class: Class,
+        turn: peer::Turn,
+    ) {
+        self.observe(&mut packet);
         if check::ON {
             for link in links {
                 self.check_sent(index(link.0 as usize), &packet);
             }
         }
-        self.transmit(links, packet, class);
+        let is_ours = |id: &[u8]| self.world.broadcasts.origin(id) == Some(self.p);
+        if self.peer().dropper && is_relayed(&packet, self.me(), is_ours) {
+            return;
+        }
+        if turn == peer::Turn::Held && !self.peer().hostile {
+            let frames = links.iter().map(|link| (*link, packet.clone(), class));
+            self.node.packing.held.extend(frames);
+        } else {
+            self.transmit(links, packet, class);
+        }
+    }
+
+    /// Notes what the measurements need of an outgoing packet. Hides the tree and the member list if the run has none.
+    fn observe(&mut self, packet: &mut Packet) {
+        let mut directs = self.node.directs.iter().rev();
+        match &*packet {
+            Packet::Addition(Addition::Capabilities(_)) => {
+                let mut all = Capabilities::DIRECT | Capabilities::BROADCASTS;
+                if self.world.has_members {
+                    all = all | Capabilities::MEMBERS;
+                }
+                if !self.world.floods_all {
+                    all = all | Capabilities::TREE;
+                }
+                *packet = Packet::Addition(all.into());
+            }
+            Packet::Addition(Addition::Tree(place)) => {
+                self.world.peers[self.p].path.clone_from(&place.path);
+            }
+            Packet::Addition(
+                Addition::Members(_)
+                | Addition::Roster(_)
+                | Addition::Index(_)
+                | Addition::Present(_),
+            ) => {
+                let bytes = self.world.packets.frame_len(packet);
+                self.count(|costs| costs.list_frame(bytes));
+            }
+            Packet::Addition(Addition::Direct(_)) => {
+                if let Some((_, direct)) = directs.next() {
+                    self.world.directs.count_frame(*direct);
+                }
+            }
+            Packet::Frame(Frame::Route(route)) if route.sealed.from == self.me() => {
+                if let Some((_, direct)) = directs.find(|it| it.0 == route.sealed.to) {
+                    self.world.directs.name(*direct, route.sealed.id);
+                }
+            }
+            _ => {}
+        }
     }
 
     fn check_sent(&mut self, c: u32, packet: &Packet) {
@@ -40,41 +96,17 @@ impl Turn<'_> {
         }
     }
 
+    /// Sends a packet at once, after those that are held for its links.
     pub(super) fn transmit(&mut self, links: &[LinkId], packet: Packet, class: Class) {
-        let is_ours = |id: &[u8]| self.world.broadcasts.origin(id) == Some(self.p);
-        if self.peer().dropper && packet.is_relayed_by(self.me(), is_ours) {
-            return;
-        }
-        // A hidden tab holds nothing.
-        let may_wait = packet.may_wait() && self.peer().timer_grid == 0 && !self.peer().hostile;
-        let mut urgent = Vec::new();
-        for link in links {
-            match may_wait.then(|| self.node.pace(*link, &packet)).flatten() {
-                Some(pace) => (self.node.packing).hold((*link, packet.clone(), class), pace),
-                None => urgent.push(*link),
-            }
-        }
-        if !urgent.is_empty() {
-            let at = self.node.clock();
-            self.flush(&urgent);
-            self.depart(at, &urgent, packet, class);
-        }
+        let at = self.node.clock();
+        self.flush(links);
+        self.depart(at, links, packet, class);
     }
 
     /// Sends what is held for these links.
     pub(super) fn flush(&mut self, links: &[LinkId]) {
-        let frames = self.node.packing.take(links);
-        self.depart_all(frames);
-    }
-
-    /// Sends the held frames that are due. Only a wake-up does that, so all frames of a packet that arrives leave together.
-    pub(super) fn release(&mut self) {
-        let frames = self.node.packing.release(self.node.clock());
-        self.depart_all(frames);
-    }
-
-    fn depart_all(&mut self, frames: Vec<HeldFrame>) {
-        let at = self.node.clock();
+        let (at, held) = (self.node.clock(), &mut self.node.packing.held);
+        let frames: Vec<_> = held.extract_if(.., |it| links.contains(&it.0)).collect();
         for (link, packet, class) in frames {
             self.depart(at, &[link], packet, class);
         }
@@ -87,7 +119,7 @@ impl Turn<'_> {
         if let Packet::Frame(Frame::Route(route)) = &packet {
             world.directs.count_sends(&route.sealed.id, links.len());
         }
-        let control = packet.is_control();
+        let control = is_control(&packet);
         let departure = Departure {
             at,
             bytes,
@@ -169,7 +201,7 @@ impl Turn<'_> {
                     has,
                     message,
                 };
-                if !self.node.may_defer_check(&arrival) {
+                if !(self.node.peer.mesh()).may_defer_check(self.node.now(), &arrival) {
                     self.node.work(VERIFY);
                     self.count(Costs::verification);
                 }
@@ -182,7 +214,9 @@ impl Turn<'_> {
                 data: chunk.data,
             },
             Packet::Frame(frame) => Input::Frame { link, frame },
-            Packet::Addition(frame) => return self.node.addition(link, frame),
+            Packet::Addition(frame) => {
+                return (self.node.peer).handle_addition(self.node.clocks(), link, frame);
+            }
         };
         self.mesh(input);
     }

@@ -32,12 +32,16 @@ impl Turn<'_> {
         let up = self.world.tracker.is_up();
         let rng = &mut self.world.rng;
         self.node.tracker.on_connected(now, born, up, rng);
+        if !up {
+            self.node.set_count(None);
+        }
     }
 
     pub(crate) fn on_lost(&mut self) {
         let now = self.node.clock();
         if self.node.tracker.on_lost(now) {
             self.signal(signal::Input::TrackerLost(TRACKER));
+            self.node.set_count(None);
             self.node.tracker.retry(now, &mut self.world.rng);
         }
     }

@@ -8,8 +8,9 @@ use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
 use easypeers_proto::wire::frame::MAX_MESSAGES;
 
-use super::super::{Input, Output};
-use super::world::World;
+use crate::mesh::Input;
+use crate::peer::Output;
+use crate::peer::world::World;
 
 /// Publishes a large broadcast of node 0.
 fn publish_large(world: &mut World, byte: u8, size: usize) -> MessageId {
@@ -23,7 +24,7 @@ fn publish_large(world: &mut World, byte: u8, size: usize) -> MessageId {
 /// How many large broadcasts a node has got.
 fn whole(world: &World, at: usize) -> usize {
     let events = world.nodes[at].events.iter();
-    let whole = |event: &&Output| matches!(event, Output::DeliverLarge { .. });
+    let whole = |event: &&Output| matches!(event, Output::Broadcast { data: Some(_), .. });
     events.filter(whole).count()
 }
 
@@ -41,13 +42,13 @@ fn on_a_slow_link_all_large_broadcasts_arrive() {
         world.run(Duration::from_secs(1));
         world.piece = Duration::from_millis(800);
         for at in 0..COUNT {
-            while waits_for_room && !world.nodes[0].mesh.has_room(world.now, SIZE) {
+            while waits_for_room && !world.nodes[0].mesh().has_room(world.now, SIZE) {
                 world.run(Duration::from_secs(1));
             }
             publish_large(&mut world, at, SIZE);
         }
         let mut moved = world.now;
-        while let Some(last) = world.nodes[0].mesh.unconfirmed().map(|(_, at)| at).max() {
+        while let Some(last) = world.nodes[0].mesh().unconfirmed().map(|(_, at)| at).max() {
             moved = moved.max(last);
             assert!(world.now < moved + Duration::from_secs(15), "no progress");
             world.run(Duration::from_secs(1));
@@ -96,7 +97,7 @@ fn a_neighbour_that_returns_confirms_what_it_has() {
     world.link(0, 1);
     world.run(Duration::from_secs(1));
     assert_eq!(world.unconfirmed(), []);
-    assert_eq!((world.delivered(1, id), world.pulled), (1, 0));
+    assert_eq!((world.delivered(1, id), world.costs.pulled), (1, 0));
 }
 
 /// They do not fit into one offer.

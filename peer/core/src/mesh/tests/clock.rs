@@ -5,9 +5,10 @@ use std::time::Duration;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::Pushed;
 
-use super::super::{Input, Output};
-use super::world::World;
 use crate::broadcast::Arrival;
+use crate::mesh::Input;
+use crate::peer::Output;
+use crate::peer::world::World;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -28,6 +29,7 @@ fn a_peer_that_slept_for_six_minutes_hears_and_is_heard() {
     world.run(MINUTE);
     world.nodes[0].slept = 6 * MINUTE;
     world.now += 6 * MINUTE;
+    world.overlook_sleep();
     for (from, to) in [(1, 0), (0, 1)] {
         let id = world.publish(from);
         world.run(Duration::from_secs(5));
@@ -58,6 +60,7 @@ fn a_wrong_clock_is_told_within_ten_seconds_and_after_its_correction_messages_fl
         world.run(Duration::from_secs(1));
         assert_eq!(world.delivered(1, lost), 0);
         world.nodes[0].skew_ms = 0;
+        world.overlook_sleep();
         world.run(Duration::from_secs(10));
         assert_eq!(clock_off(&world, 0).last(), Some(&None));
         let id = world.publish(0);

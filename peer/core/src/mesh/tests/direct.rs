@@ -8,18 +8,20 @@ use easypeers_proto::wire::frame::{Frame, Pushed, Route, Sealed, Who};
 use easypeers_proto::{MessageId, PeerId};
 use rand::RngExt;
 
-use super::world::World;
 use crate::broadcast::Arrival;
-use crate::mesh::{Input, Output};
+use crate::mesh::{self, Input};
 use crate::message::{Class, HOP_LIMIT};
+use crate::peer::Output;
+use crate::peer::world::World;
 
 /// The frames that a node sends because of this input, with their class.
 fn sent(world: &mut World, at: usize, input: Input) -> Vec<(u8, Class)> {
     let node = &mut world.nodes[at];
-    node.mesh.handle(node.clocks(world.now), input);
-    let outputs = std::iter::from_fn(|| node.mesh.poll_output());
+    let now = node.clocks(world.now);
+    node.mesh_mut().handle(now, input);
+    let outputs = std::iter::from_fn(|| node.mesh_mut().poll_output());
     let sent = outputs.filter_map(|output| match output {
-        Output::Send { frame, class, .. } => Some((frame.kind(), class)),
+        mesh::Output::Send { frame, class, .. } => Some((frame.kind(), class)),
         _ => None,
     });
     sent.collect()
@@ -75,13 +77,13 @@ fn a_member_is_found_although_every_question_is_dropped() {
     world.input(0, Input::FindKeys(wanted));
     world.run(Duration::from_secs(4));
     let found = world.nodes[0].events.iter().find_map(|event| match event {
-        Output::Keys { keys, .. } => *keys,
+        Output::Keys(_, keys) => *keys,
         _ => None,
     });
     assert_eq!(found, Some(keys));
     assert!(world.nodes[0].way(world.now, wanted).is_some());
     let mut events = world.nodes.iter().flat_map(|node| &node.events);
-    assert!(!events.any(|event| matches!(event, Output::Deliver { .. })));
+    assert!(!events.any(|event| matches!(event, Output::Broadcast { .. })));
 }
 
 /// One node broadcasts a lookup for another.

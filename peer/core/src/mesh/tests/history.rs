@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::order::chain;
-use super::world::World;
+use crate::peer::world::World;
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -75,6 +75,7 @@ fn an_author_whose_clock_is_off_is_heard_from_the_start_and_not_from_before() {
             let (mut world, links) = chain(3, &[], 93);
             world.cut(links[1]);
             world.nodes[author].skew_ms = skew_ms;
+            world.overlook_sleep();
             world.run(20 * SECOND);
             world.say(author, 10, None);
             world.run(10 * SECOND);
@@ -95,19 +96,22 @@ fn a_member_that_returns_gets_what_it_missed_and_nothing_again() {
     world.say(1, 10, None);
     world.run(5 * SECOND);
     assert_eq!(world.heard(1), sent);
-    let delivered = world.nodes[1].mesh.delivered();
+    let delivered = world.nodes[1].mesh().delivered();
     // Somebody has to be there for the author to send anything.
     let missed = world.say(0, 10, None).id;
     world.cut(links[0]);
     world.run(5 * SECOND);
     world.restart(1, MINUTE);
-    world.nodes[1].mesh.resume(&delivered);
+    world.nodes[1].mesh_mut().resume(&delivered);
     world.link(1, 0);
     world.run(10 * SECOND);
-    let pulled = world.pulled;
+    let pulled = world.costs.pulled;
     world.run(2 * MINUTE);
     assert_eq!(world.heard(1), [missed]);
-    assert_eq!(world.pulled, pulled, "its own message is not pulled again");
+    assert_eq!(
+        world.costs.pulled, pulled,
+        "its own message is not pulled again"
+    );
 }
 
 #[test]
@@ -124,6 +128,7 @@ fn after_sleep_or_a_partition_only_what_was_missed_arrives() {
         world.run(SECOND);
         world.nodes[2].slept = slept;
         world.now += 2 * MINUTE;
+        world.overlook_sleep();
         world.link(2, 1);
         world.run(15 * MINUTE);
         assert_eq!(world.heard(2), [before, missed]);

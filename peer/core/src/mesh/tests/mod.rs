@@ -8,7 +8,6 @@ mod order;
 mod rooms;
 mod talk;
 mod tree;
-mod world;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,22 +19,32 @@ use easypeers_proto::wire::frame::{ChunkRequest, Pushed, RouteError, Sealed};
 use easypeers_proto::{MessageId, PeerId};
 use rand::RngExt;
 
-use super::{Input, LinkId, Output, Reason};
+use super::{Input, LinkId, Reason};
+use crate::direct::Outcome;
+use crate::peer::world::World;
+use crate::peer::{Answer, Call, Failure, Output};
 use crate::routing::Basis;
-use world::World;
+
+/// Whether a direct message of the first node has its receipt.
+fn is_acknowledged(world: &World, call: Call) -> bool {
+    matches!(
+        world.answer(0, call),
+        Some(Ok(Answer::Receipt(Outcome::Delivered { hops: 1.., .. })))
+    )
+}
 
 #[test]
 fn a_broadcast_reaches_everybody_once() {
     let mut world = World::new(60, 6, 11);
     world.connect_randomly(6);
-    world.copies = 0;
+    world.costs.copies = 0;
     let id = world.publish(0);
     world.run(Duration::from_secs(5));
     assert_eq!(world.delivered(0, id), 0, "not to its author");
     for at in 1..60 {
         assert_eq!(world.delivered(at, id), 1, "node {at}");
     }
-    let extra = world.copies as f64 / 59.0 - 1.0;
+    let extra = world.costs.copies as f64 / 59.0 - 1.0;
     println!("copies beyond the first, per peer: {extra:.2}");
     assert!(extra < 3.5, "what neighbours are known to have is not sent");
 }
@@ -57,9 +66,13 @@ fn a_broadcast_waits_for_the_first_link_and_then_gives_up() {
     let id = alone.publish(0);
     alone.run(Duration::from_secs(11));
     assert!(!published(&alone, 0, id));
-    let refused =
-        |event: &Output| matches!(event, Output::NotPublished { id: other, .. } if *other == id);
-    assert!(alone.nodes[0].events.iter().any(refused));
+    let call = alone.broadcast(0, b"hello");
+    alone.run(Duration::from_secs(11));
+    assert_eq!(alone.answer(0, call), Some(&Err(Failure::NoLink)));
+    alone.add(0);
+    alone.link(0, 1);
+    alone.run(Duration::from_secs(1));
+    assert_eq!(alone.heard(1), [], "both were given up");
 }
 
 #[test]
@@ -81,7 +94,7 @@ fn a_message_of_another_time_or_of_oneself_is_refused() {
         world.input(1, input);
         assert_eq!(world.delivered(1, id), 0);
     }
-    assert_eq!(world.nodes[1].mesh.counters().rejected, 2);
+    assert_eq!(world.nodes[1].rejected(), 2);
 }
 
 /// Anyone can pose as any number of peers of Easypeers 1.
@@ -99,11 +112,11 @@ fn peers_of_easypeers_1_make_room_for_members() {
         world.input(0, input);
     }
     let v1_links = |world: &World| {
-        let neighbors = world.nodes[0].mesh.neighbors();
+        let neighbors = world.nodes[0].mesh().neighbors();
         neighbors.filter(|neighbor| neighbor.compat).count()
     };
     assert_eq!(v1_links(&world), 6);
-    assert!(world.nodes[0].mesh.acceptable_links() > 0);
+    assert!(world.nodes[0].mesh().acceptable_links() > 0);
     for member in 1..7 {
         world.link(0, member);
         world.run(Duration::from_secs(1));
@@ -117,33 +130,25 @@ fn a_direct_message_finds_its_receiver_over_many_hops() {
         let mut world = World::new(40, 4, seed);
         world.connect_randomly(4);
         let (from, to) = (0, 20);
-        let (sender, receiver) = (world.nodes[from].me, world.nodes[to].me);
+        let receiver = world.nodes[to].me;
         world.input(from, Input::FindKeys(receiver));
         world.run(Duration::from_secs(3));
-        let found = world.nodes[from].events.iter().any(
-            |event| matches!(event, Output::Keys { peer, keys: Some(_) } if *peer == receiver),
-        );
+        let found = world.nodes[from]
+            .events
+            .iter()
+            .any(|event| matches!(event, Output::Keys(peer, Some(_)) if *peer == receiver));
         assert!(found, "keys");
         for size in [100, 20_000] {
-            let id = MessageId::new(world.rng.random());
-            let sealed = Sealed {
-                id,
-                from: sender,
-                to: receiver,
-                body: vec![0; size].into(),
-            };
-            world.input(from, Input::Direct(Arc::new(sealed)));
+            let call = world.send_to(from, receiver, &vec![0; size]);
             // It may take three tries, which are two seconds apart.
             world.run(Duration::from_secs(5));
-            let opened = world.nodes[to].events.iter();
-            let opened = opened
-                .filter(|event| matches!(event, Output::Open { sealed, .. } if sealed.id == id))
-                .count();
-            assert_eq!(opened, 1, "opened once");
-            let acknowledged = world.nodes[from].events.iter().any(|event| {
-                matches!(event, Output::CheckAck { id: other, hops, .. } if *other == id && *hops > 0)
-            });
-            assert!(acknowledged);
+            let has_size = |event: &&Output| matches!(event, Output::Direct(it) if it.payload.as_bytes().len() == size);
+            assert_eq!(
+                world.nodes[to].events.iter().filter(has_size).count(),
+                1,
+                "delivered once"
+            );
+            assert!(is_acknowledged(&world, call));
         }
     }
 }
@@ -158,7 +163,7 @@ fn a_direct_message_to_nobody_ends() {
     let answered = world.nodes[0]
         .events
         .iter()
-        .any(|event| matches!(event, Output::Keys { peer, keys: None } if *peer == nobody));
+        .any(|event| matches!(event, Output::Keys(peer, None) if *peer == nobody));
     assert!(answered);
 }
 
@@ -167,27 +172,14 @@ fn a_route_that_breaks_is_replaced() {
     let mut world = World::new(30, 4, 26);
     world.connect_randomly(4);
     let receiver = world.nodes[15].me;
-    let sender = world.nodes[0].me;
     world.input(0, Input::FindKeys(receiver));
     world.run(Duration::from_secs(3));
     // The link that the message would take dies without a word.
     let way = world.nodes[0].way(world.now, receiver).unwrap();
     world.dead.push(way);
-    let id = MessageId::new(world.rng.random());
-    let body = vec![0; 5000].into();
-    let sealed = Sealed {
-        id,
-        from: sender,
-        to: receiver,
-        body,
-    };
-    world.input(0, Input::Direct(Arc::new(sealed)));
+    let call = world.send_to(0, receiver, &[0; 5000]);
     world.run(Duration::from_secs(10));
-    let acknowledged = world.nodes[0]
-        .events
-        .iter()
-        .any(|event| matches!(event, Output::CheckAck { id: other, .. } if *other == id));
-    assert!(acknowledged);
+    assert!(is_acknowledged(&world, call));
 }
 
 /// In a ring, there is one other way.
@@ -201,30 +193,16 @@ fn where_a_way_is_said_to_end_another_is_tried_before_all() {
         world.run(Duration::from_secs(1));
         world.publish(2);
         world.run(Duration::from_secs(1));
-        let (sender, receiver) = (world.nodes[0].me, world.nodes[2].me);
+        let receiver = world.nodes[2].me;
         let way = world.nodes[0].way(world.now, receiver).unwrap();
         let end = if world.ends[&way] == [0, 1] { 1 } else { 3 };
-        let last = world
-            .ends
-            .iter()
-            .find(|(_, ends)| **ends == [end.min(2), end.max(2)]);
-        let (last, ends) = last.map(|(link, ends)| (*link, *ends)).unwrap();
-        world.ends.remove(&last);
-        for at in ends {
-            world.input(at, Input::LinkClosed(last));
-        }
-        let id = MessageId::new(world.rng.random());
-        let sealed = Sealed {
-            id,
-            from: sender,
-            to: receiver,
-            body: vec![0; 100].into(),
-        };
-        world.input(0, Input::Direct(Arc::new(sealed)));
+        world.cut_where(|ends| ends == [end.min(2), end.max(2)]);
+        let call = world.send_to(0, receiver, &[0; 100]);
         world.run(Duration::from_millis(1500));
-        let acknowledged = (world.nodes[0].events.iter())
-            .any(|event| matches!(event, Output::CheckAck { id: other, .. } if *other == id));
-        assert!(acknowledged && world.flooded == 0, "seed {seed}");
+        assert!(
+            is_acknowledged(&world, call) && world.costs.flooded == 0,
+            "seed {seed}"
+        );
     }
 }
 
@@ -242,11 +220,11 @@ fn neighbours_that_end_every_way_have_a_message_flooded_once() {
         // Too large to be flooded before another way was tried.
         body: vec![0; 5000].into(),
     };
-    let mesh = &mut world.nodes[0].mesh;
+    let mesh = world.nodes[0].mesh_mut();
     let way = (sealed.to, links[0], 2);
     (mesh.routing).learn_route(world.now, &mesh.neighbors, way, Basis::Word);
     let rejected = mesh.counters().rejected;
-    let before = world.serial;
+    let before = world.costs.frames;
     world.input(0, Input::Direct(Arc::new(sealed)));
     world.input(0, Input::Timeout);
     for _ in 0..500 {
@@ -257,8 +235,8 @@ fn neighbours_that_end_every_way_have_a_message_flooded_once() {
         }
     }
     // Two ways; then a question and the message to all, and the message along another way.
-    assert_eq!(world.serial - before, 2 + 2 * 3 + 1);
-    let rejected = world.nodes[0].mesh.counters().rejected - rejected;
+    assert_eq!(world.costs.frames - before, 2 + 2 * 3 + 1);
+    let rejected = world.nodes[0].rejected() - rejected;
     assert_eq!(rejected, 3 * 500 - 2, "each way ended once");
 }
 
@@ -277,7 +255,7 @@ fn a_large_broadcast_flows_through_the_mesh() {
             .events
             .iter()
             .filter_map(|event| match event {
-                Output::DeliverLarge { message, data, .. } if message.id == id => Some(data),
+                Output::Broadcast { message, data, .. } if message.id == id => data.as_ref(),
                 _ => None,
             })
             .collect();
@@ -310,7 +288,7 @@ fn large_broadcasts_that_are_sent_in_one_go_all_arrive() {
         for at in 1..4 {
             let whole = world.nodes[at].events.extract_if(
                 ..,
-                |event| matches!(event, Output::DeliverLarge { data, .. } if data.len() == size),
+                |event| matches!(event, Output::Broadcast { data: Some(data), .. } if data.len() == size),
             );
             assert_eq!(whole.count(), usize::from(count), "node {at}, {size} bytes");
         }
@@ -338,14 +316,15 @@ fn a_neighbour_may_fetch_any_number_of_pieces() {
             world.input(0, Input::Frame { link, frame });
         }
     }
-    assert_eq!(world.nodes[0].mesh.counters().rejected, 0);
+    assert_eq!(world.nodes[0].rejected(), 0);
 }
 
 #[test]
 fn an_author_that_keeps_to_its_rate_is_never_refused() {
-    let mut world = World::new(12, 4, 29);
+    let mut world = World::new(12, 4, std::env::var("S").map_or(29, |it| it.parse().unwrap()));
+    // A message is also pulled if a link changes, or if the tree's links are much slower than the others.
+    (world.drops_walks, world.latency) = (true, Some(Duration::from_millis(50)));
     world.connect_randomly(4);
-    // While links still change, a message may get lost.
     world.run(Duration::from_secs(10));
     let rate = crate::rate::AUTHOR_RATE;
     let burst = rate.burst as usize;
@@ -357,16 +336,12 @@ fn an_author_that_keeps_to_its_rate_is_never_refused() {
         }
     }
     world.run(Duration::from_secs(2));
-    assert_eq!(world.pulled, 0);
-    for node in &world.nodes[1..] {
-        let heard = node.events.iter().filter_map(|event| match event {
-            Output::Deliver { message, .. } => Some(message.id),
-            _ => None,
-        });
-        let heard: Vec<MessageId> = heard.collect();
+    assert_eq!(world.costs.pulled, 0);
+    for (at, node) in world.nodes.iter().enumerate().skip(1) {
+        let heard = world.heard(at);
         assert_eq!(heard.len(), sent.len());
         assert!(heard.iter().all(|id| sent.contains(id)));
-        assert_eq!(node.mesh.counters().rejected, 0);
+        assert_eq!(node.rejected(), 0);
     }
     assert_eq!(world.unconfirmed(), [], "they have arrived");
 }
@@ -453,7 +428,7 @@ fn beyond_its_slack_a_peer_refuses_and_names_others() {
         world.link(0, other);
     }
     let told = world.nodes[0].events.iter().any(|event| {
-        matches!(event, Output::Close { goodbye: Some(goodbye), .. }
+        matches!(event, Output::Close(_, Some(goodbye))
             if goodbye.reason == Reason::Full)
     });
     assert!(told);
@@ -531,13 +506,13 @@ fn full_members_of_one_mesh_that_meet_exchange_nothing() {
     // Beacons of whole minutes are there to compare.
     world.run(Duration::from_secs(130));
     let neighbors = |world: &World, at: usize| {
-        let neighbors = world.nodes[at].mesh.neighbors();
+        let neighbors = world.nodes[at].mesh().neighbors();
         neighbors.map(|neighbor| neighbor.peer).collect::<Vec<_>>()
     };
     let other = (0..30)
         .find(|other| {
             let peer = world.nodes[*other].me;
-            *other != 0 && !world.nodes[0].mesh.is_neighbor(peer)
+            *other != 0 && !world.nodes[0].mesh().is_neighbor(peer)
         })
         .unwrap();
     let before = [neighbors(&world, 0), neighbors(&world, other)];
@@ -545,7 +520,6 @@ fn full_members_of_one_mesh_that_meet_exchange_nothing() {
     world.run(Duration::from_secs(2));
     assert_eq!([neighbors(&world, 0), neighbors(&world, other)], before);
     for at in [0, other] {
-        let told = |event: &Output| matches!(event, Output::SameMesh);
-        assert!(world.nodes[at].events.iter().any(told), "node {at}");
+        assert!(world.nodes[at].has_met_own_mesh, "node {at}");
     }
 }

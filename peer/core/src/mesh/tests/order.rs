@@ -9,9 +9,9 @@ use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::place::{Lane, Place};
 use rand::RngExt;
 
-use super::world::World;
 use crate::mesh::{Input, LinkId};
 use crate::message::Signed;
+use crate::peer::world::World;
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -161,7 +161,7 @@ fn messages_wait_as_long_as_large_ones_before_them_make_progress() {
 #[test]
 fn each_channel_of_an_extension_has_its_own_order_and_only_listeners_get_it() {
     let (mut world, _) = chain(3, &[], 88);
-    world.nodes[2].mesh.listen(9);
+    world.nodes[2].mesh_mut().listen(9);
     world.piece = 100 * MS;
     let [files, chat] = [1, 2].map(|channel| Lane::new(9, channel));
     let file = world.say_in(files, 1, 1 << 20, None).id;
@@ -184,7 +184,8 @@ fn a_peer_that_leaves_gets_what_was_held() {
     world.run(SECOND);
     assert_eq!(world.heard(1), []);
     let node = &mut world.nodes[1];
-    node.mesh.release_held(node.clocks(world.now));
+    let now = node.clocks(world.now);
+    node.mesh_mut().release_held(now);
     world.input(1, Input::Timeout);
     assert_eq!(world.heard(1), [held]);
 }
@@ -200,7 +201,7 @@ fn what_exceeds_the_room_waits_no_longer() {
     let mut first_whole = None;
     while world.heard(1).is_empty() {
         world.run(10 * MS);
-        world.nodes[1].mesh.check(2);
+        world.nodes[1].mesh().check(2);
         if world.unconfirmed().len() < 3 {
             first_whole.get_or_insert(world.now);
         }

@@ -8,9 +8,10 @@ use easypeers_proto::crypto::manifest::CHUNK;
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::frame::Mute;
 
-use super::world::{Arrival, Costs, World};
-use crate::mesh::{Input, Output, Pace};
+use crate::mesh::{Input, Pace};
 use crate::message::Signed;
+use crate::peer::world::{Arrival, Costs, World};
+use crate::peer::{Outgoing, Output};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -47,21 +48,23 @@ fn talk(world: &mut World, hertz: u32, seconds: u32) -> u64 {
 fn costs(count: usize, old: &[usize], hertz: u32) -> [f64; 4] {
     let mut world = room(count, old, 50);
     let before = talk(&mut world, hertz, 10);
-    (world.costs, world.copies) = (Costs::default(), 0);
+    world.costs = Costs::default();
     let sent = talk(&mut world, hertz, 30);
     let Costs {
         frames,
         bytes,
         checks,
+        copies,
+        ..
     } = world.costs;
-    let each = [frames, bytes, world.copies, checks];
+    let each = [frames, bytes, copies, checks];
     let each = each.map(|sum| sum as f64 / sent as f64 / (count - 1) as f64);
     println!("{count} members, {} old, {hertz} Hz: {each:.2?}", old.len());
     world.run(3 * SECOND);
     for (at, node) in world.nodes.iter().enumerate() {
         let others = (before + sent) as usize / count * (count - 1);
         assert_eq!((world.heard(at).len(), node.late.len()), (others, 0));
-        assert_eq!(node.mesh.counters().rejected, 0);
+        assert_eq!(node.rejected(), 0);
     }
     each
 }
@@ -86,7 +89,7 @@ fn in_a_busy_room_the_root_sets_the_pace_and_the_others_pass_its_packets_on() {
     world.run(SECOND);
     let paces = |world: &World, at: usize, message: &Signed| -> Vec<Pace> {
         let node = &world.nodes[at];
-        let pace = |link| node.mesh.pace(world.now, link, Some(message)).unwrap();
+        let pace = |link| node.mesh().pace(world.now, link, Some(message)).unwrap();
         node.links().into_iter().map(pace).collect()
     };
     let own: Vec<_> = (0..20)
@@ -120,12 +123,16 @@ fn in_a_room_that_its_links_cover_an_author_sends_directly_and_at_once() {
     for at in 0..4 {
         let own = world.message(at, Kind::Broadcast, b"own");
         let node = &world.nodes[at];
-        let gap = |link| node.mesh.pace(world.now, link, Some(&own)).map(|it| it.gap);
+        let gap = |link| {
+            node.mesh()
+                .pace(world.now, link, Some(&own))
+                .map(|it| it.gap)
+        };
         assert!((node.links().into_iter()).all(|link| gap(link) == Some(Duration::ZERO)));
     }
     world.run(SECOND);
     let events = world.nodes.iter().flat_map(|node| &node.events);
-    let direct = events.filter(|it| matches!(it, Output::Deliver { hops: 1, .. }));
+    let direct = events.filter(|it| matches!(it, Output::Broadcast { hops: 1, .. }));
     assert_eq!(direct.count() as u64, 3 * sent);
 }
 
@@ -134,10 +141,10 @@ fn a_quiet_room_floods_and_a_stall_does_not_make_a_busy_one_quiet() {
     let mut world = room(20, &[], 56);
     let copies = |world: &mut World, pause| {
         world.run(pause);
-        world.copies = 0;
+        world.costs.copies = 0;
         world.say(0, 50, None);
         world.run(SECOND);
-        world.copies
+        world.costs.copies
     };
     assert!(copies(&mut world, SECOND) > 40 && copies(&mut world, SECOND) > 40);
     talk(&mut world, 5, 3);
@@ -150,7 +157,9 @@ fn innermost(world: &World) -> usize {
     let eager = |at: &usize| {
         let node = &world.nodes[*at];
         let links = node.links().into_iter();
-        links.filter(|it| node.mesh.broadcast.is_eager(*it)).count()
+        links
+            .filter(|it| node.mesh().broadcast.is_eager(*it))
+            .count()
     };
     (0..world.nodes.len()).max_by_key(eager).unwrap()
 }
@@ -163,9 +172,13 @@ fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
         let culprit = innermost(&world);
         world.nodes[culprit].delay = delay;
         sent += talk(&mut world, 5, 30);
-        world.pulled = 0;
+        world.costs.pulled = 0;
         let later = talk(&mut world, 5, 20);
-        assert!(world.pulled < later * 19 / 50, "{} pulled", world.pulled);
+        assert!(
+            world.costs.pulled < later * 19 / 50,
+            "{} pulled",
+            world.costs.pulled
+        );
         world.run(SECOND * 3 / 2);
         for (at, node) in world.nodes.iter().enumerate() {
             let others = (sent + later) as usize / 20 * 19;
@@ -178,9 +191,9 @@ fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
         world.nodes[culprit].delay = Duration::ZERO;
         world.run(260 * SECOND);
         talk(&mut world, 5, 3);
-        world.copies = 0;
+        world.costs.copies = 0;
         let sent = talk(&mut world, 5, 5);
-        assert!(world.copies < sent * 20, "the detours have ended");
+        assert!(world.costs.copies < sent * 20, "the detours have ended");
     }
 }
 
@@ -207,7 +220,7 @@ fn the_last_words_of_a_member_get_past_a_parent_that_drops_them() {
     let mut world = room(20, &[], 58);
     talk(&mut world, 5, 3);
     world.run(SECOND);
-    let mesh = &world.nodes[7].mesh;
+    let mesh = world.nodes[7].mesh();
     let links = world.nodes[7].links();
     world.dead = links
         .iter()
@@ -217,7 +230,7 @@ fn the_last_words_of_a_member_get_past_a_parent_that_drops_them() {
     assert!(world.dead.len() < links.len());
     let id = world.say(7, 50, None).id;
     let now = world.nodes[7].clocks(world.now);
-    world.nodes[7].mesh.release_held(now);
+    world.nodes[7].mesh_mut().release_held(now);
     world.input(7, Input::Timeout);
     world.dead = links;
     world.run(3 * SECOND);
@@ -233,18 +246,18 @@ fn a_neighbour_without_the_tree_gets_every_copy_until_it_mutes_their_author() {
     let link = world.link(1, 2);
     world.run(SECOND);
     let pulled = |world: &mut World| {
-        world.pulled = 0;
+        world.costs.pulled = 0;
         for _ in 0..40 {
             world.say(0, 50, None);
             world.run(SECOND / 20);
         }
         world.run(2 * SECOND);
-        world.pulled
+        world.costs.pulled
     };
     assert_eq!(pulled(&mut world), 0);
     for (on, expected) in [(true, 40), (false, 0)] {
         let mute = Mute::new(world.nodes[0].me, on);
-        world.deliver(1, Arrival::Addition(link, mute.into()));
+        world.deliver(1, link, Arrival::Frame(Outgoing::Addition(mute.into())));
         assert_eq!(pulled(&mut world), expected);
     }
     assert_eq!(world.heard(2).len(), 120);
@@ -301,14 +314,17 @@ fn unknown_kinds_pass_between_new_members_only_and_are_not_delivered() {
         let mut world = room(8, &[2, 5], 53);
         let id = world.say_extension(0, size).id;
         world.run(3 * SECOND);
-        world.digest_replies = 0;
+        world.costs.digest_replies = 0;
         world.run(70 * SECOND);
         for (at, node) in world.nodes.iter().enumerate() {
-            assert_eq!(node.mesh.knows(&id), !node.is_old, "node {at}");
-            assert!(node.mesh.manifest(&id).is_none(), "node {at} lacks pieces");
+            assert_eq!(node.mesh().knows(&id), !node.is_old, "node {at}");
+            assert!(
+                node.mesh().manifest(&id).is_none(),
+                "node {at} lacks pieces"
+            );
             assert_eq!(world.heard(at), []);
         }
-        assert_eq!(world.digest_replies, 0, "every comparison agrees");
+        assert_eq!(world.costs.digest_replies, 0, "every comparison agrees");
         assert_eq!(world.unconfirmed(), []);
     }
 }
@@ -320,14 +336,14 @@ fn unknown_kinds_are_repaired_and_count_towards_the_rate_of_their_author() {
     let id = world.say_extension(0, 10).id;
     world.loss = 0.0;
     world.run(40 * SECOND);
-    assert!(world.nodes.iter().all(|node| node.mesh.knows(&id)));
+    assert!(world.nodes.iter().all(|node| node.mesh().knows(&id)));
     let link = world.nodes[1].links()[0];
     let mut accepted = 0;
     for _ in 0..1000 {
         let message = world.sign(5, Kind::Broadcast, Lane::new(9, 0), &[0; 10], None);
         let id = message.id;
         world.push(1, link, message);
-        accepted += usize::from(world.nodes[1].mesh.knows(&id));
+        accepted += usize::from(world.nodes[1].mesh().knows(&id));
     }
     assert_eq!(accepted, 400);
 }

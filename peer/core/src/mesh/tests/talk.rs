@@ -1,26 +1,46 @@
-//! What applications do in a [`World`]: they send broadcasts as the driver would, lose links, and restart.
+//! Broadcasts that the tests of a mesh sign themselves, and what they read of a node's mesh.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use easypeers_proto::MessageId;
-use easypeers_proto::crypto::envelope::{KIND_AT, Kind, NONCE_AT};
+use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::frame::Pushed;
+use easypeers_proto::{MessageId, PeerId};
 
-use super::world::World;
 use crate::broadcast::Arrival;
-use crate::mesh::{Input, LinkId, Mesh, Output, Settings};
+use crate::mesh::{Input, LinkId};
 use crate::message::Signed;
-use crate::rate::AUTHOR_RATE;
+use crate::peer::world::{Node, World};
+use crate::time::Mono;
 
-/// Bytes of an envelope before and after its payload.
-const HEADER: usize = 87;
-const SIGNATURE: usize = 64;
+impl Node {
+    /// The link towards a member.
+    pub(super) fn way(&self, now: Mono, to: PeerId) -> Option<LinkId> {
+        let mesh = self.mesh();
+        mesh.routing.routes().way(now, &mesh.neighbors, to, None)
+    }
+}
 
 impl World {
-    /// A message with its place in a lane. Its signature is left blank.
+    /// A message without a place in any order.
+    pub(super) fn message(&mut self, from: usize, kind: Kind, payload: &[u8]) -> Arc<Signed> {
+        Arc::new(Signed {
+            kind,
+            bytes: payload.into(),
+            payload: 0..payload.len(),
+            ..self.nodes[from].sign(self.now, Kind::Beacon, (Lane::PLAIN, None), b"")
+        })
+    }
+
+    pub(super) fn publish(&mut self, from: usize) -> MessageId {
+        let message = self.message(from, Kind::Broadcast, b"hello");
+        let (id, chunks) = (message.id, Vec::new());
+        self.input(from, Input::Publish { message, chunks });
+        id
+    }
+
+    /// A message with its place in a lane.
     pub(super) fn sign(
         &mut self,
         from: usize,
@@ -29,14 +49,7 @@ impl World {
         payload: &[u8],
         latest: Option<&str>,
     ) -> Arc<Signed> {
-        let mut message = Arc::into_inner(self.message(from, kind, b"")).unwrap();
-        let mut bytes = [&[0; HEADER], payload, &[0; SIGNATURE]].concat();
-        bytes[KIND_AT] = lane.kind;
-        let places = &mut self.nodes[from].places;
-        let nonce = places.next(lane, message.sequence, message.time_ms, latest);
-        bytes[NONCE_AT..][..nonce.len()].copy_from_slice(&nonce);
-        (message.bytes, message.payload) = (bytes.into(), HEADER..HEADER + payload.len());
-        Arc::new(message)
+        Arc::new(self.nodes[from].sign(self.now, kind, (lane, latest), payload))
     }
 
     /// Broadcasts this many bytes.
@@ -81,41 +94,13 @@ impl World {
         self.input(at, Input::Gossip(arrival));
     }
 
-    /// What the application of a node got, in order.
-    pub(super) fn heard(&self, at: usize) -> Vec<MessageId> {
-        let events = self.nodes[at].events.iter();
-        let heard = events.filter_map(|event| match event {
-            Output::Deliver { message, .. } | Output::DeliverLarge { message, .. } => {
-                Some(message.id)
-            }
-            _ => None,
-        });
-        heard.collect()
+    pub(super) fn delivered(&self, at: usize, id: MessageId) -> usize {
+        self.heard(at).into_iter().filter(|it| *it == id).count()
     }
 
-    /// A link ends at both sides, and what is on its way is lost.
-    pub(super) fn cut(&mut self, link: LinkId) -> [usize; 2] {
-        let ends = self.ends.remove(&link).unwrap();
-        for end in ends {
-            self.input(end, Input::LinkClosed(link));
-        }
-        ends
-    }
-
-    /// A node without links starts anew with the same keys. It must not send anything afterwards: its epoch would be wrong.
-    pub(super) fn restart(&mut self, at: usize, history: Duration) {
-        let node = &mut self.nodes[at];
-        node.slept = self.now;
-        node.events.clear();
-        node.mesh = Mesh::new(Settings {
-            me: node.me,
-            keys: *node.identity.public(),
-            started_ms: node.clocks(self.now).wall_ms,
-            max_peers: self.max_peers,
-            rate: AUTHOR_RATE,
-            history,
-            flip_interval: Duration::from_secs(300),
-            seed: 1,
-        });
+    /// Broadcasts of the first node that no neighbour is known to have.
+    pub(super) fn unconfirmed(&self) -> Vec<MessageId> {
+        let left = self.nodes[0].mesh().unconfirmed();
+        left.map(|(id, _)| id).collect()
     }
 }

@@ -6,8 +6,9 @@ use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::Tree;
 
-use super::world::{Arrival, World};
 use crate::mesh::{Input, LinkId, Output};
+use crate::peer::Outgoing;
+use crate::peer::world::{Arrival, World};
 use crate::testing::STARTED_MS;
 
 const LARGE: [u8; 2000] = [7; 2000];
@@ -37,7 +38,7 @@ fn publish(world: &mut World, from: usize) -> MessageId {
 
 /// The links of the tree at this node.
 fn eager(world: &World, at: usize) -> Vec<LinkId> {
-    let mesh = &world.nodes[at].mesh;
+    let mesh = world.nodes[at].mesh();
     let links = mesh.neighbors.others(None).into_iter();
     links.filter(|id| mesh.broadcast.is_eager(*id)).collect()
 }
@@ -45,11 +46,15 @@ fn eager(world: &World, at: usize) -> Vec<LinkId> {
 #[test]
 fn a_message_takes_one_way_to_everybody() {
     let mut world = grown(61);
-    world.copies = 0;
+    world.costs.copies = 0;
     let id = publish(&mut world, 7);
     world.run(Duration::from_secs(3));
     assert!((0..16).all(|at| at == 7 || world.delivered(at, id) == 1));
-    assert!(world.copies <= 17, "{} copies for 15 others", world.copies);
+    assert!(
+        world.costs.copies <= 17,
+        "{} copies for 15 others",
+        world.costs.copies
+    );
 }
 
 /// The links of the tree. Both ends of each must agree.
@@ -90,11 +95,11 @@ fn whichever_member_is_lost_the_others_have_one_tree_again() {
         }
         world.run(Duration::from_secs(3));
         assert_eq!(tree(&world).len(), 14, "node {lost}");
-        world.copies = 0;
+        world.costs.copies = 0;
         let id = publish(&mut world, (lost + 1) % 16);
         world.run(Duration::from_secs(1));
         assert_eq!((0..16).map(|at| world.delivered(at, id)).sum::<usize>(), 14);
-        assert_eq!(world.copies, 14);
+        assert_eq!(world.costs.copies, 14);
     }
 }
 
@@ -111,7 +116,11 @@ fn lied_to(generation: u64, cost: u32, members: u8) -> World {
     world.nodes[0].is_old = true;
     let place = Tree::new(generation, cost, (0..members).map(|it| [it; 4]).collect());
     for link in world.nodes[0].links() {
-        world.arrive(0, link, Arrival::Addition(link, place.clone().into()));
+        world.send(
+            0,
+            link,
+            Arrival::Frame(Outgoing::Addition(place.clone().into())),
+        );
     }
     world.run(Duration::from_secs(2));
     world
@@ -133,11 +142,11 @@ fn a_false_root_does_not_outlive_the_liar() {
         }
         world.run(Duration::from_secs(10));
         assert_eq!(tree(&world).len(), 62);
-        world.copies = 0;
+        world.costs.copies = 0;
         let id = publish(&mut world, 1);
         world.run(Duration::from_secs(2));
         assert!((2..64).all(|at| world.delivered(at, id) == 1));
-        assert_eq!(world.copies, 62);
+        assert_eq!(world.costs.copies, 62);
     }
 }
 
@@ -217,12 +226,16 @@ fn members_without_the_tree_get_larger_broadcasts_about_once() {
     }
     world.run(Duration::from_secs(5));
     for from in (0..16).chain(0..16) {
-        world.copies = 0;
+        world.costs.copies = 0;
         let id = publish(&mut world, from);
         world.run(Duration::from_secs(3));
         assert!((0..16).all(|at| at == from || world.delivered(at, id) == 1));
     }
-    assert!(world.copies <= 19, "{} copies for 15 others", world.copies);
+    assert!(
+        world.costs.copies <= 19,
+        "{} copies for 15 others",
+        world.costs.copies
+    );
 }
 
 #[test]
@@ -233,7 +246,7 @@ fn a_new_link_joins_the_tree_only_in_place_of_another() {
     let link = world.link(2, 12);
     world.run(Duration::from_millis(500));
     world.run(Duration::from_secs(1));
-    assert!(world.nodes[2].mesh.neighbors.is_up(link));
+    assert!(world.nodes[2].mesh().neighbors.is_up(link));
     assert_eq!(tree(&world).len(), 15);
     let mut world = World::new(2, 4, 67);
     let link = world.link(0, 1);
@@ -256,9 +269,9 @@ fn peers_of_easypeers_1_are_none_of_the_tree() {
         token: 1,
     };
     let now = world.nodes[0].clocks(world.now);
-    world.nodes[0].mesh.handle(now, input);
-    while let Some(output) = world.nodes[0].mesh.poll_output() {
+    world.nodes[0].mesh_mut().handle(now, input);
+    while let Some(output) = world.nodes[0].mesh_mut().poll_output() {
         assert!(!matches!(output, Output::Send { .. }), "{output:?}");
     }
-    assert!(world.nodes[0].mesh.neighbors.is_up(link));
+    assert!(world.nodes[0].mesh().neighbors.is_up(link));
 }

@@ -1,29 +1,110 @@
 //! Hosts and states in a simulated room.
 
 mod tables;
-mod world;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use easypeers_proto::wire::state::Write;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
-use world::{STEP, World};
+use crate::peer::Count;
+use crate::peer::world::World;
 
+/// The latency of a link.
+const STEP: Duration = Duration::from_millis(25);
 const SECOND: Duration = Duration::from_secs(1);
 const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
 /// Clocks that are right, a little off, far off, in 1970 and beyond any date.
 const SKEWS: [i64; 8] = [0, 0, 900, -60_000, YEAR_MS, -YEAR_MS, i64::MIN, i64::MAX];
 
+/// A world with member lists, whose links stay as the test makes them.
+fn room(seed: u64) -> World {
+    let mut world = World::new(0, 16, seed);
+    (world.has_lists, world.drops_walks, world.makes_links) = (true, true, false);
+    world.latency = Some(STEP);
+    world
+}
+
+impl World {
+    /// A new peer, with links to these. Its tracker counts all that are alive.
+    fn join(&mut self, skew_ms: i64, neighbors: &[usize]) -> usize {
+        let at = self.add(skew_ms);
+        self.count(at, self.alive().len() - 1);
+        neighbors
+            .iter()
+            .for_each(|other| self.link_once(at, *other));
+        at
+    }
+
+    /// A crashed peer starts again with its identity.
+    fn rejoin(&mut self, at: usize, neighbor: usize) {
+        self.restart(at, Duration::ZERO);
+        self.count(at, self.alive().len() - 1);
+        self.link(at, neighbor);
+    }
+
+    fn count(&mut self, at: usize, others: usize) {
+        self.nodes[at].peer.set_count(Count {
+            others: Some(others),
+            is_complete: true,
+            ..Count::default()
+        });
+    }
+
+    fn link_once(&mut self, a: usize, b: usize) {
+        if a != b && !(self.ends.values()).any(|it| it.contains(&a) && it.contains(&b)) {
+            self.link(a, b);
+        }
+    }
+
+    fn alive(&self) -> Vec<usize> {
+        let all = 0..self.nodes.len();
+        all.filter(|at| self.nodes[*at].is_alive).collect()
+    }
+
+    fn open(&mut self, at: usize) {
+        self.nodes[at].documents.lock().is_open = true;
+        self.nodes[at].wake(self.now);
+    }
+
+    /// An empty value deletes the key.
+    fn set(&mut self, at: usize, key: &str, value: &str) {
+        let node = &mut self.nodes[at];
+        let write = Write {
+            key,
+            time: node.clocks(self.now).wall_ms,
+            author: node.me,
+            value,
+        };
+        node.documents.lock().set("board", write).unwrap();
+        node.wake(self.now);
+    }
+
+    fn board(&self, at: usize) -> BTreeMap<String, String> {
+        let all = self.nodes[at].documents.lock().tables.changes("board", 0);
+        let pairs = all
+            .into_iter()
+            .map(|it| (it.key, it.value.unwrap().to_string()));
+        pairs.collect()
+    }
+
+    fn is_loaded(&self, at: usize) -> bool {
+        let node = &self.nodes[at];
+        (node.documents.lock()).is_current("board", node.clocks(self.now).wall_ms)
+    }
+}
+
 /// Peers in a chain, which came in one after the other.
 fn chain(skews: &[i64]) -> World {
-    let mut world = World::new(1);
+    let mut world = room(1);
     for (at, skew_ms) in skews.iter().enumerate() {
-        world.add(*skew_ms, at.checked_sub(1).as_slice());
-        world.run(4 * STEP);
-        let members = &world.nodes[at].members;
+        world.join(*skew_ms, at.checked_sub(1).as_slice());
+        // One step brings the link up.
+        world.run(5 * STEP);
+        let members = world.nodes[at].peer.members();
         assert!(members.is_in(), "within a round trip and a half");
         assert_eq!(members.list().count(), at);
     }
@@ -42,7 +123,7 @@ fn a_newcomer_never_takes_over_and_the_host_passes_on_in_the_order_of_arrival() 
             world.crash(at);
             world.run(6 * SECOND);
         }
-        let expected: Vec<_> = world.nodes[..at + 2].iter().map(|it| it.address).collect();
+        let expected: Vec<_> = world.nodes[..at + 2].iter().map(|it| it.me).collect();
         assert!(world.nodes[at + 1..].iter().all(|it| it.hosts == expected));
     }
 }
@@ -50,18 +131,13 @@ fn a_newcomer_never_takes_over_and_the_host_passes_on_in_the_order_of_arrival() 
 #[test]
 fn newcomers_that_meet_each_other_first_wait_for_the_room() {
     let mut world = chain(&[0, 0]);
-    let first = world.add(-YEAR_MS, &[]);
-    let second = world.add(-YEAR_MS, &[first]);
+    let first = world.join(-YEAR_MS, &[]);
+    let second = world.join(-YEAR_MS, &[first]);
     world.run(5 * SECOND);
-    assert!(!world.nodes[first].members.is_in());
-    world.link(second, 1);
+    assert!(!world.nodes[first].peer.members().is_in());
+    world.link_once(second, 1);
     world.run(SECOND);
-    assert!(
-        world
-            .nodes
-            .iter()
-            .all(|it| it.hosts == [world.nodes[0].address])
-    );
+    assert!(world.nodes.iter().all(|it| it.hosts == [world.nodes[0].me]));
 }
 
 #[test]
@@ -70,32 +146,37 @@ fn a_host_that_restarts_with_its_identity_is_a_newcomer() {
         let mut world = chain(&[YEAR_MS, 0, 0]);
         world.crash(0);
         world.run(pause);
-        world.restart(0);
-        world.link(0, 2);
+        world.rejoin(0, 2);
         world.run(SECOND);
-        let host = world.nodes[1].address;
+        let host = world.nodes[1].me;
         assert_eq!(world.nodes[0].hosts, [host]);
         assert!(world.nodes.iter().all(|it| it.hosts.last() == Some(&host)));
-        assert!(world.nodes.iter().all(|it| it.members.list().count() == 2));
+        assert!(
+            world
+                .nodes
+                .iter()
+                .all(|it| it.peer.members().list().count() == 2)
+        );
     }
 }
 
 #[test]
 fn a_member_of_an_older_release_is_never_the_host_and_states_cross_it() {
-    let mut world = World::new(2);
-    let old = world.add(0, &[]);
-    world.nodes[old].is_old = true;
-    let first = world.add(0, &[old]);
+    let mut world = room(2);
+    let old = world.join(0, &[]);
+    world.nodes[old].lacks_states = true;
+    let first = world.join(0, &[old]);
     world.set(first, "a", "1");
-    world.run(3 * SECOND);
-    let second = world.add(0, &[]);
+    // It waits two seconds for a member that is in, and two more for the states of its neighbour.
+    world.run(5 * SECOND);
+    let second = world.join(0, &[]);
     world.set(second, "b", "2");
     world.run(STEP);
-    world.link(second, old);
+    world.link_once(second, old);
     world.run(SECOND);
     for at in [first, second] {
-        assert_eq!(world.nodes[at].hosts, [world.nodes[first].address]);
-        assert!(world.nodes[at].exchange.is_loaded());
+        assert_eq!(world.nodes[at].hosts, [world.nodes[first].me]);
+        assert!(world.is_loaded(at));
         assert_eq!(world.board(at).len(), 2);
     }
 }
@@ -103,28 +184,32 @@ fn a_member_of_an_older_release_is_never_the_host_and_states_cross_it() {
 #[test]
 fn a_newcomer_gets_a_full_state_once_and_then_nothing_is_sent() {
     let mut world = chain(&[0; 4]);
+    // Members that load while it is being written get it with the answer and as a broadcast.
+    world.open(0);
+    world.run(5 * SECOND);
     let value = format!("\"{}\"", "x".repeat(1022));
     (0..1024).for_each(|key| world.set(0, &key.to_string(), &value));
     world.run(5 * SECOND);
-    let new = world.add(0, &[0, 1, 2, 3]);
-    while !world.nodes[new].exchange.is_loaded() {
+    let new = world.join(0, &[0, 1, 2, 3]);
+    while !world.is_loaded(new) {
         world.run(STEP);
     }
     assert_eq!(world.board(new), world.board(0));
     world.run(10 * SECOND);
-    assert!(world.nodes.iter().all(|it| it.received < 1_100_000));
-    world.sent = 0;
+    let received: Vec<_> = world.nodes.iter().map(|it| it.received).collect();
+    assert!(received.iter().all(|it| *it < 1_100_000), "{received:?}");
+    world.costs.talk = 0;
     world.run(60 * SECOND);
-    assert_eq!(world.sent, 0);
+    assert_eq!(world.costs.talk, 0);
 }
 
 #[test]
 fn a_room_without_states_sends_nothing_for_them_until_one_is_opened() {
     let mut world = chain(&[0; 4]);
     assert!(world.nodes.iter().all(|it| it.received == 0));
-    world.nodes[3].exchange.activate();
+    world.open(3);
     world.run(SECOND);
-    assert!(world.nodes[3].exchange.is_loaded());
+    assert!(world.is_loaded(3));
 }
 
 #[test]
@@ -132,7 +217,8 @@ fn a_write_after_seeing_another_wins_whatever_the_clocks_say() {
     let mut world = chain(&SKEWS);
     for (round, at) in [7, 6, 4, 0, 7, 5].into_iter().enumerate() {
         world.set(at, "key", &round.to_string());
-        world.run(2 * STEP);
+        // A peer refuses the broadcasts of a wrong clock, so the write goes from neighbour to neighbour.
+        world.run(5 * SECOND);
         assert!((0..8).all(|at| world.board(at)["key"] == round.to_string()));
     }
 }
@@ -147,30 +233,30 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
                 for _ in 0..world.rng.random_range(1..4) {
                     let others: Vec<_> = world.alive().sample(&mut world.rng, 2).copied().collect();
                     let skew_ms = *SKEWS.choose(&mut world.rng).unwrap();
-                    let new = world.add(skew_ms, &others);
-                    world.nodes[new].is_old = world.rng.random_bool(0.2);
+                    let new = world.join(skew_ms, &[]);
+                    world.nodes[new].lacks_states = world.rng.random_bool(0.2);
                     // Its tracker may know nothing of the others.
-                    world.nodes[new].others *= usize::from(world.rng.random_bool(0.8));
+                    if world.rng.random_bool(0.2) {
+                        world.count(new, 0);
+                    }
+                    others.iter().for_each(|other| world.link_once(new, *other));
                 }
             }
             2 if at != 0 => world.crash(at),
             3 if at != 0 => world.leave(at),
             4 if at != 0 => {
                 world.crash(at);
-                world.restart(at);
-                world.link(at, 0);
+                world.rejoin(at, 0);
             }
             5 => {
                 let half: Vec<_> = alive.sample(&mut world.rng, alive.len() / 2).collect();
-                world
-                    .links
-                    .retain(|_, [a, b]| half.contains(&&*a) == half.contains(&&*b));
+                world.cut_where(|[a, b]| half.contains(&&a) != half.contains(&&b));
             }
             6 => {
                 let other = *alive.choose(&mut world.rng).unwrap();
-                world.link(at, other);
+                world.link_once(at, other);
             }
-            _ if !world.nodes[at].is_old => {
+            _ if !world.nodes[at].lacks_states => {
                 let key = world.rng.random_range(0..4).to_string();
                 let value = *["", "1", "2", "3"].choose(&mut world.rng).unwrap();
                 world.set(at, &key, value);
@@ -196,30 +282,26 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
 fn every_storm_ends_with_one_host_and_equal_states() {
     let seeds = std::env::var("ROOM_SEEDS").map_or(20, |it| it.parse().unwrap());
     for seed in 0..seeds {
-        let (mut world, mut expected) = (World::new(seed), BTreeMap::new());
-        world.add(0, &[]);
-        world.loss = 0.2;
+        let (mut world, mut expected) = (room(seed), BTreeMap::new());
+        world.join(0, &[]);
+        (world.loss, world.relay_loss) = (0.2, Some(0.2));
         storm(&mut world, &mut expected);
         let mut alive = world.alive();
         alive.shuffle(&mut world.rng);
         alive
             .windows(2)
-            .for_each(|pair| world.link(pair[0], pair[1]));
+            .for_each(|pair| world.link_once(pair[0], pair[1]));
         world.run(30 * SECOND);
-        world.loss = 0.0;
+        (world.loss, world.relay_loss) = (0.0, None);
         world.run(70 * SECOND);
 
-        alive.retain(|at| !world.nodes[*at].is_old);
+        alive.retain(|at| !world.nodes[*at].lacks_states);
         let (host, board) = (world.nodes[0].hosts.last(), world.board(0));
-        assert!(
-            alive
-                .iter()
-                .any(|at| Some(&world.nodes[*at].address) == host)
-        );
+        assert!(alive.iter().any(|at| Some(&world.nodes[*at].me) == host));
         for at in alive {
             assert_eq!(world.nodes[at].hosts.last(), host, "peer {at}");
             assert_eq!(world.board(at), board, "peer {at}");
-            assert!(world.nodes[at].exchange.is_loaded(), "peer {at}");
+            assert!(world.is_loaded(at), "peer {at}");
         }
         let own = board.into_iter().filter(|(key, _)| key.starts_with("own"));
         assert_eq!(own.collect::<BTreeMap<_, _>>(), expected);

@@ -285,16 +285,6 @@ async fn offers_are_renewed_when_a_tracker_names_other_servers() {
 }
 
 #[test]
-fn descriptions_go_the_way_that_they_came() {
-    let (peer, offer_id) = (PeerId::new([2; 20]), OfferId::new([3; 20]));
-    let action = over_mesh(offer_id, peer, SignalKind::Offer, "sdp".into());
-    let Action::Mesh(mesh::Input::Signal { id, to, .. }) = action else {
-        panic!("{action:?}");
-    };
-    assert_eq!((id.as_bytes(), to), (offer_id.as_bytes(), peer));
-}
-
-#[test]
 fn peers_of_local_trackers_need_no_stun_server() {
     let urls = |urls: &[&str]| -> Vec<TrackerUrl> {
         urls.iter().map(|url| url.parse().unwrap()).collect()

@@ -1,0 +1,253 @@
+//! The links of a world: how they begin and end, and what happens to a frame on its way.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::wire::frame::{Addition, Frame, Gossip, Pushed};
+use rand::RngExt;
+
+use super::World;
+use crate::broadcast;
+use crate::mesh::{Input, LinkId};
+use crate::peer::Outgoing;
+
+/// What travels along a link.
+#[derive(Debug)]
+pub(crate) enum Arrival {
+    Frame(Outgoing),
+    Closed { is_goodbye: bool },
+}
+
+/// What all nodes together have sent, got and checked.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct Costs {
+    pub(crate) frames: u64,
+    pub(crate) bytes: u64,
+    /// Frames of member lists and direct messages, and copies of broadcasts that are no beacons.
+    pub(crate) talk: u64,
+    /// Signatures that had to be checked on arrival.
+    pub(crate) checks: u64,
+    pub(crate) copies: u64,
+    /// Copies that were asked for.
+    pub(crate) pulled: u64,
+    /// Frames of direct messages that went to all neighbours.
+    pub(crate) flooded: u64,
+    /// Comparisons that found a difference.
+    pub(crate) digest_replies: u64,
+}
+
+impl Costs {
+    fn count(&mut self, frame: &Outgoing) {
+        let mut bytes = Vec::new();
+        match frame {
+            Outgoing::Frame(frame) => {
+                self.digest_replies += u64::from(matches!(frame, Frame::Digest(it) if it.reply));
+                self.talk += u64::from(matches!(frame, Frame::Route(_)));
+                frame.encode(&mut bytes);
+            }
+            Outgoing::Addition(frame) => {
+                self.talk += u64::from(!matches!(frame, Addition::Tree(_) | Addition::Summary(_)));
+                frame.encode(&mut bytes);
+            }
+            Outgoing::Gossip {
+                hops,
+                pushed,
+                has,
+                message,
+            } => {
+                self.talk += u64::from(message.kind != Kind::Beacon);
+                let gossip = Gossip {
+                    hops: *hops,
+                    pushed: *pushed,
+                    has: has.clone(),
+                    envelope: Arc::clone(&message.bytes),
+                };
+                Frame::from(gossip).encode(&mut bytes);
+            }
+        }
+        self.frames += 1;
+        // With its length and type on the stream.
+        self.bytes += bytes.len() as u64 + 6;
+    }
+}
+
+/// How long a frame takes along a link. That never changes, so the link keeps the order.
+const fn latency(link: LinkId) -> Duration {
+    Duration::from_millis(10 + link.0 * 7 % 90)
+}
+
+impl World {
+    /// A link that both ends have proven. `a` made the offer.
+    pub(crate) fn link(&mut self, a: usize, b: usize) -> LinkId {
+        self.last_link += 1;
+        let (link, token) = (LinkId(self.last_link), self.rng.random());
+        self.ends.insert(link, [a, b]);
+        for (at, other) in [(a, b), (b, a)] {
+            let input = Input::LinkAdmitted {
+                link,
+                peer: self.nodes[other].me,
+                keys: Some(*self.nodes[other].identity.public()),
+                offered: at == a,
+                token,
+            };
+            self.input(at, input);
+        }
+        link
+    }
+
+    /// A link whose frames take this long, from 10 to 99 ms.
+    pub(crate) fn link_with_latency(&mut self, a: usize, b: usize, ms: u64) -> LinkId {
+        while latency(LinkId(self.last_link + 1)) != Duration::from_millis(ms) {
+            self.last_link += 1;
+        }
+        self.link(a, b)
+    }
+
+    /// A ring with random chords: connected, degrees near `degree`.
+    pub(crate) fn connect_randomly(&mut self, degree: usize) {
+        let count = self.nodes.len();
+        for at in 0..count {
+            self.link(at, (at + 1) % count);
+        }
+        for _ in 0..count * (degree - 2) / 2 {
+            let [a, b] = [(); 2].map(|()| self.rng.random_range(0..count));
+            if a != b && self.degree(a) < degree && self.degree(b) < degree {
+                self.link(a, b);
+                self.run(Duration::from_millis(200));
+            }
+        }
+        self.run(Duration::from_secs(1));
+    }
+
+    /// A link ends at both sides, and what is on its way is lost. Returns its ends.
+    pub(crate) fn cut(&mut self, link: LinkId) -> [usize; 2] {
+        let ends = self.ends.remove(&link).unwrap();
+        for end in ends {
+            self.input(end, Input::LinkClosed(link));
+        }
+        ends
+    }
+
+    pub(crate) fn cut_where(&mut self, is_cut: impl Fn([usize; 2]) -> bool) {
+        for (link, ends) in self.ends.clone() {
+            if is_cut(ends) {
+                self.cut(link);
+            }
+        }
+    }
+
+    pub(crate) fn send(&mut self, from: usize, link: LinkId, mut arrival: Arrival) {
+        let Some(&ends) = self.ends.get(&link).filter(|_| !self.dead.contains(&link)) else {
+            return;
+        };
+        let mut sent = self.now;
+        if let Arrival::Frame(frame) = &mut arrival {
+            match frame {
+                Outgoing::Gossip { .. } if self.full.contains(&link) => {
+                    let node = &mut self.nodes[from];
+                    return (node.peer).handle(node.clocks(self.now), Input::Dropped(link));
+                }
+                Outgoing::Gossip { .. } if self.loss > 0.0 && self.rng.random_bool(self.loss) => {
+                    return;
+                }
+                Outgoing::Gossip { message, .. } if message.origin != self.nodes[from].me => {
+                    sent += self.nodes[from].delay;
+                }
+                Outgoing::Frame(Frame::Chunk(_)) => {
+                    let busy = self.busy.entry((link, from)).or_default();
+                    *busy = sent.max(*busy) + self.piece;
+                    sent = *busy;
+                }
+                Outgoing::Frame(Frame::Route(_) | Frame::Ack(_)) => match self.relay_loss {
+                    Some(loss) if self.rng.random_bool(loss) => return,
+                    Some(_) => sent += Duration::from_millis(self.rng.random_range(0..60)),
+                    None => {}
+                },
+                Outgoing::Addition(Addition::Capabilities(all)) => {
+                    *all = self.capabilities(ends).unwrap_or(*all);
+                }
+                _ => {}
+            }
+            self.costs.count(frame);
+        }
+        self.serial += 1;
+        let due = sent + self.latency.unwrap_or_else(|| latency(link));
+        let to = ends[usize::from(ends[0] == from)];
+        self.queue.insert((due, self.serial), (to, link, arrival));
+    }
+
+    pub(crate) fn deliver(&mut self, at: usize, link: LinkId, arrival: Arrival) {
+        let (node, costs) = (&mut self.nodes[at], &mut self.costs);
+        let frame = match arrival {
+            Arrival::Frame(frame) => frame,
+            Arrival::Closed { is_goodbye } => {
+                if is_goodbye {
+                    node.peer.on_goodbye(link);
+                }
+                self.ends.remove(&link);
+                return self.input(at, Input::LinkClosed(link));
+            }
+        };
+        let input = match frame {
+            Outgoing::Addition(_) if node.is_old => return,
+            Outgoing::Addition(frame) => {
+                if let Addition::Direct(direct) = &frame {
+                    node.received += direct.data.len();
+                }
+                return self.act(at, |peer, now| peer.handle_addition(now, link, frame));
+            }
+            Outgoing::Gossip {
+                hops,
+                pushed,
+                has,
+                message,
+            } => {
+                costs.copies += 1;
+                costs.pulled += u64::from(pushed == Pushed::Pulled);
+                let id = message.id;
+                if node.mesh().knows(&id) {
+                    return self.input(at, Input::Duplicate { link, id, pushed });
+                }
+                node.received += message.payload().len();
+                let arrival = broadcast::Arrival {
+                    link,
+                    hops,
+                    pushed,
+                    has,
+                    message,
+                };
+                let may_wait = node.mesh().may_defer_check(self.now - node.slept, &arrival);
+                costs.checks += u64::from(node.is_old || !may_wait);
+                Input::Gossip(arrival)
+            }
+            // Without its manifest, a driver cannot check a piece.
+            Outgoing::Frame(Frame::Chunk(it)) if node.mesh().manifest(&it.message).is_none() => {
+                return;
+            }
+            Outgoing::Frame(Frame::Chunk(chunk)) => {
+                node.received += chunk.data.len();
+                Input::Chunk {
+                    link,
+                    message: chunk.message,
+                    index: chunk.index,
+                    data: chunk.data,
+                }
+            }
+            Outgoing::Frame(Frame::Who(_)) if self.drops_questions => return,
+            Outgoing::Frame(Frame::LinkRequest(_)) if self.drops_walks => return,
+            Outgoing::Frame(frame) => {
+                match &frame {
+                    Frame::Who(_) => costs.flooded += 1,
+                    Frame::Route(route) => {
+                        costs.flooded += u64::from(route.flood);
+                        node.received += route.sealed.body.len();
+                    }
+                    _ => {}
+                }
+                Input::Frame { link, frame }
+            }
+        };
+        self.input(at, input);
+    }
+}

@@ -1,0 +1,329 @@
+//! Whole peers in virtual time, for the tests of every part. Links are queues, and every random choice comes from a seed that is
+//! printed.
+//!
+//! - `node`: one peer, its clocks and its release. `links`: what happens to a frame on its way. `tests`: rules of a whole peer.
+
+mod links;
+mod node;
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::wire::frame::Capabilities;
+use easypeers_proto::{MessageId, PeerId};
+use rand::{RngExt, SeedableRng};
+
+pub(crate) use self::links::{Arrival, Costs};
+pub(crate) use self::node::Node;
+use super::{Answer, Call, Failure, Outgoing, Output, Peer, Pieces, Step, Surroundings};
+use crate::mesh::{self, Effect, Input, LinkId};
+use crate::random::Random;
+use crate::signal;
+use crate::time::{Mono, Now};
+
+/// No link holds a frame back. The simulator's links do.
+pub(crate) struct Plain;
+
+impl Surroundings for Plain {
+    fn is_held(&self, _: LinkId) -> bool {
+        false
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct World {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) max_peers: usize,
+    pub(crate) now: Mono,
+    pub(crate) rng: Random,
+    /// The peers name the capability of member lists.
+    pub(crate) has_lists: bool,
+    /// Peers that agree on a new link get it.
+    pub(crate) makes_links: bool,
+    /// The two ends of each link.
+    pub(crate) ends: BTreeMap<LinkId, [usize; 2]>,
+    /// The latency of every link. Without it, each has its own.
+    pub(crate) latency: Option<Duration>,
+    /// Links whose frames get lost, as with a silently dead neighbour.
+    pub(crate) dead: Vec<LinkId>,
+    /// Links whose queues are full: broadcasts are dropped.
+    pub(crate) full: Vec<LinkId>,
+    /// No WHO arrives.
+    pub(crate) drops_questions: bool,
+    /// No walk arrives, so links stay as the test makes them.
+    pub(crate) drops_walks: bool,
+    /// The share of the copies of broadcasts that get lost.
+    pub(crate) loss: f64,
+    /// The same for sealed messages and their acknowledgements. With it, they also overtake each other.
+    pub(crate) relay_loss: Option<f64>,
+    /// Time that a link needs for a piece of a large broadcast, and until when each end is busy with them.
+    pub(crate) piece: Duration,
+    busy: BTreeMap<(LinkId, usize), Mono>,
+    pub(crate) costs: Costs,
+    /// What is on its way, by its time and its turn.
+    queue: BTreeMap<(Mono, u64), (usize, LinkId, Arrival)>,
+    serial: u64,
+    /// The number of the last link. It decides the latency.
+    last_link: u64,
+}
+
+impl World {
+    /// Peers without links and without member lists.
+    pub(crate) fn new(count: usize, max_peers: usize, seed: u64) -> Self {
+        println!("seed {seed}");
+        let mut world = Self {
+            nodes: Vec::new(),
+            max_peers,
+            now: Mono::ZERO,
+            rng: Random::seed_from_u64(seed),
+            has_lists: false,
+            makes_links: true,
+            ends: BTreeMap::new(),
+            latency: None,
+            dead: Vec::new(),
+            full: Vec::new(),
+            drops_questions: false,
+            drops_walks: false,
+            loss: 0.0,
+            relay_loss: None,
+            piece: Duration::ZERO,
+            busy: BTreeMap::new(),
+            costs: Costs::default(),
+            queue: BTreeMap::new(),
+            serial: 0,
+            last_link: 0,
+        };
+        for _ in 0..count {
+            world.add(0);
+        }
+        world
+    }
+
+    /// A new peer, whose wall clock is off by this much.
+    pub(crate) fn add(&mut self, skew_ms: i64) -> usize {
+        let seeds = (self.rng.random(), self.rng.random());
+        let start = (self.now, skew_ms);
+        (self.nodes).push(Node::new(seeds, start, self.max_peers, Duration::ZERO));
+        self.nodes.len() - 1
+    }
+
+    /// A node without links starts anew with the same keys.
+    pub(crate) fn restart(&mut self, at: usize, history: Duration) {
+        let (old, seed) = (&self.nodes[at], self.rng.random());
+        let mut node = Node::new(
+            (old.seed, seed),
+            (self.now, old.skew_ms),
+            self.max_peers,
+            history,
+        );
+        node.is_old = old.is_old;
+        self.nodes[at] = node;
+    }
+
+    /// A node stops, and its neighbours notice at once.
+    pub(crate) fn crash(&mut self, at: usize) {
+        (self.nodes[at].is_alive, self.nodes[at].due) = (false, None);
+        self.cut_where(|ends| ends.contains(&at));
+    }
+
+    /// A node says goodbye and stops.
+    pub(crate) fn leave(&mut self, at: usize) {
+        self.act(at, |peer, now| peer.finish(now, &Plain));
+        self.act(at, |peer, now| {
+            peer.deliver_rest(now);
+            peer.leave();
+        });
+        for link in self.nodes[at].links() {
+            self.send(at, link, Arrival::Closed { is_goodbye: true });
+        }
+        (self.nodes[at].is_alive, self.nodes[at].due) = (false, None);
+    }
+
+    /// Clocks have jumped, and no peer takes that for a sleep. A driver of a bare [`mesh::Mesh`] does not either.
+    pub(crate) fn overlook_sleep(&mut self) {
+        for node in &mut self.nodes {
+            node.peer.now = node.clocks(self.now);
+            node.peer.rest(&Plain);
+            node.plan();
+        }
+    }
+
+    /// One turn of a node.
+    pub(crate) fn act(&mut self, at: usize, act: impl FnOnce(&mut Peer, Now)) {
+        let node = &mut self.nodes[at];
+        if !node.is_alive {
+            return;
+        }
+        let now = node.clocks(self.now);
+        act(&mut node.peer, now);
+        self.settle(at);
+        let Node {
+            peer, lacks_states, ..
+        } = &mut self.nodes[at];
+        peer.advance(now, &Plain);
+        if *lacks_states {
+            (peer.members).advance(now.mono, &peer.mesh.member_neighbors());
+            peer.release_early(now.mono, &Plain);
+            peer.step = Step::Directs;
+        }
+        self.settle(at);
+        self.nodes[at].plan();
+        let most = self.max_peers + crate::neighbors::SLACK;
+        assert!(self.degree(at) <= most, "more links than are allowed");
+    }
+
+    pub(crate) fn input(&mut self, at: usize, input: Input) {
+        self.act(at, |peer, now| peer.handle(now, input));
+    }
+
+    /// Makes a call of the application.
+    pub(crate) fn call(&mut self, at: usize, act: impl FnOnce(&mut Peer, Now, Call)) -> Call {
+        self.serial += 1;
+        let call = Call(self.serial);
+        self.act(at, |peer, now| act(peer, now, call));
+        call
+    }
+
+    pub(crate) fn broadcast(&mut self, from: usize, data: &[u8]) -> Call {
+        let data = (Content::Binary, data.into());
+        self.call(from, |peer, now, call| {
+            peer.broadcast(now, None, data, None, call)
+        })
+    }
+
+    pub(crate) fn send_to(&mut self, from: usize, to: PeerId, data: &[u8]) -> Call {
+        let data = (Content::Binary, data.into());
+        self.call(from, |peer, now, call| peer.send_to(now, to, data, call))
+    }
+
+    /// How a call has ended, if it has.
+    pub(crate) fn answer(&self, at: usize, call: Call) -> Option<&Result<Answer, Failure>> {
+        self.nodes[at].answers.get(&call)
+    }
+
+    fn settle(&mut self, at: usize) {
+        let node = &mut self.nodes[at];
+        // No output of a peer shows this one.
+        while let Some(effect) = node.peer.mesh.poll_effect() {
+            node.has_met_own_mesh |= matches!(effect, Effect::Output(mesh::Output::SameMesh));
+            node.peer.on_effect(effect, &Plain);
+        }
+        while let Some(output) = self.nodes[at].peer.poll_output(&Plain) {
+            self.on_output(at, output);
+        }
+    }
+
+    fn on_output(&mut self, at: usize, output: Output) {
+        let node = &mut self.nodes[at];
+        match output {
+            Output::Send {
+                frame: Outgoing::Addition(_),
+                ..
+            } if node.is_old => {}
+            Output::Send { links, frame, .. } => {
+                for link in links {
+                    self.send(at, link, Arrival::Frame(frame.clone()));
+                }
+            }
+            Output::Datagram(link, frame) => {
+                self.send(at, link, Arrival::Frame(Outgoing::Addition(frame.into())));
+            }
+            Output::Close(link, ref goodbye) => {
+                let is_goodbye = goodbye.is_some();
+                node.events.push(output);
+                self.send(at, link, Arrival::Closed { is_goodbye });
+            }
+            Output::Signal(output) if self.makes_links => self.connect(at, &output),
+            Output::Cut(data) => node
+                .peer
+                .on_pieces(node.clocks(self.now), Pieces::new(&data)),
+            output => node.note(output),
+        }
+    }
+
+    /// Descriptions and connections are there at once.
+    fn connect(&mut self, at: usize, output: &signal::Output) {
+        use signal::{Input, Output};
+        let (sdp, now) = ("description", self.nodes[at].clocks(self.now));
+        let mut tell = |input| self.nodes[at].peer.handle_signal(now, input, &Plain);
+        match *output {
+            Output::MakeOffer { attempt } => tell(Input::OfferMade {
+                attempt,
+                sdp: Arc::from(sdp),
+            }),
+            Output::MakeAnswer { attempt, peer, .. } => {
+                let sdp = sdp.to_owned();
+                tell(Input::AnswerMade { attempt, sdp });
+                tell(Input::AttemptOpened { attempt, peer });
+            }
+            Output::Accept { attempt, peer, .. } => {
+                tell(Input::AttemptOpened { attempt, peer });
+                let other = self.nodes.iter().position(|node| node.me == peer);
+                self.link(at, other.unwrap());
+            }
+            _ => {}
+        }
+    }
+
+    /// The capabilities that a link between these nodes has. `None`: all.
+    fn capabilities(&self, ends: [usize; 2]) -> Option<Capabilities> {
+        let others = Capabilities::DIRECT | Capabilities::BROADCASTS | Capabilities::TREE;
+        match ends.iter().any(|at| self.nodes[*at].lacks_tree) {
+            true => Some(Capabilities::BROADCASTS),
+            false => (!self.has_lists).then_some(others),
+        }
+    }
+
+    /// Runs until this much time has passed.
+    pub(crate) fn run(&mut self, time: Duration) {
+        let (end, mut turns) = (self.now + time, 0);
+        loop {
+            let nodes = self.nodes.iter().enumerate();
+            let timers = nodes.filter_map(|(at, node)| Some((node.due?.max(self.now), Some(at))));
+            let arrival = self.queue.keys().next().map(|(due, _)| (*due, None));
+            let Some((due, timer)) = timers.chain(arrival).min().filter(|it| it.0 <= end) else {
+                break;
+            };
+            turns = if due > self.now { 0 } else { turns };
+            self.now = self.now.max(due);
+            if let Some(at) = timer {
+                turns += 1;
+                assert!(
+                    turns < 8 * self.nodes.len(),
+                    "a timer of node {at} stays due: {:#?}",
+                    (
+                        self.nodes[at].lacks_states,
+                        self.nodes[at].skew_ms,
+                        self.now - self.nodes[at].slept,
+                        self.nodes[at].peer.mesh.poll_timeout(),
+                        self.nodes[at].peer.members.poll_timeout(),
+                        self.nodes[at].peer.room.deadline(),
+                        self.nodes[at].peer.directs.poll_timeout(),
+                        self.nodes[at].peer.sender.deadline()
+                    )
+                );
+                self.act(at, Peer::on_timeout);
+            } else if let Some((_, (to, link, arrival))) = self.queue.pop_first() {
+                self.deliver(to, link, arrival);
+            }
+        }
+        self.now = end;
+    }
+
+    /// The broadcasts that the application of a node got, in order.
+    pub(crate) fn heard(&self, at: usize) -> Vec<MessageId> {
+        let events = self.nodes[at].events.iter();
+        let heard = events.filter_map(|event| match event {
+            Output::Broadcast { message, .. } => Some(message.id),
+            _ => None,
+        });
+        heard.collect()
+    }
+
+    pub(crate) fn degree(&self, at: usize) -> usize {
+        self.nodes[at].mesh().neighbors().count()
+    }
+}

@@ -1,0 +1,163 @@
+//! Rules of a whole peer that no single part decides, or that take its timers.
+
+use easypeers_proto::wire::item::{Item, ItemKind};
+
+use super::*;
+use crate::direct::Outcome;
+use crate::peer::Encoded;
+
+const SECOND: Duration = Duration::from_secs(1);
+const MS: Duration = Duration::from_millis(1);
+
+fn flush(world: &mut World, at: usize) -> Call {
+    world.call(at, |peer, now, call| peer.flush(now, call))
+}
+
+/// Everybody sends a message of this size to all and to each, and a value of which only the newest counts.
+fn talk(world: &mut World, size: usize) -> Vec<(usize, Call)> {
+    let (all, mut calls) = (0..world.nodes.len(), Vec::new());
+    for from in all.clone() {
+        calls.push((from, world.broadcast(from, &vec![1; size])));
+        for to in all.clone().filter(|to| *to != from) {
+            calls.push((
+                from,
+                world.send_to(from, world.nodes[to].me, &vec![2; size]),
+            ));
+        }
+        let Encoded { stream, item } = Encoded::new(&Item::new(ItemKind::Message, "at"));
+        let value = world.call(from, |peer, now, call| {
+            let data = (Content::Binary, item);
+            peer.broadcast(now, Some(stream), data, Some(String::new()), call);
+        });
+        calls.extend([(from, value), (from, flush(world, from))]);
+    }
+    calls
+}
+
+/// A full room wants more links than there are members, so walks go round in it. In a ring, direct messages need relays.
+#[test]
+fn honest_peers_reject_nothing() {
+    let mut faults = Vec::new();
+    for (count, max_peers) in [(2, 6), (3, 6), (4, 6), (6, 6), (4, 2), (5, 2), (9, 4)] {
+        for seed in 0..6 {
+            let mut world = World::new(count, max_peers, seed);
+            world.has_lists = true;
+            world.latency = [None, Some(MS)][seed as usize % 2];
+            for at in 1..count {
+                // A tracker may pair two members twice.
+                for _ in 0..=seed % 3 / 2 {
+                    world.link(at, at - 1);
+                }
+                world.run(100 * MS);
+            }
+            world.run(3 * SECOND);
+            for size in [5, 3000, 20_000, 200_000] {
+                let calls = talk(&mut world, size);
+                world.run(10 * SECOND);
+                for (at, call) in calls {
+                    let answer = world.answer(at, call).unwrap().as_ref().unwrap();
+                    assert_ne!(*answer, Answer::Receipt(Outcome::Unreachable));
+                }
+            }
+            world.run(60 * SECOND);
+            let rejected: u64 = world.nodes.iter().map(Node::rejected).sum();
+            faults.extend((rejected > 0).then_some((count, max_peers, seed, rejected)));
+        }
+    }
+    assert_eq!(faults, []);
+}
+
+#[test]
+fn without_a_link_broadcasts_fail_after_ten_seconds_and_leave_nothing_to_flush() {
+    let mut world = World::new(1, 6, 1);
+    let calls = [1, 99_999].map(|size| world.broadcast(0, &vec![0; size]));
+    world.run(10 * SECOND - MS);
+    assert_eq!(calls.map(|call| world.answer(0, call)), [None, None]);
+    world.run(MS);
+    assert_eq!(
+        calls.map(|call| world.answer(0, call)),
+        [Some(&Err(Failure::NoLink)); 2]
+    );
+    let call = flush(&mut world, 0);
+    assert_eq!(world.answer(0, call), Some(&Ok(Answer::Flushed)));
+}
+
+#[test]
+fn a_flush_names_what_no_neighbour_has_after_fifteen_seconds() {
+    let mut world = World::new(2, 6, 2);
+    let link = world.link(0, 1);
+    world.run(SECOND);
+    world.dead.push(link);
+    let calls = [7, 50_000].map(|size| world.broadcast(0, &vec![0; size]));
+    let ids = calls.map(|call| match world.answer(0, call) {
+        Some(Ok(Answer::Sent(id))) => *id,
+        other => panic!("{other:?}"),
+    });
+    let call = flush(&mut world, 0);
+    // Another neighbour may still come, so the time starts anew when the link is given up.
+    while world.degree(0) > 0 {
+        world.run(MS);
+    }
+    world.run(15 * SECOND - MS);
+    assert_eq!(world.answer(0, call), None);
+    world.run(MS);
+    assert_eq!(
+        world.answer(0, call),
+        Some(&Err(Failure::NotReceived(ids.into())))
+    );
+}
+
+#[test]
+fn a_message_to_nobody_is_unreachable_after_ten_seconds_and_holds_up_no_other() {
+    let mut world = World::new(2, 6, 3);
+    world.link(0, 1);
+    world.run(SECOND);
+    let [lost, other] =
+        [PeerId::new([9; 20]), world.nodes[1].me].map(|to| world.send_to(0, to, b"you"));
+    world.run(9 * SECOND);
+    let is_delivered = |it| matches!(it, &Ok(Answer::Receipt(Outcome::Delivered { .. })));
+    assert!(world.answer(0, other).is_some_and(is_delivered));
+    assert_eq!(world.answer(0, lost), None);
+    world.run(2 * SECOND);
+    assert_eq!(
+        world.answer(0, lost),
+        Some(&Ok(Answer::Receipt(Outcome::Unreachable)))
+    );
+}
+
+/// Ten peers, so some get the pieces from a neighbour that is still fetching them.
+#[test]
+fn large_broadcasts_that_are_sent_in_one_go_reach_everybody_once() {
+    for (count, size) in [(12, 40_000), (20, 100_000), (40, 17_000), (16, 1 << 20)] {
+        let mut world = World::new(10, 6, 4);
+        world.connect_randomly(4);
+        for at in 0..count {
+            world.broadcast(0, &vec![at; size]);
+        }
+        let call = flush(&mut world, 0);
+        world.run(60 * SECOND);
+        assert_eq!(world.answer(0, call), Some(&Ok(Answer::Flushed)));
+        for node in &world.nodes[1..] {
+            let heard = node.events.iter().filter_map(|event| match event {
+                Output::Broadcast { data, .. } => data.clone(),
+                _ => None,
+            });
+            assert!(
+                heard.eq((0..count).map(|at| vec![at; size])),
+                "{size} bytes"
+            );
+        }
+    }
+}
+
+#[test]
+fn broadcasts_beyond_the_rate_wait_and_arrive_in_order() {
+    let mut world = World::new(2, 6, 5);
+    world.link(0, 1);
+    let calls: Vec<_> = (0..1300).map(|_| world.broadcast(0, b"next")).collect();
+    world.run(20 * SECOND);
+    let sent = calls.iter().map(|call| world.answer(0, *call).cloned());
+    let heard = world.heard(1).into_iter().map(Answer::Sent);
+    assert!(sent.eq(heard.map(|it| Some(Ok(it)))));
+    assert_eq!(world.nodes[1].rejected(), 0);
+}
