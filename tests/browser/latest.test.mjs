@@ -110,6 +110,7 @@ test('Chromium, Firefox and a native peer get values once, in order and up to th
     const { sent, arrived } = await page.run(() => ({ sent: line.sent, arrived: line.arrived }))
     assert.ok(sent > COUNT && arrived > COUNT, `${sent} datagrams were sent, and ${arrived} arrived`)
   }
+  for (const peer of peers) assert.equal(await peer.run(() => easypeers.stats().rejected), 0)
   assert.deepEqual(firefox.errors, [])
 })
 
@@ -161,5 +162,7 @@ for (const release of [SECOND, THIRD]) {
     await linked(peers)
     await play(peers)
     assert.ok(await peers[0].run(() => line.sent > 0 && line.arrived > 0), 'the others still use them')
+    // The released page counts the walks that it drops.
+    for (const peer of [peers[0], peers[2]]) assert.equal(await peer.run(() => easypeers.stats().rejected), 0)
   })
 }

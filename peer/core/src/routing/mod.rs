@@ -312,7 +312,7 @@ impl Routing {
         let ours = self.key_book.has_asked(peer, id) || self.receipts.has_message_to(peer);
         let origin = self.relay.origin(id);
         if !ours && origin.is_none_or(|origin| origin.to != peer) {
-            add(&mut self.rejected, 1);
+            add(&mut self.rejected, u64::from(!self.relay.is_our_flood(id)));
             return;
         }
         (self.routes).learn(now, cx.neighbors, (peer, link, hops), Basis::Word);
@@ -429,7 +429,8 @@ impl Routing {
             return self.out.push(Output::Penalize(link, Penalty::BrokenRule));
         }
         if from == me || from == to {
-            add(&mut self.rejected, 1);
+            let is_back = self.relay.is_our_flood(id) || self.receipts.has_message_to(to);
+            add(&mut self.rejected, u64::from(from == to || !is_back));
             return;
         }
         let hops = frame.hops.saturating_add(1);

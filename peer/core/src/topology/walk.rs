@@ -179,9 +179,12 @@ impl Topology {
         }
         let up_since = cx.neighbors.get(link).and_then(|link| link.up_since());
         let up_since = up_since.unwrap_or(now);
-        let is_taken = !ours && self.exchanges.has_request(id);
-        if is_taken || !self.exchanges.take_walk(now, link, up_since) {
+        if !ours && self.exchanges.has_request(id) {
             return self.reject();
+        }
+        // An honest neighbour exceeds this limit too: in a small room, one walk crosses the same link up to eight times.
+        if !self.exchanges.take_walk(now, link, up_since) {
+            return;
         }
         if !ours && !self.exchanges.has_path(id) {
             self.exchanges.remember_walk(now, id, link);
