@@ -9,7 +9,6 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame::{MAX_MEMBERS, Roster};
 
-use super::rank::{self, Rank};
 use super::{Output, Outputs};
 use crate::time::Mono;
 
@@ -197,17 +196,6 @@ impl List {
         let ends = self.entries.iter().map(|it| it.until);
         self.due = ends.min().filter(|due| *due < Mono::MAX);
         wants_call
-    }
-
-    /// The address and the incarnation of the host, if it has not answered a roll call. Neighbours whose verdicts come at different
-    /// times can hand a record back and forth for ever, and a room cannot wait for that.
-    pub(super) fn silent_host(&self, missed: Mono, own: Option<Rank>) -> Option<(PeerId, u64)> {
-        let ranked = self
-            .listed()
-            .filter_map(|it| Some((rank::of(&it.record)?, it)));
-        let (rank, host) = ranked.min_by_key(|it| it.0)?;
-        (Some(rank) < own && host.present < Some(missed))
-            .then(|| (rank.1, host.record.incarnation()))
     }
 
     /// Forgets the members that are gone.

@@ -431,10 +431,8 @@ impl Members {
                 self.roll_call.want();
             }
         }
-        if let Some(host) = missed.and_then(|it| self.list.silent_host(it, self.rank()))
-            && neighbors.iter().all(|it| it.peer != host.0)
-        {
-            self.report(now, None, host.0, host.1);
+        if let Some(missed) = missed {
+            self.report_silent_host(now, missed);
         }
         if self.roll_call.is_due(now) {
             self.answer_call(now, None);

@@ -9,6 +9,7 @@ use easypeers_proto::crypto::key::Key;
 use easypeers_proto::crypto::record::Record;
 
 use super::{Members, rank};
+use crate::time::Mono;
 
 impl Members {
     /// Call it before anything else.
@@ -30,6 +31,26 @@ impl Members {
     /// The other members that can write.
     pub(crate) fn writers(&self) -> impl Iterator<Item = &Arc<Record>> {
         (self.list()).filter(|it| self.key.is_none() || it.has_proof())
+    }
+
+    /// Reports the host if it has not answered a roll call. Neighbours whose verdicts come at different times can hand a record
+    /// back and forth for ever, and a room cannot wait for that.
+    pub(super) fn report_silent_host(&mut self, now: Mono, missed: Mono) {
+        let own = self.rank().filter(|_| self.can_write(self.own.address()));
+        let first = self
+            .writers()
+            .filter_map(|it| rank::of(it))
+            .chain(own)
+            .min();
+        let host = first.and_then(|(_, address)| self.list.get(address));
+        if let Some(host) = host.filter(|it| it.present < Some(missed))
+            && self
+                .links
+                .values()
+                .all(|it| it.peer != host.record.address())
+        {
+            self.report(now, None, host.record.address(), host.record.incarnation());
+        }
     }
 
     /// The rank of a listed member that is in and can write.

@@ -321,7 +321,11 @@ fn a_neighbour_may_fetch_any_number_of_pieces() {
 
 #[test]
 fn an_author_that_keeps_to_its_rate_is_never_refused() {
-    let mut world = World::new(12, 4, std::env::var("S").map_or(29, |it| it.parse().unwrap()));
+    let mut world = World::new(
+        12,
+        4,
+        std::env::var("S").map_or(29, |it| it.parse().unwrap()),
+    );
     // A message is also pulled if a link changes, or if the tree's links are much slower than the others.
     (world.drops_walks, world.latency) = (true, Some(Duration::from_millis(50)));
     world.connect_randomly(4);

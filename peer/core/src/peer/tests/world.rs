@@ -12,14 +12,11 @@ use easypeers_proto::wire::state::Write;
 use rand::{RngExt, SeedableRng};
 
 use super::store::Store;
-use crate::broadcast::Arrival;
-use crate::mesh::{self, Delivered, Input, LinkId};
+use crate::mesh::{Input, LinkId};
 use crate::peer::keep::{Job, Keeper, Trouble};
-use crate::peer::{
-    Count, Ed25519, Outgoing, Output, Peer, Settings, SharedDocuments, Surroundings,
-};
+use crate::peer::world::{Blank, driver};
+use crate::peer::{Count, Outgoing, Output, Peer, SharedDocuments, Surroundings};
 use crate::random::Random;
-use crate::rate::AUTHOR_RATE;
 use crate::testing::clocks;
 use crate::time::{Mono, Now};
 
@@ -89,29 +86,13 @@ impl World {
         swarm: usize,
     ) -> Peer {
         let (topic, wall_ms) = (InfoHash::of_topic(TOPICS[swarm]), clocks(self.now).wall_ms);
-        let settings = Settings {
-            mesh: mesh::Settings {
-                me: identity.address(),
-                keys: *identity.public(),
-                started_ms: wall_ms,
-                max_peers: 8,
-                rate: AUTHOR_RATE,
-                history: Duration::ZERO,
-                flip_interval: 1_000_000 * SECOND,
-                seed: self.rng.random(),
-            },
-            has_password: false,
-            identity: Arc::clone(identity),
-            topic,
-            name: "",
-            profile: "",
-            generation: documents.lock().move_to(topic),
-            documents: documents.clone(),
-            crypto: Box::new(Ed25519),
-            seed: self.rng.random(),
-        };
-        let mono = Mono::ZERO;
-        Peer::new(Now { mono, wall_ms }, settings, &Delivered::default())
+        let crypto = Box::new(Blank(Random::seed_from_u64(self.rng.random())));
+        driver::start(
+            (identity, documents),
+            (topic, wall_ms),
+            crypto,
+            &mut self.rng,
+        )
     }
 
     pub(super) fn add(&mut self, keeps: bool) -> usize {
@@ -316,35 +297,8 @@ impl World {
     }
 
     fn deliver(&mut self, at: usize, link: LinkId, frame: Option<Outgoing>) {
-        let (now, peer) = (self.clocks(at), &mut self.nodes[at].peer);
-        match frame {
-            None => peer.handle(now, Input::LinkClosed(link)),
-            Some(Outgoing::Frame(frame)) => peer.handle(now, Input::Frame { link, frame }),
-            Some(Outgoing::Addition(frame)) => peer.handle_addition(now, link, frame),
-            Some(Outgoing::Gossip {
-                hops,
-                pushed,
-                has,
-                message,
-            }) => {
-                let (id, headline) = (
-                    message.id,
-                    mesh::Headline::new(link, hops, pushed, &message),
-                );
-                let input = match peer.mesh().refusal(now, &headline) {
-                    _ if peer.mesh().knows(&id) => Input::Duplicate { link, id, pushed },
-                    Some(refusal) => Input::Refused(headline, refusal),
-                    None => Input::Gossip(Arrival {
-                        link,
-                        hops,
-                        pushed,
-                        has,
-                        message,
-                    }),
-                };
-                peer.handle(now, input);
-            }
-        }
+        let now = self.clocks(at);
+        driver::receive(&mut self.nodes[at].peer, now, link, frame);
         self.settle(at);
     }
 

@@ -2,7 +2,9 @@
 //! printed.
 //!
 //! - `node`: one peer, its clocks and its release. `links`: what happens to a frame on its way. `tests`: rules of a whole peer.
+//! - `driver`: the parts that the worlds of `peer/tests` and `peer/room/tests` share.
 
+pub(crate) mod driver;
 mod links;
 mod node;
 mod tests;
@@ -17,7 +19,7 @@ use easypeers_proto::{MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
 
 pub(crate) use self::links::{Arrival, Costs};
-pub(crate) use self::node::Node;
+pub(crate) use self::node::{Blank, Node};
 use super::{Answer, Call, Failure, Outgoing, Output, Peer, Pieces, Step, Surroundings};
 use crate::mesh::{self, Effect, Input, LinkId};
 use crate::random::Random;

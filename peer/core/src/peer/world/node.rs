@@ -25,7 +25,7 @@ const SIGNATURE: usize = 64;
 
 /// Signatures that are blank and always fit.
 #[derive(Debug)]
-struct Blank(Random);
+pub(crate) struct Blank(pub(crate) Random);
 
 impl Crypto for Blank {
     fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed> {

@@ -10,7 +10,8 @@ use easypeers_proto::wire::frame::{MAX_MEMBERS, MAX_RECORDS, Members};
 use easypeers_proto::wire::item::{Item, ItemKind};
 use rand::seq::IndexedRandom;
 
-use super::{Call, Encoded, Exchange, Room};
+use super::{Call, Exchange, Room};
+use crate::peer::Encoded;
 use crate::peer::Outgoing;
 use world::{Join, SECOND, STEP, TOPIC, World};
 

@@ -15,15 +15,12 @@ use easypeers_proto::wire::frame::{Addition, Frame};
 use easypeers_proto::wire::state::Write;
 use rand::{RngExt, SeedableRng};
 
-use crate::broadcast::Arrival;
-use crate::mesh::{self, Delivered, Input, LinkId};
+use crate::mesh::{Input, LinkId};
 use crate::message::Signed;
 use crate::peer::keep::{Job, Keeper};
-use crate::peer::{
-    Count, Crypto, Ed25519, Outgoing, Output, Peer, Settings, SharedDocuments, Surroundings,
-};
+use crate::peer::world::driver;
+use crate::peer::{Count, Crypto, Ed25519, Outgoing, Output, Peer, SharedDocuments, Surroundings};
 use crate::random::Random;
-use crate::rate::AUTHOR_RATE;
 use crate::testing::clocks;
 use crate::time::{Mono, Now};
 
@@ -115,29 +112,13 @@ impl World {
             documents.lock().keep(keeper);
         }
         let wall_ms = clocks(self.now).wall_ms;
-        let settings = Settings {
-            mesh: mesh::Settings {
-                me: identity.address(),
-                keys: *identity.public(),
-                started_ms: wall_ms,
-                max_peers: 8,
-                rate: AUTHOR_RATE,
-                history: Duration::ZERO,
-                flip_interval: 1_000_000 * SECOND,
-                seed: self.rng.random(),
-            },
-            has_password: false,
-            identity: Arc::clone(&identity),
-            topic,
-            name: "",
-            profile: "",
-            generation: 0,
-            documents: documents.clone(),
-            crypto: Box::new(Trusting),
-            seed: self.rng.random(),
-        };
-        let (mono, at) = (Mono::ZERO, self.nodes.len());
-        let mut peer = Peer::new(Now { mono, wall_ms }, settings, &Delivered::default());
+        let (at, crypto) = (self.nodes.len(), Box::new(Trusting));
+        let mut peer = driver::start(
+            (&identity, &documents),
+            (topic, wall_ms),
+            crypto,
+            &mut self.rng,
+        );
         peer.set_count(Count {
             others: Some(if join.links.is_empty() { 0 } else { at }),
             is_complete: true,
@@ -256,35 +237,8 @@ impl World {
 
     pub(super) fn deliver(&mut self, at: usize, link: LinkId, frame: Option<Outgoing>) {
         let (now, node) = (self.clocks(at), &mut self.nodes[at]);
-        let peer = &mut node.peer;
-        match frame {
-            None => peer.handle(now, Input::LinkClosed(link)),
-            Some(Outgoing::Frame(frame)) => peer.handle(now, Input::Frame { link, frame }),
-            Some(Outgoing::Addition(frame)) => peer.handle_addition(now, link, frame),
-            Some(Outgoing::Gossip { .. }) if node.is_deaf => {}
-            Some(Outgoing::Gossip {
-                hops,
-                pushed,
-                has,
-                message,
-            }) => {
-                let (id, headline) = (
-                    message.id,
-                    mesh::Headline::new(link, hops, pushed, &message),
-                );
-                let input = match peer.mesh().refusal(now, &headline) {
-                    _ if peer.mesh().knows(&id) => Input::Duplicate { link, id, pushed },
-                    Some(refusal) => Input::Refused(headline, refusal),
-                    None => Input::Gossip(Arrival {
-                        link,
-                        hops,
-                        pushed,
-                        has,
-                        message,
-                    }),
-                };
-                peer.handle(now, input);
-            }
+        if !(node.is_deaf && matches!(frame, Some(Outgoing::Gossip { .. }))) {
+            driver::receive(&mut node.peer, now, link, frame);
         }
         self.settle(at);
     }

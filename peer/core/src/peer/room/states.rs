@@ -1,0 +1,162 @@
+//! The shared states' way between the [`Exchange`] and the mesh.
+
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::wire::item::Item;
+
+use super::WRITES;
+use crate::direct::MAX_MESSAGE;
+use crate::members::rank;
+use crate::peer::life::Progress;
+use crate::peer::{CHANNEL, Encoded, Origin, Output, Peer};
+use crate::state::{Around, Exchange};
+
+/// Shortest time between two broadcasts of writes. It leaves more than half of a peer's rate to the application.
+const PACE: Duration = Duration::from_millis(33);
+
+/// For this long at least, and twice that at most, a broadcast of writes counts as under way.
+const UNDER_WAY: Duration = Duration::from_secs(1);
+
+impl Peer {
+    pub(super) fn advance_exchange(&mut self) {
+        let (now, room) = (self.now.mono, &mut self.room);
+        let mut documents = room.documents.lock();
+        documents.is_peer_called = false;
+        if documents.is_open {
+            room.exchange.activate();
+        }
+        if std::mem::replace(&mut room.has_documents, documents.is_used) != documents.is_used {
+            room.host_for = None;
+        }
+        let is_ours = documents.is_for(room.generation);
+        let is_store_empty = is_ours && std::mem::take(&mut documents.is_store_empty);
+        if is_store_empty && room.life.is_current() {
+            room.life.compare_again();
+            room.exchange.catch_up();
+        }
+        let mut progress = Progress {
+            is_in: self.members.is_in(),
+            is_compared: None,
+            is_reading: is_ours && documents.keepers().any(|it| it.is_awaited),
+            has_listened: (documents.listened).is_none_or(|it| it >= documents.standing.serial),
+        };
+        let tables = documents.tables_of(room.generation);
+        let around = Around {
+            members: &self.members,
+            neighbors: &self.mesh.member_neighbors(),
+            allows: &|it| !self.hidden.contains(&it),
+        };
+        room.exchange.hold(!room.life.is_serving(now));
+        let mut digest = Vec::new();
+        if room.is_viewer {
+            (room.exchange).follow(now, tables, around, room.host, progress.is_reading);
+        } else {
+            room.exchange.advance(now, tables, around);
+            if !room.mark.is_empty() {
+                digest = room.exchange.serve(now, tables, around);
+            }
+        }
+        progress.is_compared = room.exchange.progress();
+        if room.life.advance(now, progress) {
+            room.exchange.give_up();
+        }
+        room.has_writes = room.exchange.has_writes(tables);
+        if now >= room.under_way.2 {
+            let old = room.under_way.1;
+            room.under_way = (old, tables.version(), now + UNDER_WAY);
+            room.ahead.retain(|(_, had)| *had > old);
+        }
+        drop(documents);
+        while let Some(message) = room.exchange.poll_output() {
+            let (to, items) = (message.to, room.marked(message.items).into());
+            match self.directs.send_items(now, to, Exchange::STREAM, items) {
+                Ok(ticket) => room.tickets.push((ticket, to)),
+                Err(_) => room.exchange.on_receipt(now, to, false),
+            }
+        }
+        if !digest.is_empty()
+            || (room.has_writes && room.broadcasts == 0 && now >= room.next_broadcast)
+        {
+            self.broadcast_writes_and(&digest);
+        }
+        if is_store_empty && self.room.count.is_lost() {
+            // The store answers, so the tracker may be back too.
+            self.ask_trackers(false);
+        }
+    }
+
+    /// Sends this peer's writes without further delay.
+    pub(in crate::peer) fn broadcast_writes(&mut self) {
+        self.broadcast_writes_and(&[]);
+    }
+
+    fn broadcast_writes_and(&mut self, item: &[u8]) {
+        let (now, room) = (self.now.mono, &mut self.room);
+        let mut items =
+            (room.exchange).take_writes(room.documents.lock().tables_of(room.generation));
+        items.extend_from_slice(item);
+        room.has_writes = false;
+        if items.is_empty() {
+            return;
+        }
+        (room.broadcasts, room.next_broadcast) = (room.broadcasts.saturating_add(1), now + PACE);
+        let (data, lane) = (
+            (Content::Binary, room.marked(items).into()),
+            Lane::new(CHANNEL, Exchange::STREAM),
+        );
+        self.sender.broadcast(now, data, lane, None, vec![WRITES]);
+        self.is_sending = true;
+    }
+
+    /// Puts this peer's writes that may still be under way before a request or its answer, so the receiver reads them first.
+    pub(in crate::peer) fn after_writes(&mut self, to: PeerId, message: Encoded) -> Encoded {
+        let (room, key) = (&mut self.room, (to, message.stream));
+        // A member that is never in runs a release without states.
+        if !room.has_documents || self.members.get(to).is_none_or(|it| rank::of(it).is_none()) {
+            return message;
+        }
+        let had = room.ahead.iter().find(|(other, _)| *other == key);
+        let after = had.map_or(room.under_way.0, |(_, version)| *version);
+        let mut documents = room.documents.lock();
+        let tables = documents.tables_of(room.generation);
+        let mut items = room.marked(Exchange::writes_after(tables, after));
+        if items.len() == room.mark.len()
+            || items.len().saturating_add(message.item.len()) > MAX_MESSAGE
+        {
+            return message;
+        }
+        room.ahead.retain(|(other, _)| *other != key);
+        room.ahead.push((key, tables.version()));
+        items.extend_from_slice(&message.item);
+        Encoded {
+            stream: message.stream,
+            item: items.into(),
+        }
+    }
+
+    pub(in crate::peer) fn on_state_item(&mut self, origin: Origin, item: &Item<'_>) {
+        let (room, from) = (&mut self.room, (origin.from, origin.is_direct));
+        let mut documents = room.documents.lock();
+        let tables = documents.tables_of(room.generation);
+        let version = tables.version();
+        let exchange = &mut room.exchange;
+        let is_valid = match (self.members.can_write(origin.from), room.is_viewer) {
+            (false, true) => false,
+            (false, false) => origin.is_direct && exchange.on_viewers_item(origin.from, item),
+            (true, true) => exchange.on_writers_item(self.now, origin.from, item, tables),
+            _ if !room.mark.is_empty() && Exchange::is_announcement(item, origin.is_direct) => true,
+            (true, false) => exchange.on_item(self.now, from, item, tables),
+        };
+        if !is_valid {
+            self.out.push_back(Output::Rejected);
+        }
+        if tables.version() != version && documents.is_for(room.generation) {
+            let kept = documents.keepers().find(|it| it.keeps_state(item.name));
+            kept.into_iter().for_each(|it| it.noticed());
+            self.out.push_back(Output::Documents);
+        }
+    }
+}
