@@ -352,7 +352,7 @@ impl Exchange {
         if self.asked.is_some() {
             return;
         }
-        let mut next = None;
+        let mut next: Option<(_, _, &mut Partner)> = None;
         for (address, partner) in self.partners.iter_mut() {
             partner.theirs.take_if(|it| *it == self.digest || *it == 0);
             let is_worth_asking = if self.is_loaded {
@@ -363,11 +363,14 @@ impl Exchange {
                 // Members that wait for earlier ones never wait for each other.
                 partner.rank.is_some_and(|rank| rank < own)
             };
-            if is_worth_asking && (next.is_none() || Some(*address) != self.silent) {
-                next = Some((*address, partner));
+            // Only neighbours take the messages of a member whose clock is far off.
+            let is_near = partner.rank.is_some() && !partner.is_afar;
+            let worth = (Some(*address) != self.silent, is_near);
+            if is_worth_asking && next.as_ref().is_none_or(|(best, ..)| worth >= *best) {
+                next = Some((worth, *address, partner));
             }
         }
-        if let Some((to, partner)) = next {
+        if let Some((_, to, partner)) = next {
             partner.theirs = None;
             self.asked = Some((to, now + ANSWER));
             let items = partner.item(ASK, 0, &tables.fingerprints());
