@@ -295,17 +295,7 @@ impl World {
                 turns += 1;
                 assert!(
                     turns < 8 * self.nodes.len(),
-                    "a timer of node {at} stays due: {:#?}",
-                    (
-                        self.nodes[at].lacks_states,
-                        self.nodes[at].skew_ms,
-                        self.now - self.nodes[at].slept,
-                        self.nodes[at].peer.mesh.poll_timeout(),
-                        self.nodes[at].peer.members.poll_timeout(),
-                        self.nodes[at].peer.room.deadline(),
-                        self.nodes[at].peer.directs.poll_timeout(),
-                        self.nodes[at].peer.sender.deadline()
-                    )
+                    "a timer of node {at} stays due"
                 );
                 self.act(at, Peer::on_timeout);
             } else if let Some((_, (to, link, arrival))) = self.queue.pop_first() {

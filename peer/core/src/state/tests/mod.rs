@@ -223,8 +223,11 @@ fn a_write_after_seeing_another_wins_whatever_the_clocks_say() {
     }
 }
 
-/// Joins at once, crashes, goodbyes, restarts, partitions and writes, with wrong clocks and lost messages.
+/// Joins at once, crashes, goodbyes, restarts, partitions and writes, with wrong clocks and lost messages. States cross members of an
+/// older release as sealed messages, which need clocks within five minutes. So a storm has either such members or such clocks.
 fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
+    let has_older = world.rng.random_bool(0.5);
+    let skews = if has_older { &SKEWS[..4] } else { &SKEWS };
     for round in 0..40 {
         let alive = world.alive();
         let at = *alive.choose(&mut world.rng).unwrap();
@@ -232,9 +235,9 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
             0 | 1 if alive.len() < 10 => {
                 for _ in 0..world.rng.random_range(1..4) {
                     let others: Vec<_> = world.alive().sample(&mut world.rng, 2).copied().collect();
-                    let skew_ms = *SKEWS.choose(&mut world.rng).unwrap();
+                    let skew_ms = *skews.choose(&mut world.rng).unwrap();
                     let new = world.join(skew_ms, &[]);
-                    world.nodes[new].lacks_states = world.rng.random_bool(0.2);
+                    world.nodes[new].lacks_states = has_older && world.rng.random_bool(0.2);
                     // Its tracker may know nothing of the others.
                     if world.rng.random_bool(0.2) {
                         world.count(new, 0);
@@ -292,6 +295,9 @@ fn every_storm_ends_with_one_host_and_equal_states() {
             .windows(2)
             .for_each(|pair| world.link_once(pair[0], pair[1]));
         world.run(30 * SECOND);
+        // One that is left alone has asked its tracker.
+        world.count(0, alive.len() - 1);
+        world.nodes[0].wake(world.now);
         (world.loss, world.relay_loss) = (0.0, None);
         world.run(70 * SECOND);
 
