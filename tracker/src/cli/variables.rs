@@ -7,8 +7,9 @@ use crate::settings::file::nearest;
 const PREFIX: &str = "EASYPEERS_";
 
 /// Variables of the peer, and of the files in `deploy/`.
-const OTHERS: [&str; 7] = [
+const OTHERS: [&str; 8] = [
     "DOMAIN",
+    "KEY",
     "METRICS_LISTEN",
     "PASSWORD",
     "PUBLIC_ADDRESS",
