@@ -28,8 +28,8 @@ export RUSTFLAGS='-C target-feature=+crt-static'
 mkdir -p "$output"
 for binary in tracker peer; do
   # Separately. Together, cargo would build each with features that only the other needs.
-  cargo rustc --release --locked --target "$target" --package "$binary" --bin "$binary" "$@" -- \
+  cargo rustc --profile dist --locked --target "$target" --package "$binary" --bin "$binary" "$@" -- \
     -C "link-arg=$PWD/deploy/static-names.c" -C link-arg=-Wl,--undefined=__nss_configure_lookup
   # Symbols stay, for backtraces. Debug information would be four fifths of the file.
-  "$triple-strip" --strip-debug -o "$output/$binary" "${CARGO_TARGET_DIR:-target}/$target/release/$binary"
+  "$triple-strip" --strip-debug -o "$output/$binary" "${CARGO_TARGET_DIR:-target}/$target/dist/$binary"
 done

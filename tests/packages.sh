@@ -29,16 +29,16 @@ case ${PROFILE:-release} in
     ;;
   release)
     if [ -z "$addon" ]; then
-      cargo build --release --locked -p easypeers-node
-      addon=$(library "$target/release")
+      cargo build --profile dist --locked -p easypeers-node
+      addon=$(library "$target/dist")
     fi
     if [ -z "$tracker" ] && [ "$(uname)" = Linux ]; then
       # Static, so it runs with any C library.
       deploy/build-static.sh "$target/static-programs"
       tracker=$target/static-programs/tracker
     elif [ -z "$tracker" ] && [ "$(uname)" = Darwin ]; then
-      cargo build --release --locked -p tracker
-      tracker=$target/release/tracker
+      cargo build --profile dist --locked -p tracker
+      tracker=$target/dist/tracker
     fi
     ;;
   *)

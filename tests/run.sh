@@ -94,7 +94,7 @@ browsers=("${CHROMIUM:-/usr/bin/chromium}" "${FIREFOX:-/usr/bin/firefox-esr}")
 export PATH=$PATH:/usr/sbin:$target/nextest-tool/bin
 
 # Optimised as a whole, what is published behaves the same, some minutes later.
-export CARGO_PROFILE_RELEASE_LTO=off
+export CARGO_PROFILE_DIST_LTO=off
 
 # ---------------------------------------------------------------- what steps need
 

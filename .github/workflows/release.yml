@@ -84,7 +84,7 @@ jobs:
       - name: The addon loads with glibc 2.34
         if: runner.os == 'Linux'
         run: |
-          newest=$(objdump -T target/release/libeasypeers_node.so | grep -o 'GLIBC_[0-9][0-9.]*' | sort -V | tail -n 1)
+          newest=$(objdump -T target/dist/libeasypeers_node.so | grep -o 'GLIBC_[0-9][0-9.]*' | sort -V | tail -n 1)
           printf '%s\n' "$newest" GLIBC_2.34 | sort -V --check
       - name: npm package for Alpine
         if: runner.os == 'Linux'

@@ -17,8 +17,8 @@ echo "INPUT($(rustc --print sysroot)/lib/rustlib/$target/lib/self-contained/libu
 
 variable=${target//-/_}
 export "CC_$variable=musl-gcc" "CARGO_TARGET_${variable^^}_LINKER=musl-gcc" RUSTFLAGS='-C target-feature=-crt-static'
-cargo rustc --release --locked --target "$target" -p easypeers-node --lib -- -L "native=$libraries"
-cp "${CARGO_TARGET_DIR:-target}/$target/release/libeasypeers_node.so" "$file"
+cargo rustc --profile dist --locked --target "$target" -p easypeers-node --lib -- -L "native=$libraries"
+cp "${CARGO_TARGET_DIR:-target}/$target/dist/libeasypeers_node.so" "$file"
 
 # Node has the functions of Node-API. Everything else has to be there.
 if "/lib/ld-musl-$(uname -m).so.1" --list "$file" 2>&1 | grep 'symbol not found'; then exit 1; fi

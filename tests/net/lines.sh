@@ -45,7 +45,7 @@ fi
 
 [ -d tests/net/node_modules ] || (cd tests/net && npm ci --ignore-scripts --no-audit --no-fund)
 if [ -z "$bin" ]; then
-  CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-off} cargo build --quiet --locked --workspace --release --lib --bin tracker --bin wan
+  cargo build --quiet --locked --workspace --release --lib --bin tracker --bin wan
   bin=$(realpath "${CARGO_TARGET_DIR:-target}/release")
 fi
 cp -r "$package" "$work/package"

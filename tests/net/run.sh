@@ -46,8 +46,6 @@ if reason=$(missing ip nft node turnserver); then
 fi
 [ -d tests/net/node_modules ] || (cd tests/net && npm ci --ignore-scripts --no-audit --no-fund)
 
-# What is optimised as a whole takes minutes to build, and is not much faster.
-export CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-off}
 profile=release build=(--release)
 # As tests/run.sh has built its programs already, with the features of `it`.
 [ -z "$small" ] || profile=debug build=(--test it)

@@ -48,7 +48,6 @@ if reason=$(missing "${needed[@]}"); then
   exit 77
 fi
 
-export CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-off}
 cargo build --quiet --locked --workspace "${build[@]}" --bin tracker --bin peer --bin wan --bin probe
 bin=$(realpath "${CARGO_TARGET_DIR:-target}/$profile")
 bytes=$((mb * 1000000))
