@@ -384,9 +384,9 @@ function openChannel(name, outbox, backlog) {
   };
   Object.assign(channel, { addListener: channel.on, removeListener: channel.off });
   function deliver(arrived) {
-    const { from, meta, direct, late, error } = arrived;
+    const { from, meta, direct, canWrite = true, late, error } = arrived;
     if (!error) {
-      const context = { from, direct, ...meta !== void 0 && { meta: JSON.parse(meta) }, ...late && { late } };
+      const context = { from, direct, canWrite, ...meta !== void 0 && { meta: JSON.parse(meta) }, ...late && { late } };
       listeners.emit(channel, "message", decode(arrived), context);
     } else if (!listeners.emit(channel, "error", failure(error.code, error.message))) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`);
@@ -961,18 +961,18 @@ var init_requests = __esm({
       }
       /**
        * Runs the handler of a request that arrived.
-       * @param {{ id: number, name: string, from: string } & import('./values.js').Arrived} request
+       * @param {{ id: number, name: string, from: string, canWrite: boolean } & import('./values.js').Arrived} request
        * @param {boolean} isAllowed
        */
       async run(request, isAllowed) {
-        const { id, name, from } = request;
+        const { id, name, from, canWrite } = request;
         const peer = this.#peer();
         const running = new AbortController();
         this.#running.set(id, running);
         try {
           const handler = isAllowed ? this.#handlers.get(name) : void 0;
           if (!handler) throw new Error("it is no longer available");
-          const answer = await handler(decode(request), { from, signal: running.signal });
+          const answer = await handler(decode(request), { from, canWrite, signal: running.signal });
           await withValue(answer, (format, data) => peer.call("answer", { id, format }, data));
         } catch (error) {
           peer.call("fail", { id, reason: String(
@@ -1167,6 +1167,7 @@ function read2(options, defaultTracker) {
     identifier: identifier === void 0 ? void 0 : hex("identifier", identifier),
     address: address === void 0 ? void 0 : hex("address", address),
     password: password === void 0 ? void 0 : text("password", password),
+    key: options.key === void 0 ? void 0 : text("key", options.key),
     iceServers: iceServers ? JSON.parse(JSON.stringify(iceServers)) : void 0,
     ...rateOf(options.rate),
     name: options.name === void 0 ? "" : text("name", options.name),
@@ -1374,6 +1375,12 @@ function define(Peer2, defaultTracker) {
     get self() {
       return this.#peer.call("me");
     }
+    get viewKey() {
+      return this.#peer.call("viewKey");
+    }
+    get canWrite() {
+      return this.self.canWrite;
+    }
     get host() {
       return this.#peer.call("host");
     }
@@ -1440,6 +1447,9 @@ function define(Peer2, defaultTracker) {
         if (this.#set[name] === value) delete this.#set[name];
       };
       work.then(settled, settled);
+    }
+    static newKey() {
+      return Peer2.newKey();
     }
     static nicknameOf(address) {
       return JSON.parse(Peer2.nicknameOf(hex("address", address)));
@@ -1568,6 +1578,7 @@ var init_api = __esm({
       "identity",
       "address",
       "password",
+      "key",
       "iceServers",
       "relayOnly",
       "quic",
@@ -1795,6 +1806,7 @@ var tracker = process.env.EASYPEERS_TRACKER || "ws://localhost:3000";
 var Peer = function(...args) {
   return new (loaded())(...args);
 };
+Peer.newKey = () => loaded().newKey();
 Peer.nicknameOf = (address) => loaded().nicknameOf(address);
 var Easypeers = define2(Peer, tracker);
 module.exports = Easypeers;

@@ -31,6 +31,22 @@ export class Peer {
         return takeFromExternrefTable0(ret[0]);
     }
     /**
+     * A new edit key.
+     * @returns {string}
+     */
+    static newKey() {
+        let deferred1_0;
+        let deferred1_1;
+        try {
+            const ret = wasm.peer_newKey();
+            deferred1_0 = ret[0];
+            deferred1_1 = ret[1];
+            return getStringFromWasm0(ret[0], ret[1]);
+        } finally {
+            wasm.__wbindgen_free(deferred1_0, deferred1_1, 1);
+        }
+    }
+    /**
      * Joins the mesh of a topic. `options` is JSON, and `seed` is an identity's, 32 bytes. `listener` is called with
      * the two parts of each batch of events. `allow` takes an address.
      *
@@ -409,6 +425,10 @@ function __wbg_get_imports() {
             const ret = new RTCPeerConnection(arg0);
             return ret;
         }, arguments); },
+        __wbg_new_with_length_01b143a7e5dd5a3e: function(arg0) {
+            const ret = new Uint8Array(arg0 >>> 0);
+            return ret;
+        },
         __wbg_next_af5ac6a08bb0a717: function() { return handleError(function (arg0) {
             const ret = arg0.next();
             return ret;
@@ -506,6 +526,9 @@ function __wbg_get_imports() {
         __wbg_set_credential_b776646c3596fe70: function(arg0, arg1, arg2) {
             arg0.credential = getStringFromWasm0(arg1, arg2);
         },
+        __wbg_set_feb3714f475485ba: function(arg0, arg1, arg2) {
+            arg0.set(getArrayU8FromWasm0(arg1, arg2));
+        },
         __wbg_set_hash_89e5e2c008b91d31: function(arg0, arg1, arg2) {
             arg0.hash = getStringFromWasm0(arg1, arg2);
         },
@@ -602,6 +625,10 @@ function __wbg_get_imports() {
             const ret = arg0.status;
             return ret;
         },
+        __wbg_subarray_58f388a9247ac0bb: function(arg0, arg1, arg2) {
+            const ret = arg0.subarray(arg1 >>> 0, arg2 >>> 0);
+            return ret;
+        },
         __wbg_then_656f253a5dd7d8ea: function(arg0, arg1, arg2) {
             const ret = arg0.then(arg1, arg2);
             return ret;
@@ -634,12 +661,12 @@ function __wbg_get_imports() {
         },
         __wbindgen_generic_0000000000000003: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 12, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_6);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_7);
             return ret;
         },
         __wbindgen_generic_0000000000000004: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 12, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_7);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_8);
             return ret;
         },
         __wbindgen_generic_0000000000000005: function(arg0, arg1) {
@@ -680,12 +707,12 @@ function wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a(arg0, arg
     wasm.wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_6(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_6(arg0, arg1, arg2);
-}
-
 function wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_7(arg0, arg1, arg2) {
     wasm.wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_7(arg0, arg1, arg2);
+}
+
+function wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_8(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_8(arg0, arg1, arg2);
 }
 
 function wasm_bindgen__convert__closures_____invoke__hae55d05bbb2a7d5a(arg0, arg1, arg2) {

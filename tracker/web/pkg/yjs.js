@@ -59,6 +59,7 @@ var YjsLog = class {
   #sent = NOTHING;
   #isMerging = false;
   #isClosed = false;
+  #canWrite;
   #onUpdate;
   #onObserverError;
   /**
@@ -66,20 +67,22 @@ var YjsLog = class {
    * @param {unknown} origin of the updates of other members
    * @param {import('./kept.js').Kept} kept
    * @param {(error: unknown) => void} onObserverError
+   * @param {boolean} canWrite
    */
-  constructor(doc, origin, kept, onObserverError) {
+  constructor(doc, origin, kept, onObserverError, canWrite) {
+    this.#canWrite = canWrite;
     this.#onObserverError = onObserverError;
     this.#doc = doc;
     this.#origin = origin;
     this.#onUpdate = (update, from) => {
-      if (from === origin && this.#isMerging) return;
+      if (from === origin ? this.#isMerging : !canWrite) return;
       if (this.#isClosed) return from === origin || kept.changed();
       this.#updates.push(update);
       if (from === origin) kept.noticed();
       else kept.changed();
     };
     doc.on("update", this.#onUpdate);
-    if (doc.store.clients.size > 0) kept.changed();
+    if (canWrite && doc.store.clients.size > 0) kept.changed();
   }
   /** Later edits are not saved, and only make `saved` false. */
   close() {
@@ -152,7 +155,7 @@ var YjsLog = class {
     if (this.#sent !== NOTHING) updates.unshift(this.#sent);
     if (wasRefused) updates = [this.#condensed()];
     this.#sent = NOTHING;
-    if (updates.length === 0) return NOTHING;
+    if (updates.length === 0 || !this.#canWrite) return NOTHING;
     const update = Y2.diffUpdate(merge(updates), Y2.encodeStateVector(this.#clocks));
     const { structs, ds } = Y2.decodeUpdate(update);
     const isNew = structs.some(({ id }) => id.clock < Y2.getState(this.#doc.store, id.client)) || sizeOf(union(this.#deletions, ds.clients)) > sizeOf(this.#deletions);
@@ -204,21 +207,7 @@ var Arrival = class {
   }
 };
 
-// peer/js/yjs-session.js
-var EDIT_PAUSE = 25;
-var LONGEST_BROADCAST = 2 ** 14;
-var COMPARE_PAUSE = 500;
-var COMPARE_INTERVAL = 3e4;
-var FETCH_TIMEOUT = 12e4;
-var GREETERS = 3;
-var LOOK_PAUSE = 200;
-var HEAD_START = 100;
-var UNKNOWN = -1;
-var HEIRS = 3;
-var ignore = () => {
-};
-var hashOf = (doc) => Y3.encodeSnapshot(Y3.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 16777619), 2166136261) >>> 0;
-var isEmpty = (doc) => doc.store.clients.size === 0;
+// peer/js/yjs-paced.js
 var Paced = class {
   #isAsked = false;
   #isBusy = false;
@@ -241,6 +230,58 @@ var Paced = class {
     this.#isBusy = false;
   }
 };
+
+// peer/js/yjs-roles.js
+var Roles = class {
+  #peer;
+  /** The start of the key's public half. */
+  #key;
+  /** @param {import('easypeers').Easypeers} peer */
+  constructor(peer) {
+    this.#peer = peer;
+    this.#key = peer.viewKey?.slice(6, 38);
+    this.hasKey = !!this.#key;
+    this.canWrite = peer.canWrite;
+  }
+  /** The other members that can write. */
+  writers() {
+    return this.#peer.members().filter(({ canWrite }) => canWrite).map(({ address }) => address);
+  }
+  /**
+   * Edits name their room. Otherwise a viewer could bring what a writer has signed in another topic.
+   * @param {number[]} hash that of the document, in a message for viewers
+   */
+  meta(...hash) {
+    return this.#key && [this.#peer.identifier + this.#key, ...hash];
+  }
+  /** Whether edits are a writer's, and for this room. @param {Facts} facts */
+  accepts({ canWrite, meta }) {
+    return !this.hasKey || canWrite && Array.isArray(meta) && meta[0] === this.meta()?.[0];
+  }
+  /** The hash in a message that it `accepts`, if that has one. @param {Facts} facts @returns {number | undefined} */
+  hashIn({ meta }) {
+    return this.hasKey ? (
+      /** @type {number[]} */
+      meta[1]
+    ) : void 0;
+  }
+};
+
+// peer/js/yjs-session.js
+var EDIT_PAUSE = 25;
+var LONGEST_BROADCAST = 2 ** 14;
+var COMPARE_PAUSE = 500;
+var COMPARE_INTERVAL = 3e4;
+var FETCH_TIMEOUT = 12e4;
+var GREETERS = 3;
+var LOOK_PAUSE = 200;
+var HEAD_START = 100;
+var UNKNOWN = -1;
+var HEIRS = 3;
+var ignore = () => {
+};
+var hashOf = (doc) => Y3.encodeSnapshot(Y3.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 16777619), 2166136261) >>> 0;
+var isEmpty = (doc) => doc.store.clients.size === 0;
 var Session = class {
   #provider;
   #peer;
@@ -248,6 +289,9 @@ var Session = class {
   #edits;
   #presence;
   #states;
+  #roles;
+  /** The last hash that a viewer has fetched for. Its own may differ for good. @type {number | undefined} */
+  #fetchedFor;
   /** As the events have told them, which may be ahead of `peers()`. @type {Set<string>} */
   #neighbours;
   /** Local updates that wait for the next broadcast. @type {Uint8Array[]} */
@@ -281,7 +325,7 @@ var Session = class {
   /** @type {(() => unknown)[]} */
   #undo = [];
   #broadcast = new Paced(EDIT_PAUSE, () => this.#sendEdits());
-  #compare = new Paced(COMPARE_PAUSE, () => this.#partners().forEach((address) => this.#tell(address, "news")));
+  #compare = new Paced(COMPARE_PAUSE, () => this.#compareNow());
   #report;
   /**
    * @param {EasypeersProvider} provider
@@ -295,22 +339,24 @@ var Session = class {
     this.#peer = peer;
     this.#name = name;
     this.#report = report;
+    this.#roles = new Roles(peer);
     this.#round = report.standing().round;
     this.#hasEdits = !isEmpty(doc);
     this.#neighbours = new Set(peer.peers().map(({ address }) => address));
     this.#edits = peer.channel(`${name} edits`);
     this.#presence = peer.channel(`${name} awareness`);
     this.#states = peer.channel(`${name} state`);
-    this.#undo.push(peer.handle(name, async (vector, { from }) => {
+    this.#undo.push(peer.handle(name, async (vector, { from, canWrite }) => {
+      if (!this.#roles.canWrite) throw new Error("a viewer passes no document on");
       this.#arrival?.met(from);
       if (this.#headStart) await this.#headStart;
       const update = Y3.encodeStateAsUpdate(doc, vector);
-      this.#known.set(from, { vector });
+      if (canWrite) this.#known.set(from, { vector });
       return update;
     }));
-    this.#receive(this.#edits, (update, { direct }) => this.#onEdits(update, direct));
+    this.#receive(this.#edits, (update, facts) => this.#roles.accepts(facts) && this.#onEdits(update, facts));
     this.#receive(this.#presence, (update, { from, meta }) => this.#onPresence(update, from, meta));
-    this.#receive(this.#states, (state, { from }) => this.#onState(state, from));
+    this.#receive(this.#states, (state, facts) => this.#onState(state, facts));
     this.#listen(peer, "connect", (address) => this.#onLink(address));
     this.#listen(peer, "disconnect", (address) => this.#onLinkLost(address));
     this.#listen(peer, "join", () => this.look());
@@ -320,7 +366,7 @@ var Session = class {
     this.#listen(awareness, "update", ({ added, updated, removed }) => {
       if ([...added, ...updated, ...removed].includes(awareness.clientID)) this.#sendPresence(awareness.getStates());
     });
-    const interval = setInterval(() => this.#compare.ask(), COMPARE_INTERVAL);
+    const interval = setInterval(() => this.#roles.canWrite && this.#compare.ask(), COMPARE_INTERVAL);
     this.#undo.push(() => clearInterval(interval));
     queueMicrotask(() => {
       this.#isListening = true;
@@ -356,7 +402,8 @@ var Session = class {
   /** Large edits are not broadcast, and nobody could fetch them from a peer that has left. */
   async #handOver() {
     const { doc } = this.#provider;
-    const editors = [...this.#editors.keys()];
+    if (!this.#roles.canWrite) return true;
+    const editors = this.#roles.hasKey ? this.#roles.writers().filter((address) => this.#editors.has(address)) : [...this.#editors.keys()];
     if (isEmpty(doc) || !this.#hasEdits && this.#known.size > 0 || editors.some((address) => this.#known.get(address)?.hash === this.#ourHash())) return true;
     const heirs = /* @__PURE__ */ new Set([...editors.filter((address) => this.#neighbours.has(address)), ...editors]);
     const isMember = (to) => this.#peer.members().some(({ address }) => address === to);
@@ -365,7 +412,7 @@ var Session = class {
       if (at > 0 && !isMember(to)) continue;
       try {
         const vector = Y3.encodeStateVector(doc);
-        const { result } = await this.#edits.send(Y3.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to });
+        const { result } = await this.#edits.send(Y3.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() });
         if (result !== "delivered") throw new Error(`the receipt of ${to} is "${result}"`);
         await this.#peer.request(to, this.#name, vector);
         return true;
@@ -379,8 +426,9 @@ var Session = class {
     if (failure && this.#hasEdits) this.#report.error(new Error(`cannot hand the document "${this.#name}" to another member, who may lack its last edits`, { cause: failure }));
     return false;
   }
+  /** Others may lack what the document has gained. */
   compare() {
-    this.#compare.ask();
+    if (this.#roles.canWrite) this.#compare.ask();
   }
   /** Right after a sleep, only the peer knows of it. */
   get isCurrent() {
@@ -407,7 +455,7 @@ var Session = class {
   /**
    * Any member can send anything, and Yjs throws if it cannot read it.
    * @param {{ on: Function, off: Function }} channel
-   * @param {(value: any, facts: { from: string, direct: boolean, meta?: unknown }) => void} listener
+   * @param {(value: any, facts: import('easypeers').ChannelContext) => unknown} listener
    */
   #receive(channel, listener) {
     this.#listen(channel, "message", (value, facts) => {
@@ -422,7 +470,7 @@ var Session = class {
   /** @param {Uint8Array} update @param {unknown} origin */
   #onUpdate(update, origin) {
     this.#hash = null;
-    if (origin === this.#provider) return;
+    if (origin === this.#provider || !this.#roles.canWrite) return;
     this.#hasEdits = true;
     if (update.length > LONGEST_BROADCAST) return void this.#compare.ask();
     this.#waiting.push(update);
@@ -431,15 +479,17 @@ var Session = class {
   async #sendEdits() {
     const updates = this.#waiting.splice(0);
     if (updates.length === 0 || this.#neighbours.size === 0) return;
-    await this.#edits.send(merge(updates)).catch(() => {
+    await this.#edits.send(merge(updates), { meta: this.#roles.meta() }).catch(() => {
       this.#compare.ask();
     });
   }
-  /** @param {Uint8Array} update @param {boolean} isHandedOver then it came to us alone */
-  #onEdits(update, isHandedOver) {
+  /** Edits that came to us alone were handed over. @param {Uint8Array} update @param {import('easypeers').ChannelContext} facts */
+  #onEdits(update, facts) {
     const { doc } = this.#provider;
+    const hash = this.#roles.hashIn(facts);
+    if (hash !== void 0) return this.#roles.canWrite ? void 0 : this.#onState({ kind: "reply", hash }, facts);
     this.#apply(update);
-    if (isHandedOver) {
+    if (facts.direct) {
       this.#hasEdits = true;
       this.#compare.ask();
     }
@@ -461,10 +511,21 @@ var Session = class {
   #bystanders() {
     return this.neighbours().filter((address) => !this.#editors.has(address));
   }
-  /** The neighbours, and for each bystander among them a random editor further away. */
+  /** The neighbours, and for each bystander among them a random editor further away. With a key, viewers are bystanders too. */
   #partners() {
-    const others = [...this.#editors.keys()].filter((address) => !this.#neighbours.has(address));
-    return [...this.#neighbours, ...this.#bystanders().flatMap(() => others.splice(Math.random() * others.length, 1))];
+    const all = this.#roles.hasKey ? this.#roles.writers() : [...this.#editors.keys()];
+    if (!this.#roles.canWrite) return all.splice(Math.random() * all.length, 1);
+    const near = this.neighbours().filter((address) => !this.#roles.hasKey || all.includes(address));
+    const others = all.filter((address) => !this.#neighbours.has(address));
+    const bystanders = this.neighbours().filter((address) => !this.#editors.has(address) || !near.includes(address));
+    return [...near, ...bystanders.flatMap(() => others.splice(Math.random() * others.length, 1))];
+  }
+  #compareNow() {
+    if (!this.#isOpen) return;
+    for (const address of this.#partners()) this.#tell(address, "news");
+    if (!this.#roles.hasKey || !this.#roles.canWrite || this.#arrival) return;
+    this.#sendEdits();
+    this.#edits.send(new Uint8Array(), { meta: this.#roles.meta(this.#ourHash()) }).catch(ignore);
   }
   /** @param {string} to @param {State['kind']} kind @param {State['clients']} [clients] */
   #tell(to, kind, clients) {
@@ -473,8 +534,8 @@ var Session = class {
     });
     this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#arrival && { fresh: true } }, { to }).catch(ignore);
   }
-  /** @param {State} state @param {string} from */
-  #onState({ kind, hash, clients = [], fresh }, from) {
+  /** @param {State} state @param {import('easypeers').ChannelContext} facts */
+  #onState({ kind, hash, clients = [], fresh }, { from, canWrite }) {
     if (!this.#editors.has(from)) this.#editors.set(from, void 0);
     for (const [address, id] of clients) {
       if (address !== this.#peer.address) this.#editors.set(address, this.#editors.get(address) ?? id);
@@ -482,8 +543,9 @@ var Session = class {
     const differs = hash !== this.#ourHash();
     if (kind === "greeting") this.#known.delete(from);
     if (kind === "greeting") this.#welcome(from);
-    else if (kind === "news" && differs) this.#tell(from, "reply");
-    this.#arrival?.met(from, !!fresh);
+    else if (kind === "news" && differs && this.#roles.canWrite) this.#tell(from, "reply");
+    this.#arrival?.met(from, !!fresh || !canWrite);
+    if (!canWrite) return;
     this.#arrival?.compared(from, !differs);
     this.#hasEdits &&= differs;
     if (differs) this.#differing.set(from, hash);
@@ -492,14 +554,20 @@ var Session = class {
   }
   async #fetchAll() {
     for (const [from, hash] of this.#differing) {
+      if (this.#waitsForStore()) break;
       const arrival = this.#arrival;
       this.#differing.delete(from);
       if (!this.#isOpen || hash === UNKNOWN && arrival?.hasElder !== false) continue;
-      const hasAll = hash === this.#ourHash() || await this.#fetch(from, hash === UNKNOWN);
+      const hasAll = hash === this.#ourHash() || hash === this.#fetchedFor || await this.#fetch(from, hash === UNKNOWN);
+      if (hasAll && !this.#roles.canWrite && hash !== UNKNOWN) this.#fetchedFor = hash;
       if (hasAll && !this.#differing.has(from)) arrival?.compared(from, true);
     }
     this.#fetching = null;
     this.look();
+  }
+  /** The store has room for an audience, and a writer's line has not. */
+  #waitsForStore() {
+    return !this.#roles.canWrite && this.#report.awaitsStore();
   }
   /** Follows the life of the membership, and takes a newcomer's next step. */
   look() {
@@ -509,7 +577,8 @@ var Session = class {
       [this.#round, this.#isCurrent, this.#arrival] = [round, false, new Arrival()];
       for (const address of this.neighbours()) this.#tell(address, "greeting");
     }
-    const members = () => this.#peer.members().map(({ address }) => address);
+    if (!this.#roles.canWrite && this.#differing.size > 0 && !this.#fetching && !this.#waitsForStore()) this.#fetchAll();
+    const members = () => this.#roles.canWrite ? this.#roles.writers() : earlier;
     if (this.#arrival && !this.#fetching && this.#report.hasStore() && (isIn || this.#arrival.hasElder)) this.#arrive(this.#arrival, members(), earlier);
     this.#report.progress();
   }
@@ -519,14 +588,14 @@ var Session = class {
     if (unasked.length + awaited.length > 0) {
       this.#look ??= setTimeout(() => {
         this.#look = void 0;
-        const now = this.#arrival?.missing(this.#peer.members().map(({ address }) => address), this.#report.standing().earlier);
+        const now = this.#arrival?.missing(this.#roles.writers(), this.#report.standing().earlier);
         for (const address of now?.awaited ?? []) if (!this.#neighbours.has(address)) this.#tell(address, "greeting");
         for (const address of now?.unasked ?? []) if (!this.#differing.has(address)) this.#differing.set(address, UNKNOWN);
         if (!this.#fetching && this.#neighbours.size > 0) this.#fetchAll();
       }, LOOK_PAUSE);
       return;
     }
-    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || arrival.hasElder);
+    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || arrival.hasElder || this.#roles.canWrite && this.#peer.members().length > 0);
     if (isEmpty(this.#provider.doc) && (hasCompany || !this.#isCurrent)) {
       const headStart = this.#headStart = new Promise((resolve) => setTimeout(resolve, HEAD_START)).then(() => {
         if (this.#headStart === headStart) this.#headStart = null;
@@ -536,6 +605,7 @@ var Session = class {
     if (!hasCompany) return void (this.#arrival = new Arrival());
     this.#arrival = null;
     for (const address of arrival.newcomers) this.#tell(address, "news");
+    if (this.#roles.hasKey) this.compare();
   }
   /**
    * Resolves to whether we now have all that this member had.
@@ -554,7 +624,7 @@ var Session = class {
         update
       );
       this.#arrival?.met(from);
-      if (this.#ourHash() !== before) this.#compare.ask();
+      if (this.#ourHash() !== before) this.compare();
       return true;
     } catch (cause) {
       const { code } = (
@@ -578,7 +648,7 @@ var Session = class {
   /** @param {string} address */
   #onLinkLost(address) {
     this.#neighbours.delete(address);
-    if (this.#bystanders().length > 0) this.#compare.ask();
+    if (this.#bystanders().length > 0) this.compare();
     this.#giveUp(address);
     if (this.#neighbours.size === 0) this.#arrival = new Arrival();
     this.#report.progress();
@@ -639,7 +709,7 @@ var Session = class {
 // peer/js/yjs.js
 var DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
 var documentsOf = (peer) => peer[DOCUMENTS]();
-var REFUSALS = ["no_store", "wrong_secret", "bad_token", "forbidden"];
+var REFUSALS = ["no_store", "old_store", "wrong_secret", "bad_token", "forbidden"];
 var ignore2 = () => {
 };
 function peerOptions({ signaling, maxConns, peerOpts, password, ...rest }) {
@@ -676,9 +746,19 @@ var EasypeersProvider = class {
   #closed = Promise.resolve(false);
   /** The document was edited since then. */
   #hasOfflineEdits = false;
-  #onUpdate = (_, origin) => {
+  /** With a view key: where a warning goes, and whether the document has a local edit. @type {((message: string) => void) | undefined} */
+  #warnViewer;
+  #hasStrayEdits = false;
+  /** @type {(update: Uint8Array, origin: unknown, doc: unknown, transaction: { local: boolean }) => void} */
+  #onUpdate = (_update, origin, _doc, { local }) => {
     this.#hasOfflineEdits ||= !this.#session && origin !== this;
+    if (!this.#warnViewer || !local || origin === this) return;
+    this.#hasStrayEdits = true;
+    const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`;
+    if (!this.#emit("error", Object.assign(new Error(message), { code: "read_only" }))) this.#warnViewer(message);
   };
+  /** The store has failed since this connection began. */
+  #hasStoreFailed = false;
   #wasCurrent = false;
   #isLoaded = false;
   /** Why it cannot be loaded now. @type {Error | undefined} */
@@ -734,7 +814,7 @@ var EasypeersProvider = class {
     this.#loaded = void 0;
   }
   get saved() {
-    return this.#kept?.isSaved ?? false;
+    return !this.#hasStrayEdits && (this.#kept?.isSaved ?? false);
   }
   connect() {
     if (this.#session) return;
@@ -746,11 +826,13 @@ var EasypeersProvider = class {
       this.#settleLoaded();
       if (!this.#emit("error", error) && isLoss) documents.warnOnce(error.message);
     };
+    this.#warnViewer = peer.canWrite ? void 0 : documents.warnOnce;
     try {
       this.#startKeeping(documents, onError);
       this.#session = new Session(this, peer, this.#channel, {
         standing: () => documents.standing(),
         hasStore: () => this.#kept?.isCurrent ?? true,
+        awaitsStore: () => !!this.#kept && !this.#kept.isRead && !this.#hasStoreFailed,
         progress: () => this.#showProgress(documents),
         thrown: (error) => this.#onThrown(error),
         peers: (added, removed) => this.#emit("peers", { added, removed, webrtcPeers: this.#session?.neighbours() ?? [], bcPeers: [] }),
@@ -777,10 +859,16 @@ var EasypeersProvider = class {
       if (kept?.isRead && !wasRead) this.#session?.compare();
       wasRead = !!kept?.isRead;
       this.#session?.look();
-      if (kept?.isSaved) this.#emit("saved", { saved: true });
+      if (this.saved) this.#emit("saved", { saved: true });
     };
-    const kept = documents.keep("yjs", this.#channel, this.#keep, { onProgress, onError, answer: (...question) => log?.answer(...question) });
-    const log = kept && new YjsLog(this.doc, this, kept, (error) => this.#onThrown(error));
+    const onFailure = (error) => {
+      this.#hasStoreFailed = true;
+      onError(error);
+      this.#session?.look();
+    };
+    this.#hasStoreFailed = false;
+    const kept = documents.keep("yjs", this.#channel, this.#keep, { onProgress, onError: onFailure, answer: (...question) => log?.answer(...question) });
+    const log = kept && new YjsLog(this.doc, this, kept, (error) => this.#onThrown(error), !this.#warnViewer);
     this.#log?.forget();
     this.#kept = kept;
     this.#log = log;
@@ -804,7 +892,7 @@ var EasypeersProvider = class {
   disconnect() {
     const { peer } = this;
     if (!this.#session) return this.#closed.then((isSafe) => isSafe && !this.#hasOfflineEdits);
-    const handedOver = Promise.all([this.#session.close(peer === this.#source), this.#stopKeeping()]).then(([isWithMember, isSaved]) => isSaved ?? isWithMember);
+    const handedOver = Promise.all([this.#session.close(peer === this.#source), this.#stopKeeping()]).then(([isWithMember, isSaved]) => !this.#hasStrayEdits && (isSaved ?? isWithMember));
     this.#release(handedOver);
     this.#session = this.peer = null;
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close());
