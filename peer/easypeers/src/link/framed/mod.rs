@@ -5,6 +5,7 @@
 //! - `datagrams`: the channel that sends nothing twice.
 //! - `outbox`: the frames that wait. `throttle`: how fast a neighbour is read.
 //! - `side`: the side channel for large data. It is `quic` between native peers, and `extra` connections with a page.
+//!   `side_start` chooses between them.
 
 mod datagrams;
 mod ends;
@@ -13,6 +14,7 @@ mod outbox;
 #[cfg(quic)]
 mod quic;
 mod side;
+mod side_start;
 mod task;
 mod throttle;
 
@@ -20,5 +22,5 @@ pub(crate) use datagrams::{DatagramQueue, DatagramSender};
 pub(crate) use ends::{Ends, FromLink, Traffic};
 pub(crate) use extra::Extras;
 pub(crate) use outbox::{Outbox, Source, relayed};
-pub(crate) use side::capabilities as side_capabilities;
+pub(crate) use side_start::capabilities as side_capabilities;
 pub(crate) use task::LinkTask;

@@ -1,5 +1,5 @@
 //! The side channel of one link, which carries large data: QUIC between native peers, and extra connections where one end is a page.
-//! This is what both have in common: when they start, which frame takes which lane, and what happens when they end.
+//! This is what both have in common: which frame takes which lane, and what happens when they end.
 //!
 //! Invariants:
 //! - A frame is kept until the neighbour confirms it. When a side channel ends, what is left goes on the data channel.
@@ -8,24 +8,20 @@
 
 use std::collections::VecDeque;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use easypeers_proto::crypto::admission::Role;
-use easypeers_proto::wire::description::PeerKind;
-use easypeers_proto::wire::frame::{Addition, Capabilities, Extra, Progress};
 use easypeers_proto::wire::stream::lanes::{Counts, Lane};
 use futures_util::future::{Fuse, FusedFuture, FutureExt};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 
 use super::ends::{Ends, FromLink};
-use super::extra::{self, Extras};
 use super::outbox::{Outbox, Taken};
-use super::task::LinkTask;
 use super::throttle::{SMALL, Throttle, weight};
-use crate::link::{Link, STALL};
-use crate::rt::{self, Clock, MaybeSend};
+use crate::link::STALL;
+use crate::model::Limits;
+use crate::rt::{self, Clock};
 
 /// The pause after a side channel has failed. After each failure in a row, this side waits twice as long before it starts another.
 pub(super) const PAUSE: Duration = Duration::from_secs(1);
@@ -39,17 +35,6 @@ const BATCH: usize = 256 << 10;
 
 /// The least that a kept frame counts.
 const LEAST: usize = 256;
-
-/// Frames about extra connections that wait for their task. Beyond that the data channel is not read.
-const SIGNALS: usize = 32;
-
-/// The side channels that our links take.
-pub(crate) fn capabilities(uses_quic: bool) -> Capabilities {
-    match cfg!(quic) && uses_quic {
-        true => Capabilities::EXTRA | Capabilities::QUIC,
-        false => Capabilities::EXTRA,
-    }
-}
 
 /// The pause after a side channel that failed after this time.
 pub(super) fn next_pause(pause: Duration, lasted: Duration) -> Duration {
@@ -95,115 +80,6 @@ pub(super) trait Lanes {
 
     /// Sends what may be sent, then waits until something happens. Loses nothing when dropped before it is ready.
     async fn turn(&mut self) -> Result<(), Self::Error>;
-}
-
-/// What the reader of the data channel has of the side channel. Dropping it ends the side channel.
-pub(super) struct SideChannel {
-    side: Side,
-    /// Frames that the data channel has brought.
-    arrived: watch::Sender<u64>,
-    role: Role,
-    has_page: bool,
-    /// `None` once the neighbour has named its capabilities.
-    extras: Option<Arc<Extras>>,
-    signals: Option<mpsc::Sender<Addition>>,
-    #[cfg(quic)]
-    quic: Option<Box<crate::link::native::quic::Quic>>,
-    #[cfg(quic)]
-    token: u64,
-}
-
-impl SideChannel {
-    pub(super) fn split_off(link: Link, task: &LinkTask) -> (Link, Self) {
-        #[cfg(quic)]
-        let mut link = link;
-        let (arrived, count) = watch::channel(0);
-        let side = Self {
-            side: Side {
-                ends: task.ends.clone(),
-                is_relayed: Arc::default(),
-                throttle: Arc::new(Mutex::new(Throttle::new(task.limits))),
-                arrived: count,
-            },
-            arrived,
-            role: link.role(),
-            has_page: task.credentials.kind == PeerKind::Browser,
-            extras: Some(Arc::clone(&task.extras)),
-            signals: None,
-            #[cfg(quic)]
-            quic: link.quic.take().filter(|_| task.uses_quic).map(Box::new),
-            #[cfg(quic)]
-            token: 0,
-        };
-        (link, side)
-    }
-
-    /// As [`Throttle::charge`].
-    pub(super) fn charge(&self, frames: f32, bytes: usize) -> Duration {
-        self.side.charge(frames, bytes)
-    }
-
-    /// Tells the loop what the data channel has brought.
-    pub(super) async fn tell(&mut self, event: FromLink) {
-        let (mut is_frame, mut is_for_loop) = (false, true);
-        match &event {
-            #[cfg_attr(not(quic), expect(unused_variables, reason = "for QUIC"))]
-            FromLink::Admitted { token, kind, .. } => {
-                self.has_page |= *kind == PeerKind::Browser;
-                #[cfg(quic)]
-                (self.token = *token);
-            }
-            FromLink::Relayed(is) => self.side.is_relayed.store(*is, Ordering::Relaxed),
-            FromLink::Frame(frame) => (is_frame, is_for_loop) = (true, self.on_frame(frame).await),
-            _ => {}
-        }
-        if is_for_loop {
-            self.side.ends.tell(event).await;
-        }
-        (self.arrived).send_modify(|frames| *frames += u64::from(is_frame));
-    }
-
-    /// Returns whether the loop needs the frame too. It charges the prices, and ends a link for a malformed frame.
-    async fn on_frame(&mut self, frame: &[u8]) -> bool {
-        let [Capabilities::KIND | Extra::KIND | Progress::KIND, ..] = frame else {
-            return true;
-        };
-        match (Addition::decode(frame), &self.signals) {
-            (Ok(Some(Addition::Capabilities(theirs))), _) => self.start(theirs),
-            (Ok(Some(signal)), Some(signals)) => drop(signals.send(signal).await),
-            (Ok(_), _) => {}
-            (Err(_), _) => return true,
-        }
-        frame[0] != Progress::KIND
-    }
-
-    /// Starts the task of the side channel that both ends have. Only an admitted neighbour's frames get here.
-    fn start(&mut self, theirs: Capabilities) {
-        let Some(extras) = self.extras.take() else {
-            return;
-        };
-        let side = self.side.clone();
-        if self.has_page && theirs.contains(Capabilities::EXTRA) {
-            let (sender, signals) = mpsc::channel(SIGNALS);
-            self.signals = Some(sender);
-            return self.spawn(extra::run(side, extras, self.role, signals));
-        }
-        #[cfg(quic)]
-        if let Some(quic) = (self.quic.take()).filter(|_| theirs.contains(Capabilities::QUIC)) {
-            self.spawn(super::quic::run(side, quic.listen(self.token)));
-        }
-    }
-
-    fn spawn(&self, task: impl Future<Output = ()> + MaybeSend + 'static) {
-        let mut arrived = self.arrived.subscribe();
-        rt::spawn(async move {
-            tokio::select! {
-                biased;
-                _ = arrived.wait_for(|_| false).map(drop) => {}
-                () = task => {}
-            }
-        });
-    }
 }
 
 /// The frames of one lane that the neighbour has not confirmed.
@@ -290,7 +166,18 @@ pub(super) struct Side {
 }
 
 impl Side {
-    fn charge(&self, frames: f32, bytes: usize) -> Duration {
+    /// `arrived` counts the frames that the data channel has brought.
+    pub(super) fn new(ends: Ends, limits: Limits, arrived: watch::Receiver<u64>) -> Self {
+        Self {
+            ends,
+            is_relayed: Arc::default(),
+            throttle: Arc::new(Mutex::new(Throttle::new(limits))),
+            arrived,
+        }
+    }
+
+    /// As [`Throttle::charge`].
+    pub(super) fn charge(&self, frames: f32, bytes: usize) -> Duration {
         let mut throttle = self.throttle.lock().unwrap_or_else(PoisonError::into_inner);
         throttle.charge(frames, bytes)
     }

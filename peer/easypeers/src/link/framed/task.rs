@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use easypeers_core::session::{Channel, Credentials, Session, SessionError, SessionEvent};
 use easypeers_proto::crypto::admission::Role;
+use easypeers_proto::wire::description::PeerKind;
 use easypeers_proto::wire::stream::write_keep_alive;
 
 use super::datagrams::DatagramQueue;
 use super::ends::{Ends, FromLink};
 use super::extra::Extras;
 use super::outbox::Outbox;
-use super::side::SideChannel;
+use super::side_start::SideChannel;
 use super::throttle::{SMALL, weight};
 use crate::link::{Link, LinkEvent, LinkReceiver, LinkSender};
 use crate::model::{Limits, LinkError};
@@ -64,7 +65,13 @@ impl LinkTask {
     /// Runs until the link is closed by either side. [`FromLink::Closed`] is the last report.
     pub(crate) async fn run(self, link: Link, channel: Channel, datagrams: DatagramQueue) {
         let datagrams = datagrams.carry(link.datagrams().await, &self.ends);
-        let (link, side) = SideChannel::split_off(link, &self);
+        #[cfg(quic)]
+        let mut link = link;
+        #[cfg(quic)]
+        link.quic.take_if(|_| !self.uses_quic);
+        let is_page = self.credentials.kind == PeerKind::Browser;
+        let (link, side) =
+            SideChannel::split_off(link, &self.ends, self.limits, &self.extras, is_page);
         let (sender, receiver) = link.split();
         let mut read = Box::pin(self.read(channel, receiver, side));
         let closed = tokio::select! {

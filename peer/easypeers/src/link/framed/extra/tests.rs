@@ -5,9 +5,6 @@ use std::sync::Mutex;
 
 use easypeers_core::mesh::LinkId;
 use easypeers_core::message::Class;
-use easypeers_core::session::Credentials;
-use easypeers_proto::InfoHash;
-use easypeers_proto::crypto::{Identity, TopicKey};
 use easypeers_proto::wire::description::PeerKind;
 use easypeers_proto::wire::frame::{Capabilities, Direct};
 use easypeers_proto::wire::stream::{Decoder, Event};
@@ -15,8 +12,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::*;
-use crate::link::framed::side::SideChannel;
-use crate::link::framed::{Ends, FromLink, LinkTask};
+use crate::link::framed::side_start::SideChannel;
+use crate::link::framed::{Ends, FromLink};
 use crate::link::{LinkOptions, Transport, UdpPorts};
 use crate::model::Limits;
 
@@ -103,34 +100,22 @@ async fn pair(
     let answer = transports[1].answer(offer.sdp()).await.unwrap();
     let sdp = answer.sdp().to_owned();
     let links = tokio::try_join!(offer.open(&sdp), answer.open()).unwrap();
-    let identity = Arc::new(Identity::from_seed(&[1; 32]));
-    let credentials = Arc::new(Credentials {
-        address: identity.address(),
-        identity,
-        secret: TopicKey::from_topic("topic").into(),
-        info_hash: InfoHash::of_topic("topic"),
-        accepts_v1: false,
-        kind,
-    });
     let [offerer, answerer] = [(links.0, 0), (links.1, 1)].map(|(link, at)| {
         let (sender, events) = mpsc::channel(1024);
-        let task = LinkTask {
-            ends: Ends {
-                id: LinkId(1),
-                outbox: Arc::default(),
-                events: sender,
-                traffic: Arc::default(),
-            },
-            credentials: Arc::clone(&credentials),
-            limits: Limits::none(),
-            extras: Extras::new(Arc::clone(&transports[at])),
-            #[cfg(quic)]
-            uses_quic: false,
+        let ends = Ends {
+            id: LinkId(1),
+            outbox: Arc::default(),
+            events: sender,
+            traffic: Arc::default(),
         };
-        let (_, side) = SideChannel::split_off(link, &task);
+        let (extras, is_page) = (
+            Extras::new(Arc::clone(&transports[at])),
+            kind == PeerKind::Browser,
+        );
+        let (_, side) = SideChannel::split_off(link, &ends, Limits::none(), &extras, is_page);
         let end = End {
-            outbox: task.ends.outbox,
-            extras: task.extras,
+            outbox: ends.outbox,
+            extras,
             events,
             on_link: Arc::default(),
             sent: 0,

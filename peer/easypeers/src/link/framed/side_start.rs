@@ -1,0 +1,139 @@
+//! Starts the [side channel](super::side) that both ends of a link have, and hands it what the data channel brings for it.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use easypeers_proto::crypto::admission::Role;
+use easypeers_proto::wire::description::PeerKind;
+use easypeers_proto::wire::frame::{Addition, Capabilities, Extra, Progress};
+use futures_util::FutureExt;
+use tokio::sync::{mpsc, watch};
+
+use super::ends::{Ends, FromLink};
+use super::extra::{self, Extras};
+use super::side::Side;
+use crate::link::Link;
+use crate::model::Limits;
+use crate::rt::{self, MaybeSend};
+
+/// Frames about extra connections that wait for their task. Beyond that the data channel is not read.
+const SIGNALS: usize = 32;
+
+/// The side channels that our links take.
+pub(crate) fn capabilities(uses_quic: bool) -> Capabilities {
+    match cfg!(quic) && uses_quic {
+        true => Capabilities::EXTRA | Capabilities::QUIC,
+        false => Capabilities::EXTRA,
+    }
+}
+
+/// What the reader of the data channel has of the side channel. Dropping it ends the side channel.
+pub(super) struct SideChannel {
+    side: Side,
+    /// Frames that the data channel has brought.
+    arrived: watch::Sender<u64>,
+    role: Role,
+    has_page: bool,
+    /// `None` once the neighbour has named its capabilities.
+    extras: Option<Arc<Extras>>,
+    signals: Option<mpsc::Sender<Addition>>,
+    #[cfg(quic)]
+    quic: Option<Box<crate::link::native::quic::Quic>>,
+    #[cfg(quic)]
+    token: u64,
+}
+
+impl SideChannel {
+    pub(super) fn split_off(
+        link: Link,
+        ends: &Ends,
+        limits: Limits,
+        extras: &Arc<Extras>,
+        is_page: bool,
+    ) -> (Link, Self) {
+        #[cfg(quic)]
+        let mut link = link;
+        let (arrived, count) = watch::channel(0);
+        let side = Self {
+            side: Side::new(ends.clone(), limits, count),
+            arrived,
+            role: link.role(),
+            has_page: is_page,
+            extras: Some(Arc::clone(extras)),
+            signals: None,
+            #[cfg(quic)]
+            quic: link.quic.take().map(Box::new),
+            #[cfg(quic)]
+            token: 0,
+        };
+        (link, side)
+    }
+
+    /// As [`Side::charge`].
+    pub(super) fn charge(&self, frames: f32, bytes: usize) -> Duration {
+        self.side.charge(frames, bytes)
+    }
+
+    /// Tells the loop what the data channel has brought.
+    pub(super) async fn tell(&mut self, event: FromLink) {
+        let (mut is_frame, mut is_for_loop) = (false, true);
+        match &event {
+            #[cfg_attr(not(quic), expect(unused_variables, reason = "for QUIC"))]
+            FromLink::Admitted { token, kind, .. } => {
+                self.has_page |= *kind == PeerKind::Browser;
+                #[cfg(quic)]
+                (self.token = *token);
+            }
+            FromLink::Relayed(is) => self.side.is_relayed.store(*is, Ordering::Relaxed),
+            FromLink::Frame(frame) => (is_frame, is_for_loop) = (true, self.on_frame(frame).await),
+            _ => {}
+        }
+        if is_for_loop {
+            self.side.ends.tell(event).await;
+        }
+        (self.arrived).send_modify(|frames| *frames += u64::from(is_frame));
+    }
+
+    /// Returns whether the loop needs the frame too. It charges the prices, and ends a link for a malformed frame.
+    async fn on_frame(&mut self, frame: &[u8]) -> bool {
+        let [Capabilities::KIND | Extra::KIND | Progress::KIND, ..] = frame else {
+            return true;
+        };
+        match (Addition::decode(frame), &self.signals) {
+            (Ok(Some(Addition::Capabilities(theirs))), _) => self.start(theirs),
+            (Ok(Some(signal)), Some(signals)) => drop(signals.send(signal).await),
+            (Ok(_), _) => {}
+            (Err(_), _) => return true,
+        }
+        frame[0] != Progress::KIND
+    }
+
+    /// Starts the task of the side channel that both ends have. Only an admitted neighbour's frames get here.
+    fn start(&mut self, theirs: Capabilities) {
+        let Some(extras) = self.extras.take() else {
+            return;
+        };
+        let side = self.side.clone();
+        if self.has_page && theirs.contains(Capabilities::EXTRA) {
+            let (sender, signals) = mpsc::channel(SIGNALS);
+            self.signals = Some(sender);
+            return self.spawn(extra::run(side, extras, self.role, signals));
+        }
+        #[cfg(quic)]
+        if let Some(quic) = (self.quic.take()).filter(|_| theirs.contains(Capabilities::QUIC)) {
+            self.spawn(super::quic::run(side, quic.listen(self.token)));
+        }
+    }
+
+    fn spawn(&self, task: impl Future<Output = ()> + MaybeSend + 'static) {
+        let mut arrived = self.arrived.subscribe();
+        rt::spawn(async move {
+            tokio::select! {
+                biased;
+                _ = arrived.wait_for(|_| false).map(drop) => {}
+                () = task => {}
+            }
+        });
+    }
+}
