@@ -11,6 +11,7 @@ use easypeers_proto::wire::state::Write;
 use easypeers_proto::{InfoHash, PeerId};
 
 use super::keep::{Job, Keeper, Trouble};
+use super::life::Dating;
 use crate::state::{Full, Tables};
 use crate::time::{Mono, Now};
 
@@ -32,8 +33,7 @@ pub struct Standing {
     /// Every tracker has failed.
     pub lacks_tracker: bool,
     pub is_host: bool,
-    /// Writes give way to those that this peer has not seen.
-    pub is_behind: bool,
+    pub(super) dating: Dating,
 }
 
 #[derive(Debug)]
@@ -78,7 +78,9 @@ impl Documents {
     pub const fn standing(&self, wall_ms: u64) -> Standing {
         let mut standing = self.standing;
         if !self.is_awake(wall_ms) {
-            standing.is_behind |= standing.is_host;
+            if standing.is_host {
+                standing.dating = Dating::Behind;
+            }
             (standing.is_in, standing.is_current, standing.is_host) = (false, false, false);
         }
         standing
@@ -102,12 +104,12 @@ impl Documents {
     ///
     /// # Errors
     /// [`Full`], and nothing has changed.
-    pub fn set(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
-        if self.standing(write.time).is_behind {
-            // It is dated right after the write that it replaces.
-            write.time = 0;
-        }
-        self.tables.set(name, write)?;
+    pub fn set(&mut self, name: &str, write: Write<'_>) -> Result<(), Full> {
+        match self.standing(write.time).dating {
+            Dating::Clock => self.tables.set(name, write),
+            Dating::CarryOn => self.tables.carry_on(name, write),
+            Dating::Behind => self.tables.set(name, Write { time: 0, ..write }),
+        }?;
         if let Some(keeper) = self.keepers.iter_mut().find(|it| it.keeps_state(name)) {
             keeper.changed();
         }

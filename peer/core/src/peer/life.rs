@@ -51,6 +51,9 @@ const SLEEPERS_LAST: Duration = Duration::from_millis(1400);
 /// From a sign of life until a new host has the last writes of the old one. An old one that was cut off has written for longer.
 const HAND_OVER: Duration = Duration::from_secs(3);
 
+/// A member that becomes the host this soon after a frame is not cut off.
+const JUST_HEARD: Duration = Duration::from_millis(500);
+
 /// From a sign of life until a host that was apart has what the others wrote. Messages from before may hold that up.
 const REUNION: Duration = Duration::from_secs(10);
 
@@ -100,6 +103,18 @@ enum Loss {
     Fresh,
     /// That was a while ago, and they are still listed.
     Old,
+}
+
+/// How a write is dated. The later one wins.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Dating {
+    /// By the wall clock.
+    #[default]
+    Clock,
+    /// As if no time had passed between the key's last write and the first one that is dated like this.
+    CarryOn,
+    /// Right after the write that it replaces, so it gives way to all that this member has not seen.
+    Behind,
 }
 
 /// A host cannot be sure that it has the room's last writes.
@@ -157,17 +172,22 @@ impl Life {
         (self.unlinked).is_some_and(|since| now >= since.max(self.began) + CUT_OFF)
     }
 
-    /// Whether a room may be going on without this member, which acts as its host all the same. Its writes then give way to theirs.
-    pub(super) const fn is_behind(&self) -> bool {
-        match self.may_host {
-            true => self.doubt.is_some(),
-            false => self.was_host,
+    /// How this member dates its writes. As a host, it may lack the last ones of the room, or a room may be going on without it.
+    pub(super) const fn dating(&self) -> Dating {
+        match (self.may_host, self.doubt) {
+            (true, Some(Doubt::Until(_))) => Dating::CarryOn,
+            (true, Some(Doubt::Since(..))) => Dating::Behind,
+            (false, _) if self.was_host => Dating::Behind,
+            _ => Dating::Clock,
         }
     }
 
-    /// This member takes over from another host. That one may only be out of its reach, or have writes under way.
-    pub(super) const fn succeed(&mut self, now: Mono) {
-        self.doubt = Some(Doubt::Since(now, HAND_OVER));
+    /// This member becomes the host of others. An old one may only be out of its reach, or have writes under way.
+    pub(super) fn succeed(&mut self, now: Mono, heard: Option<Mono>) {
+        self.doubt = Some(match heard.is_some_and(|it| now < it + JUST_HEARD) {
+            true => Doubt::Until(now + HAND_OVER),
+            false => Doubt::Since(now, HAND_OVER),
+        });
     }
 
     fn watch_doubt(&mut self, now: Mono, facts: Facts) {

@@ -225,7 +225,7 @@ impl Peer {
         let mut documents = room.documents.lock();
         if documents.is_for(room.generation) {
             documents.catch_up();
-            documents.standing.is_behind = room.life.is_behind();
+            documents.standing.dating = room.life.dating();
             documents.standing.is_host = false;
         }
         drop(documents);
@@ -343,8 +343,8 @@ impl Peer {
         self.out.extend(has_changed.then_some(Output::Documents));
         let old = std::mem::replace(&mut self.room.host, host);
         if old != host {
-            if old.is_some() && host == Some(self.me) {
-                self.room.life.succeed(self.now.mono);
+            if host == Some(self.me) && (old.is_some() || self.members.list().next().is_some()) {
+                (self.room.life).succeed(self.now.mono, self.mesh.last_heard());
             }
             self.out.push_back(Output::Host);
         }
@@ -366,7 +366,7 @@ impl Peer {
         new.is_stranded = room.life.is_stranded(now);
         new.lacks_tracker = room.count.is_lost();
         new.is_host = room.host == Some(self.me);
-        new.is_behind = room.life.is_behind();
+        new.dating = room.life.dating();
         if *new != old {
             documents.note_loaded();
             self.out.push_back(Output::Documents);

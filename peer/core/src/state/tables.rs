@@ -59,6 +59,8 @@ struct Entry {
     changed: u64,
     /// The version at which this peer wrote it, or 0.
     written: u64,
+    /// The wall clock at which this peer wrote it with [`Tables::carry_on`], or 0.
+    carried: u64,
 }
 
 impl Entry {
@@ -212,6 +214,24 @@ impl Tables {
         self.put(name, write, true)
     }
 
+    /// Like [`set`](Self::set), but for each key the clock goes on from the write that the first such call replaces. Of two members
+    /// that raise a count from the same value, the one that has done so for longer then wins.
+    pub(crate) fn carry_on(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
+        let wall_ms = write.time;
+        let old = self.table(name).and_then(|it| it.get(write.key));
+        write.time = (old.filter(|it| it.carried > 0)).map_or(0, |it| {
+            it.time.saturating_add(wall_ms.saturating_sub(it.carried))
+        });
+        self.set(name, write)?;
+        if let Some(table) = self.tables.iter_mut().find(|it| it.name == name)
+            && let Ok(at) = table.find(write.key)
+            && let Some(entry) = table.entries.get_mut(at)
+        {
+            entry.carried = wall_ms;
+        }
+        Ok(())
+    }
+
     /// Takes writes of others. Returns how many were refused: bad ones, and those that do not fit.
     ///
     /// # Errors
@@ -240,6 +260,7 @@ impl Tables {
             fingerprint: fingerprint(name, write),
             changed: version,
             written: if is_own { version } else { 0 },
+            carried: 0,
         };
         let (most_tables, most_weight) = if is_own { OWN } else { OTHERS };
         let found = self.tables.iter().position(|it| it.name == name);

@@ -23,8 +23,8 @@ struct Room {
     is_counting: bool,
     /// Until then most members were asleep, and the others may have counted on from different values.
     morning: Mono,
-    /// The count that each member has seen since it last was apart from most others.
-    seen: BTreeMap<usize, u64>,
+    /// Since when each member has been with most others, and the count that it has seen.
+    seen: BTreeMap<usize, (Mono, u64)>,
     /// Keys that a member has written, and those that have to be in the store.
     written: Vec<(usize, String)>,
     saved: BTreeSet<String>,
@@ -89,11 +89,12 @@ impl Room {
         let all = (world.nodes.iter()).filter(|it| it.is_alive && it.swarm == 0);
         let is_with_most = 2 * world.links_of(at) >= all.count().max(3);
         if is_with_most && world.now > self.morning && node.is_online && world.is_current(at) {
-            let before = self.seen.insert(at, count).unwrap_or(0);
+            let (since, before) = self.seen.entry(at).or_insert((world.now, count));
+            let (now, before) = (world.now, std::mem::replace(before, count));
             assert!(
                 before <= count,
-                "{:?}: {at} saw {before}, then {count}",
-                world.now
+                "{now:?}: {at} saw {before}, then {count}, with most others for {:?}",
+                now - *since
             );
         } else {
             self.seen.remove(&at);
@@ -257,6 +258,14 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
         [0; 0],
         "these seeds fail"
     );
+}
+
+/// In each of them, two hosts count on from the same value.
+#[test]
+fn a_count_does_not_go_back_when_the_writes_of_another_host_arrive_late() {
+    for seed in [1811, 4596, 5793, 10_047, 13_754, 16_558, 19_354] {
+        live(seed);
+    }
 }
 
 fn live(seed: u64) {

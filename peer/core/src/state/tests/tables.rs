@@ -116,3 +116,21 @@ fn changes_come_in_order_and_another_swarm_gets_nothing() {
     assert_eq!(changes(&tables, 6), ["a", "b"]);
     assert_eq!((tables.digest(), tables.encode("s", 0)), (0, vec![FORMAT]));
 }
+
+#[test]
+fn of_two_hosts_that_count_on_from_the_same_value_the_one_that_has_counted_longer_wins() {
+    for (old_steps, new_steps) in [(1, 2), (2, 1), (3, 5), (5, 3)] {
+        let [mut old, mut new] = [tables(), tables()];
+        old.set("s", write("count", 1_000, "0")).unwrap();
+        new.merge("s", &old.encode("s", 0), 0).unwrap();
+        for step in 1..=old_steps {
+            (old.set("s", write("count", 1_000 + 500 * step, &step.to_string()))).unwrap();
+        }
+        for step in 1..=new_steps {
+            (new.carry_on("s", write("count", 9_000 + 500 * step, &step.to_string()))).unwrap();
+        }
+        new.merge("s", &old.encode("s", 0), 0).unwrap();
+        let most = old_steps.max(new_steps).to_string();
+        assert_eq!(new.get("s", "count").as_deref(), Some(&*most));
+    }
+}
