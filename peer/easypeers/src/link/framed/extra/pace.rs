@@ -24,12 +24,16 @@ const GAIN: f32 = 1.4;
 const PERIOD: Duration = Duration::from_millis(600);
 const ROUND_TRIPS: u32 = 10;
 
+/// A trial gets this many periods to succeed, unless the path has a queue. At first, what its connections have brought waits behind
+/// the backlog of the old ones, or behind one lost packet.
+const TRIAL_PERIODS: u32 = 4;
+
 /// How long a trial waits for its connections.
 const OPENING: Duration = Duration::from_secs(8);
 
-/// The pause after a trial that failed. It doubles with each one in a row.
+/// The pause after a trial that failed. It grows fourfold with each one in a row, and ends if the rate falls to a third.
 const PAUSE: Duration = Duration::from_secs(2);
-const LONGEST_PAUSE: Duration = Duration::from_secs(64);
+const LONGEST_PAUSE: Duration = Duration::from_secs(256);
 
 /// The path has a queue if two of three round trips take this much longer than the shortest. Wi-Fi and a busy page vary by less.
 const QUEUE: Duration = Duration::from_millis(20);
@@ -50,6 +54,12 @@ struct Period {
     queued: i32,
 }
 
+impl Period {
+    fn rate(&self) -> f32 {
+        self.bytes as f32 / self.time.as_secs_f32()
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Pace {
     connections: usize,
@@ -63,6 +73,8 @@ pub(super) struct Pace {
     /// When that trial began, or when the next one may.
     trial_at: Mono,
     pause: Duration,
+    /// Bytes per second in the last trial, if it failed.
+    failed: f32,
     /// When the window was last judged, and whether the queue was long then.
     judged: Mono,
     was_long: bool,
@@ -79,6 +91,7 @@ impl Default for Pace {
             before: None,
             trial_at: Mono::ZERO,
             pause: PAUSE,
+            failed: 0.0,
             judged: Mono::ZERO,
             was_long: false,
         }
@@ -149,21 +162,27 @@ impl Pace {
         };
         self.period.time += now.saturating_sub(since);
         self.period.bytes += bytes;
-        self.period.time >= PERIOD.max(self.shortest * ROUND_TRIPS) && self.judge(now)
+        let is_undecided =
+            |(_, before)| self.period.rate() < before * GAIN && self.period.queued <= 0;
+        let periods = match self.before.is_some_and(is_undecided) {
+            true => TRIAL_PERIODS,
+            false => 1,
+        };
+        self.period.time >= periods * PERIOD.max(self.shortest * ROUND_TRIPS) && self.judge(now)
     }
 
     /// Ends a period. Returns whether a trial begins.
     fn judge(&mut self, now: Mono) -> bool {
         let period = std::mem::take(&mut self.period);
-        let rate = period.bytes as f32 / period.time.as_secs_f32();
+        let rate = period.rate();
         match self.before.take() {
             Some((connections, before)) if rate < before * GAIN => {
-                self.connections = connections;
+                (self.connections, self.failed) = (connections, rate);
                 self.trial_at = now + self.pause;
-                self.pause = LONGEST_PAUSE.min(2 * self.pause);
+                self.pause = LONGEST_PAUSE.min(4 * self.pause);
                 return false;
             }
-            Some(_) => self.pause = PAUSE,
+            Some(_) => (self.pause, self.failed) = (PAUSE, 0.0),
             None => {}
         }
         if period.queued > 0 {
@@ -171,7 +190,7 @@ impl Pace {
             self.trial_at = self.trial_at.max(now + PAUSE);
             // The path may have become longer.
             self.shortest += Duration::from_millis(1);
-        } else if self.connections < MOST && now >= self.trial_at {
+        } else if self.connections < MOST && (now >= self.trial_at || 3.0 * rate < self.failed) {
             // From more than this, all of them could not raise the rate enough.
             let from = self.connections.min(MOST / 2);
             let share = from as f32 / self.connections as f32;
@@ -257,6 +276,30 @@ mod tests {
     fn a_lossy_line_gets_all_connections_within_two_seconds() {
         let used = Run::new().on(LOSSY, 60);
         assert_eq!(share(&used[40..], |it| it == MOST), 1.0);
+    }
+
+    #[test]
+    fn a_trial_outlasts_a_second_in_which_everything_waits_for_one_packet() {
+        let mut run = Run::new();
+        while run.pace.connections() == 1 {
+            run.now += TICK;
+            run.pace.on_confirmed(run.now, LOSSY.each * 50, true, MOST);
+        }
+        run.now += Duration::from_secs(1);
+        run.pace.on_confirmed(run.now, 16_000, true, MOST);
+        assert_eq!(run.on(LOSSY, 3).last(), Some(&MOST));
+    }
+
+    #[test]
+    fn a_line_that_becomes_lossy_gets_more_at_once() {
+        let mut run = Run::new();
+        let clean = Line {
+            each: 12_000,
+            queue: 0,
+            ..LOSSY
+        };
+        assert_eq!(run.on(clean, 100).last(), Some(&1));
+        assert_eq!(run.on(LOSSY, 3).last(), Some(&MOST));
     }
 
     #[test]
