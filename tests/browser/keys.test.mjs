@@ -228,7 +228,7 @@ test("the tracker's page makes a copy of its Notes with a link to view", { skip,
   assert.match(viewLink, /#notes-\w+&key=view1-\w+$/)
 
   const visit = link => lab.openUrl(link, {}, 'own page')
-  const viewer = await notes(await visit(viewLink))
+  const { page: viewer } = await visit(viewLink)
   await has(viewer, 'Agenda')
   await says(viewer, /link to view/)
   assert.deepEqual([await viewer.locator('#note').isEditable(), await viewer.locator('#note-links').isVisible()], [false, false])
@@ -238,7 +238,7 @@ test("the tracker's page makes a copy of its Notes with a link to view", { skip,
   if (process.env.SCREENSHOTS) await editor.screenshot({ path: path.join(process.env.SCREENSHOTS, 'notes-keys.png') })
 
   for (const page of [editor, viewer]) await page.goto('about:blank')
-  for (const link of [viewLink, editLink]) await has(await notes(await visit(link)), 'Agenda, changed')
+  for (const link of [viewLink, editLink]) await has((await visit(link)).page, 'Agenda, changed')
   await has(await notes(await lab.ownPage(topic)), 'Agenda')
   const { page } = await visit(viewLink.slice(0, -9))
   await until('it names the fault', async () => /cut short/.test(await page.locator('#notice').innerText()))

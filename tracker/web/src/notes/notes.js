@@ -2,7 +2,7 @@
 import { byId, copies, messageOf, plural, setText } from '../dom.js'
 import { Easypeers } from '../library.js'
 import { me, onJoin } from '../mesh.js'
-import { flag, onView, view } from '../panel.js'
+import { flag, onView, showView, view } from '../panel.js'
 import { linkOf, topicOf } from '../place.js'
 import { hasStore } from '../server.js'
 
@@ -48,11 +48,16 @@ export function startNotes () {
     }
   }
 
+  /** @type {string | null} */
+  let viewKey = null
   onView(open)
   onJoin(() => {
     editor?.close()
     editor = null
     byId('note-links').hidden = true
-    open()
+    // A link with a key is made for its notes.
+    if (me.viewKey && me.viewKey !== viewKey) showView('notes')
+    else open()
+    viewKey = me.viewKey
   })
 }
