@@ -425,6 +425,10 @@ impl Members {
     pub fn advance(&mut self, now: Mono, neighbors: &[Neighbor]) {
         self.set_links(now, neighbors);
         let missed = self.roll_call.finish(now);
+        if let Some(missed) = missed {
+            // Once it is off our list, a neighbour that has missed the call would hand it back.
+            self.report_silent_host(now, missed);
+        }
         if missed.is_some() || self.list.due.is_some_and(|due| due <= now) {
             let is_neighbor = |peer| neighbors.iter().any(|it| it.peer == peer);
             if self.list.sweep(now, missed, is_neighbor, &mut self.out) {
