@@ -52,6 +52,8 @@ pub(super) struct Room {
     has_been_in: bool,
     exchange: Exchange,
     host: Option<PeerId>,
+    /// When a write of the host last arrived.
+    host_wrote: Mono,
     /// The list for which the host was worked out, and whether this peer was in and could be the host.
     host_for: Option<(Roster, bool, bool)>,
     /// Direct messages of the exchange. `close` does not wait for them.
@@ -82,6 +84,7 @@ impl Room {
             has_been_in: false,
             exchange,
             host: None,
+            host_wrote: Mono::ZERO,
             host_for: None,
             tickets: Vec::new(),
             broadcasts: 0,
@@ -344,7 +347,12 @@ impl Peer {
         let old = std::mem::replace(&mut self.room.host, host);
         if old != host {
             if host == Some(self.me) && (old.is_some() || self.members.list().next().is_some()) {
-                (self.room.life).succeed(self.now.mono, self.mesh.last_heard());
+                let links = self.mesh.neighbors().map(|it| it.up_since);
+                let stirred = links.fold(
+                    old.map_or(self.now.mono, |_| self.room.host_wrote),
+                    Mono::max,
+                );
+                (self.room.life).succeed(self.now.mono, self.mesh.last_heard(), stirred);
             }
             self.out.push_back(Output::Host);
         }

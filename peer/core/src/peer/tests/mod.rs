@@ -260,10 +260,12 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
     );
 }
 
-/// In each of them, two hosts count on from the same value.
+/// Two hosts count on from the same value, or a crashed host is handed back and forth.
 #[test]
-fn a_count_does_not_go_back_when_the_writes_of_another_host_arrive_late() {
-    for seed in [1811, 4596, 5793, 10_047, 13_754, 16_558, 19_354] {
+fn rare_seeds_with_a_change_of_host_pass() {
+    for seed in [
+        1811, 4596, 5793, 10_047, 13_754, 16_558, 19_354, 22_991, 30_484,
+    ] {
         live(seed);
     }
 }
@@ -307,6 +309,26 @@ fn a_host_that_has_slept_returns_as_a_newcomer_within_two_seconds() {
         room.run(2 * SECOND);
         assert!(!room.world.is_host(host) && room.world.is_current(host));
         assert!(room.count(host) > 20);
+    }
+}
+
+#[test]
+fn a_host_that_returns_does_not_undo_the_first_write_of_its_successor() {
+    let mut room = Room::new(6, 4, false);
+    room.is_counting = false;
+    let line = room.line();
+    room.world.cut(line[0], false);
+    room.world.nodes[line[0]].is_online = false;
+    room.world.set(line[0], "turn", "1");
+    while !room.world.is_host(line[1]) {
+        room.run(STEP);
+    }
+    room.world.set(line[1], "turn", "2");
+    room.run(30 * SECOND);
+    room.world.nodes[line[0]].is_online = true;
+    room.run(10 * SECOND);
+    for at in line {
+        assert_eq!(room.world.board(at)["turn"], "2");
     }
 }
 
