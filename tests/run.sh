@@ -14,13 +14,15 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
 default_steps=(build format javascript wasm rust browser readme)
-ci_steps=(clippy simulator deploy browser-rest packages network)
+ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
 full_steps=(crates semver wasm-build slow reach simulator-1000 fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator)
 
+# The Rust tests for the step `rust-rest`. All others are in `rust`.
+slow_rust_tests='package(simulate) | (package(e2e) & test(/^(cluster|mesh::(bulk|heal|order|rogue))::/))'
 # The files of tests/browser for the step `browser`. All others are in `browser-rest`.
-main_browser_tests=(api app bittorrent-tracker errors files mesh node page room)
+main_browser_tests=(api bittorrent-tracker errors files node page room)
 # These fill the machine with pages. Beside another file, the clients' own handshakes time out.
 crowded_browser_tests=(rooms trystero yjs)
 
@@ -31,7 +33,8 @@ declare -A about=(
   [clippy]='lints, and what each library may depend on'
   [javascript]='ESLint and tsc'
   [wasm]='the committed browser package is up to date and small enough'
-  [rust]='unit, property and integration tests, doctests, and the fuzz corpus'
+  [rust]='unit, property and integration tests, and the fuzz corpus'
+  [rust-rest]='several trackers over Redis, large meshes, the tests of the simulator, and doctests'
   [simulator]='meshes in virtual time, also with hostile members'
   [deploy]='the files of deploy/ and the workflows, then real proxies, Prometheus and coturn'
   [browser]="peers in Chromium and Node, and the tracker's page"
@@ -234,7 +237,11 @@ step_rust() {
   # These leave themselves out.
   can_run 'tests of relays' turnserver || true
   is_root || skipped 'tests with several hosts, because only root may make network namespaces'
-  part rust_tests 'all()'
+  rust_tests "not ($slow_rust_tests)"
+}
+
+step_rust-rest() {
+  part rust_tests "$slow_rust_tests"
   part cargo test --locked --workspace --no-fail-fast --doc
 }
 
