@@ -185,7 +185,7 @@ impl Life {
         }
     }
 
-    /// This member becomes the host of others. An old one may only be out of its reach, or have writes under way.
+    /// This member becomes the host. The old host may still be running, or its last writes may not have arrived yet.
     /// `stirred` is when it last got a write of that one or a new link, or now if it knew of no host.
     pub(super) fn succeed(&mut self, now: Mono, heard: Option<Mono>, stirred: Mono) {
         let has_heard = |within| heard.is_some_and(|it| now < it + within);
