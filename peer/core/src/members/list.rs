@@ -198,9 +198,9 @@ impl List {
         wants_call
     }
 
-    /// Forgets the members that are gone.
-    pub(super) fn forget_gone(&mut self) {
-        self.entries.retain(Entry::is_listed);
+    /// Forgets the members that were taken off the list without a goodbye.
+    pub(super) fn forget_lost(&mut self) {
+        (self.entries).retain(|it| it.is_listed() || it.record.has_left());
     }
 }
 

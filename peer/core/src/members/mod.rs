@@ -407,7 +407,7 @@ impl Members {
         }
         if self.links.is_empty() {
             // It was we who were cut off.
-            self.list.forget_gone();
+            self.list.forget_lost();
         }
         self.links
             .insert(neighbor.link, Link::new(now, neighbor.peer));

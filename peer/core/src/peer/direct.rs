@@ -127,7 +127,8 @@ impl Peer {
                 (self.requests).finish(id, Err(failure.clone()), &mut self.out);
             }
             (Waiter::Request(id), Ok(Outcome::Unreachable)) => {
-                (self.requests).finish(id, Err(Failure::Unreachable), &mut self.out);
+                let has_left = |to| self.members.is_gone(to);
+                self.requests.on_unreachable(id, has_left, &mut self.out);
             }
             (Waiter::Request(_) | Waiter::Nobody, _) => {}
         }

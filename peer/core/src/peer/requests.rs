@@ -90,6 +90,20 @@ impl Requests {
         out.extend(waiting.map(|it| Output::Answer(it.call, result)));
     }
 
+    /// A request did not arrive. It may have gone into a link that came up while its receiver left.
+    pub(super) fn on_unreachable(
+        &mut self,
+        id: u64,
+        has_left: impl Fn(PeerId) -> bool,
+        out: &mut Outputs,
+    ) {
+        let failure = match self.waiting.get(&id).is_some_and(|it| has_left(it.to)) {
+            true => Failure::Left,
+            false => Failure::Unreachable,
+        };
+        self.finish(id, Err(failure), out);
+    }
+
     fn fail_those(&mut self, these: &dyn Fn(&Waiting) -> bool, why: &Failure, out: &mut Outputs) {
         self.waiting.retain(|_, it| {
             let fails = these(it);
