@@ -335,7 +335,7 @@ export interface Options {
   allow?: (address: string) => boolean
   /** Gives an access token for this tracker within 10 s, or `''` for none. Asked for each connection, and when a store refuses the last one. */
   token?: (tracker: string) => string | Promise<string>
-  /** Links to keep, from 2 to 64. Default: 6. */
+  /** Links to keep, from 2 to 64. Default: 6. With 2, a room can fall apart for minutes. */
   maxPeers?: number
   /** Milliseconds between two announces, unless the tracker asks for another interval. Default: 30,000. */
   timeout?: number

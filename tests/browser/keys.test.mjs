@@ -128,15 +128,15 @@ test('a viewer whose provider is changed alters no document, as the oldest membe
   assert.deepEqual([viewer, writer, second].map(({ peer }) => peer.host), Array(3).fill(writer.peer.address))
 })
 
-test('in a room of viewers with two links each, writers find each other and everybody gets offline edits', { skip, timeout }, async () => {
+test('in a room of viewers with three links each, writers find each other and everybody gets offline edits', { skip, timeout }, async () => {
   const [topic, key] = [hex20(), Easypeers.newKey()]
-  const first = open(join(topic, key, { maxPeers: 2 }))
+  const first = open(join(topic, key, { maxPeers: 3 }))
   type(first, 'a')
-  const viewers = Array.from({ length: 7 }, () => open(join(topic, first.peer.viewKey, { maxPeers: 2 })))
+  const viewers = Array.from({ length: 9 }, () => open(join(topic, first.peer.viewKey, { maxPeers: 3 })))
   for (const viewer of viewers) await reads(viewer, 'a')
   const doc = new Y.Doc()
   doc.getText('offline').insert(0, 'b')
-  const second = open(join(topic, key, { maxPeers: 2 }), {}, doc)
+  const second = open(join(topic, key, { maxPeers: 3 }), {}, doc)
   await reads(second, 'a')
   await until('all have the offline edit', () => [first, ...viewers].every(({ doc }) => String(doc.getText('offline')) === 'b'), LONG)
   await until('all are current', () => [first, second, ...viewers].every(({ current }) => current), LONG)

@@ -21,11 +21,16 @@ async fn a_wrong_password_or_topic_lets_nobody_in() {
     let eve = Peer::join(topic, with(None)).await;
     eve.handle.joined().await.unwrap();
     let mut alice = Peer::join(topic, with(Some("opensesame"))).await;
+    let is_counted = || async { alice.handle.status().code != "connecting" };
+    e2e::until("the tracker's answer", is_counted).await;
+    assert_eq!(alice.handle.host(), None);
+    // It takes an offer of the other one, which may come after she has stopped waiting.
     e2e::until("the code", || async {
         alice.handle.status().code == "password_mismatch"
     })
     .await;
-    assert_eq!(alice.handle.host(), None);
+    alice.handle.joined().await.unwrap();
+    assert!(alice.handle.is_host());
     let mallory = Peer::join(topic, with(Some("guess"))).await;
     // Knows the infohash from the tracker, not the topic's text.
     let mut by_hash = options(&server);
