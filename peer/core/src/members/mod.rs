@@ -169,6 +169,11 @@ impl Members {
             && !self.links.values().any(is_back)
     }
 
+    /// Whether this member is off the list without a goodbye.
+    pub(crate) fn is_lost(&self, address: PeerId) -> bool {
+        (self.list.get(address)).is_none_or(|it| !it.is_listed() && !it.record.has_left())
+    }
+
     /// Whether this peer is in: see [`enter`](Self::enter).
     #[must_use]
     pub const fn is_in(&self) -> bool {
@@ -408,6 +413,10 @@ impl Members {
         if self.links.is_empty() {
             // It was we who were cut off.
             self.list.forget_lost();
+            // We may have missed the loss of a member, and would bring it back.
+            if self.list().any(|it| it.address() != neighbor.peer) {
+                self.roll_call.want();
+            }
         }
         self.links
             .insert(neighbor.link, Link::new(now, neighbor.peer));

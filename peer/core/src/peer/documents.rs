@@ -116,6 +116,14 @@ impl Documents {
         Ok(())
     }
 
+    /// See [`Tables::redate`].
+    pub(super) fn redate(&mut self, after: u64, wall_ms: u64) {
+        for name in self.tables.redate(after, wall_ms) {
+            let kept = self.keepers.iter_mut().find(|it| it.keeps_state(&name));
+            kept.into_iter().for_each(Keeper::changed);
+        }
+    }
+
     /// The application chooses a swarm. Returns the generation of the membership that will join it.
     pub fn move_to(&mut self, swarm: InfoHash) -> u64 {
         if std::mem::replace(&mut self.swarm, swarm) != swarm {

@@ -54,9 +54,6 @@ const HAND_OVER: Duration = Duration::from_secs(3);
 /// A member that becomes the host this soon after a frame is not cut off.
 const JUST_HEARD: Duration = Duration::from_millis(500);
 
-/// A member that has had a frame this recently has had one since the old host was reported as lost.
-const SINCE_REPORT: Duration = Duration::from_secs(4);
-
 /// From a sign of life until a host that was apart has what the others wrote. Messages from before may hold that up.
 const REUNION: Duration = Duration::from_secs(10);
 
@@ -186,13 +183,8 @@ impl Life {
     }
 
     /// This member becomes the host. The old host may still be running, or its last writes may not have arrived yet.
-    /// `stirred` is when it last got a write of that one or a new link, or now if it knew of no host.
-    pub(super) fn succeed(&mut self, now: Mono, heard: Option<Mono>, stirred: Mono) {
-        let has_heard = |within| heard.is_some_and(|it| now < it + within);
-        if now >= stirred + HAND_OVER && has_heard(SINCE_REPORT) {
-            return;
-        }
-        self.doubt = Some(match has_heard(JUST_HEARD) {
+    pub(super) fn succeed(&mut self, now: Mono, heard: Option<Mono>) {
+        self.doubt = Some(match heard.is_some_and(|it| now < it + JUST_HEARD) {
             true => Doubt::Until(now + HAND_OVER),
             false => Doubt::Since(now, HAND_OVER),
         });

@@ -13,7 +13,7 @@ use easypeers_proto::wire::frame::Roster;
 use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 
-use super::life::{Facts, Life, Need};
+use super::life::{Dating, Facts, Life, Need};
 use super::{Call, Count, Output, Peer, SharedDocuments, Surroundings};
 use crate::direct::Ticket;
 use crate::members::{Census, rank};
@@ -52,8 +52,8 @@ pub(super) struct Room {
     has_been_in: bool,
     exchange: Exchange,
     host: Option<PeerId>,
-    /// When a write of the host last arrived.
-    host_wrote: Mono,
+    /// The version of the states and the wall clock when this peer took over from a host that was lost.
+    takeover: Option<(u64, u64)>,
     /// The list for which the host was worked out, and whether this peer was in and could be the host.
     host_for: Option<(Roster, bool, bool)>,
     /// Direct messages of the exchange. `close` does not wait for them.
@@ -84,7 +84,7 @@ impl Room {
             has_been_in: false,
             exchange,
             host: None,
-            host_wrote: Mono::ZERO,
+            takeover: None,
             host_for: None,
             tickets: Vec::new(),
             broadcasts: 0,
@@ -301,6 +301,7 @@ impl Peer {
         if self.room.is_viewer {
             self.check_host();
         }
+        self.complete_takeover();
         self.advance_exchange();
         self.check_host();
         self.show_standing();
@@ -346,15 +347,34 @@ impl Peer {
         self.out.extend(has_changed.then_some(Output::Documents));
         let old = std::mem::replace(&mut self.room.host, host);
         if old != host {
+            self.room.takeover = None;
             if host == Some(self.me) && (old.is_some() || self.members.list().next().is_some()) {
-                let links = self.mesh.neighbors().map(|it| it.up_since);
-                let stirred = links.fold(
-                    old.map_or(self.now.mono, |_| self.room.host_wrote),
-                    Mono::max,
-                );
-                (self.room.life).succeed(self.now.mono, self.mesh.last_heard(), stirred);
+                self.succeed(old);
             }
             self.out.push_back(Output::Host);
+        }
+    }
+
+    fn succeed(&mut self, old: Option<PeerId>) {
+        let room = &mut self.room;
+        room.life.succeed(self.now.mono, self.mesh.last_heard());
+        if old.is_none_or(|it| self.members.is_lost(it)) {
+            let version = room.documents.lock().tables_of(room.generation).version();
+            room.takeover = Some((version, self.now.wall_ms));
+        }
+    }
+
+    /// A successor's first writes give way to those that others have of the old host. What is left of them then has to win over
+    /// those that the old host took with it.
+    fn complete_takeover(&mut self) {
+        let room = &mut self.room;
+        let is_sure = room.life.dating() == Dating::Clock;
+        if let Some((version, wall_ms)) = room.takeover.take_if(|_| is_sure) {
+            let mut documents = room.documents.lock();
+            if documents.is_for(room.generation) {
+                documents.redate(version, wall_ms);
+                self.out.push_back(Output::Documents);
+            }
         }
     }
 

@@ -68,6 +68,15 @@ impl Entry {
         (self.time, self.now.author, self.fingerprint)
     }
 
+    fn write(&self) -> Write<'_> {
+        Write {
+            key: &self.now.key,
+            time: self.time,
+            author: self.now.author,
+            value: self.now.value.as_deref().unwrap_or(""),
+        }
+    }
+
     /// Bytes of its key and value, unless it is deleted.
     fn size(&self) -> Option<usize> {
         let value = self.now.value.as_ref()?;
@@ -104,13 +113,7 @@ impl Table {
     fn encode(&self, wanted: &dyn Fn(&Entry) -> bool) -> Vec<u8> {
         let mut bytes = vec![FORMAT];
         for entry in self.entries.iter().filter(|it| it.time > 0 && wanted(it)) {
-            let write = Write {
-                key: &entry.now.key,
-                time: entry.time,
-                author: entry.now.author,
-                value: entry.now.value.as_deref().unwrap_or(""),
-            };
-            write.encode(&mut bytes);
+            entry.write().encode(&mut bytes);
         }
         bytes
     }
@@ -230,6 +233,26 @@ impl Tables {
             entry.carried = wall_ms;
         }
         Ok(())
+    }
+
+    /// Gives this time to the own writes after a version that still stand and are dated earlier. Returns the names of their states.
+    pub(crate) fn redate(&mut self, after: u64, time: u64) -> Vec<String> {
+        let (mut names, version) = (Vec::new(), self.version.saturating_add(1));
+        for table in &mut self.tables {
+            for entry in
+                (table.entries.iter_mut()).filter(|it| it.written > after && it.time < time)
+            {
+                self.digest ^= entry.fingerprint;
+                (entry.time, entry.written, entry.carried) = (time, version, 0);
+                entry.fingerprint = fingerprint(&table.name, entry.write());
+                self.digest ^= entry.fingerprint;
+                (table.written, self.written, self.version) = (version, version, version);
+            }
+            if table.written == version {
+                names.push(table.name.clone());
+            }
+        }
+        names
     }
 
     /// Takes writes of others. Returns how many were refused: bad ones, and those that do not fit.

@@ -153,9 +153,6 @@ impl Peer {
         if !is_valid {
             self.out.push_back(Output::Rejected);
         }
-        if tables.version() != version && room.host == Some(origin.from) {
-            room.host_wrote = self.now.mono;
-        }
         if tables.version() != version && documents.is_for(room.generation) {
             let kept = documents.keepers().find(|it| it.keeps_state(item.name));
             kept.into_iter().for_each(|it| it.noticed());

@@ -264,7 +264,8 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
 #[test]
 fn rare_seeds_with_a_change_of_host_pass() {
     for seed in [
-        1811, 4596, 5793, 10_047, 13_754, 16_558, 19_354, 22_991, 30_484,
+        1811, 4596, 5793, 7787, 9043, 10_047, 13_754, 16_558, 19_354, 22_991, 27_259, 30_484,
+        37_956,
     ] {
         live(seed);
     }

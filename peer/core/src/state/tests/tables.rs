@@ -134,3 +134,16 @@ fn of_two_hosts_that_count_on_from_the_same_value_the_one_that_has_counted_longe
         assert_eq!(new.get("s", "count").as_deref(), Some(&*most));
     }
 }
+
+#[test]
+fn a_redated_write_wins_over_an_earlier_one_and_is_no_change_for_its_author() {
+    let [mut old, mut new] = [tables(), tables()];
+    old.set("s", write("turn", 1_000, "1")).unwrap();
+    new.carry_on("s", write("turn", 9_000, "2")).unwrap();
+    let version = new.version();
+    assert_eq!(new.redate(0, 9_000), ["s"]);
+    assert_eq!(new.changes("s", version), []);
+    old.merge("s", &new.encode("s", version), 0).unwrap();
+    assert_eq!(old.get("s", "turn").as_deref(), Some("2"));
+    assert_eq!(old.digest(), new.digest());
+}
