@@ -49,7 +49,7 @@ async function measure (run, members, hertz) {
   await all(members, 'takeDelays')
   const [wire, counts] = [await all(members, 'wire'), await all(members, 'counts')]
   const [threadsBefore, before] = [await threads(run.lab), await cpu(run.lab)]
-  const took = await profiled(run, `room${members.length}`, members.slice(0, 1), () => talk(members, hertz, count))
+  const took = await profiled(run, `${run.latest ? 'latest' : 'room'}${members.length}`, members.slice(0, 1), () => talk(members, hertz, count))
   const [after, threadsAfter] = [await cpu(run.lab), await threads(run.lab)]
 
   const broadcasts = count * members.length
@@ -86,7 +86,7 @@ export const room = (size, rates, higher, { latest } = {}) => async run => {
   let [highest, hasKeptUp] = [0, true]
   for (const hertz of run.rates ?? [...rates, ...higher ?? []]) {
     if (!hasKeptUp && !(run.rates ?? rates).includes(hertz)) break
-    const { figures, keepsUp } = await measure(run, members, hertz)
+    const { figures, keepsUp } = await measure({ ...run, latest }, members, hertz)
     for (const [what, value] of Object.entries(figures)) results[rowOf(size, hertz, what)] = value
     console.error(`${run.column.name}, ${size} pages at ${hertz} a second:`, Object.values(figures).map(it => it.toPrecision(3)).join(' '))
     hasKeptUp = keepsUp

@@ -13,6 +13,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use rand::Rng;
+use tokio::sync::oneshot;
 
 #[cfg(target_family = "wasm")]
 pub(crate) use self::browser::{Boxed, Clock, MaybeSend, blocking, is_throttled, sleep, spawn};
@@ -31,6 +32,25 @@ pub(crate) async fn timeout<T>(time: Duration, future: impl Future<Output = T>) 
         result = future => Some(result),
         () = sleep(time) => None,
     }
+}
+
+/// Dropping it ends a task.
+#[must_use]
+pub(crate) struct TaskGuard {
+    _end: oneshot::Sender<()>,
+}
+
+/// Runs a future as a task until the guard is dropped. Unlike a branch of a `select!`, it is not polled whenever another one wakes.
+pub(crate) fn spawn_guarded(future: impl Future<Output = ()> + MaybeSend + 'static) -> TaskGuard {
+    let (end, ended) = oneshot::channel();
+    spawn(async move {
+        tokio::select! {
+            biased;
+            _ = ended => {}
+            () = future => {}
+        }
+    });
+    TaskGuard { _end: end }
 }
 
 /// Random bytes, from a generator that the operating system seeds.

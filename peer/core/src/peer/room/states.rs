@@ -44,19 +44,22 @@ impl Peer {
             has_listened: (documents.listened).is_none_or(|it| it >= documents.standing.serial),
         };
         let tables = documents.tables_of(room.generation);
-        let around = Around {
-            members: &self.members,
-            neighbors: &self.mesh.member_neighbors(),
-            allows: &|it| !self.hidden.contains(&it),
-        };
         room.exchange.hold(!room.life.is_serving(now));
         let mut digest = Vec::new();
-        if room.is_viewer {
-            (room.exchange).follow(now, tables, around, room.host, progress.is_reading);
-        } else {
-            room.exchange.advance(now, tables, around);
-            if !room.mark.is_empty() {
-                digest = room.exchange.serve(now, tables, around);
+        // Most rooms have no states, and this runs for each message.
+        if room.exchange.progress().is_some() || tables.version() > 0 {
+            let around = Around {
+                members: &self.members,
+                neighbors: &self.mesh.member_neighbors(),
+                allows: &|it| !self.hidden.contains(&it),
+            };
+            if room.is_viewer {
+                (room.exchange).follow(now, tables, around, room.host, progress.is_reading);
+            } else {
+                room.exchange.advance(now, tables, around);
+                if !room.mark.is_empty() {
+                    digest = room.exchange.serve(now, tables, around);
+                }
             }
         }
         progress.is_compared = room.exchange.progress();

@@ -5,7 +5,6 @@
 //! - One that is malformed, too large or too frequent is dropped and counted. The link stays.
 //! - The channel is made before the handshakes, so it is there when a neighbour that has learnt of the capability sends on it.
 
-use std::future::pending;
 use std::sync::Arc;
 
 use easypeers_core::latest::ACCEPTED;
@@ -42,12 +41,9 @@ impl DatagramQueue {
         (DatagramSender(sender), Self(queue))
     }
 
-    /// Moves datagrams both ways. It never ends: a link whose second channel fails goes on without it.
-    pub(in crate::link) async fn carry<T>(mut self, channel: Option<Datagrams>, ends: &Ends) -> T {
-        if let Some(channel) = channel {
-            tokio::join!(self.write(&channel, ends), read(&channel, ends));
-        }
-        pending().await
+    /// Moves datagrams both ways. A link whose second channel fails goes on without it.
+    pub(in crate::link) async fn carry(mut self, channel: Datagrams, ends: Ends) {
+        tokio::join!(self.write(&channel, &ends), read(&channel, &ends));
     }
 
     async fn write(&mut self, channel: &Datagrams, ends: &Ends) {

@@ -7,7 +7,6 @@ use std::time::Duration;
 use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::wire::description::PeerKind;
 use easypeers_proto::wire::frame::{Addition, Capabilities, Extra, Progress};
-use futures_util::FutureExt;
 use tokio::sync::{mpsc, watch};
 
 use super::ends::{Ends, FromLink};
@@ -15,7 +14,7 @@ use super::extra::{self, Extras};
 use super::side::Side;
 use crate::link::Link;
 use crate::model::Limits;
-use crate::rt::{self, MaybeSend};
+use crate::rt::{self, TaskGuard};
 
 /// Frames about extra connections that wait for their task. Beyond that the data channel is not read.
 const SIGNALS: usize = 32;
@@ -38,6 +37,7 @@ pub(super) struct SideChannel {
     /// `None` once the neighbour has named its capabilities.
     extras: Option<Arc<Extras>>,
     signals: Option<mpsc::Sender<Addition>>,
+    task: Option<TaskGuard>,
     #[cfg(quic)]
     quic: Option<Box<crate::link::native::quic::Quic>>,
     #[cfg(quic)]
@@ -62,6 +62,7 @@ impl SideChannel {
             has_page: is_page,
             extras: Some(Arc::clone(extras)),
             signals: None,
+            task: None,
             #[cfg(quic)]
             quic: link.quic.take().map(Box::new),
             #[cfg(quic)]
@@ -118,22 +119,18 @@ impl SideChannel {
         if self.has_page && theirs.contains(Capabilities::EXTRA) {
             let (sender, signals) = mpsc::channel(SIGNALS);
             self.signals = Some(sender);
-            return self.spawn(extra::run(side, extras, self.role, signals));
+            self.task = Some(rt::spawn_guarded(extra::run(
+                side, extras, self.role, signals,
+            )));
+            #[cfg(quic)]
+            return;
         }
         #[cfg(quic)]
         if let Some(quic) = (self.quic.take()).filter(|_| theirs.contains(Capabilities::QUIC)) {
-            self.spawn(super::quic::run(side, quic.listen(self.token)));
+            self.task = Some(rt::spawn_guarded(super::quic::run(
+                side,
+                quic.listen(self.token),
+            )));
         }
-    }
-
-    fn spawn(&self, task: impl Future<Output = ()> + MaybeSend + 'static) {
-        let mut arrived = self.arrived.subscribe();
-        rt::spawn(async move {
-            tokio::select! {
-                biased;
-                _ = arrived.wait_for(|_| false).map(drop) => {}
-                () = task => {}
-            }
-        });
     }
 }

@@ -64,7 +64,8 @@ enum Wrote {
 impl LinkTask {
     /// Runs until the link is closed by either side. [`FromLink::Closed`] is the last report.
     pub(crate) async fn run(self, link: Link, channel: Channel, datagrams: DatagramQueue) {
-        let datagrams = datagrams.carry(link.datagrams().await, &self.ends);
+        let datagrams = (link.datagrams().await)
+            .map(|it| rt::spawn_guarded(datagrams.carry(it, self.ends.clone())));
         #[cfg(quic)]
         let mut link = link;
         #[cfg(quic)]
@@ -82,9 +83,8 @@ impl LinkTask {
                 Wrote::Refused => rt::timeout(DRAIN_TIMEOUT, &mut read).await.flatten(),
             },
             () = overdue(&self.ends.outbox) => None,
-            never = datagrams => never,
         };
-        drop(read);
+        drop((read, datagrams));
         if closed.is_some() {
             // Frames that still wait, such as a goodbye, have a chance to arrive.
             self.ends.outbox.close(None);

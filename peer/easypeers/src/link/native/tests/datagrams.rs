@@ -44,6 +44,6 @@ async fn bad_datagrams_are_counted_and_the_link_goes_on() {
     };
     tokio::select! {
         () = talk => {}
-        () = queue.carry(carried, &ends) => unreachable!(),
+        () = queue.carry(carried.unwrap(), ends.clone()) => unreachable!(),
     }
 }
