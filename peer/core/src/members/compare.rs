@@ -1,0 +1,84 @@
+//! Neighbours compare the digests of their lists after a change. One that lacks records sends an index and gets the others.
+
+use std::time::Duration;
+
+use easypeers_proto::wire::frame::{self, Index};
+
+use super::link::send_members;
+use super::list::Status;
+use super::{Members, Output};
+use crate::mesh::LinkId;
+use crate::time::Mono;
+
+/// From a change of the list to its digest, and between two of our indexes.
+const COMPARE: Duration = Duration::from_secs(1);
+
+/// Bytes of records in the answer to one index. The neighbour asks again for the rest.
+const ANSWER_BYTES: usize = 768 << 10;
+
+/// Bytes of a record without name and profile, about.
+const RECORD_BYTES: usize = 140;
+
+impl Members {
+    /// Tells the neighbours of a new digest, and asks one that has more.
+    pub(super) fn compare(&mut self, now: Mono) {
+        let digest = self.digest();
+        if digest != self.digest.0 {
+            self.digest = (digest, now);
+            self.tell_at.get_or_insert(now + COMPARE);
+        }
+        if self.tell_at.take_if(|due| *due <= now).is_some() {
+            // A digest must not overtake the news in it.
+            self.flush();
+            let told = self.links.keys().map(|id| Output::Send(*id, digest.into()));
+            self.out.extend(told);
+        }
+        if let Some((_, id)) = self.next_to_ask().filter(|(due, _)| *due <= now) {
+            self.ask(now, id);
+        }
+    }
+
+    pub(super) fn ask(&mut self, now: Mono, id: LinkId) {
+        let mut index = Index::default();
+        let all = self.list().chain([&self.own]);
+        index.fingerprints = all.map(|it| it.fingerprint()).collect();
+        self.out.push_back(Output::Send(id, index.into()));
+        self.next_index = now + COMPARE;
+        if let Some(link) = self.links.get_mut(&id) {
+            (link.asked, link.is_awaited) = (Some(now), true);
+        }
+    }
+
+    pub(super) fn next_to_ask(&self) -> Option<(Mono, LinkId)> {
+        let (digest, changed) = self.digest;
+        let links = self.links.iter().filter(|_| !self.list.is_full());
+        let due =
+            links.filter_map(|(id, it)| Some((it.ask_at(digest, changed, self.list.shrunk)?, *id)));
+        due.min().map(|(due, id)| (due.max(self.next_index), id))
+    }
+
+    pub(super) fn on_index(&mut self, from: LinkId, mut theirs: Index) {
+        theirs.fingerprints.sort_unstable();
+        let alive = self.list.listed().filter(|it| it.status == Status::Alive);
+        let all = alive.map(|it| &it.record).chain([&self.own]);
+        let lacking = all.filter(|it| {
+            theirs
+                .fingerprints
+                .binary_search(&it.fingerprint())
+                .is_err()
+        });
+        let mut room = Some(ANSWER_BYTES);
+        let fitting = lacking.take_while(|it| {
+            let sizes = [RECORD_BYTES, it.name().len(), it.profile().len()];
+            room = room.and_then(|room| room.checked_sub(sizes.iter().sum()));
+            room.is_some()
+        });
+        let records: Vec<_> = fitting.cloned().collect();
+        send_members(from, false, &records, &[], &mut self.out);
+        // A frame that is not full ends the answer.
+        if records.len().is_multiple_of(frame::MAX_RECORDS) {
+            let end = frame::Members::default();
+            self.out.push_back(Output::Send(from, end.into()));
+        }
+    }
+}
