@@ -30,6 +30,9 @@ const OVERHEAD: usize = 48;
 /// The latest time of a write, to which the wall clock is added. The limit keeps moving, so a write at it can be replaced.
 const HORIZON: u64 = 1 << 62;
 
+/// A write that is dated again moves by a multiple of this many milliseconds. So a member that has had it knows it, and reports no change.
+const REDATE_STEP: u64 = 997;
+
 /// A write does not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Full(
@@ -66,6 +69,13 @@ struct Entry {
 impl Entry {
     fn order(&self) -> (u64, PeerId, u64) {
         (self.time, self.now.author, self.fingerprint)
+    }
+
+    /// Whether another write is this one with a later date.
+    fn is_redated_by(&self, write: Write<'_>) -> bool {
+        let own = self.write();
+        (own.author, own.value) == (write.author, write.value)
+            && write.time.abs_diff(own.time).is_multiple_of(REDATE_STEP)
     }
 
     fn write(&self) -> Write<'_> {
@@ -214,6 +224,8 @@ impl Tables {
         }
         let earliest = old.map_or(0, |it| it.time).saturating_add(1);
         write.time = write.time.min(HORIZON / 2).max(earliest);
+        let is_like_redated = old.is_some_and(|it| it.is_redated_by(write));
+        write.time = write.time.saturating_add(is_like_redated.into());
         self.put(name, write, true)
     }
 
@@ -235,7 +247,7 @@ impl Tables {
         Ok(())
     }
 
-    /// Gives this time to the own writes after a version that still stand and are dated earlier. Returns the names of their states.
+    /// Moves the own writes after a version that still stand up to this time. Returns the names of their states.
     pub(crate) fn redate(&mut self, after: u64, time: u64) -> Vec<String> {
         let (mut names, version) = (Vec::new(), self.version.saturating_add(1));
         for table in &mut self.tables {
@@ -243,7 +255,9 @@ impl Tables {
                 (table.entries.iter_mut()).filter(|it| it.written > after && it.time < time)
             {
                 self.digest ^= entry.fingerprint;
-                (entry.time, entry.written, entry.carried) = (time, version, 0);
+                let by = time.abs_diff(entry.time).next_multiple_of(REDATE_STEP);
+                (entry.time, entry.written, entry.carried) =
+                    (entry.time.saturating_add(by), version, 0);
                 entry.fingerprint = fingerprint(&table.name, entry.write());
                 self.digest ^= entry.fingerprint;
                 (table.written, self.written, self.version) = (version, version, version);
@@ -297,7 +311,8 @@ impl Tables {
         {
             return Err(Full("a topic has 256 states at most, with 7 MiB in all"));
         }
-        if entry.size().is_none() && old.and_then(Entry::size).is_none() {
+        let stays_deleted = entry.size().is_none() && old.and_then(Entry::size).is_none();
+        if stays_deleted || old.is_some_and(|it| it.is_redated_by(write)) {
             entry.changed = old.map_or(0, |old| old.changed);
         }
         let at = found.unwrap_or(self.tables.len());

@@ -136,14 +136,31 @@ fn of_two_hosts_that_count_on_from_the_same_value_the_one_that_has_counted_longe
 }
 
 #[test]
-fn a_redated_write_wins_over_an_earlier_one_and_is_no_change_for_its_author() {
+fn a_redated_write_wins_over_an_earlier_one_and_is_no_change() {
     let [mut old, mut new] = [tables(), tables()];
     old.set("s", write("turn", 1_000, "1")).unwrap();
     new.carry_on("s", write("turn", 9_000, "2")).unwrap();
+    let mut other = tables();
+    other.merge("s", &new.encode("s", 0), 0).unwrap();
     let version = new.version();
     assert_eq!(new.redate(0, 9_000), ["s"]);
     assert_eq!(new.changes("s", version), []);
     old.merge("s", &new.encode("s", version), 0).unwrap();
     assert_eq!(old.get("s", "turn").as_deref(), Some("2"));
-    assert_eq!(old.digest(), new.digest());
+    other.merge("s", &new.encode("s", version), 0).unwrap();
+    assert_eq!(other.changes("s", version), []);
+    assert_eq!([old.digest(), other.digest()], [new.digest(); 2]);
+}
+
+#[test]
+fn the_same_value_again_is_a_change_at_any_time() {
+    for time in 1_000..3_000 {
+        let [mut own, mut other] = [tables(), tables()];
+        for time in [1_000, time] {
+            let version = other.version();
+            own.set("s", write("bell", time, "true")).unwrap();
+            other.merge("s", &own.encode("s", 0), 0).unwrap();
+            assert_eq!(other.changes("s", version).len(), 1);
+        }
+    }
 }
