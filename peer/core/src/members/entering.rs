@@ -93,6 +93,7 @@ impl Members {
     /// Takes all members but the neighbours off the list.
     pub(crate) fn forget_others(&mut self, now: Mono) {
         let is_neighbor = |peer| self.links.values().any(|it| it.peer == peer);
+        self.has_forgotten |= self.list.digest.count > 0;
         (self.list).sweep(now, Some(Mono::MAX), is_neighbor, &mut self.out);
     }
 

@@ -85,6 +85,8 @@ pub struct Members {
     next_signature: Mono,
     list: List,
     is_partial: bool,
+    /// Members were taken off the list for lack of a link, and nobody was told.
+    has_forgotten: bool,
     links: Map<LinkId, Link>,
     next_batch: Mono,
     next_index: Mono,
@@ -119,6 +121,7 @@ impl Members {
             next_signature: Mono::ZERO,
             list: List::default(),
             is_partial: false,
+            has_forgotten: false,
             links: Map::default(),
             next_batch: Mono::ZERO,
             next_index: Mono::ZERO,
@@ -380,8 +383,8 @@ impl Members {
         if self.links.is_empty() {
             // It was we who were cut off.
             self.list.forget_lost();
-            // We may have missed the loss of a member, and would bring it back.
-            if self.list().any(|it| it.address() != neighbor.peer) {
+            // A neighbour may hand back those of them that have crashed.
+            if std::mem::take(&mut self.has_forgotten) {
                 self.roll_call.want();
             }
         }
