@@ -22,7 +22,7 @@ idle_steps=(clippy simulator)
 # The Rust tests for the step `rust-rest`. All others are in `rust`.
 slow_rust_tests='package(simulate) | (package(e2e) & test(/^(cluster|mesh::(bulk|heal|order|rogue))::/))'
 # The files of tests/browser for the step `browser`. All others are in `browser-rest`.
-main_browser_tests=(api bittorrent-tracker errors files node page room)
+main_browser_tests=(api errors files node page room)
 # These fill the machine with pages. Beside another file, the clients' own handshakes time out.
 crowded_browser_tests=(rooms trystero yjs)
 
