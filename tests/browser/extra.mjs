@@ -38,6 +38,7 @@ function watch () {
       return data.length > 4096 || line.length > 0 ? void line.push([this, data.slice()]) : send.call(this, data)
     }
     wires.onExtra += data.length
+    if (wires.fault === 'silent') return
     if (wires.onExtra > wires.cutAt) {
       wires.cutAt = Infinity
       // This stripe is lost with its connection.

@@ -1,5 +1,5 @@
 // Large data takes connections of its own, where a link has a page at one end.
-/* global wires */
+/* global bytes, easypeers, wires */
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 import { counts, cut, linked, sendFiles, warmUp } from './extra.mjs'
@@ -39,6 +39,18 @@ test('a file is whole when its extra connections never open', options, async () 
   })
   await sendFiles(page, other, MIB)
   assert.equal((await counts(page)).onExtra, 0)
+})
+
+test('a flush outlasts extra connections that stay open and carry nothing', options, async () => {
+  const [page, other] = await pair('browserPeer')
+  await warmUp(page, other)
+  const id = await page.page.evaluate(async () => {
+    wires.fault = 'silent'
+    const id = await easypeers.send(bytes(1, 200_000))
+    await easypeers.flush()
+    return id
+  })
+  await until('it has arrived', async () => (await other.log()).messages.some(it => it.id === id))
 })
 
 test('after 200 files in a row, a page has made fewer than 30 connections', options, async () => {

@@ -43,6 +43,7 @@ pub(super) async fn run(side: Side, mut listener: Listener) {
 impl Lanes for Streams<'_> {
     type Error = QuicError;
 
+    const STALL: Duration = crate::link::STALL;
     const STALLED: QuicError = QuicError::Stalled;
 
     /// Closing frees its memory, and another handshake costs little.

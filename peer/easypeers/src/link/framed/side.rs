@@ -19,7 +19,6 @@ use tokio::sync::watch;
 use super::ends::{Ends, FromLink};
 use super::outbox::{Outbox, Taken};
 use super::throttle::{SMALL, Throttle, weight};
-use crate::link::STALL;
 use crate::model::Limits;
 use crate::rt::{self, Clock};
 
@@ -48,7 +47,8 @@ pub(super) fn next_pause(pause: Duration, lasted: Duration) -> Duration {
 pub(super) trait Lanes {
     type Error;
 
-    /// The error for frames that are not confirmed in time.
+    /// Time without a confirmation after which the data channel takes over, and the error for that.
+    const STALL: Duration;
     const STALLED: Self::Error;
 
     /// It ends when it has carried nothing for this long.
@@ -219,7 +219,7 @@ impl Side {
                 () = &mut handing_over => lanes.confirm(),
                 () = &mut look => match sending.is_empty() {
                     true if clock.now() > moved.max(heard) + L::REST => return Ok(()),
-                    false if clock.now() > moved + STALL => return Err(L::STALLED),
+                    false if clock.now() > moved + L::STALL => return Err(L::STALLED),
                     true => look.set(rt::sleep(5 * PAUSE)),
                     false => look.set(rt::sleep(PAUSE)),
                 },
