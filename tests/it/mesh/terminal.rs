@@ -170,6 +170,9 @@ async fn a_prompt_survives_incoming_messages() {
     e2e::until("the whole line at the other end", whole).await;
     alice.keys("/peers\r");
     alice.shows("  up ").await;
+    // Between two lines the key is a signal, which this terminal sends to nobody.
+    let unedited = || std::future::ready(!alice.is_plain());
+    e2e::until("the editor has the terminal again", unedited).await;
     alice.keys("\u{3}");
     assert!(alice.ended().await.success());
     assert!(alice.is_plain(), "the terminal is as it was");
