@@ -15,7 +15,7 @@ use super::life::Dating;
 use crate::state::{Full, Tables};
 use crate::time::{Mono, Now};
 
-/// What the application sees of the [life](super::life) of the membership.
+/// What the application sees of the life of the membership.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Standing {
     /// Counts the times that the peer began to catch up.

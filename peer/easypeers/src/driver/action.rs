@@ -50,6 +50,10 @@ pub(super) enum Action {
         sdp: String,
     },
     /// Queue a frame, or a message of Easypeers 1, on these links.
+    #[cfg_attr(
+        not(feature = "compat"),
+        expect(dead_code, reason = "only a bridge does")
+    )]
     Send {
         links: Vec<LinkId>,
         frame: Arc<Vec<u8>>,
