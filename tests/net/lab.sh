@@ -82,6 +82,8 @@ cable() {
 
 plug() { # DEVICE NAMESPACE ADDRESS GATEWAY
   ip -n "$lab-wan" link set "$1" netns "$lab-$2"
+  # An IPv6 address would appear a second later, and Chromium then ends its requests with ERR_NETWORK_CHANGED.
+  ip -n "$lab-$2" link set "$1" addrgenmode none 2>/dev/null || true
   # A long queue in the device: only the cable's own queue may drop.
   ip -n "$lab-$2" link set "$1" mtu 1500 txqueuelen 20000 up
   ip -n "$lab-$2" addr add "$3/24" dev "$1"
