@@ -136,7 +136,8 @@ impl Pace {
                 // The path may have become longer.
                 self.shortest += Duration::from_millis(2);
             }
-        } else if !is_long && kept > self.window / 2 {
+        } else if queue <= QUEUE && kept >= self.window {
+            // No further than the path takes: Chromium's slow start would overrun a short queue, and then send almost nothing for seconds.
             self.window = (self.window / 4 * 5).min(WINDOW);
         }
     }
@@ -349,6 +350,21 @@ mod tests {
         let mut run = Run::new();
         run.pace.shortest = Duration::from_millis(5);
         assert_eq!(run.on(LOSSY, 30).last(), Some(&MOST));
+    }
+
+    #[test]
+    fn the_window_stops_growing_at_a_short_queue() {
+        assert_eq!(Run::new().round_trips(90, 20), FIRST_WINDOW);
+    }
+
+    #[test]
+    fn a_window_that_is_not_used_up_does_not_grow() {
+        let mut run = Run::new();
+        for _ in 0..20 {
+            run.now += TICK;
+            run.echo(50, FIRST_WINDOW - 1);
+        }
+        assert_eq!(run.pace.window(), FIRST_WINDOW);
     }
 
     #[test]
