@@ -78,6 +78,9 @@ pub(super) struct Pace {
     /// When the window was last judged, and whether the queue was long then.
     judged: Mono,
     was_long: bool,
+    /// A browser sends. Chromium's slow start would overrun a short queue, and then send almost nothing for seconds.
+    /// So its window goes no further than the path takes. The native stack needs the room to fill a line.
+    is_in_browser: bool,
 }
 
 impl Default for Pace {
@@ -94,6 +97,7 @@ impl Default for Pace {
             failed: 0.0,
             judged: Mono::ZERO,
             was_long: false,
+            is_in_browser: cfg!(target_family = "wasm"),
         }
     }
 }
@@ -130,14 +134,17 @@ impl Pace {
         }
         self.judged = now;
         let is_long = queue > LONG_QUEUE;
+        let may_grow = match self.is_in_browser {
+            true => queue <= QUEUE && kept >= self.window,
+            false => !is_long && kept > self.window / 2,
+        };
         if std::mem::replace(&mut self.was_long, is_long) && is_long {
             self.window = (self.window.min(kept) / 4 * 3).max(LEAST_WINDOW);
             if self.window == LEAST_WINDOW {
                 // The path may have become longer.
                 self.shortest += Duration::from_millis(2);
             }
-        } else if queue <= QUEUE && kept >= self.window {
-            // No further than the path takes: Chromium's slow start would overrun a short queue, and then send almost nothing for seconds.
+        } else if may_grow {
             self.window = (self.window / 4 * 5).min(WINDOW);
         }
     }
@@ -353,29 +360,39 @@ mod tests {
     }
 
     #[test]
-    fn the_window_stops_growing_at_a_short_queue() {
-        assert_eq!(Run::new().round_trips(90, 20), FIRST_WINDOW);
+    fn only_in_a_browser_the_window_stops_growing_at_a_short_queue() {
+        for (is_in_browser, window) in [(true, FIRST_WINDOW), (false, WINDOW)] {
+            let mut run = Run::new();
+            run.pace.is_in_browser = is_in_browser;
+            assert_eq!(run.round_trips(90, 20), window);
+        }
     }
 
     #[test]
     fn a_window_that_is_not_used_up_does_not_grow() {
-        let mut run = Run::new();
-        for _ in 0..20 {
-            run.now += TICK;
-            run.echo(50, FIRST_WINDOW - 1);
+        for (is_in_browser, kept) in [(true, FIRST_WINDOW - 1), (false, FIRST_WINDOW / 2)] {
+            let mut run = Run::new();
+            run.pace.is_in_browser = is_in_browser;
+            for _ in 0..20 {
+                run.now += TICK;
+                run.echo(50, kept);
+            }
+            assert_eq!(run.pace.window(), FIRST_WINDOW);
         }
-        assert_eq!(run.pace.window(), FIRST_WINDOW);
     }
 
     #[test]
     fn the_window_follows_a_queue_and_not_a_lost_packet() {
-        let mut run = Run::new();
-        assert_eq!(run.round_trips(50, 20), WINDOW);
-        run.now += Duration::from_millis(400);
-        for ms in [400, 350, 300, 250, 200] {
-            run.echo(ms, WINDOW);
+        for is_in_browser in [true, false] {
+            let mut run = Run::new();
+            run.pace.is_in_browser = is_in_browser;
+            assert_eq!(run.round_trips(50, 20), WINDOW);
+            run.now += Duration::from_millis(400);
+            for ms in [400, 350, 300, 250, 200] {
+                run.echo(ms, WINDOW);
+            }
+            assert_eq!(run.pace.window(), WINDOW);
+            assert_eq!(run.round_trips(400, 20), LEAST_WINDOW);
         }
-        assert_eq!(run.pace.window(), WINDOW);
-        assert_eq!(run.round_trips(400, 20), LEAST_WINDOW);
     }
 }
