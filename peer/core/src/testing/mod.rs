@@ -1,19 +1,21 @@
 //! What the tests and fuzzers of several states share: links that are up, messages, and inputs of any kind.
 
 pub mod chaos;
+#[cfg(test)]
+mod messages;
 pub mod states;
 
 use std::io::Write;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use easypeers_proto::PeerId;
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::wire::frame::{Capabilities, Neighbor};
-use easypeers_proto::{MessageId, PeerId};
 use rand::RngExt;
 
-use crate::message::{LinkId, Signed};
+#[cfg(test)]
+pub(crate) use self::messages::{message, signed};
+use crate::message::LinkId;
 use crate::neighbors::{self, Neighbors};
 use crate::random::Random;
 use crate::time::{Mono, Now, ms};
@@ -34,29 +36,6 @@ pub(crate) fn count_step() {
 pub(crate) fn clocks(mono: Mono) -> Now {
     let wall_ms = STARTED_MS + ms(mono);
     Now { mono, wall_ms }
-}
-
-/// A broadcast with this sequence, sent that many milliseconds after 1970.
-pub(crate) fn message(sequence: u64, length: usize) -> Arc<Signed> {
-    signed(sequence, &vec![7; length])
-}
-
-pub(crate) fn signed(sequence: u64, payload: &[u8]) -> Arc<Signed> {
-    let identity = Identity::from_seed(&[3; 32]);
-    let mut id = [0; 20];
-    id[..8].copy_from_slice(&sequence.to_be_bytes());
-    Arc::new(Signed {
-        id: MessageId::new(id),
-        origin: identity.address(),
-        keys: *identity.public(),
-        kind: Kind::Broadcast,
-        content: Content::Binary,
-        epoch: 1,
-        sequence,
-        time_ms: sequence,
-        bytes: payload.into(),
-        payload: 0..payload.len(),
-    })
 }
 
 /// No links yet.
