@@ -5,16 +5,17 @@ import { download } from './download.js'
 import { failure, notLoaded } from './errors.js'
 import { pagePeer } from './page-peer.js'
 
-const hasWebRtc = typeof RTCPeerConnection === 'function'
-const url = hasWebRtc && new URL('easypeers.wasm', import.meta.url)
+// A worker has XMLHttpRequest and no WebRTC. An edge server has neither, and a test that imitates a page runs in Node.
+const isBrowser = typeof RTCPeerConnection === 'function' || (typeof XMLHttpRequest === 'function' && !globalThis.process?.versions?.node)
+const url = isBrowser && new URL('easypeers.wasm', import.meta.url)
 let isLoaded = false
 
 // Before Safari 27, the second of two overlapping imports does not wait for the `await` below (WebKit bug 242740). So the class
 // exists before it, and a peer that is made too early loads the WebAssembly itself.
 function load () {
   if (isLoaded) return
-  if (!hasWebRtc) {
-    throw failure('unsupported', 'easypeers: there is no WebRTC here. Create peers in a browser that allows it, or in Node with the native peer.')
+  if (!isBrowser) {
+    throw failure('unsupported', 'easypeers: this file is for pages and web workers. In Node, import easypeers with the export condition "node".')
   }
   try {
     initSync({ module: download(url) })
@@ -65,4 +66,4 @@ const offerRetry = error => new Promise((resolve, reject) => {
   if (globalThis.dispatchEvent?.(event) !== false) reject(error)
 })
 
-while (hasWebRtc && !isLoaded) await fetchAndStart().catch(cause => offerRetry(notLoaded(url, cause)))
+while (isBrowser && !isLoaded) await fetchAndStart().catch(cause => offerRetry(notLoaded(url, cause)))

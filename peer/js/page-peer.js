@@ -13,7 +13,7 @@ export function pagePeer (Peer) {
      * @param {(address: string) => boolean} [allow]
      */
     constructor (topic, options, seed, listener, allow) {
-      super(topic, toJson(options), seed, (/** @type {string} */ heads, /** @type {Uint8Array[]} */ bodies) => {
+      super(topic, toJson(options), seed, (heads = '[]', /** @type {Uint8Array[]} */ bodies = []) => {
         for (const [name, value] of unpack(heads, bodies, utf8)) listener(name, value)
       }, allow)
     }

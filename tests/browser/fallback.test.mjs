@@ -80,3 +80,18 @@ test('transports that cannot work are refused with the cure', options, async () 
     assert.match(refusal.message, /"webrtc".*"websocket"/)
   }
 })
+
+test('a web worker has a peer, which links to a page through the tracker and cannot insist on WebRTC', options, async () => {
+  const topic = hex20()
+  lab.site.write('/worker.js', `import Easypeers from '${lab.tracker.http}easypeers.mjs'
+    let refusal
+    try { new Easypeers('${topic}', { transports: ['webrtc'] }) } catch ({ code, message }) { refusal = code + ': ' + message }
+    const peer = new Easypeers('${topic}')
+    peer.on('message', ({ from, message }) => peer.send(from, [message, refusal, peer.status().reason].join('|')))`)
+  const tab = await lab.browserPeer(topic)
+  await tab.page.evaluate(() => { globalThis.worker = new Worker('/worker.js', { type: 'module' }) })
+  await uses(tab, 'websocket')
+  await tab.send('hello')
+  const { text } = await until('the worker answers', async () => (await tab.log()).messages[0])
+  assert.match(text, /^hello\|unsupported: there is no WebRTC here; add "websocket".*\|.*links go through the tracker because there is no WebRTC here$/)
+})

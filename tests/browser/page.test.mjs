@@ -366,11 +366,13 @@ test('a page that nobody sees counts what is new in its title', { skip, timeout:
   assert.equal(await page.title(), title)
 })
 
-test('without WebRTC or JavaScript the page says so and explains the server', { skip }, async () => {
+test('without WebRTC the page links through the tracker, and without JavaScript it says so and explains the server', { skip }, async () => {
   const blocked = await lab.openUrl('about:blank')
   await blocked.page.addInitScript(() => { delete globalThis.RTCPeerConnection })
-  await blocked.page.goto(lab.tracker.http)
-  await until('it says what is missing', async () => /blocks WebRTC/.test(await text(blocked.page, 'notice')))
+  const topic = hex20()
+  await lab.browserPeer(topic)
+  await blocked.page.goto(`${lab.tracker.http}#${topic}`)
+  await until('it has a link', () => blocked.page.evaluate(() => globalThis.easypeers?.peers?.()[0]?.transport === 'websocket'))
   await shown(blocked.page)
   const { page } = await lab.openUrl(lab.tracker.http, { javaScriptEnabled: false })
   assert.match(await page.locator('noscript').first().textContent(), /needs JavaScript/)

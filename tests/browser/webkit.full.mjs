@@ -60,7 +60,7 @@ test('two parts of an application import the module at once, and each uses it at
 
 test("the tracker's page loads and draws", { timeout }, async () => {
   const { page } = await webkit.open(`${tracker.http}#${hex20()}`, () => document.getElementById('sentence') !== null)
-  const expected = hasWebRtc ? /^Connected to 12 demo peers, \d of them directly/ : /cannot be a peer.*blocks WebRTC/
+  const expected = /^Connected to 12 demo peers/
   await until(`it says ${expected}`, async () => expected.test(await page.evaluate(() => ['sentence', 'notice'].map(id => document.getElementById(id).textContent).join(' '))), 60_000)
   const { map, panel, overflow } = await page.evaluate(() => ({
     map: document.getElementById('map').getBoundingClientRect().toJSON(),

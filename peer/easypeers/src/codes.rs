@@ -23,7 +23,7 @@ impl SendError {
 
 impl JoinError {
     /// The kind of this error as a word that never changes: `invalid_argument`, `bad_key`, `foreign_address`, `too_long`,
-    /// `unsupported` for a browser without WebRTC, or `network` if this host has no address or port to use.
+    /// `unsupported` if WebRTC is required and missing, or `network` if this host has no address or port to use.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {

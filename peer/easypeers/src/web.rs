@@ -1,12 +1,12 @@
 //! The peer for a page: moves the calls and batches of [`binding`](crate::binding) across the border of WebAssembly.
 //! `peer/js` turns them into the API that a page sees.
 //!
-//! Runs in a page or a worker with `RTCPeerConnection`, on its event loop.
+//! Runs on the event loop of a page, of a worker, or of Node without the addon.
 
 use futures_util::FutureExt;
-use js_sys::{Array, Error, Function, Reflect, Uint8Array};
+use js_sys::{Array, Error, Function, Promise, Reflect, Uint8Array};
 use wasm_bindgen::prelude::*;
-use wasm_bindgen_futures::{future_to_promise, spawn_local};
+use wasm_bindgen_futures::{JsFuture, future_to_promise, spawn_local};
 
 use crate::binding::{self, Batch, Binding, Entries, Failure, Outcome};
 use crate::{Allow, Data, Easypeers};
@@ -19,7 +19,8 @@ pub struct Peer(Binding);
 #[wasm_bindgen]
 impl Peer {
     /// Joins the mesh of a topic. `options` is JSON, and `seed` is an identity's, 32 bytes. `listener` is called with
-    /// the two parts of each batch of events. `allow` takes an address.
+    /// the two parts of each batch of events, and without arguments when the peer has ended. If it returns a promise, the
+    /// next batch waits for that. `allow` takes an address.
     ///
     /// # Errors
     /// An `Error` for options that cannot work.
@@ -129,6 +130,11 @@ async fn forward(mut entries: Entries, listener: Function) {
             batch.push(0, entry);
         }
         // The wrapper's listener throws nothing: it reports what the page's listeners throw.
-        let _ = listener.apply(&JsValue::NULL, &parts(batch).await);
+        if let Ok(room) = listener.apply(&JsValue::NULL, &parts(batch).await)
+            && !room.is_undefined()
+        {
+            let _ = JsFuture::from(room.unchecked_into::<Promise>()).await;
+        }
     }
+    let _ = listener.call0(&JsValue::NULL);
 }

@@ -73,9 +73,7 @@ export function offerRetry (retry) {
 export function fail (reason) {
   show('bad', 'This page cannot be a peer.')
   byId('notice').hidden = false
-  byId('notice').textContent = /no WebRTC/.test(reason)
-    ? 'This browser blocks WebRTC, so no peer can be reached. In Firefox: about:config, media.peerconnection.enabled. An add-on may do it too.'
-    : /\bkey\b/.test(reason)
-      ? `The link does not work: ${reason}.`
-      : `The peer did not start: ${reason}. Reload the page. If that does not help, this browser may be too old.`
+  byId('notice').textContent = /\bkey\b/.test(reason)
+    ? `The link does not work: ${reason}.`
+    : `The peer did not start: ${reason}. Reload the page. If that does not help, this browser may be too old.`
 }

@@ -82,6 +82,12 @@ impl Easypeers {
         if options.transports.is_empty() {
             return Err(JoinError::NoTransport);
         }
+        if !crate::link::has_webrtc() {
+            (options.transports).retain(|it| *it != crate::Transport::WebRtc);
+            if options.transports.is_empty() {
+                return Err(crate::model::LinkError::NoWebRtc.into());
+            }
+        }
         #[cfg(not(target_family = "wasm"))]
         crate::text::warn_unless_composed(topic, &options);
         options.timeout = clamped(options.timeout);

@@ -44,7 +44,7 @@ impl Transfers {
             #[cfg(target_family = "wasm")]
             Some(_) => {
                 return Err(Failure::argument(
-                    "a page sends a File or a Blob, not a path",
+                    "only the native peer for Node can open a path. Pass a File or a Blob",
                 ));
             }
             #[cfg(not(target_family = "wasm"))]
@@ -85,7 +85,7 @@ impl Transfers {
             #[cfg(target_family = "wasm")]
             Some(_) => {
                 return Err(Failure::argument(
-                    "a page has no folders. Pass a WritableStream",
+                    "only the native peer for Node can write to a folder. Pass a WritableStream",
                 ));
             }
             #[cfg(not(target_family = "wasm"))]

@@ -35,8 +35,8 @@ const ICE_RETRY: Duration = Duration::from_secs(10);
 const ICE_UNANSWERED: Duration = Duration::from_secs(2);
 
 /// Why a peer without WebRTC cannot link.
-const NO_FALLBACK: &str = "WebRTC is switched off here, and no tracker offers the WebSocket fallback: \
-    add \"webrtc\" to the transports, or use an Easypeers tracker whose --fallback-budget is above 0";
+const NO_FALLBACK: &str = "this peer does not use WebRTC, and no tracker offers the WebSocket fallback: \
+    use an Easypeers tracker whose --fallback-budget is above 0, or add \"webrtc\" to the transports where there is WebRTC";
 
 /// How long the first descriptions wait for the servers that trackers name. Most trackers answer that request as
 /// fast as they accept a WebSocket. When one names servers later, the offers are made again.

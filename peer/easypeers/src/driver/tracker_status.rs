@@ -48,6 +48,8 @@ pub(super) struct TrackerStatus {
     obstacle: Option<String>,
     /// How many milliseconds the wall clock is ahead of other members', if that is too much.
     clock_ahead_ms: Option<i64>,
+    /// Asked once, because in a browser that is a call into JavaScript.
+    has_webrtc: bool,
 }
 
 impl TrackerStatus {
@@ -64,6 +66,7 @@ impl TrackerStatus {
             has_warned: false,
             obstacle: None,
             clock_ahead_ms: None,
+            has_webrtc: crate::link::has_webrtc(),
         }
     }
 
@@ -297,6 +300,9 @@ impl TrackerStatus {
                 .map(|ahead_ms| clock_in_words(ahead_ms, links)),
         );
         parts.extend(failures);
+        if connected && !self.has_webrtc && self.obstacle.is_none() {
+            parts.push("links go through the tracker because there is no WebRTC here".to_owned());
+        }
         Status {
             state,
             reason: parts.join(", "),

@@ -33,6 +33,8 @@ use easypeers_proto::tracker::fallback::Notice;
 
 #[cfg(target_family = "wasm")]
 use self::browser::Datagrams;
+#[cfg(target_family = "wasm")]
+pub(crate) use self::browser::has_webrtc;
 #[cfg(not(target_family = "wasm"))]
 use self::native::Datagrams;
 // Not part of the API: the benchmark `link_cost` measures these.
@@ -45,6 +47,12 @@ pub use self::native::{Link, LinkReceiver, LinkSender, PendingAnswer, PendingOff
 pub use crate::model::{IceServer, LinkError, SdpError};
 #[cfg(not(target_family = "wasm"))]
 pub use crate::model::{ParsePortsError, UdpPorts};
+
+/// Native peers bring their own WebRTC.
+#[cfg(not(target_family = "wasm"))]
+pub(crate) const fn has_webrtc() -> bool {
+    true
+}
 
 /// Longest message sent. Every implementation takes 16 KiB (RFC 8831, section 6.6).
 const MAX_PIECE: usize = 16 * 1024;

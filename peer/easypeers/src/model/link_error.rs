@@ -62,8 +62,8 @@ pub enum LinkError {
     /// The other side opened an unordered or unreliable channel, or a second one.
     #[error("other side opened a channel of the wrong kind")]
     Channel,
-    /// This browser has no WebRTC, or it is switched off.
-    #[error("this browser has no WebRTC, or it is switched off")]
+    /// Only WebRTC is allowed, and there is none, as in a worker.
+    #[error("there is no WebRTC here; add \"websocket\" to the transports")]
     NoWebRtc,
     /// The browser lets a page make only so many connections, 500 in Chromium.
     #[error("the browser allows this page no more WebRTC connections: reload it")]

@@ -117,6 +117,11 @@ impl Urls {
     }
 }
 
+/// Whether WebRTC exists here. Workers and Node have none, and a browser may have it switched off.
+pub(crate) fn has_webrtc() -> bool {
+    Reflect::get(&js_sys::global(), &"RTCPeerConnection".into()).is_ok_and(|it| it.is_function())
+}
+
 /// Makes links.
 #[derive(Debug)]
 pub struct Transport {
@@ -135,15 +140,10 @@ impl Transport {
     ///
     /// # Errors
     ///
-    /// [`LinkError::IceServer`] for a server that cannot be used, [`LinkError::NoWebRtc`] where
-    /// there is none.
+    /// [`LinkError::IceServer`] for a server that cannot be used.
     #[expect(clippy::unused_async, reason = "a native one needs a runtime")]
     pub async fn new(options: LinkOptions) -> Result<Self, LinkError> {
         options.ice_servers.iter().try_for_each(IceServer::check)?;
-        let global = js_sys::global();
-        if !Reflect::has(&global, &"RTCPeerConnection".into()).unwrap_or(false) {
-            return Err(LinkError::NoWebRtc);
-        }
         Ok(Self {
             relay_only: options.relay_only,
             loopback: options.loopback,
