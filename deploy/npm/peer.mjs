@@ -8,7 +8,13 @@ const root = path.resolve(import.meta.dirname, '../..')
  * The source of each file, by its name in the package.
  * @type {Record<string, string>}
  */
-export const files = { LICENSE: 'LICENSE', 'README.md': 'peer/js/README.md' }
+export const files = {
+  LICENSE: 'LICENSE',
+  'README.md': 'peer/js/README.md',
+  // node.cjs loads these where the native peer is missing.
+  'node-wasm.cjs': 'tracker/web/pkg/node-wasm.cjs',
+  'node-thread.cjs': 'tracker/web/pkg/node-thread.cjs'
+}
 
 export const manifest = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'), (key, value) => {
   if (['private', 'scripts', 'files'].includes(key)) return undefined

@@ -461,7 +461,7 @@ export type ErrorCode =
   | 'bad_key' | 'read_only'
   /** JSON cannot carry a value, or a value, name or profile is above its limit. */
   | 'bad_value' | 'too_long'
-  /** There is no WebRTC or native peer here, or no address or port to use. */
+  /** The peer cannot run here, as when `transports` allows only WebRTC and there is none. */
   | 'unsupported' | 'network'
   /** A message was not sent, or a flush failed. */
   | 'closed' | 'not_connected' | 'busy' | 'too_fast' | 'not_received' | 'aborted'

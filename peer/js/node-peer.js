@@ -1,5 +1,5 @@
-// The native peer as `api.js` uses it: its batches become events and promises, it keeps the process running, and it finishes
-// its messages when the process ends.
+// The addon's peer, or one with its interface, as `api.js` uses it: its batches become events and promises, it keeps the process
+// running, and it finishes its messages when the process ends.
 import { pack, toJson, unpack } from './batch.js'
 import { failure } from './errors.js'
 import { counted, warn } from './warnings.js'

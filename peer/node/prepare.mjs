@@ -1,4 +1,4 @@
-// npm runs this when the package is installed from git. It builds the native peer, which Node needs and pages do not.
+// npm runs this when the package is installed from git. If Rust is there, it builds the native peer, which gives Node WebRTC.
 import { spawnSync } from 'node:child_process'
 import { copyFileSync } from 'node:fs'
 
@@ -13,7 +13,7 @@ function build () {
   const cargo = spawnSync('cargo', args, { cwd: root, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'], maxBuffer: 2 ** 28 })
   if (cargo.error && 'code' in cargo.error && cargo.error.code === 'ENOENT') return undefined
   if (cargo.status !== 0) {
-    console.error('easypeers: cargo could not build the native peer for Node. If you only need it in pages, set EASYPEERS_NATIVE=0.')
+    console.error('easypeers: cargo could not build the native peer for Node. To install without it, set EASYPEERS_NATIVE=0.')
     process.exit(1)
   }
   /** @type {{ target?: { name: string }, filenames: string[] }[]} */
@@ -23,4 +23,4 @@ function build () {
 
 const addon = process.env.EASYPEERS_NATIVE === '0' ? undefined : build()
 if (addon) copyFileSync(addon, new URL('tracker/web/pkg/easypeers.node', root))
-else console.warn('easypeers: installed for pages only. For Node, install it again with Rust (cargo) on the PATH.')
+else console.warn('easypeers: installed without the native peer, so peers in Node link through the tracker. With Rust (cargo) on the PATH, they get WebRTC.')

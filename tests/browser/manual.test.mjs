@@ -175,7 +175,9 @@ async function replay (transcript, cwd) {
   }
 }
 
-const programsOf = page => blocks(page).filter(({ file, language }) => file && language !== 'rust')
+/** These need other tools. tests/packages/packages.test.mjs and tests/install/next.test.mjs run them. */
+const RUN_ELSEWHERE = ['Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js']
+const programsOf = page => blocks(page).filter(({ file, language }) => file && language !== 'rust' && !RUN_ELSEWHERE.includes(file))
 const transcriptsOf = page => blocks(page).filter(({ language, code }) => language === 'console' && code.startsWith('$ node ')).map(({ code }) => code)
 
 test('every program is run, and every scenario has its program', () => {

@@ -1,12 +1,14 @@
 // The npm package in Node: how programs load it, and what keeps them running or ends them. That it has the same API as in a
 // page is shown by mesh.test.mjs.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
+import { execFileSync, spawn } from 'node:child_process'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { build } from 'esbuild'
-import { Lab, hex20, standIn, startPeer, until } from './harness.mjs'
+import { Lab, hex20, standIn, startPeer, startTracker, until } from './harness.mjs'
+import { withoutAddon } from './project.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : false
 const lab = new Lab()
@@ -14,7 +16,10 @@ const programs = []
 if (skip) {
   console.log(`node.test.mjs skipped: ${skip}`)
 } else {
-  before(() => lab.start())
+  before(async () => {
+    await lab.start()
+    await withoutAddon(await lab.nodeFolder(), 'bare')
+  })
   afterEach(async () => {
     for (const { child, ended } of programs.splice(0)) if (!ended) child.kill('SIGKILL')
     await lab.clean()
@@ -42,6 +47,12 @@ async function run (name, source, ...args) {
     assert.deepEqual([program.ended, program.errors], [{ code, signal: null }, ''], program.output)
   }
   return program
+}
+
+/** Runs a test with the addon, and with the WebAssembly, which programs in the folder `bare` get. */
+function testBoth (title, options, body) {
+  test(title, options, () => body(run))
+  test(`without the addon, ${title}`, options, () => body((name, ...args) => run(`bare/${name}`, ...args)))
 }
 
 test("the original's example runs unchanged, with a page, a native peer and a second Node process", { skip, timeout: 120_000 }, async () => {
@@ -80,34 +91,73 @@ console.log(Easypeers.nicknameOf('0123456789abcdef0123456789abcdef01234567').nam
   assert.equal(program.output, '1 function\nBlue Macaw\n')
 })
 
-test('without an addon the package can be imported, and `new` says what to do', { skip, timeout: 30_000 }, async () => {
-  const folder = await lab.nodeFolder()
-  const bare = path.join(folder, 'bare/node_modules/easypeers')
-  await mkdir(bare, { recursive: true })
-  for (const file of ['package.json', 'node.cjs', 'node.mjs']) await cp(path.join(folder, 'node_modules/easypeers', file), path.join(bare, file))
-  const program = await run('bare/program.mjs', `import Easypeers from 'easypeers'
-try {
-  new Easypeers('topic')
-} catch (error) {
-  console.log(error.message)
-}
-`)
+test('without the addon, a program talks to a page through the tracker, and its status says so', { skip, timeout: 60_000 }, async () => {
+  const topic = hex20()
+  const tab = await lab.browserPeer(topic)
+  const program = await run('bare/echo.mjs', `import Easypeers from 'easypeers'
+const peer = new Easypeers(process.argv[2], { allow: () => peer.members().length < 9 && !peer.state('rules').get('closed') })
+peer.once('message', async ({ from, message }) => {
+  console.log(peer.peers()[0].transport, peer.status().reason)
+  await peer.send(from, message + ' to you too')
+  await peer.close()
+  console.log(peer.wireCount, await peer.send('late').catch(error => error.code))
+})
+`, topic)
+  await until('they are linked', async () => (await tab.log()).connected.length === 1)
+  await tab.send('hello')
+  await tab.hears('hello to you too')
   await program.ends()
-  assert.match(program.output, new RegExp(`^easypeers: no native peer for Node on ${process.platform}-${process.arch}: .*peer/node/build.sh`))
+  assert.match(program.output, /^websocket .*links go through the tracker because there is no WebRTC here\n0 closed\n$/)
 })
 
-test('a server that esbuild has bundled imports the package, and `new` says to mark it as external', { skip, timeout: 30_000 }, async () => {
-  const contents = "import Easypeers from 'easypeers'; try { new Easypeers('topic') } catch (error) { console.log(error.message) }"
+test('without the addon, what needs it is refused with the cure', { skip, timeout: 60_000 }, async t => {
+  const tracker = await startTracker({ args: ['--no-stun', '--fallback-budget', '0'] })
+  t.after(tracker.stop)
+  const program = await run('bare/refused.mjs', `import Easypeers from 'easypeers'
+const show = ({ code, message }) => console.log(code + ':', message)
+for (const transports of [['webrtc'], [], ['pigeon']]) {
+  try { new Easypeers('topic', { transports }) } catch (error) { show(error) }
+}
+const peer = new Easypeers('topic', { trackers: process.argv[2] })
+await peer.sendFile('ab'.repeat(20), 'refused.mjs').done.catch(show)
+await new Promise(resolve => peer.on('error', () => {}).on('state', ({ code, reason }) => code === 'no_network' && resolve(show({ code, message: reason }))))
+await peer.close()
+`, tracker.ws)
+  await program.ends()
+  const expected = [
+    /^unsupported: there is no WebRTC here; add "websocket" to the transports/,
+    /^invalid_argument: transports is empty.*"websocket"/,
+    /^invalid_argument: "pigeon" is not a transport.*"websocket"/,
+    /^invalid_argument: only the native peer.*Pass a File or a Blob/,
+    /^no_network: .*no tracker offers the WebSocket fallback.*--fallback-budget/
+  ]
+  for (const [at, pattern] of expected.entries()) assert.match(program.output.split('\n')[at], pattern)
+})
+
+test('an addon that cannot be loaded gives a warning and a peer', { skip, timeout: 30_000 }, async () => {
+  await writeFile(path.join(await withoutAddon(await lab.nodeFolder(), 'broken'), 'node_modules/easypeers/easypeers.node'), 'of another platform')
+  const program = await run('broken/program.cjs', "new (require('easypeers'))('topic').close().then(() => console.log('closed'))")
+  await until('it ends', () => program.ended)
+  assert.equal(program.output, 'closed\n')
+  assert.match(program.errors, /^easypeers: the native peer cannot be loaded, so links go through the tracker: .*Install easypeers again[^\n]*\n$/)
+})
+
+test('a server that esbuild has bundled finds the installed package, or says that it is missing', { skip, timeout: 60_000 }, async t => {
+  const contents = "import Easypeers from 'easypeers'; try { new Easypeers('topic').close().then(() => console.log('closed')) } catch (error) { console.log(error.message) }"
   const stdin = { contents, resolveDir: await lab.nodeFolder() }
+  const elsewhere = await mkdtemp(path.join(tmpdir(), 'easypeers-bundled-'))
+  t.after(() => rm(elsewhere, { recursive: true }))
   for (const [format, name] of [['cjs', 'bundled.cjs'], ['esm', 'bundled.mjs']]) {
     const { outputFiles: [{ text }] } = await build({ stdin, bundle: true, platform: 'node', format, write: false })
     const program = await run(name, text)
     await program.ends()
-    assert.match(program.output, /Mark it as external: "--external:easypeers"/)
+    assert.equal(program.output, 'closed\n')
+    await writeFile(path.join(elsewhere, name), text)
+    assert.match(execFileSync(process.execPath, [name], { cwd: elsewhere, encoding: 'utf8' }), /Deploy node_modules\/easypeers with the program/)
   }
 })
 
-test('a peer keeps the process running until it is closed, or does not if it is told so', { skip, timeout: 60_000 }, async () => {
+testBoth('a peer keeps the process running until it is closed, or does not if it is told so', { skip, timeout: 60_000 }, async run => {
   const topic = hex20()
   const idle = await run('idle.cjs', `const Easypeers = require('easypeers')
 const easypeers = new Easypeers(process.argv[2])
@@ -153,7 +203,7 @@ easypeers.on('message', () => {
   await until('all are gone', () => other.page.evaluate(() => easypeers.wireCount === 0))
 })
 
-test('peers in worker threads talk, and end with their thread', { skip, timeout: 60_000 }, async () => {
+testBoth('peers in worker threads talk, and end with their thread', { skip, timeout: 60_000 }, async run => {
   const program = await run('workers.cjs', `const { Worker, isMainThread, parentPort, workerData } = require('node:worker_threads')
 const Easypeers = require('easypeers')
 const easypeers = new Easypeers(isMainThread ? process.argv[2] : workerData)
@@ -180,7 +230,7 @@ if (isMainThread) {
   assert.equal(program.output, 'both\nterminated\n')
 })
 
-test('`once` and `on` of node:events work, and code that awaits one event hears the next', { skip, timeout: 60_000 }, async () => {
+testBoth('`once` and `on` of node:events work, and code that awaits one event hears the next', { skip, timeout: 60_000 }, async run => {
   const program = await run('events.mjs', `import { on, once } from 'node:events'
 import Easypeers from 'easypeers'
 const [one, two] = [1, 2].map(() => new Easypeers(process.argv[2]))
@@ -201,7 +251,7 @@ await Promise.all([two.close(), one.close()])
 })
 
 for (const end of ['easypeers.unref()', 'process.exit()']) {
-  test(`after \`${end}\` the messages that were accepted arrive`, { skip, timeout: 60_000 }, async () => {
+  testBoth(`after \`${end}\` the messages that were accepted arrive`, { skip, timeout: 60_000 }, async run => {
     const topic = hex20()
     const other = await lab.nodePeer(topic)
     // Without `exit` there is no time limit, so they may be larger.
@@ -220,7 +270,7 @@ easypeers.once('connect', address => {
   })
 }
 
-test('`process.exit` says what it could not finish, and waits for 30 peers as long as for one', { skip, timeout: 100_000 }, async () => {
+testBoth('`process.exit` says what it could not finish, and waits for 30 peers as long as for one', { skip, timeout: 100_000 }, async run => {
   // One after the other, they would take 150 s.
   const program = await run('alone.cjs', `const Easypeers = require('easypeers')
 for (let count = 0; count < 30; count++) {
@@ -235,7 +285,7 @@ process.exit(3)
   assert.equal(program.errors.match(/the process ends, and 2 messages may not have arrived/g).length, 30, program.errors)
 })
 
-test('a process that computes for a while gets every direct message that was acknowledged', { skip, timeout: 120_000 }, async () => {
+testBoth('a process that computes for a while gets every direct message that was acknowledged', { skip, timeout: 120_000 }, async run => {
   const topic = hex20()
   const other = await lab.nodePeer(topic)
   // More than the addon and the library hold together.

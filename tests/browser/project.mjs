@@ -1,5 +1,5 @@
 // The folder in which the lab has installed the npm package, made into a project that also has React, Yjs and the editor.
-import { mkdir, symlink } from 'node:fs/promises'
+import { cp, mkdir, symlink } from 'node:fs/promises'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -12,4 +12,11 @@ export async function project (lab) {
     await symlink(path.join(modules, name), path.join(folder, 'node_modules', name))
   }
   return folder
+}
+
+/** Makes a folder inside the lab's, in which the package is installed as on a machine without Rust. */
+export async function withoutAddon (folder, name) {
+  const filter = file => !file.endsWith('.node')
+  await cp(path.join(folder, 'node_modules/easypeers'), path.join(folder, name, 'node_modules/easypeers'), { recursive: true, filter })
+  return path.join(folder, name)
 }

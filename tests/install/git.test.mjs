@@ -64,10 +64,12 @@ after(async () => {
   await rm(scratch, { recursive: true, force: true })
 })
 
-test('npm install without the native peer gives a package for pages', async () => {
+test('npm install without the native peer gives a package for pages and for Node', async () => {
   const folder = await emptyFolder('page')
   await run(folder, command('npm install'), { EASYPEERS_NATIVE: '0', npm_config_cache: path.join(scratch, 'npm-for-pages') })
-  await assert.rejects(run(folder, ['node', '-e', "new (require('easypeers'))('topic')"]), /no native peer for Node/)
+  const room = hex20()
+  const program = `const peer = new (require('easypeers'))('${room}', { trackers: '${lab.ws}' }).on('connect', () => peer.send(peer.peers()[0].transport))`
+  await reachesPage(room, 'websocket', folder, 'node', '-e', program)
   const installed = path.join(folder, 'node_modules/easypeers')
   const { exports } = JSON.parse(await readFile(path.join(installed, 'package.json'), 'utf8'))
   for (const [file] of JSON.stringify(exports).matchAll(/(?<=:")\.\/[^"]+/g)) assert.ok(existsSync(path.join(installed, file)), file)

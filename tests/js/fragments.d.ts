@@ -15,6 +15,7 @@ declare const peer: import('easypeers').Easypeers
 declare const teacher: import('easypeers').Easypeers
 declare const provider: import('easypeers/yjs').EasypeersProvider
 declare const media: import('easypeers/media').Media
+declare const network: import('easypeers/testing').TestNetwork
 declare const doc: import('yjs').Doc
 declare const address: string
 declare const password: string

@@ -9,13 +9,28 @@ const [command, folder, form] = process.argv.slice(2)
 const root = path.resolve(import.meta.dirname, '../..')
 const minify = form === 'small'
 
+const forNode = { format: 'cjs', platform: 'node' }
+// Given its bytes, the WebAssembly needs no address of its own.
+const withBytes = { define: { 'import.meta.url': 'undefined' } }
+const wsLicense = readFileSync(path.join(import.meta.dirname, 'node_modules/ws/LICENSE'), 'utf8')
+
 // Those for Node and for bundlers are not minified, to keep stack traces readable.
 const bundles = {
   'easypeers.mjs': ['module.js', { format: 'esm', minify }],
-  // Given its bytes, it needs no address of its own.
-  'easypeers.js': ['script.js', { format: 'iife', minify, define: { 'import.meta.url': 'undefined' } }],
-  'node.cjs': ['node.cjs', { format: 'cjs', platform: 'node' }],
+  'easypeers.js': ['script.js', { format: 'iife', minify, ...withBytes }],
+  'node.cjs': ['node.cjs', forNode],
+  'node-wasm.cjs': ['node-wasm.js', { ...forNode, external: ['./node-thread.cjs'] }],
+  'node-thread.cjs': ['node-thread.js', {
+    ...forNode,
+    define: { ...withBytes.define, 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
+    nodePaths: [path.join(import.meta.dirname, 'node_modules')],
+    external: ['./easypeers.wasm'],
+    banner: { js: `/*! This file contains the package ws.\n\n${wsLicense}*/` }
+  }],
+  // The exports of testing-globals.js replace the globals of the same names, in this bundle only.
+  'testing.cjs': ['testing.js', { ...forNode, ...withBytes, external: ['./easypeers.wasm'], inject: ['peer/js/testing-globals.js'] }],
   'node.mjs': ['node.mjs', { format: 'esm', external: ['./node.cjs'] }],
+  'testing.mjs': ['testing.mjs', { format: 'esm', external: ['./testing.cjs'] }],
   'yjs.js': ['yjs.js', { format: 'esm', packages: 'external' }]
 }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { rename, writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { test } from 'node:test'
 import { createServer } from 'vite'
@@ -20,9 +20,8 @@ test('the first application of the manual works', { timeout: 180_000 }, async t 
   const root = await lab.nodeFolder()
   const files = { 'index.html': snippet('docs/first-app.md', '<!-- index.html', lab), 'referee.mjs': snippet('docs/first-app.md', '// referee.mjs', lab) }
   for (const name in files) await writeFile(path.join(root, name), files[name])
-  // Only the last step needs the native peer.
-  const addon = path.join(root, 'node_modules/easypeers/easypeers.node')
-  await rename(addon, `${addon}.later`)
+  // The tutorial installs the package without the native peer.
+  await rm(path.join(root, 'node_modules/easypeers/easypeers.node'))
   vite = await createServer({ root, logLevel: 'warn', server: { host: '127.0.0.1', port: 0, watch: null } })
   await vite.listen()
   const open = async () => {
@@ -39,7 +38,6 @@ test('the first application of the manual works', { timeout: 180_000 }, async t 
   await two.page.click('button')
   await one.shows(/^\w+ \w+: 3\n\w+ \w+: 1$/m)
 
-  await rename(`${addon}.later`, addon)
   referee = spawn(process.execPath, ['referee.mjs'], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] })
   for await (const text of referee.stdout.setEncoding('utf8').iterator({ destroyOnReturn: false })) if (text.includes('new record: 3')) break
   for (const { page } of [one, two]) await page.goto('about:blank')

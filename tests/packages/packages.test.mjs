@@ -2,7 +2,7 @@
 // which `bash tests/packages.sh` has put them.
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -12,6 +12,7 @@ import { build } from 'esbuild'
 import { runServer } from 'verdaccio'
 import webpack from 'webpack'
 import { Lab, hex20, until } from '../browser/harness.mjs'
+import { snippet } from '../browser/manual.mjs'
 
 const here = import.meta.dirname
 const packages = path.resolve(process.env.PACKAGES || path.join(here, '../../target/packages'))
@@ -157,7 +158,7 @@ easypeers.on('connect', () => easypeers.send(location.pathname))
   }
 })
 
-test('a server that renders pages can import the package everywhere, and `new` says what is missing', { timeout: 120_000 }, async () => {
+test('a server that renders pages can import the package everywhere, and gets a peer with or without the native one', { timeout: 120_000 }, async () => {
   const files = {
     'package.json': '{ "type": "module" }',
     'server.js': `import Easypeers from 'easypeers'
@@ -174,18 +175,17 @@ try {
   }
   const bare = await project(files, 'easypeers', '--omit=optional')
   assert.deepEqual(await readdir(path.join(bare, 'node_modules')), ['.package-lock.json', 'easypeers'])
-  const platform = `${process.platform}-${process.arch}`
-  const missing = new RegExp(`^<p>function</p>\neasypeers: no native peer for Node on ${platform}: @easypeers/${platform}\\S* is not installed`)
-  assert.match((await run(bare, 'node', 'server.js')).stdout, missing)
+  assert.equal((await run(bare, 'node', 'server.js')).stdout, '<p>function</p>\nclosed\n')
 
   const whole = await project(files, 'easypeers')
-  for (const folder of [bare, whole]) await run(folder, tool('vite'), 'build', '--ssr=server.js', '--logLevel=warn')
-  assert.match((await run(bare, 'node', 'dist/server.js')).stdout, missing)
-  assert.equal((await run(whole, 'node', 'dist/server.js')).stdout, '<p>function</p>\nclosed\n')
+  for (const folder of [bare, whole]) {
+    await run(folder, tool('vite'), 'build', '--ssr=server.js', '--logLevel=warn')
+    assert.equal((await run(folder, 'node', 'dist/server.js')).stdout, '<p>function</p>\nclosed\n')
+  }
 
   // Tools that take the browser's file in any case, as some test runners do.
   await writeFile(path.join(bare, 'server.js'), files['server.js'].replace("'easypeers'", "'./node_modules/easypeers/easypeers.mjs'"))
-  assert.match((await run(bare, 'node', 'server.js')).stdout, /^<p>function<\/p>\neasypeers: there is no WebRTC here/)
+  assert.match((await run(bare, 'node', 'server.js')).stdout, /^<p>function<\/p>\neasypeers: this file is for pages and web workers/)
 })
 
 test('in Jest with jsdom, `require` gives peers that talk', { timeout: 120_000 }, async () => {
@@ -204,6 +204,64 @@ test('two peers talk', async () => {
   }, 'easypeers')
   const { stderr } = await run(folder, tool('jest'), '--env', path.join(here, 'node_modules/jest-environment-jsdom'), '--cacheDirectory', folder)
   assert.match(stderr, /1 passed/)
+})
+
+/** A project without the native peer, which also has the tools that are installed here. */
+async function testedProject (files) {
+  const folder = await project(files, 'easypeers', '--omit=optional')
+  for (const name of ['react', 'react-dom', 'vitest', 'jest-environment-jsdom', '@testing-library']) {
+    await symlink(path.join(here, 'node_modules', name), path.join(folder, 'node_modules', name))
+  }
+  return folder
+}
+
+const fromManual = (page, start) => snippet(`docs/${page}.md`, start, lab)
+
+test('under Vitest with jsdom, the hooks of the manual meet another peer in a test network', { timeout: 120_000 }, async () => {
+  const folder = await testedProject({
+    'package.json': '{ "type": "module" }',
+    'Counter.jsx': fromManual('testing', '// Counter.jsx'),
+    'Counter.test.jsx': fromManual('testing', '// Counter.test.jsx')
+  })
+  const { stdout, stderr } = await run(folder, tool('vitest'), 'run', '--environment=jsdom', '--no-color')
+  assert.match(stdout, /Tests +1 passed/)
+  assert.equal(stderr, '')
+})
+
+test('under Jest with jsdom, a test network works with `require` and fake timers, and with modules and hooks', { timeout: 120_000 }, async () => {
+  const folder = await testedProject({
+    'package.json': '{}',
+    'required.test.js': `const Easypeers = require('easypeers')
+const { createTestNetwork } = require('easypeers/testing')
+test('two peers talk', async () => {
+  jest.useFakeTimers()
+  const network = createTestNetwork()
+  const options = { ...network.options, key: Easypeers.newKey() }
+  const [one, two] = [1, 2].map(() => new Easypeers('room', options))
+  one.once('join', ({ address }) => one.send(address, Uint8Array.of(104, 105)).catch(() => {}))
+  const { data } = await new Promise(resolve => two.once('message', resolve))
+  expect(data).toEqual(Uint8Array.of(104, 105))
+  await network.close()
+}, 60_000)
+`,
+    'hooks.test.mjs': `import { renderHook, waitFor } from '@testing-library/react'
+import Easypeers from 'easypeers'
+import { useMembers, usePeer } from 'easypeers/react'
+import { createTestNetwork } from 'easypeers/testing'
+test('a hook sees a member', async () => {
+  const network = createTestNetwork()
+  new Easypeers('room', { ...network.options, name: 'Anna' })
+  const { result, unmount } = renderHook(() => useMembers(usePeer('room', network.options)))
+  await waitFor(() => expect(result.current.map(({ name }) => name)).toEqual(['Anna']), { timeout: 30_000 })
+  unmount()
+  await network.close()
+}, 60_000)
+`
+  })
+  const jest = [tool('jest'), '--env=jsdom', '--cacheDirectory', folder]
+  assert.match((await run(folder, ...jest, 'required')).stderr, /1 passed/)
+  await writeFile(path.join(folder, 'jest.config.mjs'), fromManual('testing', '// jest.config.mjs'))
+  assert.match((await run(folder, 'node', '--experimental-vm-modules', ...jest, 'hooks')).stderr, /1 passed/)
 })
 
 test('TypeScript finds the types, however it looks for them', { timeout: 120_000 }, async () => {
@@ -231,7 +289,9 @@ test('publint and attw find nothing', { timeout: 120_000 }, async () => {
   }
   const attw = (...args) => run(packages, tool('attw'), files.find(name => /^easypeers-\d/.test(name)), ...args)
   // The other entries are a script for pages and the WebAssembly, which nobody imports.
-  await attw('--exclude-entrypoints', 'easypeers.js', 'easypeers.wasm', 'yjs', 'yjs/react', 'react', 'media')
+  await attw('--exclude-entrypoints', 'easypeers.js', 'easypeers.wasm', 'yjs', 'yjs/react', 'react', 'media', 'testing')
+  // TypeScript's oldest resolution knows no entries but the main one.
+  await attw('--entrypoints', 'testing', '--profile', 'node16')
   // Only a module: Yjs breaks in a program that loads it both ways.
   await attw('--entrypoints', 'yjs', 'yjs/react', 'react', 'media', '--profile', 'esm-only')
 })

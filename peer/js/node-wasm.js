@@ -1,0 +1,96 @@
+// The peer for Node where the addon is missing. It has the addon's interface, and passes each call on to the WebAssembly in
+// node-thread.js. With a thread of their own, peers stay linked while the program computes, and can finish their messages
+// during `process.exit()`, when the program's event loop no longer runs.
+import { MessageChannel, Worker, receiveMessageOnPort } from 'node:worker_threads'
+import { failure } from './errors.js'
+import { CELLS, HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-line.js'
+
+/** Seconds after which a thread that does not reply counts as dead. They are counted one by one, so a suspended laptop uses up only one. */
+const PATIENCE = 60
+
+/** @type {Map<number, import('./wasm-addon.js').BatchListener>} */
+const listeners = new Map()
+let lastId = 0
+
+const cells = new Int32Array(new SharedArrayBuffer(4 * CELLS))
+const [calls, events] = [new MessageChannel(), new MessageChannel()]
+
+new Worker(require.resolve('./node-thread.cjs'), {
+  workerData: { cells, calls: calls.port2, events: events.port2 },
+  transferList: [calls.port2, events.port2],
+  // The program's loaders and its `--eval` are not meant for this thread.
+  execArgv: []
+}).unref()
+events.port1.on('message', deliver).unref()
+
+/** @param {import('./node-line.js').Batch} batch */
+function deliver ([id, heads, bodies, isLast]) {
+  Atomics.sub(cells, UNREAD, costOf(heads, bodies))
+  Atomics.notify(cells, UNREAD)
+  const listener = listeners.get(id)
+  if (isLast) listeners.delete(id)
+  listener?.(heads, bodies.map(body => Buffer.from(body.buffer)))
+}
+
+/**
+ * Runs an operation of node-thread.js, and blocks until it has the result.
+ * @param {[name: string, ...args: unknown[]]} request
+ * @param {ArrayBuffer[]} [moved]
+ */
+function ask (request, moved) {
+  post(calls.port1, cells, REQUESTS, request, moved)
+  for (let waited = 0; waited < PATIENCE && !Atomics.load(cells, HAS_ENDED); waited++) {
+    const reply = receive(calls.port1, cells, REPLIES, 1000)
+    if (reply?.error) throw failure(reply.error.code ?? 'unsupported', reply.error.message)
+    if (reply) return reply.result
+  }
+  // A late reply must not be taken for that of the next request.
+  Atomics.store(cells, HAS_ENDED, 1)
+  throw failure('unsupported', 'easypeers: the thread that runs the peers has stopped. Restart the program.')
+}
+
+/** A closed peer still answers calls such as `status`, so the other thread keeps it until the program has dropped it. */
+const unused = new FinalizationRegistry(id => post(calls.port1, cells, REQUESTS, ['forget', id]))
+
+export class Peer {
+  #id = ++lastId
+
+  /**
+   * @param {string} topic
+   * @param {string} options
+   * @param {Uint8Array} seed
+   * @param {import('./wasm-addon.js').BatchListener} listener
+   * @param {boolean} hasGate
+   */
+  constructor (topic, options, seed, listener, hasGate) {
+    ask(['join', this.#id, topic, options, seed, hasGate])
+    listeners.set(this.#id, listener)
+    unused.register(this, this.#id)
+  }
+
+  /** @param {number} number @param {string} call @param {string | Uint8Array} [body] */
+  call (number, call, body) {
+    if (typeof body !== 'object') return ask(['call', this.#id, number, call, body])
+    // Posting a view would copy all of its buffer.
+    const copy = new Uint8Array(body)
+    return ask(['call', this.#id, number, call, copy], [copy.buffer])
+  }
+
+  /** @param {string} address @param {boolean} isAllowed */
+  allowed (address, isAllowed) { ask(['allowed', this.#id, address, isAllowed]) }
+
+  /** @param {string} address */
+  static nicknameOf (address) { return ask(['nicknameOf', address]) }
+
+  static newKey () { return ask(['newKey']) }
+
+  startExit () {
+    if (!Atomics.load(cells, HAS_ENDED)) ask(['startExit', this.#id])
+  }
+
+  finishExit () {
+    const isFlushed = !Atomics.load(cells, HAS_ENDED) && ask(['finishExit', this.#id])
+    for (let batch; (batch = receiveMessageOnPort(events.port1));) deliver(batch.message)
+    return { isFlushed, heads: '[]' }
+  }
+}

@@ -1,0 +1,71 @@
+// The tracker of a test network. It introduces the members of a swarm, joins their sockets into links, and tells them when a stored
+// document changes. Only our own peers reach it, so it checks nothing. docs/internals/protocol.md describes the messages.
+
+/** @typedef {{ deliver (data: string | Uint8Array): void, cut (): void }} Socket */
+/** @typedef {{ onMessage (data: string | Uint8Array): void, onClose (): void }} Session */
+/** @typedef {{ socket: Socket, swarm?: string, id?: string, follows?: boolean }} Client */
+
+/** The name by which two peers recognise that they share a tracker. */
+const NAME = '7e577e577e577e57'
+
+/** @param {Client | undefined} client @param {object} message */
+const send = (client, message) => client?.socket.deliver(JSON.stringify(message))
+
+export class Tracker {
+  /** @type {Set<Client>} */
+  #clients = new Set()
+  /** The sockets of each link, by its query. @type {Map<string, Socket[]>} */
+  #waiting = new Map()
+
+  /** @param {URL} url @param {Socket} socket @returns {Session} */
+  accept ({ pathname, searchParams }, socket) {
+    if (pathname === '/link') return this.#acceptLink(`${searchParams.get('info_hash')} ${searchParams.get('name')}`, socket)
+    const client = { socket }
+    this.#clients.add(client)
+    return { onMessage: text => this.#onMessage(client, JSON.parse(String(text))), onClose: () => this.#clients.delete(client) }
+  }
+
+  /** @param {string} name @param {Socket} socket @returns {Session} */
+  #acceptLink (name, socket) {
+    const ends = this.#waiting.get(name) ?? []
+    const other = 1 - ends.length
+    if (ends.push(socket) === 1) {
+      this.#waiting.set(name, ends)
+    } else {
+      this.#waiting.delete(name)
+      for (const end of ends) end.deliver('paired')
+    }
+    return { onMessage: record => ends[other]?.deliver(record), onClose: () => ends[other] ? ends[other].cut() : this.#waiting.delete(name) }
+  }
+
+  /** @param {string} swarm */
+  #members (swarm) { return [...this.#clients].filter(client => client.swarm === swarm) }
+
+  /** @param {Client} client @param {any} message */
+  #onMessage (client, message) {
+    // A peer scrapes only to learn that the tracker is alive.
+    if (message.action === 'scrape') return send(client, { action: 'scrape', files: {} })
+    const { action, info_hash: swarm, peer_id: id, offer_id, answer, offers = [] } = message
+    const from = { action, info_hash: swarm, peer_id: id }
+    const others = this.#members(swarm).filter(other => other !== client)
+    if (answer) return send(others.find(other => other.id === message.to_peer_id), { ...from, offer_id, answer })
+    const stays = message.event !== 'stopped'
+    if (stays && others.some(other => other.id === id)) {
+      return send(client, { action, info_hash: swarm, 'failure reason': 'peer_id is in use by another connection' })
+    }
+    Object.assign(client, { id, swarm: stays ? swarm : undefined })
+    send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: NAME })
+    if (message.follow && !client.follows) send(client, { action: 'changed', documents: '', info_hash: swarm })
+    client.follows ||= message.follow
+    for (const offer of offers) send(others.splice(Math.floor(Math.random() * others.length), 1)[0], { ...from, ...offer })
+  }
+
+  /**
+   * Tells the followers of a swarm that a document has changed.
+   * @param {string} swarm the infohash, one character for each byte
+   * @param {string} documents the first eight bytes of the document's name, in hex
+   */
+  hint (swarm, documents) {
+    for (const member of this.#members(swarm)) if (member.follows) send(member, { action: 'changed', documents, info_hash: swarm })
+  }
+}

@@ -1,0 +1,124 @@
+// `easypeers/testing`: real peers from the WebAssembly, whose sockets and requests go to a tracker and a store in memory. node.cjs
+// recognises such a peer by the URL of its tracker, so `network.options` are plain data that hooks and providers can pass on.
+import { readFileSync } from 'node:fs'
+import { initSync, Peer } from 'easypeers-wasm'
+import { failure, invalid } from './errors.js'
+import { nodePeer } from './node-peer.js'
+import { TextDecoder, routes, timers } from './testing-globals.js'
+import { Store } from './testing-store.js'
+import { Tracker } from './testing-tracker.js'
+import { wasmAddon } from './wasm-addon.js'
+
+/** @typedef {import('easypeers').Easypeers} Easypeers */
+/** @typedef {{ tracker: Tracker, store: Store, hosts: string[], peers: TestPeer[] }} Network */
+
+/** No name below `.invalid` ever resolves (RFC 6761). */
+const DOMAIN = '.easypeers.invalid'
+
+/** The open networks, by their URLs. @type {Map<string, Network>} */
+const networks = new Map()
+let lastHost = 0
+
+initSync({ module: readFileSync(require.resolve('./easypeers.wasm')) })
+
+/** Adds a host name that leads to this network. @param {Network} network */
+function addRoute (network) {
+  const host = `test-${++lastHost}${DOMAIN}`
+  /** @type {import('./testing-globals.js').Route} */
+  const route = { isOnline: true, sockets: new Set(), tracker: network.tracker, store: network.store }
+  routes.set(host, route)
+  network.hosts.push(host)
+  return { url: `ws://${host}`, route }
+}
+
+/** @param {string} url */
+const isOurs = url => url.endsWith(DOMAIN)
+
+/** These peers share the program's thread. So `allow` answers at once, and nothing can be finished when the process ends. */
+class Addon extends wasmAddon(Peer, () => {}) {
+  static newKey = Peer.newKey
+  static nicknameOf = Peer.nicknameOf
+  startExit () {}
+  finishExit () { return { isFlushed: true, heads: '[]' } }
+}
+
+class TestPeer extends nodePeer(Addon, timers, /** @type {any} */ ({ TextDecoder })) {
+  isOpen = true
+  /** Its network has been closed. */
+  isAbandoned = false
+  /** False between `pauseTrackers` and `resumeTrackers`. */
+  usesTrackers = true
+
+  /** @param {{ trackers: string[] }} options */
+  static takes ({ trackers }) { return trackers.some(isOurs) }
+
+  /**
+   * @param {string} topic
+   * @param {{ trackers: string[] }} options
+   * @param {[Uint8Array, import('./batch.js').Listener, ((address: string) => boolean) | undefined, () => number]} args
+   */
+  constructor (topic, options, ...args) {
+    const network = networks.get(options.trackers.find(isOurs) ?? '')
+    if (!network) throw failure('closed', 'this test network is closed. Create a new one for each test.')
+    const { url, route } = addRoute(network)
+    super(topic, { ...options, trackers: [url] }, ...args)
+    this.route = route
+    network.peers.push(this)
+  }
+
+  /** @type {import('./batch.js').Peer['call']} */
+  call (name, argument, body) {
+    if (name === 'useTrackers') this.usesTrackers = !!argument
+    if (name === 'leave') this.isOpen = false
+    // An application may close its peer after the network, and should get no warning for that.
+    if (name === 'flush' && this.isAbandoned) return Promise.resolve()
+    return super.call(name, argument, body)
+  }
+
+  async end () {
+    this.isAbandoned = true
+    if (this.isOpen) await this.call('leave')
+    await this.ended()
+  }
+}
+
+Object.assign(globalThis, { [Symbol.for('easypeers test peer')]: TestPeer })
+
+/** @param {Network} network @param {Easypeers} peer */
+function find ({ peers }, peer) {
+  const found = peers.find(one => one.isOpen && one.call('address') === peer?.address && one.call('identifier') === peer.identifier)
+  if (found) return found
+  throw invalid('this is not an open peer of this test network. Create the peer with network.options. For a provider, pass provider.peer.')
+}
+
+/** @returns {import('easypeers/testing').TestNetwork} */
+export function createTestNetwork () {
+  const tracker = new Tracker()
+  /** @type {Network} */
+  const network = { tracker, store: new Store((swarm, prefix) => tracker.hint(swarm, prefix)), hosts: [], peers: [] }
+  const { url } = addRoute(network)
+  networks.set(url, network)
+  return {
+    options: { trackers: url, transports: ['websocket'] },
+
+    disconnect (peer) {
+      const { route } = find(network, peer)
+      route.isOnline = false
+      for (const socket of route.sockets) socket.cut()
+    },
+
+    reconnect (peer) {
+      const found = find(network, peer)
+      found.route.isOnline = true
+      // api.js does the same when a browser is online again.
+      Reflect.get(peer, Symbol.for('easypeers documents'))().hurry(false)
+      if (found.usesTrackers) found.call('useTrackers', true).catch(() => {})
+    },
+
+    async close () {
+      networks.delete(url)
+      await Promise.all(network.peers.splice(0).map(peer => peer.end()))
+      for (const host of network.hosts.splice(0)) routes.delete(host)
+    }
+  }
+}

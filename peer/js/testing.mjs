@@ -1,0 +1,1 @@
+export { createTestNetwork } from './testing.cjs'

@@ -1,0 +1,104 @@
+// Gives the WebAssembly's peer the interface of the addon (peer/node/src/lib.rs), so that node-peer.js can drive either of them.
+// Results of calls arrive in batches, as events do, and the option `allow` becomes a question to the listener.
+import { failure } from './errors.js'
+
+/** @typedef {(heads: string, bodies: Uint8Array[]) => Promise<unknown> | void} BatchListener */
+
+/** The calls that send a message. A process that ends waits for them. */
+const SENDING = /^\{"(broadcast|direct|channelSend)"/
+
+/** For how many milliseconds an answer of `allow` is used, and how many answers are remembered. The addon has the same limits. */
+const FRESH = 1000
+const MAX_ANSWERS = 4096
+
+/** @param {string} name @param {unknown} value */
+const batchOf = (name, value) => JSON.stringify([[name, value, false, 0]])
+
+/**
+ * @param {any} Peer the class of the WebAssembly
+ * @param {(isAnswered: () => boolean) => void} waitUntil blocks until a question has its answer, or for as long as it may
+ */
+export function wasmAddon (Peer, waitUntil) {
+  return class WasmAddon {
+    #peer
+    #listener
+    /** @type {Map<string, { isAllowed: boolean, asked: number }>} */
+    #answers = new Map()
+    /** @type {Set<Promise<unknown>>} */
+    #sends = new Set()
+    #pending = 0
+    #hasEnded = false
+
+    /**
+     * @param {string} topic
+     * @param {string} options
+     * @param {Uint8Array} seed
+     * @param {BatchListener} listener if it returns a promise, further events wait for that
+     * @param {boolean} hasGate
+     */
+    constructor (topic, options, seed, listener, hasGate) {
+      this.#listener = listener
+      const onEvents = (/** @type {string | undefined} */ heads, /** @type {Uint8Array[]} */ bodies) => {
+        if (heads !== undefined) return listener(heads, bodies)
+        this.#hasEnded = true
+        listener(batchOf('end', null), [])
+      }
+      this.#peer = new Peer(topic, options, seed, onEvents, hasGate ? this.#allows : undefined)
+    }
+
+    /** Whether the listener will never be called again. */
+    get isOver () { return this.#hasEnded && this.#pending === 0 }
+
+    /**
+     * Returns the result as JSON. Or the result comes in a batch, under this number, and this returns whether the call sends a message.
+     * @param {number} number
+     * @param {string} call
+     * @param {string | Uint8Array} [body]
+     */
+    call (number, call, body) {
+      /** @type {string | Promise<[string, Uint8Array[]]>} */
+      const result = this.#peer.call(call, body)
+      if (typeof result === 'string') return result
+      if (this.isOver) {
+        result.catch(() => {})
+        throw failure('closed', 'the peer is closed')
+      }
+      this.#pending++
+      const settle = (/** @type {[string, Uint8Array[]]} */ [heads, bodies]) => {
+        this.#pending--
+        this.#sends.delete(told)
+        // The batch has one entry, whose last field is the number of its call.
+        this.#listener(`${heads.slice(0, -'0]]'.length)}${number}]]`, bodies)
+      }
+      const told = result.then(settle, ({ code, message }) => settle([batchOf('error', { code, message }), []]))
+      const isSending = SENDING.test(call)
+      if (isSending) this.#sends.add(told)
+      return isSending
+    }
+
+    /** Only an address that is not known to be allowed makes the peer wait. api.js asks again before it delivers a message. */
+    #allows = (/** @type {string} */ address) => {
+      const known = this.#answers.get(address)
+      if (known && performance.now() - known.asked < FRESH) return known.isAllowed
+      if (known?.isAllowed) known.asked = performance.now()
+      else this.#answers.delete(address)
+      this.#listener(batchOf('allow', address), [])
+      waitUntil(() => this.#answers.has(address))
+      return this.#answers.get(address)?.isAllowed ?? false
+    }
+
+    /** @param {string} address @param {boolean} isAllowed */
+    allowed (address, isAllowed) {
+      if (this.#answers.size >= MAX_ANSWERS) this.#answers.clear()
+      this.#answers.set(address, { isAllowed, asked: performance.now() })
+    }
+
+    /** Resolves to whether a neighbour has every broadcast, once all messages are finished. */
+    async finishSends () {
+      await Promise.all(this.#sends)
+      return this.#peer.call('"flush"').then(() => true, (/** @type {any} */ error) => error.code === 'closed')
+    }
+
+    async sayGoodbye () { await this.#peer.call('"leave"') }
+  }
+}
