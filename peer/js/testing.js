@@ -38,6 +38,8 @@ const isOurs = url => url.endsWith(DOMAIN)
 class Addon extends wasmAddon(Peer, () => {}) {
   static newKey = Peer.newKey
   static nicknameOf = Peer.nicknameOf
+  /** An application may close its documents after the network has ended its peer, so calls keep getting their results. */
+  get isOver () { return false }
   startExit () {}
   finishExit () { return { isFlushed: true, heads: '[]' } }
 }
