@@ -188,7 +188,7 @@ try {
   assert.match((await run(bare, 'node', 'server.js')).stdout, /^<p>function<\/p>\neasypeers: this file is for pages and web workers/)
 })
 
-test('in Jest with jsdom, `require` gives peers that talk', { timeout: 120_000 }, async () => {
+test('in Jest with jsdom, `require` gives peers that talk, with and without the native one', { timeout: 120_000 }, async () => {
   const folder = await project({
     'package.json': '{}',
     'talk.test.js': `const Easypeers = require('easypeers')
@@ -202,8 +202,10 @@ test('two peers talk', async () => {
 }, 60_000)
 `
   }, 'easypeers')
-  const { stderr } = await run(folder, tool('jest'), '--env', path.join(here, 'node_modules/jest-environment-jsdom'), '--cacheDirectory', folder)
-  assert.match(stderr, /1 passed/)
+  const jest = () => run(folder, tool('jest'), '--env', path.join(here, 'node_modules/jest-environment-jsdom'), '--cacheDirectory', folder)
+  assert.match((await jest()).stderr, /1 passed/)
+  await rm(path.join(folder, 'node_modules/@easypeers'), { recursive: true })
+  assert.match((await jest()).stderr, /1 passed/)
 })
 
 /** A project without the native peer, which also has the tools that are installed here. */
