@@ -67,7 +67,7 @@ declare -A about=(
   [fuzz]='every fuzz target for 15 s'
   [windows]='the programs compile for Windows'
   [readme-release]="the README's first commands as they stand"
-  [install]='npm install, cargo install and cargo add from git'
+  [install]='npm install, cargo install and cargo add from git, and an application in Next.js'
   [static]='static programs in an empty root, and the files of a release'
 )
 
@@ -412,7 +412,7 @@ step_install() {
   can_run all git npm "${browsers[0]}" || return 0
   node_modules tests/browser
   build --quiet
-  node --test --test-reporter=spec tests/install/git.test.mjs
+  node --test --test-concurrency=1 --test-reporter=spec tests/install/{git,next}.test.mjs
 }
 
 step_static() {
