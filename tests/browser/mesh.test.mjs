@@ -380,5 +380,5 @@ test('8 tabs and 3 native peers with 3 links each: everybody gets everything onc
   await round('fourth', members)
   // What Chromium says about the tracker that was away is no error of the page.
   // Nobody is there, it closes its port during the handshake, or it is draining and says so.
-  for (const page of lab.pages) page.errors = page.errors.filter(text => !/ERR_CONNECTION_(REFUSED|RESET)|Unexpected response code: 503|socket:/.test(text))
+  for (const page of lab.pages) page.errors = page.errors.filter(text => !/ERR_CONNECTION_(REFUSED|RESET)|Unexpected response code: 503|socket:|ice\.json/.test(text))
 })

@@ -211,6 +211,31 @@ async fn peers_meet_with_a_token_in_the_url_of_the_tracker() {
     assert!(!trackers.contains(&token), "{trackers}");
 }
 
+/// A browser's peer asks `/ice.json` for the reason, so that route refuses even if it names no servers.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_learns_why_its_token_is_refused() {
+    let files = TempDir::new();
+    let key = files.write("key", PRIVATE);
+    let server = TestServer::with(|settings| settings.token_key = Some(key.clone())).await;
+    let valid = format!("/ice.json?token={}", token(&key, &[]));
+    assert_eq!(server.get(&valid).await.status, 204);
+    let refusal = server.get(&format!("/ice.json?token={EXPIRED}")).await;
+    assert_eq!(refusal.status, 401);
+    assert_eq!(refusal.header("access-control-allow-origin"), "*");
+
+    let mut options = mesh::options(&server);
+    let url = format!("ws://{}/?token={EXPIRED}", server.address());
+    options.trackers = vec![url.parse().unwrap()];
+    let mut peer = mesh::Peer::join("members", options).await;
+    let refused = |event: &Event| match event {
+        Event::State(status) if status.code == "tracker_refused" => Some(status.reason.clone()),
+        _ => None,
+    };
+    let reason = peer.until(refused).await;
+    assert!(reason.contains("this access token has expired"), "{reason}");
+    assert!(!reason.contains(EXPIRED), "{reason}");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_program_prints_tokens_and_logs_none() {
     let files = TempDir::new();

@@ -117,7 +117,7 @@ async fn a_tracker_that_cannot_be_used_fails_with_its_reason() {
     let closed = Tracker::start(&["--token-key", key.to_str().unwrap()]);
     let with_token = format!("{}/?token=SECRET", url(closed.address()));
     let report = Report::of(command(&with_token, &[])).await;
-    report.assert(nothing_known, "wants a valid access token");
+    report.assert(nothing_known, "this access token is not valid here");
     assert!(!report.0.to_string().contains("SECRET"));
 
     let denied = format!("{} gone \x1b[31mfishing", InfoHash::of_topic("garden"));

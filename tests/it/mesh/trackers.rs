@@ -16,8 +16,9 @@ async fn a_dead_tracker_is_told_in_words() {
     server.stop();
     server.stopped().await;
     let peer = Process::start(&server, "dead tracker", &[]);
-    peer.note("* offline: no tracker reached: connection refused, retrying in ")
-        .await;
+    let url = format!("ws://{}", server.address());
+    let told = format!("* offline: no tracker reached: {url}: connection refused, retrying in ");
+    peer.note(&told).await;
 }
 
 /// Neither one that refuses nor one that says nothing holds the third up.

@@ -15,6 +15,9 @@ use crate::telemetry::metrics::IceAnswer;
 
 /// Any client that may open a WebSocket can fetch the list, and as often: the credentials are worth
 /// traffic.
+///
+/// A browser hides why a WebSocket was refused, so its peer asks this route for the reason. The origin and
+/// the token are therefore checked even if there are no servers to name.
 pub(super) async fn ice_json(
     State(state): State<Arc<TrackerState>>,
     Extension(Peer(peer)): Extension<Peer>,
@@ -23,11 +26,7 @@ pub(super) async fn ice_json(
 ) -> Response {
     let pool = state.ice();
     let relay = state.relay.get();
-    if pool.is_silent() && relay.is_none() {
-        // Clients use their own defaults then. A 404 would show as an error in their consoles.
-        let anybody = [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")];
-        return (StatusCode::NO_CONTENT, anybody).into_response();
-    }
+    let is_silent = pool.is_silent() && relay.is_none();
     let refuse = |status: StatusCode, text: &str| {
         state.metrics.ice_requests.inc(IceAnswer::Refused);
         let mut response = (status, format!("{text}\n")).into_response();
@@ -46,7 +45,7 @@ pub(super) async fn ice_json(
         return refuse(StatusCode::FORBIDDEN, text);
     }
     let client = client_address(&state.addresses, peer, &headers);
-    if !state.addresses.may_upgrade(client, state.clock.now_ms()) {
+    if !is_silent && !state.addresses.may_upgrade(client, state.clock.now_ms()) {
         let text = "too many requests from your address; slow down";
         return refuse(StatusCode::TOO_MANY_REQUESTS, text);
     }
@@ -54,6 +53,11 @@ pub(super) async fn ice_json(
         Ok(grant) => grant,
         Err(text) => return refuse(StatusCode::UNAUTHORIZED, text),
     };
+    if is_silent {
+        // Clients use their own defaults then. A 404 would show as an error in their consoles.
+        let anybody = [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")];
+        return (StatusCode::NO_CONTENT, anybody).into_response();
+    }
     state.metrics.ice_requests.inc(IceAnswer::Served);
     let now_s = unix_s();
     let mut servers = pool.servers(now_s);

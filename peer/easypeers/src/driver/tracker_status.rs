@@ -6,6 +6,7 @@ use easypeers_core::peer::Count;
 use easypeers_proto::tracker::server::PEER_ID_IN_USE;
 
 use crate::model::{State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
+use crate::socket::ACCESS_REFUSED;
 use crate::tracker::{TrackerEvent, TrackerId};
 
 /// Announces in a row that a tracker refuses because it has this peer already, before it counts as
@@ -227,11 +228,14 @@ impl TrackerStatus {
         let failure = connected
             .filter_map(|known| known.failure.as_deref())
             .next();
-        let lacks_token =
-            |it: &Known| (it.lost.as_ref()).is_some_and(|it| it.0.starts_with(TOKEN_FAILED));
+        let is_cut_off_by = |cause: &str| {
+            let mut lost = self.all.iter().filter_map(|known| known.lost.as_ref());
+            !self.any_connected() && lost.any(|(reason, _)| reason.starts_with(cause))
+        };
         match (state, self.others()) {
             (State::Joined, _) => "connected",
-            _ if !self.any_connected() && self.all.iter().any(lacks_token) => "token_failed",
+            _ if is_cut_off_by(TOKEN_FAILED) => "token_failed",
+            _ if is_cut_off_by(ACCESS_REFUSED) => "tracker_refused",
             (State::Offline, _) => "no_tracker",
             _ if self.clock_ahead_ms.is_some() => "wrong_clock",
             _ if links > 0 && !self.any_connected() => "no_tracker",
@@ -323,7 +327,6 @@ impl TrackerStatus {
                 let urls: Vec<&str> = self.all.iter().map(|known| known.url.as_str()).collect();
                 format!("trying {}", urls.join(", "))
             }
-            [(_, why)] if self.all.len() == 1 => format!("no tracker reached: {}", in_words(why)),
             several => {
                 let each = several
                     .iter()
@@ -417,7 +420,8 @@ mod tests {
         assert_eq!(state, State::Connecting);
         assert_eq!(reason, "trying ws://localhost:3000");
         trackers.note(&lost(0, 8));
-        let expected = "no tracker reached: connection refused, retrying in 8 s";
+        let expected =
+            "no tracker reached: ws://localhost:3000: connection refused, retrying in 8 s";
         assert_eq!(
             said(&mut trackers, 0),
             (State::Offline, expected.to_owned())
@@ -429,7 +433,7 @@ mod tests {
             error: "switched off here".to_owned(),
             retry_in: None,
         });
-        let expected = "no tracker reached: switched off here".to_owned();
+        let expected = "no tracker reached: ws://localhost:3000: switched off here".to_owned();
         assert_eq!(said(&mut trackers, 0), (State::Offline, expected));
         trackers.note(&TrackerEvent::Connected(TrackerId::new(0)));
         assert_eq!(
@@ -488,9 +492,16 @@ mod tests {
             tracker,
             reason: reason.to_owned(),
         };
+        let no_access = || TrackerEvent::Lost {
+            tracker,
+            error: format!("{ACCESS_REFUSED}this access token has expired"),
+            retry_in: Some(Duration::from_secs(1)),
+        };
         assert_eq!(trackers.status(0, 6).code, "connecting");
         for (event, links, code) in [
             (lost(0, 1), 0, "no_tracker"),
+            (no_access(), 0, "tracker_refused"),
+            (no_access(), 4, "tracker_refused"),
             (lost(0, 1), 4, "no_tracker"),
             (TrackerEvent::Connected(tracker), 0, "connecting"),
             (refusal("ask the owner"), 0, "tracker_refused"),

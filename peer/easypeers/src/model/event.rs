@@ -140,7 +140,7 @@ impl fmt::Display for State {
 pub struct Status {
     /// The state.
     pub state: State,
-    /// Why, in words: `2 of 6 links, no tracker reached: connection refused, retrying in 8 s`.
+    /// Why, in words: `2 of 6 links, no tracker reached: ws://localhost:3000: connection refused, retrying in 8 s`.
     pub reason: String,
     /// The gist of `reason` as a word that never changes. Later versions may add words.
     ///

@@ -18,7 +18,10 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{BinaryType, CloseEvent, MessageEvent, Response, WebSocket};
 
-use super::{Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, closed_by_tracker, no_answer};
+use super::{
+    Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, access_refused, closed_by_tracker,
+    no_answer,
+};
 use crate::model::TrackerUrl;
 use crate::rt;
 
@@ -33,6 +36,12 @@ const UNSENT: u32 = 1 << 20;
 
 /// Requests that outlive their page may have so many bytes together. A browser fails the one that goes beyond 64 KiB.
 const KEEP_ALIVE: usize = 60 << 10;
+
+/// All that a page learns about a WebSocket that closes before it has opened.
+const UNREACHED: &str = "it cannot be reached";
+
+/// How long the next attempt waits for the tracker to say why it has refused the last one.
+const EXPLAIN: Duration = Duration::from_secs(3);
 
 thread_local! {
     /// Bytes of such requests that are under way.
@@ -67,6 +76,19 @@ impl Connector {
             Some(Err(error)) => Err((error + permission(url)).into()),
             None => Err((no_answer(patience) + permission(url)).into()),
         }
+    }
+
+    /// Finds out why a WebSocket did not open. Our tracker refuses `ice.json` for the same tokens and
+    /// origins, and a page may read that answer.
+    pub(crate) async fn explain(&self, url: &TrackerUrl, ended: Ended) -> Ended {
+        if ended.is_offline || !ended.reason.starts_with(UNREACHED) {
+            return ended;
+        }
+        let (path, unused) = (url.path_of("ice.json"), AtomicBool::new(false));
+        let options = JsValue::UNDEFINED;
+        let answer = rt::timeout(EXPLAIN, request(url, &path, &options, MAX_ANSWER, &unused)).await;
+        let refusal = (answer.flatten()).and_then(|(status, body)| access_refused(status, &body));
+        refusal.map_or(ended, Ended::from)
     }
 
     /// A resource of the tracker's host. `None` without an answer in time, `Some(None)` if there is no such resource, a large
@@ -242,7 +264,7 @@ impl Socket {
                 inbox.closed.get_or_insert_with(|| match said {
                     Some(reason) => reason,
                     // A page is not told more.
-                    None if !inbox.opened => "it cannot be reached".to_owned(),
+                    None if !inbox.opened => UNREACHED.to_owned(),
                     None if event.code() == 1006 => "connection lost".to_owned(),
                     None => String::new(),
                 });

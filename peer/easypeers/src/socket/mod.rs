@@ -33,6 +33,9 @@ const MAX_LOG: usize = 1 << 30;
 /// Time for a GET. With DNS and TLS it takes four round trips, and a round trip can take 3 s.
 const GET: Duration = Duration::from_secs(15);
 
+/// The start of the reason if a tracker refuses this peer's access token or origin.
+pub(crate) const ACCESS_REFUSED: &str = "access refused: ";
+
 /// Why there is no connection to a tracker, or none any more.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Ended {
@@ -81,6 +84,21 @@ pub(crate) enum Received {
 fn closed_by_tracker(reason: Option<String>) -> Received {
     let reason = reason.filter(|reason| !reason.is_empty());
     Received::Closed(reason.unwrap_or_else(|| "closed by the tracker".to_owned()))
+}
+
+/// The reason for an HTTP answer that refuses access, or `None` for any other answer. Our tracker explains
+/// itself in one line of text. The HTML or JSON of other servers is left out.
+fn access_refused(status: u16, body: &[u8]) -> Option<String> {
+    let usual = match status {
+        401 => "it wants a valid access token, as in wss://HOST/?token=TOKEN",
+        403 => "HTTP status 403",
+        _ => return None,
+    };
+    let line = body.strip_suffix(b"\n").filter(|line| {
+        line.first().is_some_and(u8::is_ascii_alphabetic) && !line.iter().any(u8::is_ascii_control)
+    });
+    let said = line.and_then(|line| str::from_utf8(line).ok());
+    Some([ACCESS_REFUSED, said.unwrap_or(usual)].concat())
 }
 
 fn no_answer(patience: Duration) -> String {

@@ -35,7 +35,8 @@ use url::Url;
 use self::proxy::Proxy;
 use self::words::{io_words, websocket_words};
 use super::{
-    CONNECT, Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, closed_by_tracker, no_answer,
+    CONNECT, Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, access_refused,
+    closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
 use crate::rt;
@@ -317,16 +318,15 @@ fn received(next: Option<tungstenite::Result<Message>>) -> Received {
 fn refused(url: &TrackerUrl, response: &Response) -> Ended {
     let header = |name: HeaderName| response.headers().get(name)?.to_str().ok();
     let status = response.status();
+    let body = response.body().as_deref().unwrap_or_default();
     let moved = header(LOCATION).filter(|_| status.is_redirection());
     // Trackers send seconds. A date would need two clocks that agree.
     let seconds = header(RETRY_AFTER).and_then(|seconds| seconds.parse().ok());
     Ended {
         reason: match moved {
             Some(location) => format!("it has moved: use {}", websocket_url(url, location)),
-            None if status == StatusCode::UNAUTHORIZED => {
-                "it wants a valid access token, as in wss://HOST/?token=TOKEN".to_owned()
-            }
-            None => format!("HTTP error: {status}"),
+            None => access_refused(status.as_u16(), body)
+                .unwrap_or_else(|| format!("HTTP error: {status}")),
         },
         retry_after: Duration::from_secs(seconds.unwrap_or_default()),
         is_offline: false,

@@ -233,6 +233,10 @@ impl Task {
             let connected = self.connector.connect(&url, self.patience).await;
             self.connect_time = clock.now();
             self.patience = (2 * self.connect_time).clamp(CONNECT, LONGEST_CONNECT);
+            #[cfg(target_family = "wasm")]
+            if let Err(ended) = connected {
+                return Err(self.connector.explain(&url, ended).await);
+            }
             connected
         };
         let connected = tokio::select! {

@@ -289,6 +289,12 @@ async fn redirects_and_retry_after_are_understood() {
             limited,
             100..=125,
         ),
+        (
+            "401 Unauthorized",
+            "access refused: it wants a valid access token, as in wss://HOST/?token=TOKEN",
+            0..=1,
+        ),
+        ("403 Forbidden", "access refused: HTTP status 403", 0..=1),
         ("503 Service Unavailable\r\nRetry-After: 0", full, 0..=1),
         (
             "503 Service Unavailable\r\nRetry-After: 99999999",
