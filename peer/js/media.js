@@ -419,9 +419,10 @@ export class Media {
     peer.members().forEach(this.#onJoin)
     peer.on('join', this.#onJoin).on('leave', this.#onLeave)
     channel.on('message', this.#onSignal)
-    // Vue and others put objects behind a Proxy, which has no private fields. They leave frozen ones alone.
-    if (new.target === Media) Object.freeze(this)
   }
+
+  // Vue puts objects of the type `Object` behind a Proxy, which would hide the private fields.
+  get [Symbol.toStringTag] () { return 'Media' }
 
   #onJoin = (/** @type {{ address: string }} */ { address }) => {
     if (!this.#pairs.has(address)) this.#pairs.set(address, new Pair(this.#owner, address))

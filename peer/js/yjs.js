@@ -134,6 +134,9 @@ export class EasypeersProvider {
     }
   }
 
+  // Vue puts objects of the type `Object` behind a Proxy. That would hide the private fields, and wrap the document too, which breaks Yjs.
+  get [Symbol.toStringTag] () { return 'EasypeersProvider' }
+
   get connected () { return this.#session !== null }
 
   get current () { return this.#session?.isCurrent ?? false }

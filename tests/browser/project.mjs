@@ -1,4 +1,4 @@
-// The folder in which the lab has installed the npm package, made into a project that also has React, Yjs and the editor.
+// The folder in which the lab has installed the npm package, made into a project that also has React, Vue, Yjs and the editor.
 import { cp, mkdir, symlink } from 'node:fs/promises'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,7 +8,7 @@ const modules = fileURLToPath(new URL('node_modules', import.meta.url))
 export async function project (lab) {
   const folder = await lab.nodeFolder()
   await mkdir(path.join(folder, 'node_modules/.bin'))
-  for (const name of ['yjs', 'y-protocols', 'y-indexeddb', 'y-codemirror.next', '@codemirror', 'react', 'react-dom', '.bin/esbuild']) {
+  for (const name of ['yjs', 'y-protocols', 'y-indexeddb', 'y-codemirror.next', '@codemirror', 'react', 'react-dom', 'vue', '.bin/esbuild']) {
     await symlink(path.join(modules, name), path.join(folder, 'node_modules', name))
   }
   return folder
