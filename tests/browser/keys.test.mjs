@@ -7,6 +7,7 @@ import { createServer } from 'node:http'
 import path from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { after, afterEach, before, test } from 'node:test'
+import jsQR from 'jsqr'
 import * as Y from 'yjs'
 import { Lab, hex20, running, standIn, startPeer, until } from './harness.mjs'
 import { snippet } from './manual.mjs'
@@ -227,6 +228,19 @@ test("the tracker's page makes a copy of its Notes with a link to view", { skip,
   const [editLink, viewLink] = [editor.url(), await editor.evaluate(() => navigator.clipboard.readText())]
   assert.match(viewLink, /#notes-\w+&key=view1-\w+$/)
 
+  const copied = async () => {
+    await editor.locator('#share').click()
+    return editor.evaluate(() => navigator.clipboard.readText())
+  }
+  await until('the link to edit is copied', async () => await copied() === editLink)
+  assert.ok(await editor.getByText('Anyone with this link can edit').isVisible())
+  await editor.getByLabel('What the link allows').selectOption('view')
+  assert.ok(await editor.getByText('can read the notes, but not edit').isVisible())
+  const { pixels, width } = await editor.locator('#qr').evaluate(canvas =>
+    ({ width: canvas.width, pixels: [...canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.width).data] }))
+  assert.equal(jsQR(Uint8ClampedArray.from(pixels), width, width).data, viewLink)
+  await until('the link to view is copied', async () => await copied() === viewLink)
+
   const visit = link => lab.openUrl(link, {}, 'own page')
   const { page: viewer } = await visit(viewLink)
   await has(viewer, 'Agenda')
@@ -242,4 +256,20 @@ test("the tracker's page makes a copy of its Notes with a link to view", { skip,
   await has(await notes(await lab.ownPage(topic)), 'Agenda')
   const { page } = await visit(viewLink.slice(0, -9))
   await until('it names the fault', async () => /cut short/.test(await page.locator('#notice').innerText()))
+})
+
+test("the tracker's page opens a link that a messenger has escaped, and refuses one that ends before its key", { skip, timeout }, async () => {
+  const { page } = await lab.ownPage(hex20())
+  const joined = () => page.evaluate(() => globalThis.easypeers?.status().trackers === 1 && [document.getElementById('topic').value, globalThis.easypeers.viewKey].join())
+  const key = await until('a key', () => page.evaluate(() => globalThis.easypeers?.constructor.newKey()), LONG)
+  for (const escaped of ['%26key%3D', '&amp;key=', '%2526amp%253bkey%253d']) {
+    const topic = hex20()
+    await until('it has joined', joined, LONG)
+    await page.goto(`${lab.tracker.http}#${topic}${escaped}${key}`)
+    await until(`it has the key after ${escaped}`, async () => String(await joined()).startsWith(`${topic},view1-`), LONG)
+  }
+  for (const rest of ['vi', '']) {
+    const { page } = await lab.ownPage(`${hex20()}&key=${rest}`)
+    await until('it names the fault', async () => /^The link does not work/.test(await page.locator('#notice').innerText()), LONG)
+  }
 })

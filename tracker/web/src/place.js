@@ -13,12 +13,17 @@ export const tracker = location.origin.replace(/^http/, 'ws') + (folder === '/' 
 /** The code in a link of `peer send`, if this is one. In the link of a topic, `=` is escaped. */
 export const codeOf = () => /^#receive=(.*)/.exec(location.hash)?.[1]
 
-const KEY = /&key=((?:edit|view).*)$/
-export const keyOf = () => KEY.exec(location.hash)?.[1]
+// The second form is a link that was cut short in the first letters of its key. The peer refuses such a key, and the page says so.
+const KEY = /&key=((?:edit|view).*|e|ed|edi|v|vi|vie|)$/
+/** Messengers escape `&key=` for URLs or for HTML, and some do it twice. */
+const ESCAPED = /(?:&|%(?:25)*26)(?:amp(?:;|%(?:25)*3B))*key(?:=|%(?:25)*3D)(?=(?:edit|view)\d+-)/i
+
+const fragment = () => location.hash.slice(1).replace(ESCAPED, '&key=')
+export const keyOf = () => KEY.exec(fragment())?.[1]
 
 export function topicOf () {
   try {
-    return decodeURIComponent(location.hash.slice(1).replace(KEY, '')) || 'demo'
+    return decodeURIComponent(fragment().replace(KEY, '')) || 'demo'
   } catch {
     return 'demo'
   }

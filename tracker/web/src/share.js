@@ -1,7 +1,9 @@
-// The link to this topic, to copy and as a QR code.
+// The link to this topic, to copy and as a QR code, and what it allows.
 import { encode } from 'uqr'
 import { byId, copies } from './dom.js'
+import { key as joinedKey, me, onJoin } from './mesh.js'
 import { keyOf, linkOf, topicOf } from './place.js'
+import { tab } from './storage.js'
 
 /** Pixels for each module of the code. */
 const MODULE = 6
@@ -22,14 +24,38 @@ function drawCode (text) {
   }))
 }
 
+const RIGHTS = {
+  open: 'Anyone who joins with this link can chat and edit the notes.',
+  edit: 'Anyone with this link can edit and erase the notes. You cannot take that right back.',
+  view: 'Anyone with this link can read the notes, but not edit them.'
+}
+
 export function startShare () {
-  const link = () => linkOf(topicOf(), keyOf())
+  const choice = /** @type {HTMLSelectElement} */ (byId('link-kind'))
+  const card = /** @type {HTMLDetailsElement} */ (byId('code'))
+  /** The view key that belongs to the edit key in the page's address, once the peer has joined with it. @type {string | null} */
+  let viewKey = null
+  const key = () => viewKey && choice.value === 'view' ? viewKey : keyOf()
+  const link = () => linkOf(topicOf(), key())
+  const rights = () => key() ? key()?.startsWith('edit') ? 'edit' : 'view' : 'open'
   const show = () => {
+    choice.hidden = !viewKey
+    byId('link-rights').textContent = RIGHTS[rights()]
     byId('link').textContent = link()
     drawCode(link())
   }
   copies(byId('share'), link)
+  // An edit key cannot be revoked, so the card opens with its warning and offers the link to view.
+  byId('share').addEventListener('click', () => { card.open ||= rights() === 'edit' })
   byId('here').hidden = !/^(localhost|127\.|\[::1\])/.test(location.hostname)
-  addEventListener('hashchange', show)
+  choice.addEventListener('change', show)
+  addEventListener('hashchange', () => {
+    if (topicOf() !== tab.topic || keyOf() !== joinedKey) viewKey = null
+    show()
+  })
+  onJoin(() => {
+    viewKey = me.canWrite ? me.viewKey : null
+    show()
+  })
   show()
 }
