@@ -37,6 +37,10 @@ test('the first application of the manual works', { timeout: 180_000 }, async t 
   await two.shows(/^\w+ \w+: 3$/m)
   await two.page.click('button')
   await one.shows(/^\w+ \w+: 3\n\w+ \w+: 1$/m)
+  await two.page.reload()
+  await two.page.waitForFunction(() => document.querySelector('button').onclick)
+  await two.page.click('button')
+  await one.shows(/^\w+ \w+: 3\n\w+ \w+: 2$/m)
 
   referee = spawn(process.execPath, ['referee.mjs'], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] })
   for await (const text of referee.stdout.setEncoding('utf8').iterator({ destroyOnReturn: false })) if (text.includes('new record: 3')) break
