@@ -6,6 +6,7 @@ import { openChannel } from './channel.js'
 import { bytesOf, callable, hex, kindOf, object, shown, text, warnOfUnknown, whole } from './checks.js'
 import { DOCUMENTS, Documents } from './documents.js'
 import { invalid } from './errors.js'
+import { Failures, isNodeHelper } from './failures.js'
 import { Files } from './files.js'
 import { Heard } from './heard.js'
 import { Listeners, report } from './listeners.js'
@@ -45,7 +46,7 @@ function listen () {
 
 const OPTIONS = ['trackers', 'tracker', 'maxPeers', 'timeout', 'history', 'rate', 'identifier', 'identity', 'address', 'password', 'key',
   'transports', 'iceServers', 'relayOnly', 'quic', 'acceptBridged', 'compat', 'name', 'profile', 'allow', 'token']
-const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', 'update', 'leave', 'file', 'host', 'saved']
+const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', 'update', 'leave', 'file', 'host', 'saved', 'error']
 
 /** Senders that are remembered, to notice an address where a text should be. */
 const SEEN = 1024
@@ -195,7 +196,10 @@ export function define (Peer, defaultTracker) {
     /** Resolves when the peer has left the swarm that `identifier` took it from. */
     #moved = Promise.resolve()
     #paused = false
-    #hasWarnedOfOthers = false
+    #failures = new Failures(error => {
+      if (!this.#left && !this.#listeners.emit(this, 'error', error)) warn(`${error.code}: ${error.message}`)
+    })
+
     #left = false
     #life = {
       leave: () => {
@@ -269,22 +273,9 @@ export function define (Peer, defaultTracker) {
       }
     }
 
-    /**
-     * A peer that cannot link to the other members ends up as the host of a room that looks empty, so it says why.
-     * @param {{ code: string, reason: string }} status
-     */
-    #warnOfOthers ({ code, reason }) {
-      if (this.#hasWarnedOfOthers || !['password_mismatch', 'link_failed', 'no_network'].includes(code)) return
-      this.#hasWarnedOfOthers = true
-      const advice = code === 'password_mismatch' ? ' Check that all members use the same password or key.' : ''
-      warn(`this peer has no link to the other members of its room (${code}): ${reason}.${advice}`)
-    }
-
     #emit (name, value) {
       if (name === 'states') return this.#look()
       if (name === 'token') return this.#fetchToken(value)
-      if (name === 'state' && value.code === 'password_mismatch') this.#warnOfOthers(value)
-      if (name === 'host' && value === this.address) this.#warnOfOthers(this.status())
       // In Node, the mesh may have used an answer that is a moment old.
       const isAllowed = !value.from || (!this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true))
       if (name === 'keep') return this.#documents.take(value)
@@ -301,6 +292,8 @@ export function define (Peer, defaultTracker) {
       if (name === 'message') return this.#backlog.take(value)
       this.#listeners.emit(this, name, value)
       if (name === 'connect') leaveLast()
+      if (name === 'state') this.#failures.note(this.#paused && value.code === 'no_tracker' ? undefined : value)
+      if (name === 'host' && value === this.address) this.#failures.onHost()
     }
 
     /** Hands a plain message or the value of a channel to its listeners. Its sender may have been blocked while it waited. */
@@ -318,12 +311,12 @@ export function define (Peer, defaultTracker) {
     }
 
     on (name, callback) {
-      this.#listeners.add(name, callback, false)
+      if (!isNodeHelper(name, callback)) this.#listeners.add(name, callback, false)
       return this
     }
 
     once (name, callback) {
-      this.#listeners.add(name, callback, true)
+      if (!isNodeHelper(name, callback)) this.#listeners.add(name, callback, true)
       return this
     }
 

@@ -463,6 +463,8 @@ export type ErrorCode =
   | 'bad_value' | 'too_long'
   /** The peer cannot run here, as when `transports` allows only WebRTC and there is none. */
   | 'unsupported' | 'network'
+  /** The peer cannot reach its room, as its event `error` reports. It may also be `token_failed`. */
+  | 'password_mismatch' | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'link_failed' | 'no_network' | 'wrong_clock'
   /** A message was not sent, or a flush failed. */
   | 'closed' | 'not_connected' | 'busy' | 'too_fast' | 'not_received' | 'aborted'
   /** A request failed. After `timeout`, `left` and `aborted`, its handler may have run. */
@@ -575,6 +577,12 @@ export interface Events {
   file: FileOffer
   /** The connection status has changed. */
   state: Status
+  /**
+   * The peer cannot reach its room, for example because of a wrong password, a refused token or a tracker that is down. The error's
+   * `code` is that of the status, and its message names the cure. The peer keeps trying, and reports each code once until it has
+   * recovered. Without a listener, the error is a console warning and is never thrown.
+   */
+  error: EasypeersError
   /** This many messages or events were lost, because the application or a neighbour was too slow. */
   lagged: number
 }

@@ -1,4 +1,4 @@
-import type { Channel, ChannelContext, Easypeers, Member, Options } from 'easypeers'
+import type { Channel, ChannelContext, Easypeers, Member, Options, Status } from 'easypeers'
 
 /**
  * Joins a room for as long as the component is mounted. It returns `null` while the library loads, during server rendering, and
@@ -6,7 +6,8 @@ import type { Channel, ChannelContext, Easypeers, Member, Options } from 'easype
  * @param topic The name of the room. Another topic makes a new peer.
  * @param options The options of a peer. A new `name`, `profile`, `allow` or `token` applies to the same peer, and any other change
  * makes a new one.
- * @throws A failed download reaches the nearest error boundary, and is tried again when the component mounts again.
+ * @throws A failed download reaches the nearest error boundary, and is tried again when the component mounts again. In older
+ * browsers, only a reload brings back a script that has failed.
  * @example
  * ```js
  * const peer = usePeer('chess club', { trackers: 'ws://localhost:3000' })
@@ -34,6 +35,17 @@ export function useMembers (peer: Easypeers | null | undefined): Member[]
  * ```
  */
 export function useHost (peer: Easypeers | null | undefined): string | null
+
+/**
+ * Returns how the peer is connected, and renders again when that changes. While there is no peer, its `code` is `connecting`.
+ * @param peer The result of `usePeer`.
+ * @example
+ * ```js
+ * const { code } = useStatus(peer)
+ * if (code === 'password_mismatch') console.log('Wrong password')
+ * ```
+ */
+export function useStatus (peer: Easypeers | null | undefined): Status
 
 /**
  * Listens to a channel for as long as the component is mounted.

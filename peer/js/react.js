@@ -10,6 +10,8 @@ import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore
 /** @type {import('easypeers').Member[]} */
 const NOBODY = []
 const UNLOADED = { loaded: false, saved: false }
+/** @type {import('easypeers').Status} */
+const STARTING = { state: 'connecting', code: 'connecting', reason: 'there is no peer yet', links: 0, trackers: 0 }
 const ignore = () => {}
 
 // ---------------------------------------------------------------- the package, which is imported without holding up the first paint
@@ -45,7 +47,10 @@ function load () {
   retry()
   imported ??= import('easypeers').then(module => { Peer = module.default }, error => {
     imported = undefined
-    throw Object.assign(error, { code: error.code ?? 'unsupported' })
+    if (error.code) throw error
+    // Before 2026, browsers remembered a failed script for the life of the page (whatwg/html pull request 10327).
+    const message = `easypeers: cannot load its script: ${error.message}. If another try fails too, reload the page.`
+    throw Object.assign(new Error(message, { cause: error }), { code: 'unsupported' })
   })
   return new Promise((resolve, reject) => {
     waitingForPackage.add(reject)
@@ -185,6 +190,11 @@ export function useMembers (peer) {
 /** @param {MaybePeer} peer */
 export function useHost (peer) {
   return useValue(() => peer ? { read: () => peer.host, listen: listenTo(peer, ['host', 'leave', 'state', 'lagged']) } : undefined, null, [peer])
+}
+
+/** @param {MaybePeer} peer */
+export function useStatus (peer) {
+  return useValue(() => peer ? { read: () => peer.status(), listen: listenTo(peer, ['state', 'lagged']) } : undefined, STARTING, [peer])
 }
 
 // ---------------------------------------------------------------- writing

@@ -8,10 +8,16 @@ import { Doc } from 'yjs'
 
 /** @type {typeof import('easypeers/yjs').EasypeersProvider | undefined} */
 let Provider
-const load = () => import('easypeers/yjs').then(module => { Provider = module.EasypeersProvider })
+/** @type {Promise<void> | undefined} */
+let imported
 
-// If this fails, the first `useProvider` tries again and reports it.
-if (typeof RTCPeerConnection === 'function') load().catch(() => {})
+// Before Safari 27, the second of two overlapping imports does not wait for a top-level `await` (WebKit bug 242740). So all components
+// share one import, and it starts only when there is a peer, which shows that the import of `easypeers` is over.
+const load = () => imported ??= import('easypeers/yjs').then(module => { Provider = module.EasypeersProvider }, cause => {
+  imported = undefined
+  const message = `easypeers/yjs: cannot load its script: ${cause.message}. If another try fails too, reload the page.`
+  throw Object.assign(new Error(message, { cause }), { code: cause.code ?? 'unsupported' })
+})
 
 /** A name on a peer has one document, however many components use it. @type {WeakMap<Easypeers, Map<string, Shared>>} */
 const open = new WeakMap()

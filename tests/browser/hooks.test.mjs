@@ -16,7 +16,7 @@ const lab = new Lab()
 let folder, url
 
 const APP = `
-import { useChannel, usePeer, useSharedState } from 'easypeers/react'
+import { useChannel, usePeer, useSharedState, useStatus } from 'easypeers/react'
 import { useProvider } from 'easypeers/yjs/react'
 import { Component, StrictMode, useEffect } from 'react'
 import { createRoot } from 'react-dom/client'
@@ -65,10 +65,15 @@ function Texts ({ topic, trackers, name, keep }) {
   return <p><Text {...{ peer, name, keep }} />|<Text {...{ peer, name, keep }} /></p>
 }
 
+function Status ({ topic, trackers, password }) {
+  const { code, links } = useStatus(usePeer(topic, { trackers, password }))
+  return <p>{code},{links}</p>
+}
+
 class Boundary extends Component {
   state = {}
   static getDerivedStateFromError = error => ({ error })
-  render = () => this.state.error ? <button onClick={() => this.setState({ error: null })}>{this.state.error.code}</button> : this.props.children
+  render = () => this.state.error ? <button title={this.state.error.message} onClick={() => this.setState({ error: null })}>{this.state.error.code}</button> : this.props.children
 }
 
 const root = createRoot(document.querySelector('main'), { onCaughtError () {} })
@@ -76,7 +81,7 @@ globalThis.app = {
   tokens: [],
   providers: new Set(),
   render (kind, props) {
-    const Kind = { List, Rooms, Texts }[kind]
+    const Kind = { List, Rooms, Status, Texts }[kind]
     // StrictMode would greet twice.
     root.render(Kind && <Boundary>{Kind === Rooms ? <Kind {...props} /> : <StrictMode><Kind {...props} /></StrictMode>}</Boundary>)
   }
@@ -242,6 +247,36 @@ test('the hooks paint before the WebAssembly is there. A failed download reaches
   }
   await ann.download.allow()
   await ann.shows('true,false|true,false')
+})
+
+test('the status is there before the peer, and follows a wrong password and the right one', { skip, timeout }, async () => {
+  const topic = hex20()
+  const ann = await open('Status', { topic, password: 'wrong' }, true)
+  await ann.shows('connecting,0')
+  await ann.download.allow()
+  await ann.shows('alone,0')
+  const ben = await open('Status', { topic, password: 'right' })
+  await ann.shows('password_mismatch,0')
+  await ann.render({ password: 'right' })
+  for (const one of [ann, ben]) await one.shows('connected,1')
+})
+
+// Before Safari 27, an import that overlaps another one does not wait for the top-level `await` of the package.
+test('the provider is imported only after the package, and a failed script says that a reload may be needed', { skip, timeout }, async () => {
+  const opened = await openSlowly(lab, 'about:blank')
+  const { page, download } = opened
+  const requests = []
+  await page.route('**/yjs-*.js', route => requests.push(route))
+  await page.goto(url, { waitUntil: 'commit' })
+  await page.waitForFunction(() => globalThis.app)
+  await page.evaluate(props => app.render('Texts', props), { topic: hex20(), name: 'text', trackers: lab.ws })
+  await shows(page, 'none|none')
+  assert.equal(requests.length, 0)
+  await download.allow()
+  await (await until('the provider is fetched', () => requests[0])).abort()
+  await shows(page, 'unsupported')
+  assert.match(await page.getAttribute('button', 'title'), /easypeers\/yjs: cannot load its script.*reload the page/)
+  opened.errors.splice(0, Infinity, ...opened.errors.filter(error => !/Failed to load resource.*yjs-/.test(error)))
 })
 
 test('a listener of the application keeps a failed download from the boundary', { skip, timeout }, async () => {

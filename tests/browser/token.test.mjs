@@ -57,3 +57,18 @@ test('a page without a token says what it needs', { skip }, async () => {
   lab.pages.splice(lab.pages.indexOf(opened), 1)
   await opened.close()
 })
+
+test('a peer of another origin is told that its token is refused, and why', { skip }, async () => {
+  const opened = await lab.open('peer', `#${lab.tracker.http}`)
+  // The browser reports each refusal as an error.
+  lab.pages.splice(lab.pages.indexOf(opened), 1)
+  const errors = await opened.page.evaluate(async ([library, topic]) => {
+    const { Easypeers } = await import(library)
+    return Promise.all([undefined, () => 'expired-or-forged'].map(token => new Promise(resolve => {
+      const peer = new Easypeers(topic, { token }).on('error', ({ code, message }) => resolve([code, peer.status().code, message]))
+    })))
+  }, [`${lab.tracker.http}easypeers.mjs`, hex20()])
+  await opened.close()
+  assert.match(errors[0].join(), /^tracker_refused,tracker_refused,.*ws:\/\/127\.0\.0\.1:\d+.*this tracker needs an access token/)
+  assert.match(errors[1].join(), /^tracker_refused,tracker_refused,.*this access token is not valid here/)
+})

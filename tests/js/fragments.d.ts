@@ -7,6 +7,7 @@ declare const Y: typeof import('yjs')
 declare const usePeer: typeof import('easypeers/react').usePeer
 declare const useMembers: typeof import('easypeers/react').useMembers
 declare const useHost: typeof import('easypeers/react').useHost
+declare const useStatus: typeof import('easypeers/react').useStatus
 declare const useChannel: typeof import('easypeers/react').useChannel
 declare const useSharedState: typeof import('easypeers/react').useSharedState
 declare const useProvider: typeof import('easypeers/yjs/react').useProvider

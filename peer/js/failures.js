@@ -1,0 +1,75 @@
+// Turns a status that needs the developer's attention into one error. The peer keeps trying, so the same status
+// comes again and again. Each code is reported once, and again only after the peer has been well.
+import { failure } from './errors.js'
+
+/** @typedef {import('easypeers').Status} Status */
+
+/** Milliseconds for which a status must last if it may pass by itself, as it does when a tracker restarts. */
+const PATIENCE = 5000
+
+/** For each code: how long it must last, and the cure if the reason does not name it. @type {Record<string, [number, string?]>} */
+const FAILURES = {
+  password_mismatch: [0, 'Check that all members use the same password or key.'],
+  tracker_refused: [0, 'Check the option "token" and the access settings of the tracker.'],
+  token_failed: [0],
+  no_tracker: [PATIENCE, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
+  identity_in_use: [PATIENCE],
+  wrong_clock: [PATIENCE],
+  no_network: [PATIENCE],
+  // Single attempts often fail. This one is reported when the peer gives up waiting for its room.
+  link_failed: [Infinity, "Open the tracker's /check on both devices."]
+}
+
+const WELL = ['connected', 'alone', 'few_links']
+
+export class Failures {
+  #report
+  /** @type {Set<string>} */
+  #reported = new Set()
+  /** @type {Status | undefined} */
+  #status
+  /** @type {any} */
+  #timer
+
+  /** @param {(error: Error & { code: string }) => void} report */
+  constructor (report) {
+    this.#report = report
+  }
+
+  /** @param {Status} [status] none while the peer is not meant to be connected */
+  note (status) {
+    const isNew = status?.code !== this.#status?.code
+    this.#status = status
+    if (!isNew) return
+    clearTimeout(this.#timer)
+    if (!status) return
+    if (WELL.includes(status.code)) this.#reported.clear()
+    const [patience = Infinity] = FAILURES[status.code] ?? []
+    if (patience === 0) return this.#tell()
+    if (patience === Infinity) return
+    this.#timer = setTimeout(() => this.#tell(), patience)
+    this.#timer.unref?.()
+  }
+
+  /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why. */
+  onHost () {
+    if (this.#status?.code === 'link_failed' || this.#status?.code === 'no_network') this.#tell()
+  }
+
+  #tell () {
+    if (!this.#status || this.#reported.has(this.#status.code)) return
+    const { code, reason } = this.#status
+    const [, cure] = FAILURES[code]
+    this.#reported.add(code)
+    this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`))
+  }
+}
+
+/**
+ * `once(peer, 'join')` and `on(peer, 'message')` of node:events also listen for `error`, and throw what they hear. The peer
+ * recovers from its failures, so they must not end such a wait. Only the call stack tells those listeners from a program's own.
+ * @param {string} name
+ * @param {Function} listener
+ */
+export const isNodeHelper = (name, listener) => name === 'error' && /^error(Listener|Handler)$/.test(listener?.name) &&
+  /\b(once|eventTargetAgnosticAddListener) \(node:events/.test(String(new Error().stack))
