@@ -6,7 +6,7 @@ import { openChannel } from './channel.js'
 import { bytesOf, callable, hex, kindOf, object, shown, text, warnOfUnknown, whole } from './checks.js'
 import { DOCUMENTS, Documents } from './documents.js'
 import { invalid } from './errors.js'
-import { Failures, isNodeHelper } from './failures.js'
+import { Failures } from './failures.js'
 import { Files } from './files.js'
 import { Heard } from './heard.js'
 import { Listeners, report } from './listeners.js'
@@ -311,12 +311,12 @@ export function define (Peer, defaultTracker) {
     }
 
     on (name, callback) {
-      if (!isNodeHelper(name, callback)) this.#listeners.add(name, callback, false)
+      this.#listeners.add(name, callback, false)
       return this
     }
 
     once (name, callback) {
-      if (!isNodeHelper(name, callback)) this.#listeners.add(name, callback, true)
+      this.#listeners.add(name, callback, true)
       return this
     }
 

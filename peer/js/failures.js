@@ -64,12 +64,3 @@ export class Failures {
     this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`))
   }
 }
-
-/**
- * `once(peer, 'join')` and `on(peer, 'message')` of node:events also listen for `error`, and throw what they hear. The peer
- * recovers from its failures, so they must not end such a wait. Only the call stack tells those listeners from a program's own.
- * @param {string} name
- * @param {Function} listener
- */
-export const isNodeHelper = (name, listener) => name === 'error' && /^error(Listener|Handler)$/.test(listener?.name) &&
-  /\b(once|eventTargetAgnosticAddListener) \(node:events/.test(String(new Error().stack))

@@ -2,6 +2,7 @@
 // such as a server that renders pages, loads neither.
 const { define } = require('./api.js')
 const { failure } = require('./errors.js')
+const { ignoreHelpers } = require('./node-events.js')
 const { nodePeer } = require('./node-peer.js')
 const { warn } = require('./warnings.js')
 
@@ -68,6 +69,7 @@ const Peer = function (topic, options, ...args) {
 Peer.newKey = () => (testPeer() ?? loaded()).newKey()
 Peer.nicknameOf = address => (testPeer() ?? loaded()).nicknameOf(address)
 const Easypeers = define(Peer, tracker)
+ignoreHelpers(Easypeers)
 
 module.exports = Easypeers
 module.exports.Easypeers = Easypeers

@@ -1,0 +1,17 @@
+// `once(peer, 'join')` and `on(peer, 'message')` of node:events also listen for `error`, and throw what they hear. A peer recovers
+// from its failures, so an outage of the tracker must not end such a wait, and with it the program.
+
+/** Only the call stack tells the helpers' listeners from a program's own. @param {string} name @param {Function} listener */
+const isHelper = (name, listener) => name === 'error' && /^error(Listener|Handler)$/.test(listener?.name) &&
+  /\b(once|eventTargetAgnosticAddListener) \(node:events/.test(String(new Error().stack))
+
+/** Makes the peers of this class leave those listeners out. @param {{ prototype: any }} Easypeers */
+export function ignoreHelpers ({ prototype }) {
+  for (const method of ['on', 'once']) {
+    const add = prototype[method]
+    /** @param {string} name @param {Function} listener */
+    prototype[method] = function (name, listener) {
+      return isHelper(name, listener) ? this : add.call(this, name, listener)
+    }
+  }
+}
