@@ -120,7 +120,7 @@ for (const transports of [['webrtc'], [], ['pigeon']]) {
 }
 const peer = new Easypeers('topic', { trackers: process.argv[2] })
 await peer.sendFile('ab'.repeat(20), 'refused.mjs').done.catch(show)
-await new Promise(resolve => peer.on('error', () => {}).on('state', ({ code, reason }) => code === 'no_network' && resolve(show({ code, message: reason }))))
+show(await new Promise(resolve => peer.once('error', resolve)))
 await peer.close()
 `, tracker.ws)
   await program.ends()

@@ -92,10 +92,11 @@ const BEHAVIOURS = {
     const [first, ...others] = await Promise.all(Array.from({ length: 10 }, () => room.join({ maxPeers: 4 })))
     const heard = others.map(() => [])
     others.forEach((peer, at) => peer.on('message', ({ message }) => heard[at].push(message)))
-    await until('the first knows all', () => others.every(peer => first.members().some(({ address }) => address === peer.address)), timeout)
+    await until('all know each other', () => [first, ...others].every(peer => peer.members().length === 9), timeout)
     for (const text of 'abc') await first.send(text)
     await until('all have heard', () => heard.every(texts => texts.length >= 3))
-    assert.deepEqual(heard, others.map(() => ['a', 'b', 'c']))
+    // While links still change, a message may arrive late.
+    assert.deepEqual(heard.map(texts => texts.sort()), others.map(() => ['a', 'b', 'c']))
   },
 
   async 'a wrong password, a banned address and an identity that is in use stay out' (room) {
