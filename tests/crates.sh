@@ -29,6 +29,21 @@ dependencies() {
   without easypeers compat axum clap prometheus rustyline
   # Without compatibility with Easypeers 1 there is none of its arithmetic.
   without easypeers-proto peer num-bigint num-integer
+  leaves_choices_to_applications
+}
+
+# Cargo gives a whole program one set of features and one version of these crates, so the library must not decide for it.
+leaves_choices_to_applications() {
+  local features
+  features=$(cargo tree --locked --edges normal --prefix none --format '{p} {f}' --all-features -p easypeers \
+    --target wasm32-unknown-unknown)
+  if grep max_level_ <<<"$features"; then
+    echo 'easypeers switches off the logs of applications' >&2
+    return 1
+  elif grep -E '^(js-sys|wasm-bindgen|wasm-bindgen-futures|web-sys) = [^#]*"=' Cargo.toml; then
+    echo 'easypeers pins the version of wasm-bindgen for applications' >&2
+    return 1
+  fi
 }
 
 packages() {

@@ -7,6 +7,7 @@
 #   bash tests/wasm.sh names    keeps the names of functions, for profiles and stack traces. It is quicker. Do not commit it.
 #   bash tests/wasm.sh check    fails if the package was not built from today's inputs, or if it is too large
 #   bash tests/wasm.sh lint     clippy for the code that only a page runs
+#   bash tests/wasm.sh example  builds peer/easypeers/examples/browser, a Rust application, into target/browser-example
 #
 # PACKAGE is another folder to build into or to check.
 set -euo pipefail
@@ -19,7 +20,9 @@ package=${PACKAGE:-tracker/web/pkg}
 tools=target/wasm-tools
 binaryen=132.0.0
 with_names='built with names'
-crate=(--locked -p easypeers --features javascript --target "$target")
+# The package leaves out the code for logs. The crate must not, because Cargo would switch off the logs of the whole application.
+crate=(--locked -p easypeers --features 'javascript,tracing/max_level_off' --target "$target")
+example=(--locked -p easypeers --example browser --target "$target")
 
 # Bytes that a page downloads, with brotli.
 download_limit=485000
@@ -53,7 +56,8 @@ END
 
 install_tools() {
   local version
-  version=$(sed -n 's/^wasm-bindgen = "=\(.*\)" #.*/\1/p' Cargo.toml)
+  # The program must have the same version as the library.
+  version=$(sed -n '/^name = "wasm-bindgen"$/ { n; s/^version = "\(.*\)"$/\1/p; }' Cargo.lock)
   if ! "$tools/bin/wasm-bindgen" --version 2>/dev/null | grep -qx "wasm-bindgen $version"; then
     # Without TLS, which only its test runner needs. It runs for seconds, so optimising it would not pay.
     cargo install wasm-bindgen-cli --version "$version" --root "$tools" --no-default-features --bin wasm-bindgen --debug
@@ -63,7 +67,7 @@ install_tools() {
   fi
 }
 
-compile() {
+compile() { # ARGUMENT...
   use_target "$target"
   # LLVM inlines a function of any size into its only caller. With ten times the usual costs it stops at small ones, which compresses
   # 6 % better, and a browser does not optimise 20 KB of code for a few hot lines.
@@ -73,7 +77,7 @@ compile() {
     "$("${RUSTC:-rustc}" --print sysroot)/lib/rustlib/src/rust"; do
     flags+=("--remap-path-prefix=$folder=")
   done
-  CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") cargo rustc "${crate[@]}" --lib --crate-type cdylib --profile wasm
+  CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") cargo rustc "$@" --profile wasm
 }
 
 bundle() { # write|check
@@ -87,7 +91,7 @@ bundle() { # write|check
 build() { # small|names
   local made=$tools/made built_from
   built_from=$(inputs)
-  (compile)
+  (compile "${crate[@]}" --lib --crate-type cdylib)
   install_tools
   rm -rf "$made"
   "$tools/bin/wasm-bindgen" --target web --no-typescript --omit-default-module-path --out-dir "$made" --out-name wasm \
@@ -125,9 +129,17 @@ case ${1:-} in
   lint)
     use_target "$target"
     "${clippy[@]}" "${crate[@]}" --lib -- -D warnings
+    "${clippy[@]}" "${example[@]}" -- -D warnings
+    ;;
+  example)
+    (compile "${example[@]}")
+    install_tools
+    "$tools/bin/wasm-bindgen" --target web --no-typescript --out-dir target/browser-example \
+      "${CARGO_TARGET_DIR:-target}/$target/wasm/examples/browser.wasm"
+    cp peer/easypeers/examples/browser/index.html target/browser-example/
     ;;
   *)
-    echo "tests/wasm.sh: no command \"$1\"; there are js, names, check and lint" >&2
+    echo "tests/wasm.sh: no command \"$1\"; there are js, names, check, lint and example" >&2
     exit 2
     ;;
 esac

@@ -1,11 +1,13 @@
 //! The Rust of the manual, as it stands there but for the tracker's URL and `println!`. tests/browser/manual.test.mjs has the JavaScript.
 
+use std::collections::HashMap;
 use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
 use e2e::TestServer;
-use easypeers::{Easypeers, Event, PeerId};
+use easypeers::{Channel, ChannelOptions, Easypeers, Event, Messages, PeerId};
+use futures_util::{StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
 /// Takes the place of the standard output.
@@ -92,6 +94,19 @@ async fn save_files(mut events: easypeers::Events, folder: &Path, out: Out) -> R
         if let Event::File(offer) = event {
             offer.accept(folder).done().await?;
             say!(out, "saved {:?}", offer.name());
+        }
+    }
+    Ok(())
+}
+
+type Point = (i32, i32);
+
+#[rustfmt::skip]
+fn frame(positions: &Channel<Point>, moves: &mut Messages<Point>, me: Point, players: &mut HashMap<PeerId, Point>) -> Result<()> {
+    positions.try_send_with(&me, ChannelOptions::latest("position"))?;
+    while let Some(message) = moves.try_recv() {
+        if let Ok(message) = message {
+            players.insert(message.from, message.value);
         }
     }
     Ok(())
@@ -208,4 +223,78 @@ async fn the_snippets_do_what_they_say() {
     let unhandled = requests(&one, two.address()).await.unwrap_err();
     assert!(unhandled.to_string().contains("handler"), "{unhandled}");
     assert_eq!(requests(&two, one.address()).await.unwrap(), 6);
+}
+
+/// The game's thread is outside the runtime, as the main thread of a game engine is.
+#[test]
+fn a_game_loop_sends_and_receives_without_awaiting() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let server = runtime.block_on(TestServer::with(|settings| settings.no_stun = true));
+    let url = format!("ws://{}", server.address());
+    let join = || runtime.block_on(Easypeers::topic("game").tracker(&url).join());
+    let game = join().unwrap();
+    let (positions, mut moves) = game.channel::<Point>("positions").unwrap();
+    let (mut events, mut changes) = (game.events(), game.state("score").unwrap().changes());
+    assert!(moves.try_recv().is_none() && changes.try_recv().is_none());
+    positions.try_send(&(0, 0)).unwrap();
+
+    let other = join().unwrap();
+    let (theirs, mut seen) = other.channel::<Point>("positions").unwrap();
+    let score = other.state("score").unwrap();
+    let player = runtime.spawn(async move {
+        // `try_next` is the method of `TryStreamExt`, which no method of ours may hide.
+        while seen.try_next().await.unwrap().unwrap().value != (1, 2) {}
+        theirs.try_send(&(3, 4)).unwrap();
+        score.set("ben", &1).unwrap();
+    });
+
+    let (mut players, mut joined, mut keys) = (HashMap::new(), Vec::new(), Vec::new());
+    for frames in 0.. {
+        assert!(frames < 3000, "{players:?} {joined:?} {keys:?}");
+        frame(&positions, &mut moves, (1, 2), &mut players).unwrap();
+        while let Some(event) = events.try_recv() {
+            if let Event::Join(member) = event {
+                joined.push(member.address);
+            }
+        }
+        keys.extend(changes.try_recv().map(|change| change.key));
+        if !players.is_empty() && !joined.is_empty() && !keys.is_empty() {
+            break;
+        }
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    runtime.block_on(player).unwrap();
+    assert_eq!(players, HashMap::from([(other.address(), (3, 4))]));
+    assert_eq!(
+        (joined, keys),
+        (vec![other.address()], vec!["ben".to_owned()])
+    );
+
+    runtime.block_on(game.close());
+    let refused = positions.try_send(&(5, 6)).unwrap_err();
+    assert_eq!(refused.code(), "closed");
+    assert!(changes.try_recv().is_none() && changes.try_recv().is_none());
+    runtime.block_on(async { drop((server, other)) });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_changes_of_a_state_are_a_stream_that_ends_with_its_peer() {
+    let server = TestServer::with(|settings| settings.no_stun = true).await;
+    let url = format!("ws://{}", server.address());
+    let peer = Easypeers::topic("solo").tracker(&url).join().await.unwrap();
+    let board = peer.state("board").unwrap();
+    let mut changes = board.changes();
+    // A look without waiting must not keep a later reader from being woken.
+    assert!(changes.try_recv().is_none());
+    let (out, mut keys) = mpsc::channel(2);
+    let reader = tokio::spawn(changes.for_each(move |change| {
+        out.try_send(change.key).unwrap();
+        std::future::ready(())
+    }));
+    for key in ["a", "b"] {
+        board.set(key, &1).unwrap();
+        assert_eq!(e2e::within("a change", keys.recv()).await.unwrap(), key);
+    }
+    peer.close().await;
+    e2e::within("the end of the stream", reader).await.unwrap();
 }

@@ -138,6 +138,12 @@
 //! # }
 //! ```
 //!
+//! # Game loops
+//!
+//! Code that cannot await uses [`Channel::try_send`], and reads with [`Messages::try_recv`],
+//! [`Events::try_recv`] and [`StateChanges::try_recv`]. These methods return at once, as do
+//! [`SharedState::get`] and [`SharedState::set`].
+//!
 //! # Leaving
 //!
 //! Call [`Easypeers::close`] before your program ends. It finishes the messages that are under way,

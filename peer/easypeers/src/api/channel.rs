@@ -6,9 +6,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use easypeers_proto::PeerId;
 use easypeers_proto::wire::item::{Item, ItemKind, MAX_NAME};
-use futures_util::{Stream, StreamExt};
+use easypeers_proto::{MessageId, PeerId};
+use futures_util::{FutureExt, Stream, StreamExt};
+use tokio::sync::oneshot;
 
 use super::{Easypeers, Events};
 use crate::driver::{AppCommand, Command, Encoded, with_value};
@@ -88,15 +89,51 @@ impl<T: Payload> Channel<T> {
     /// # Errors
     /// [`AppError`]. Then the message was not sent.
     pub async fn send_with(&self, value: &T, options: ChannelOptions) -> Result<(), AppError> {
+        let sent = self.publish(value, options)?;
+        sent.await.map_err(|_| SendError::Closed)??;
+        Ok(())
+    }
+
+    /// Queues a message for every member and returns at once. It needs no async runtime, so a game loop can call it.
+    ///
+    /// Unlike [`send`](Self::send), it does not slow you down when the network is behind, and it does not report a
+    /// message that the peer refuses later because 64 MiB are already waiting. For a value that you send in every frame,
+    /// use [`try_send_with`](Self::try_send_with) and [`ChannelOptions::latest`], so that only the newest one waits.
+    ///
+    /// # Errors
+    /// [`AppError`] if the value cannot be encoded or is too large, or if the peer is closed or busy. Then the message was
+    /// not queued.
+    pub fn try_send(&self, value: &T) -> Result<(), AppError> {
+        self.try_send_with(value, ChannelOptions::default())
+    }
+
+    /// [`try_send`](Self::try_send) with options.
+    ///
+    /// # Errors
+    /// Those of [`try_send`](Self::try_send).
+    pub fn try_send_with(&self, value: &T, options: ChannelOptions) -> Result<(), AppError> {
+        // The command queue stays open for a moment after `close` has returned.
+        if self.peer.states().lock().is_closed {
+            return Err(SendError::Closed.into());
+        }
+        self.publish(value, options).map(drop)
+    }
+
+    /// Hands a message to the driver, which sends it whether or not anybody waits for the outcome.
+    fn publish(
+        &self,
+        value: &T,
+        options: ChannelOptions,
+    ) -> Result<oneshot::Receiver<Result<MessageId, SendError>>, AppError> {
         let Encoded { stream, item } = self.encode(value, &options)?;
-        let sent = self.peer.ask(|reply| Command::Publish {
+        let (reply, outcome) = oneshot::channel();
+        self.peer.tell(Command::Publish {
             stream,
             item,
             latest: options.latest,
             reply,
-        });
-        sent.await??;
-        Ok(())
+        })?;
+        Ok(outcome)
     }
 
     /// Sends to one member, encrypted so that only it can read it, and waits for its receipt.
@@ -169,6 +206,12 @@ impl<T: Payload> Messages<T> {
     /// The next message; `None` when the peer is closed.
     pub async fn next(&mut self) -> Option<Result<Received<T>, AppError>> {
         StreamExt::next(self).await
+    }
+
+    /// The next message if one has arrived. It never waits and needs no async runtime, so a game loop can call it in every frame.
+    // The name `try_next` would hide the method of `TryStreamExt` that programs already call on this stream.
+    pub fn try_recv(&mut self) -> Option<Result<Received<T>, AppError>> {
+        self.next().now_or_never().flatten()
     }
 }
 

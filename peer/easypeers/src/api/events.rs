@@ -4,7 +4,7 @@ use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use futures_util::{Stream, StreamExt};
+use futures_util::{FutureExt, Stream, StreamExt};
 
 use crate::event_queue::EventReceiver;
 use crate::model::Event;
@@ -29,6 +29,11 @@ impl Events {
     /// The next event; `None` when the peer is closed.
     pub async fn next(&mut self) -> Option<Event> {
         self.0.next().await
+    }
+
+    /// The next event if one has arrived. It never waits and needs no async runtime, so a game loop can call it in every frame.
+    pub fn try_recv(&mut self) -> Option<Event> {
+        self.next().now_or_never().flatten()
     }
 }
 

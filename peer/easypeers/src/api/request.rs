@@ -28,7 +28,8 @@ impl Easypeers {
     /// # }
     /// ```
     ///
-    /// A handler that holds a clone of its peer keeps it running until [`close`](Self::close).
+    /// A handler that holds a clone of its peer keeps it running until [`close`](Self::close). In a browser, `handle_local`
+    /// takes a handler that is not `Send`, such as one that awaits a promise.
     ///
     /// # Errors
     /// [`AppError::TooLong`] for a name above 255 bytes.
@@ -46,6 +47,31 @@ impl Easypeers {
         self.handle_with(name, move |question, request| {
             let failed = |error: E| AppError::Handler(error.to_string()).into();
             handler(question, request).map(move |answer| answer.map_err(failed))
+        })
+    }
+
+    /// [`handle`](Self::handle) for a handler that is not `Send`, because it awaits a promise or holds an `Rc`. It exists
+    /// only in browsers. Call it on the thread that joined the room.
+    ///
+    /// # Errors
+    /// [`AppError::TooLong`] for a name above 255 bytes.
+    #[cfg(target_family = "wasm")]
+    pub fn handle_local<Q, A, E, F>(
+        &self,
+        name: &str,
+        handler: impl Fn(Q, Request) -> F + 'static,
+    ) -> Result<(), AppError>
+    where
+        Q: Payload,
+        A: Payload,
+        E: Display,
+        F: Future<Output = Result<A, E>> + 'static,
+    {
+        use send_wrapper::SendWrapper;
+
+        let handler = SendWrapper::new(handler);
+        self.handle(name, move |question, request| {
+            SendWrapper::new((*handler)(question, request))
         })
     }
 

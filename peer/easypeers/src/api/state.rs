@@ -1,13 +1,17 @@
 //! Shared states: maps of JSON that all members hold.
 
-use std::collections::VecDeque;
+use std::fmt;
+use std::panic::AssertUnwindSafe;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
 use easypeers_core::state::{Change, RESERVED_KEY};
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::kept::Kind;
 use easypeers_proto::wire::item::MAX_NAME;
 use easypeers_proto::wire::state::{MAX_KEY, Write};
+use futures_util::{FutureExt, Stream, StreamExt, stream};
 
 use super::Easypeers;
 use crate::driver::{AppCommand, Command};
@@ -227,12 +231,7 @@ impl SharedState {
     /// each key, so it never falls behind.
     #[must_use]
     pub fn changes(&self) -> StateChanges {
-        StateChanges {
-            states: Arc::clone(self.peer.states()),
-            name: Arc::clone(&self.name),
-            version: 0,
-            ready: VecDeque::new(),
-        }
+        StateChanges::new(Arc::clone(self.peer.states()), Arc::clone(&self.name))
     }
 }
 
@@ -264,25 +263,48 @@ impl StateChange {
     }
 }
 
-/// The changes of one [`SharedState`].
-#[derive(Debug)]
-pub struct StateChanges {
-    states: Arc<States>,
-    name: Arc<str>,
-    version: u64,
-    ready: VecDeque<Change>,
-}
+/// The changes of one [`SharedState`], as a [`Stream`]. It ends when the peer is closed.
+pub struct StateChanges(AssertUnwindSafe<Pin<Box<dyn Stream<Item = Change> + Send + Sync>>>);
 
 impl StateChanges {
+    fn new(states: Arc<States>, name: Arc<str>) -> Self {
+        let batches = stream::unfold(
+            (states, name, 0),
+            |(states, name, mut version)| async move {
+                let found = states.until(|replica| {
+                    let after = std::mem::replace(&mut version, replica.tables.version());
+                    Some(replica.tables.changes(&name, after)).filter(|it| !it.is_empty())
+                });
+                let batch = found.await?;
+                Some((stream::iter(batch), (states, name, version)))
+            },
+        );
+        // Without `fuse`, the stream would panic when it is read again after its end.
+        Self(AssertUnwindSafe(Box::pin(batches.flatten().fuse())))
+    }
+
     /// The next change; `None` when the peer is closed. Nothing is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<StateChange> {
-        if self.ready.is_empty() {
-            let found = self.states.until(|replica| {
-                let after = std::mem::replace(&mut self.version, replica.tables.version());
-                Some(replica.tables.changes(&self.name, after)).filter(|it| !it.is_empty())
-            });
-            self.ready = found.await?.into();
-        }
-        self.ready.pop_front().map(StateChange::of)
+        StreamExt::next(self).await
+    }
+
+    /// The next change if there is one. It never waits and needs no async runtime, so a game loop can call it in every frame.
+    pub fn try_recv(&mut self) -> Option<StateChange> {
+        self.next().now_or_never().flatten()
+    }
+}
+
+impl Stream for StateChanges {
+    type Item = StateChange;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<StateChange>> {
+        let next = self.0.0.as_mut().poll_next(cx);
+        next.map(|change| change.map(StateChange::of))
+    }
+}
+
+impl fmt::Debug for StateChanges {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("StateChanges")
     }
 }
