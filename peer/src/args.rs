@@ -15,35 +15,17 @@ use easypeers::{
     Options, Rate,
 };
 use easypeers_cli::duration;
+use easypeers_proto::crypto::record::MAX_NAME;
 
-use super::ice;
-
-const EXAMPLES: &str = "\
-Examples:
-  peer                                      chat in the topic \"demo\", tracker on this machine
-  peer garden --public                      chat in \"garden\" over the public trackers
-  echo 'backup done' | peer ops             send one line and leave
-  peer ops --json </dev/null --stay         print events and messages, one JSON object per line
-  peer send photos notes.txt                offer a folder and a file, and print a code
-  peer receive 4821-otter-lemon-harbor      fetch them on another machine
-  tar c . | peer send -                     offer a stream, for peer receive CODE --stdout | tar x
-
-Every line you type goes to all peers of the topic. /help lists the commands. Received messages \
-go to standard output, everything else to standard error. Ctrl-C, Ctrl-D and /quit leave.
-
-Set SSL_CERT_FILE=FILE to trust the certificates in a PEM file for wss:// trackers, in addition \
-to the public ones.
-
-Exit status: 0 after leaving, 1 if the peer could not start or could not send a line, \
-2 for a bad command line, 130 after a second Ctrl-C or if a signal ends it while nothing reads its output. \
-For files: 0 when all have arrived, 1 if a transfer failed, 3 for a wrong code, 130 after a signal.";
+use super::{help, ice};
 
 /// Peer-to-peer chat by topic, end-to-end encrypted.
 ///
 /// Joins the mesh of TOPIC. Trackers introduce the peers to each other. Messages then travel from
 /// peer to peer over WebRTC, encrypted.
 #[derive(Debug, Parser)]
-#[command(name = "peer", version = easypeers_cli::version::LONG_VERSION, after_help = EXAMPLES)]
+#[command(name = "peer", version = easypeers_cli::version::LONG_VERSION, after_help = help::EXAMPLES,
+          mut_args(help::in_group))]
 pub(crate) struct Arguments {
     /// Topic to join. Peers with the same topic find each other. EASYPEERS_TOPIC replaces the default
     #[arg(default_value = "demo", value_parser = topic)]
@@ -54,34 +36,6 @@ pub(crate) struct Arguments {
     #[arg(value_name = "FILE|CODE")]
     pub(crate) operands: Vec<PathBuf>,
 
-    /// Let "send" offer this text
-    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
-    pub(crate) text: Option<String>,
-
-    /// Let "send" leave out what matches, written as in .gitignore. Repeatable
-    #[arg(long, value_name = "GLOB")]
-    pub(crate) exclude: Vec<String>,
-
-    /// Let "send" leave out .git and what git ignores
-    #[arg(long)]
-    pub(crate) gitignore: bool,
-
-    /// Folder for the files of "receive". Created if it does not exist [default: the current one]
-    #[arg(long, value_name = "FOLDER")]
-    pub(crate) dir: Option<PathBuf>,
-
-    /// Let "receive" replace files without asking
-    #[arg(long)]
-    pub(crate) overwrite: bool,
-
-    /// Let "receive" write its one file to standard output, and all else to standard error
-    #[arg(long, conflicts_with_all = ["dir", "overwrite"])]
-    pub(crate) stdout: bool,
-
-    /// Let "receive" ask nothing. It still replaces files only with --overwrite
-    #[arg(long, short)]
-    pub(crate) yes: bool,
-
     /// Tracker that introduces peers. Repeat it to use several at once [default: EASYPEERS_TRACKER, or
     /// tracker = "URL" in ~/.config/easypeers/peer.toml, or else ws://localhost:3000]
     #[arg(long = "tracker", value_name = "URL", value_parser = tracker)]
@@ -91,13 +45,13 @@ pub(crate) struct Arguments {
     #[arg(long)]
     pub(crate) public: bool,
 
-    /// Number of links to other peers
-    #[arg(long, value_name = "N", default_value_t = DEFAULT_MAX_PEERS, value_parser = max_peers)]
-    pub(crate) max_peers: usize,
-
     /// Time between two announces to a tracker, from 1s to 1h. The tracker may ask for another
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = timeout)]
     pub(crate) timeout: Duration,
+
+    /// What the other members call you. Default: a nickname such as Teal Otter
+    #[arg(long, value_name = "NAME", value_parser = name)]
+    pub(crate) name: Option<String>,
 
     /// Only peers that use the same password can connect. Other users of this machine can see command
     /// lines, so the environment variable is safer
@@ -140,6 +94,38 @@ pub(crate) struct Arguments {
     /// same rate in the whole topic, because a peer accepts at most twice its own [default: 70/200]
     #[arg(long, value_name = "N/BURST", value_parser = rate)]
     pub(crate) rate: Option<Rate>,
+
+    /// Let "send" offer this text
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub(crate) text: Option<String>,
+
+    /// Let "send" leave out what matches, written as in .gitignore. Repeatable
+    #[arg(long, value_name = "GLOB")]
+    pub(crate) exclude: Vec<String>,
+
+    /// Let "send" leave out .git and what git ignores
+    #[arg(long)]
+    pub(crate) gitignore: bool,
+
+    /// Folder for the files of "receive". Created if it does not exist [default: the current one]
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) dir: Option<PathBuf>,
+
+    /// Let "receive" replace files without asking
+    #[arg(long)]
+    pub(crate) overwrite: bool,
+
+    /// Let "receive" write its one file to standard output, and all else to standard error
+    #[arg(long, conflicts_with_all = ["dir", "overwrite"])]
+    pub(crate) stdout: bool,
+
+    /// Let "receive" ask nothing. It still replaces files only with --overwrite
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+
+    /// Number of links to other peers
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_MAX_PEERS, value_parser = max_peers)]
+    pub(crate) max_peers: usize,
 
     /// Also connect to peers of Easypeers 1. Nothing proves who wrote their messages. They know no
     /// passwords, so this cannot be combined with --password
@@ -273,6 +259,13 @@ fn topic(text: &str) -> Result<String, String> {
     match text {
         "" => Err("a topic needs at least one character".to_owned()),
         text => Ok(text.to_owned()),
+    }
+}
+
+fn name(text: &str) -> Result<String, String> {
+    match text.trim() {
+        name if name.len() > MAX_NAME => Err(format!("a name has at most {MAX_NAME} bytes")),
+        name => Ok(name.to_owned()),
     }
 }
 
@@ -444,6 +437,7 @@ mod tests {
             (&["--max-peers", "six"], "from 2 to 64"),
             (&["--timeout", "0s"], "from 1s to 1h"),
             (&["--timeout", "5 d"], "such as 90s"),
+            (&["--name", &"a".repeat(257)], "at most 256 bytes"),
             (&["--rate", "5"], "such as 50/200"),
             (&["--rate", "5/0"], "such as 50/200"),
             (

@@ -10,12 +10,14 @@ use std::time::Duration;
 use anyhow::Context;
 use easypeers::tracker::TrackerUrl;
 use easypeers::{
-    Easypeers, Event, Events, Identity, MessageId, PeerId, Receipt, SendError, Status, TrackerInfo,
+    Easypeers, Event, Events, Identity, Member, MessageId, PeerId, Receipt, SendError, Status,
+    TrackerInfo,
 };
 use easypeers_cli::platform::signals::{self, Signals};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::args::Arguments;
 use super::console::Console;
@@ -34,6 +36,9 @@ const MAX_SENT: usize = 1024;
 
 /// How long the thread that reads a pipe may take to show that there are more lines.
 const NEXT_LINE: Duration = Duration::from_millis(250);
+
+/// How long after the start a `/msg` from a pipe waits for the member list. A broadcast waits as long for a link.
+const MEMBER_LIST: Duration = Duration::from_secs(10);
 
 /// Characters of a line that name it.
 const EXCERPT: usize = 40;
@@ -59,6 +64,7 @@ struct Chat {
     /// Names of lines that went to all peers, the latest last.
     sent: VecDeque<(MessageId, String)>,
     members: Members,
+    started: Instant,
     /// Whether a person types the lines.
     is_typed: bool,
     /// False once a tracker has answered, or the hint on how to start one is printed.
@@ -92,6 +98,7 @@ pub(crate) async fn run(
     };
     let mut options = arguments.options();
     options.identity = identity;
+    options.name = arguments.name.clone().unwrap_or_default();
     let peer = Easypeers::join(&arguments.topic, options).await?;
     let mut events = peer.events();
     if let Some(listener) = metrics {
@@ -107,6 +114,7 @@ pub(crate) async fn run(
         lines: 0,
         sent: VecDeque::new(),
         members,
+        started: Instant::now(),
         is_typed: console.is_typed,
         may_hint: true,
         printed: None,
@@ -289,12 +297,22 @@ impl Chat {
         match event {
             Event::Connect(peer) => self.members.note(*peer),
             Event::Message(message) => self.members.note(message.from),
-            Event::Join(member) | Event::Update(member) => self.members.note_name(member),
+            Event::Join(member) | Event::Update(member) => self.on_name(member),
             Event::Leave(member) => self.members.forget_name(&member.address),
             Event::State(status) => return self.on_state(status),
             _ => {}
         }
         self.output.event(event)
+    }
+
+    /// A neighbour is announced by its nickname, because its name arrives later. This tells people that both are the same peer.
+    fn on_name(&self, member: &Member) {
+        let before = self.members.name(&member.address);
+        self.members.note_name(member);
+        let is_neighbour = || (self.peer.peers().iter()).any(|it| it.address == member.address);
+        if self.members.name(&member.address) != before && is_neighbour() {
+            self.output.renamed(&member.address, &before);
+        }
     }
 
     /// Prints a status, unless it was the last one printed: the first status may arrive again as an
@@ -304,7 +322,7 @@ impl Chat {
             return Ok(());
         }
         self.printed = Some(status.clone());
-        self.output.state(status)?;
+        self.output.state(status, self.peer.max_peers())?;
         self.may_hint &= status.trackers == 0;
         if self.may_hint {
             self.hint_at_tracker();
@@ -348,8 +366,10 @@ impl Chat {
 
     /// From a pipe, a line such as `/tmp is full` is text. A mistyped `/msg` is not, because everybody would read it.
     fn parse(&self, line: &str) -> Result<Line, LineError> {
-        let is_private =
-            || line::receiver(line).is_some_and(|to| self.members.resolve(&to).is_ok());
+        let is_private = || {
+            let words = line.split_once(char::is_whitespace);
+            words.is_some_and(|(_, rest)| self.members.receiver(rest.trim_start()).is_ok())
+        };
         match line::parse(line) {
             Err(LineError::Unknown(_)) if !self.is_typed && !is_private() => {
                 Ok(Line::Broadcast(line.to_owned()))
@@ -371,9 +391,9 @@ impl Chat {
                 )
                 .await?;
             }
-            Ok(Line::Direct { to, text }) => match self.members.resolve(&to) {
-                Ok(to) => {
-                    let peer = self.peer.clone();
+            Ok(Line::Direct(typed)) => match self.receiver(&typed).await {
+                Ok((to, text)) => {
+                    let (peer, text) = (self.peer.clone(), text.to_owned());
                     let name = name(self.lines, &text);
                     // Without --compat there is no peer of Easypeers 1 that could get it.
                     let sent = async move { Outcome::Direct(to, peer.send_to_v1(to, text).await) };
@@ -407,6 +427,19 @@ impl Chat {
             }
         }
         Ok(Next::Continue)
+    }
+
+    /// The receiver and the text of a `/msg`. A pipe has its first line ready before any member is known, so it waits for them.
+    async fn receiver<'a>(&self, typed: &'a str) -> Result<(PeerId, &'a str), String> {
+        let found = self.members.receiver(typed);
+        if found.is_ok() || self.is_typed {
+            return found;
+        }
+        let _ = tokio::time::timeout_at(self.started + MEMBER_LIST, self.peer.joined()).await;
+        for member in self.peer.members() {
+            self.members.note_name(&member);
+        }
+        self.members.receiver(typed)
     }
 
     /// Starts sending before the next line is read, because lines have to arrive in the order in

@@ -17,7 +17,8 @@ const RECEIVE_FORM: &str = "peer receive CODE";
 /// Flags by their long names.
 const OF_SEND: [&str; 3] = ["text", "exclude", "gitignore"];
 const OF_RECEIVE: [&str; 4] = ["dir", "overwrite", "stdout", "yes"];
-const NOT_OF_FILES: [&str; 7] = [
+const NOT_OF_FILES: [&str; 8] = [
+    "name",
     "password",
     "key",
     "history",
@@ -83,10 +84,14 @@ pub(crate) struct Command {
 impl Command {
     /// May ask for a code.
     pub(crate) fn read(
-        words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+        words: impl IntoIterator<Item = impl Into<OsString>>,
         terminals: Terminals,
     ) -> Result<Self, clap::Error> {
-        let definition = Arguments::command();
+        let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+        let mut definition = Arguments::command();
+        if words.iter().any(|word| word == "-h") {
+            definition = definition.override_help(crate::help::SUMMARY);
+        }
         let matches = definition.clone().try_get_matches_from(words)?;
         let is_given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
         let given = definition
@@ -400,6 +405,10 @@ mod tests {
             (
                 "send a --password x",
                 "--password has no effect with \"peer send\"",
+            ),
+            (
+                "send a --name Anna",
+                "--name has no effect with \"peer send\"",
             ),
             (
                 "receive CODE --stay",

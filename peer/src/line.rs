@@ -12,11 +12,8 @@ pub(crate) enum Line {
     Empty,
     /// Send to all members.
     Broadcast(String),
-    /// Send to one member.
-    Direct {
-        to: Address,
-        text: String,
-    },
+    /// Send to one member. This is the receiver and the text together, because a name may contain spaces.
+    Direct(String),
     /// Take this name. An empty one stands for the nickname.
     Nick(String),
     Who,
@@ -39,12 +36,8 @@ pub(crate) enum Address {
 pub(crate) enum LineError {
     #[error("unknown command {0}; /help lists the commands, //text sends /text")]
     Unknown(String),
-    #[error("/msg needs an address and a text: /msg ADDRESS text")]
+    #[error("/msg needs a receiver and a text: /msg NAME text, or /msg ADDRESS text")]
     Incomplete,
-    #[error(
-        "{0:?} is not an address: use 40 hex digits, or at least the first {MIN_PREFIX} of a peer seen here"
-    )]
-    Address(String),
     #[error("{command} takes no argument, but got {argument:?}")]
     Argument {
         command: &'static str,
@@ -59,7 +52,8 @@ pub(crate) const COMMANDS: [&str; 7] = [
 
 /// The answer to `/help`.
 pub(crate) const HELP: &str = "\
-/msg ADDRESS text   send a direct message; the first 4 digits of a peer seen here are enough
+/msg NAME text      send a direct message to a member that /who lists
+/msg ADDRESS text   the same by address; its first 4 digits are enough
 /who                list the members
 /nick NAME          take a name; without one, take the nickname again
 /peers              list the links
@@ -101,34 +95,22 @@ pub(crate) fn parse(line: &str) -> Result<Line, LineError> {
     }
 }
 
-/// The address in a line that would be a direct message if its first word were `/msg`.
-pub(crate) fn receiver(line: &str) -> Option<Address> {
-    address(line.split_whitespace().nth(1)?).ok()
-}
-
 fn direct(rest: &str) -> Result<Line, LineError> {
-    let (to, text) = rest
-        .trim_start()
-        .split_once(' ')
-        .ok_or(LineError::Incomplete)?;
-    if text.is_empty() {
-        return Err(LineError::Incomplete);
+    let rest = rest.trim_start();
+    match rest.split_once(' ') {
+        None | Some((_, "")) => Err(LineError::Incomplete),
+        Some(_) => Ok(Line::Direct(rest.to_owned())),
     }
-    Ok(Line::Direct {
-        to: address(to)?,
-        text: text.to_owned(),
-    })
 }
 
-fn address(text: &str) -> Result<Address, LineError> {
-    if let Ok(full) = text.parse() {
-        return Ok(Address::Full(full));
+/// The address that a word stands for, if it looks like one.
+pub(crate) fn address(word: &str) -> Option<Address> {
+    if let Ok(full) = word.parse() {
+        return Some(Address::Full(full));
     }
-    let hex = text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    if hex && (MIN_PREFIX..40).contains(&text.len()) {
-        return Ok(Address::Prefix(text.to_ascii_lowercase()));
-    }
-    Err(LineError::Address(text.to_owned()))
+    let hex = word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    (hex && (MIN_PREFIX..40).contains(&word.len()))
+        .then(|| Address::Prefix(word.to_ascii_lowercase()))
 }
 
 #[cfg(test)]
@@ -168,24 +150,21 @@ mod tests {
     }
 
     #[test]
-    fn direct_messages_name_an_address_or_its_start() {
-        let full = "0123456789abcdef0123456789ABCDEF01234567";
-        let to = Address::Full(full.parse().unwrap());
-        let text = " two  spaces".to_owned();
-        assert_eq!(
-            parse(&format!("/msg {full}  two  spaces")),
-            Ok(Line::Direct { to, text })
-        );
-        let to = Address::Prefix("01ab".to_owned());
-        let text = "x".to_owned();
-        assert_eq!(parse("/msg 01AB x"), Ok(Line::Direct { to, text }));
+    fn a_direct_message_has_a_receiver_and_a_text() {
+        let rest = "01ab  two  spaces".to_owned();
+        assert_eq!(parse("/msg  01ab  two  spaces"), Ok(Line::Direct(rest)));
         for bad in ["/msg", "/msg 01ab", "/msg 01ab "] {
             assert_eq!(parse(bad), Err(LineError::Incomplete), "{bad}");
         }
-        for bad in ["/msg 01a x", "/msg 01ag x", "/msg \u{e9}\u{e9} x"] {
-            assert!(matches!(parse(bad), Err(LineError::Address(_))), "{bad}");
+    }
+
+    #[test]
+    fn an_address_is_written_in_full_or_by_its_start() {
+        let full = "0123456789abcdef0123456789ABCDEF01234567";
+        assert_eq!(address(full), Some(Address::Full(full.parse().unwrap())));
+        assert_eq!(address("01AB"), Some(Address::Prefix("01ab".to_owned())));
+        for bad in ["01a", "01ag", "\u{e9}\u{e9}", &format!("{full}0")] {
+            assert_eq!(address(bad), None, "{bad}");
         }
-        let long = format!("/msg {full}0 x");
-        assert!(matches!(parse(&long), Err(LineError::Address(_))));
     }
 }

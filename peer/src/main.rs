@@ -1,7 +1,7 @@
 //! The terminal program `peer`: a chat for people and a tool for scripts. Flags and typed lines go
 //! in, messages and events come out.
 //!
-//! - `args`, `command`, `ice`, `config`, `identity_file`: the command line, what it asks for, and the files it names.
+//! - `args`, `command`, `help`, `ice`, `config`, `identity_file`: the command line, what it asks for, and the files it names.
 //! - `input`, `pipe`, `typed`, `line`, `completion`, `members`: typed lines. `console`: the terminal or the pipes.
 //! - `transfer`: `peer send` and `peer receive`. `disk`: what differs between file systems.
 //! - `output`, `json`: printed lines, for people or scripts.
@@ -18,6 +18,7 @@ mod console;
 mod disk;
 mod doctor;
 mod healthcheck;
+mod help;
 mod ice;
 mod identity_file;
 mod input;

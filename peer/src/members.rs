@@ -1,12 +1,13 @@
-//! The members that were seen, and the names that they gave themselves. `/msg` takes the start of their addresses, and Tab
-//! completes them.
+//! The members that were seen, and the names that they gave themselves. `/msg` takes a name or the start of an address, and
+//! Tab completes them.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use easypeers::{Member, Nickname, PeerId};
+use icu_normalizer::ComposingNormalizer;
 
-use super::line::Address;
+use super::line::{self, Address, LineError};
 
 /// The most addresses that are remembered. The one that was silent longest gives way.
 const MAX_SEEN: usize = 2048;
@@ -21,6 +22,8 @@ struct Known {
     seen: VecDeque<PeerId>,
     /// Only of members that are here, so the library bounds their number.
     names: HashMap<PeerId, String>,
+    /// The member that left last. Its link ends a moment later, and that note should still use its name.
+    last_left: Option<(PeerId, String)>,
 }
 
 impl Members {
@@ -42,21 +45,62 @@ impl Members {
     }
 
     pub(crate) fn forget_name(&self, peer: &PeerId) {
-        self.lock().names.remove(peer);
+        let mut known = self.lock();
+        known.last_left = known.names.remove_entry(peer);
     }
 
     /// What people call a peer. A name of its own choice is quoted and escaped, so it cannot pose as another part of a line.
     pub(crate) fn name(&self, peer: &PeerId) -> String {
-        let nickname = Nickname::of(peer).to_string();
-        match self.lock().names.get(peer) {
-            Some(name) if *name != nickname => format!("{name:?}"),
-            _ => nickname,
-        }
+        let known = self.lock();
+        let left = known.last_left.as_ref().filter(|(left, _)| left == peer);
+        let chosen = (known.names.get(peer)).or_else(|| left.map(|(_, name)| name));
+        shown_name(peer, chosen.map(String::as_str))
     }
 
     /// All of them, the latest first.
     pub(crate) fn all(&self) -> Vec<PeerId> {
         self.lock().seen.iter().copied().collect()
+    }
+
+    /// Splits what follows `/msg` into the receiver and the text, or says why the receiver is not clear.
+    ///
+    /// An address wins over a name, because anybody can take any name. For the same reason, a line that fits the names of
+    /// several members is refused.
+    pub(crate) fn receiver<'a>(&self, typed: &'a str) -> Result<(PeerId, &'a str), String> {
+        let (word, text) = typed.split_once(' ').unwrap_or((typed, ""));
+        let address = line::address(word);
+        if let Some(address) = address.as_ref().filter(|it| self.could_be(it)) {
+            return Ok((self.resolve(address)?, text));
+        }
+        let names = &self.lock().names;
+        let named = names.iter().filter_map(|(peer, name)| {
+            let text = after(name, typed).or_else(|| after(&format!("{name:?}"), typed));
+            Some((*peer, text?))
+        });
+        match named.collect::<Vec<_>>()[..] {
+            [(_, "")] => Err(LineError::Incomplete.to_string()),
+            [one] => Ok(one),
+            [] if address.is_some() => Err(format!(
+                "no peer seen here has an address that starts with {word}, or that name; /who lists the members"
+            )),
+            [] => Err(format!(
+                "nobody here is called {word:?}; use a whole name or an address from /who"
+            )),
+            ref several => Err(format!(
+                "{word:?} fits the names of {} members; use an address from /who, or quote the whole name",
+                several.len()
+            )),
+        }
+    }
+
+    /// Whether an address is complete, or is the start of one that was seen.
+    fn could_be(&self, address: &Address) -> bool {
+        match address {
+            Address::Full(_) => true,
+            Address::Prefix(prefix) => {
+                (self.lock().seen.iter()).any(|peer| peer.to_string().starts_with(prefix))
+            }
+        }
     }
 
     /// The member that a typed address means, or why there is none.
@@ -82,5 +126,93 @@ impl Members {
 
     fn lock(&self) -> MutexGuard<'_, Known> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The nickname of a peer, or the name that it chose in quotes.
+pub(crate) fn shown_name(peer: &PeerId, chosen: Option<&str>) -> String {
+    let nickname = Nickname::of(peer).to_string();
+    match chosen {
+        Some(name) if name != nickname => format!("{name:?}"),
+        _ => nickname,
+    }
+}
+
+/// The text after `name`, if `typed` starts with that name as whole words. Case and Unicode normalisation do not matter.
+fn after<'a>(name: &str, typed: &'a str) -> Option<&'a str> {
+    // No other spelling of the name is longer than this, and a line may have 16 MiB.
+    let longest = 4 * name.len();
+    let start = typed.bytes().take(longest + 1).enumerate();
+    let mut spaces = start.filter(|(_, byte)| *byte == b' ');
+    let (words, text) = match spaces.nth(name.matches(' ').count()) {
+        Some((at, _)) => (&typed[..at], &typed[at + 1..]),
+        None if typed.len() <= longest => (typed, ""),
+        None => return None,
+    };
+    let folded = |text| {
+        ComposingNormalizer::new_nfc()
+            .normalize(text)
+            .to_lowercase()
+    };
+    (folded(words) == folded(name)).then_some(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The address of each member repeats one byte: 0x11, 0x22 and so on.
+    fn room(names: &[&str]) -> Members {
+        let members = Members::default();
+        for (name, number) in names.iter().zip(1..) {
+            let address = PeerId::new([0x11 * number; 20]);
+            members.note(address);
+            members.lock().names.insert(address, (*name).to_owned());
+        }
+        members
+    }
+
+    #[test]
+    fn a_receiver_is_found_by_its_name_or_its_address() {
+        let members = room(&["Anna", "Teal Otter", "Zo\u{eb}", "Abba", "1111"]);
+        for (typed, byte, text) in [
+            ("Anna hi", 0x11, "hi"),
+            ("anna  two  spaces", 0x11, " two  spaces"),
+            ("\"Anna\" hi", 0x11, "hi"),
+            ("Teal Otter hi there", 0x22, "hi there"),
+            ("\"teal otter\" hi", 0x22, "hi"),
+            ("ZOE\u{308} hi", 0x33, "hi"),
+            ("Abba hi", 0x44, "hi"),
+            // A name cannot take the messages that are meant for an address.
+            ("1111 hi", 0x11, "hi"),
+            ("\"1111\" hi", 0x55, "hi"),
+            (&format!("{} hi", "ff".repeat(20)), 0xff, "hi"),
+        ] {
+            let expected = (PeerId::new([byte; 20]), text);
+            assert_eq!(members.receiver(typed), Ok(expected), "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_receiver_that_is_not_clear_is_refused() {
+        let members = room(&["Anna", "Anna Lee", "Ben", "ben", "Teal Otter", "Gone"]);
+        let gone = PeerId::new([0x66; 20]);
+        members.forget_name(&gone);
+        assert_eq!(members.name(&gone), "\"Gone\"");
+        for (typed, reason) in [
+            ("Ben hi", "names of 2 members"),
+            ("Anna Lee hi", "names of 2 members"),
+            ("Ann hi", "nobody here is called \"Ann\""),
+            ("Annabel hi", "nobody here"),
+            ("Teal hi", "nobody here"),
+            ("Gone hi", "nobody here"),
+            ("Teal Otter", "needs a receiver and a text"),
+            ("9999 hi", "starts with 9999"),
+        ] {
+            let error = members.receiver(typed).unwrap_err();
+            assert!(error.contains(reason), "{typed}: {error}");
+        }
+        let lee = PeerId::new([0x22; 20]);
+        assert_eq!(members.receiver("\"Anna Lee\" hi"), Ok((lee, "hi")));
     }
 }

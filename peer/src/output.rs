@@ -15,7 +15,7 @@ use easypeers::{
 
 use super::console::Console;
 use super::json::{self, Line, Who, milliseconds};
-use super::members::Members;
+use super::members::{Members, shown_name};
 
 /// Hex digits of an address in lines for people.
 const SHORT: usize = 8;
@@ -62,7 +62,11 @@ impl Output {
                 } else {
                     ""
                 };
-                let name = self.name(&address);
+                let name = if self.console.is_terminal {
+                    format!("{} ", shown_name(&address, Some(&peer.me().name)))
+                } else {
+                    String::new()
+                };
                 format!("joining {topic:?} (swarm {identifier}) as {name}{address}{help}")
             },
         )
@@ -117,14 +121,22 @@ impl Output {
         }
     }
 
-    pub(crate) fn state(&self, status: &Status) -> io::Result<()> {
+    /// Only a terminal shows names, so only a terminal is told of a new one.
+    pub(crate) fn renamed(&self, peer: &PeerId, before: &str) {
+        if self.console.is_terminal && !self.json {
+            let (address, name) = (short(peer), self.members.name(peer));
+            (self.console).aside(&format!("* {before} {address} is called {name}"));
+        }
+    }
+
+    pub(crate) fn state(&self, status: &Status, max_peers: usize) -> io::Result<()> {
         self.print(
             || Line::State {
                 state: status.state.as_str(),
                 reason: status.reason.clone(),
                 links: status.links,
             },
-            || format!("* {}: {}", status.state, visible(&status.reason)),
+            || format!("* {}", status_text(status, max_peers)),
         )
     }
 
@@ -261,6 +273,27 @@ impl Output {
     }
 }
 
+/// A status for people. The library's state is `connecting` until there is a link, even in an empty room, and its reason
+/// compares the links with `max_peers`, even if the room has no more members. Both would read like a fault.
+fn status_text(status: &Status, max_peers: usize) -> String {
+    let state = match status.code {
+        "alone" => "alone",
+        _ => status.state.as_str(),
+    };
+    let (links, reason) = (status.links, visible(&status.reason));
+    match reason.strip_prefix(&format!("{links} of {max_peers} links")) {
+        Some(rest) => {
+            let peers = if links == 1 { "peer" } else { "peers" };
+            let lack = match status.code {
+                "few_links" => ", looking for more",
+                _ => "",
+            };
+            format!("{state}: linked to {links} {peers}{lack}{rest}")
+        }
+        None => format!("{state}: {reason}"),
+    }
+}
+
 /// The message as one line. On a terminal, characters that could move the cursor are made visible.
 fn message_text(message: &Message, is_terminal: bool) -> String {
     let mark = match (message.direct, message.verified) {
@@ -322,14 +355,13 @@ fn info_text(topic: &str, peer: &Easypeers, status: &Status, stats: &Stats) -> S
     let trackers = peer.trackers();
     let trackers: Vec<String> = trackers.iter().map(tracker_text).collect();
     format!(
-        "  address   {}\n  topic     {topic:?}\n  swarm     {}\n  trackers  {}\n  state     {}: {}\n  \
-         links     {} of {}\n  messages  {} sent, {} received, {} forwarded, {} dropped for slow peers\n  \
+        "  address   {}\n  topic     {topic:?}\n  swarm     {}\n  trackers  {}\n  state     {}\n  \
+         links     {} (--max-peers is {})\n  messages  {} sent, {} received, {} forwarded, {} dropped for slow peers\n  \
          traffic   {} bytes sent, {} received",
         peer.address(),
         peer.identifier(),
         trackers.join("\n            "),
-        status.state,
-        visible(&status.reason),
+        status_text(status, peer.max_peers()),
         status.links,
         peer.max_peers(),
         stats.messages_sent,

@@ -93,3 +93,36 @@ fn man_pages_and_completions_know_every_option() {
         }
     }
 }
+
+#[test]
+fn short_help_fits_one_screen_and_names_what_people_need_first() {
+    for (program, subcommand, needed) in [
+        ("peer", None, &["--name", "--tracker", "--password"][..]),
+        ("tracker", None, &["--site", "--store", "--domain"]),
+        ("tracker", Some("serve"), &["--site", "--store"]),
+        ("tracker", Some("token"), &["--token-key", "--days"]),
+        ("tracker", Some("check-config"), &["--config"]),
+    ] {
+        let [short, long] = ["-h", "--help"].map(|flag| {
+            let arguments = Vec::from_iter(subcommand.into_iter().chain([flag]));
+            let (status, stdout, stderr) = run(command(program, &arguments));
+            assert_eq!(status.code(), Some(0), "{stderr}");
+            stdout
+        });
+        // The smallest usual terminal has 24 lines of 80 columns, and the prompt takes one line.
+        assert!(short.lines().count() < 24, "{short}");
+        assert!(short.lines().all(|line| line.len() <= 80), "{short}");
+        let (short, long) = (options_in(&short), options_in(&long));
+        for option in needed {
+            assert!(short.contains(option), "{program} lacks {option}");
+        }
+        for option in short {
+            assert!(long.contains(&option), "{program} has no {option}");
+        }
+    }
+}
+
+fn options_in(help: &str) -> Vec<&str> {
+    let words = help.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
+    words.filter(|word| word.starts_with("--")).collect()
+}

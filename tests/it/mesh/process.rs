@@ -251,6 +251,29 @@ async fn people_read_one_line_a_message() {
     assert_eq!(alice.lines(), Vec::<String>::new());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pipe_writes_to_a_member_by_the_name_that_it_chose() {
+    let server = TestServer::start().await;
+    let anna = Process::start(&server, "names", &["--name", "Anna Lee"]);
+    anna.note("* alone: nobody else is here yet").await;
+    let mut ben = Process::start(&server, "names", &[]);
+    // These lines are read before the member list has arrived.
+    ben.say("/msg anna lee hi there");
+    ben.say("/mgs Anna Lee a secret");
+    ben.say("/msg Anne hello");
+    ben.note("* delivered to ").await;
+    ben.note("! unknown command /mgs").await;
+    ben.note("! nobody here is called \"Anne\"").await;
+    anna.note("* joined: linked to 1 peer").await;
+    assert_eq!(ben.leave().await.code(), Some(1));
+    anna.note(" disconnected").await;
+    let lines = anna.lines();
+    assert!(
+        matches!(&lines[..], [one] if one.ends_with(" (direct): hi there")),
+        "{lines:?}"
+    );
+}
+
 /// A pipe that ends is no reason to lose what came through it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pipe_is_sent_to_its_end() {

@@ -311,7 +311,7 @@ async fn three_processes_and_their_commands() {
         (&json!("three"), &json!(9))
     );
     plain.say("/info");
-    plain.note("  links     2 of 6").await;
+    plain.note("  links     2 (--max-peers is 6)").await;
     plain.say("/help");
     plain.note("/msg ADDRESS text").await;
     // From a pipe this would be text, but it looks like a direct message.

@@ -10,18 +10,55 @@ use super::sources::{Sources, any_of, settings};
 use crate::settings::StoreAddress;
 use crate::settings::cluster_address::ClusterAddress;
 
-/// Options that `-h` shows. `--help` has all.
-const COMMON: [&str; 9] = [
-    "config",
-    "port",
-    "listen",
-    "domain",
-    "tls_cert",
-    "turn",
-    "allow_origin",
-    "trusted_proxy",
-    "log_level",
-];
+/// What `-h` prints, on a screen of 24 lines and 80 columns. `--help` has every option.
+const SUMMARY: &str = "\
+Introduces peers to each other, for Easypeers and WebTorrent.
+
+Usage: tracker [OPTIONS]  Serve, with a demo page at http://localhost:3000
+       tracker COMMAND    token, check-config, example-config, healthcheck,
+                          backup or restore. Each has its own -h
+Application:
+  --site FOLDER           Serve your web application at /
+  --store FILE|URL        Keep encrypted documents in SQLite or Redis
+
+Network:
+  --port N                Port to serve on. The default is 3000
+  --domain NAME           Public name, for automatic HTTPS on port 443
+  --turn                  Run a STUN and TURN server, for peers behind NATs
+  --trusted-proxy CIDR    Reverse proxy whose X-Forwarded-For is trusted
+
+Access:
+  --allow-origin ORIGIN   Admit only web pages of this origin
+  --token-key FILE        Admit only clients with a token signed with this key
+
+Settings:
+  --config FILE           Read settings from a TOML file
+  --help                  List every option, with its environment variable";
+
+const TOKEN_SUMMARY: &str = "\
+Prints an access token. Clients connect to wss://HOST/?token=TOKEN
+
+Usage: tracker token --token-key FILE [OPTIONS]
+
+The key, which must be the one that the tracker runs with:
+  --token-key FILE      File with a secret, or with a private Ed25519 key
+  --token-secret TEXT   The key itself, in place of a file
+  --config FILE         The tracker's config file, if it names the key
+
+The token:
+  --days N              Days until it expires. The default is 30
+  --infohash HEX        Allow only this swarm, in 40 hex digits. Repeatable
+
+Example:
+  (umask 077; openssl rand -hex 32 > token-key)
+  tracker token --token-key token-key --days 7";
+
+const CHECK_SUMMARY: &str = "\
+Prints each setting and its source, checks them, and exits.
+
+Usage: tracker check-config [--config FILE] [OPTIONS]
+
+It takes the same options as the tracker. tracker --help lists them.";
 
 /// Puts each option under a heading.
 pub(super) fn in_groups(command: Command) -> Command {
@@ -73,21 +110,20 @@ pub(super) fn of_subcommands(command: Command) -> Command {
     })
 }
 
-/// For `-h`: the common options, in few words.
+/// For `-h`: a summary in place of a long list of options. The other subcommands have only a few.
 pub(super) fn on_one_screen(command: Command) -> Command {
     let command = command.mut_args(|argument| {
-        let is_rare = !COMMON.contains(&argument.get_id().as_str());
         let takes_value = argument.get_action().takes_values();
         argument
             .help_heading(Resettable::Reset)
             .hide_env(true)
             .hide_possible_values(takes_value)
-            .hide_short_help(is_rare)
     });
-    // Those that are left out are for packages and scripts.
-    let command = command.disable_help_subcommand(true);
+    let command = command.override_help(SUMMARY);
     command.mut_subcommands(|subcommand| match subcommand.get_name() {
-        "backup" | "restore" | "completions" | "man" => subcommand.hide(true),
+        "serve" => subcommand.override_help(SUMMARY),
+        "token" => subcommand.override_help(TOKEN_SUMMARY),
+        "check-config" => subcommand.override_help(CHECK_SUMMARY),
         _ => subcommand,
     })
 }

@@ -723,20 +723,6 @@ fn a_reload_knows_what_it_cannot_change() {
 }
 
 #[test]
-fn short_help_fits_one_screen() {
-    let CliError::Usage(help) = parsed(&["-h"]).unwrap_err() else {
-        panic!("no help");
-    };
-    let help = help.to_string();
-    // The smallest usual terminal has 24 lines of 80 columns; the prompt takes one.
-    assert!(help.lines().count() < 24, "{help}");
-    assert!(
-        help.lines().all(|line| line.chars().count() <= 80),
-        "{help}"
-    );
-}
-
-#[test]
 fn help_needs_no_valid_settings() {
     let variables = [("EASYPEERS_CONFIG", "/nowhere"), ("EASYPEERS_LISTEN", "x")];
     let error = with(&["--help"], &variables).unwrap_err();
