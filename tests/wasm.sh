@@ -106,6 +106,7 @@ build() { # small|names
       -o "$package/easypeers.wasm" "$made/wasm_bg.wasm"
   fi
   cp "$made/wasm.js" "$package/"
+  node tests/js/imports.mjs "$package"
   printf '%s\n' "$built_from" "$(outputs)" >"$package/sources.sha256"
   bundle write
 }
