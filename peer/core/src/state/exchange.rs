@@ -54,6 +54,9 @@ const ANSWER: Duration = Duration::from_secs(30);
 /// Time for all neighbours of the earliest member to answer. Those of older releases do not.
 const POLL: Duration = Duration::from_secs(2);
 
+/// Viewers do not answer. The earliest writer waits this long for them to pass on the record of one that came at the same moment.
+const CROSSING: Duration = Duration::from_millis(300);
+
 /// Pause after a message to a partner has failed.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -288,8 +291,13 @@ impl Exchange {
                 !around.members.can_write(it.peer)
                     || (self.partners.get(&it.peer)).is_some_and(|it| it.has_answered)
             };
-            let end = *self.poll_end.get_or_insert(now + POLL);
-            self.is_loaded = !self.polls || now >= end || around.neighbors.iter().all(has_answered);
+            let end = self.poll_end.get_or_insert(now + POLL);
+            if around.neighbors.iter().all(has_answered) {
+                let has_viewers =
+                    (around.neighbors.iter()).any(|it| !around.members.can_write(it.peer));
+                *end = (*end).min(if has_viewers { now + CROSSING } else { now });
+            }
+            self.is_loaded = !self.polls || now >= *end;
         }
         self.poll_end.take_if(|_| self.is_loaded || !self.is_first);
     }
@@ -360,8 +368,10 @@ impl Exchange {
             } else if self.is_first {
                 partner.rank.is_some() && !partner.has_answered
             } else {
-                // Members that wait for earlier ones never wait for each other.
+                // Members that wait for earlier ones never wait for each other. One that has told its digest waits for nobody, so it
+                // helps out if the earlier one cannot be reached.
                 partner.rank.is_some_and(|rank| rank < own)
+                    || (self.silent.is_some() && partner.theirs.is_some())
             };
             // Only neighbours take the messages of a member whose clock is far off.
             let is_near = partner.rank.is_some() && !partner.is_afar;

@@ -63,6 +63,32 @@ fn join(world: &mut World, can_write: bool, links: &[usize]) -> usize {
     at
 }
 
+#[test]
+fn of_two_writers_that_join_a_room_of_viewers_together_only_one_finds_it_empty() {
+    let mut world = World::room(8, 1);
+    let links = &[join(&mut world, false, &[])];
+    let writer = || Join {
+        can_write: true,
+        keeps: false,
+        links,
+    };
+    let mut waiting = vec![add(&mut world, writer()), add(&mut world, writer())];
+    let mut fills = 0;
+    for _ in 0..100 {
+        world.step();
+        for at in waiting
+            .extract_if(.., |at| world.is_current(*at))
+            .collect::<Vec<_>>()
+        {
+            if world.board(at).is_empty() {
+                world.set(at, "question", QUESTION);
+                fills += 1;
+            }
+        }
+    }
+    assert_eq!((waiting.len(), fills), (0, 1));
+}
+
 /// A line of a writer, a viewer with changed code and an honest viewer.
 fn line() -> (World, [usize; 3]) {
     let mut world = World::room(8, 1);

@@ -256,7 +256,8 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
 fn every_storm_ends_with_one_host_and_equal_states() {
     let seeds = std::env::var("ROOM_SEEDS").map_or(20, |it| it.parse().unwrap());
     let fails = |seed: &u64| std::panic::catch_unwind(|| weather(*seed)).is_err();
-    let failed: Vec<_> = (0..seeds).filter(fails).collect();
+    // In seed 163, a peer with a wrong clock has only a neighbour that came later.
+    let failed: Vec<_> = (0..seeds).chain([163]).filter(fails).collect();
     assert_eq!(failed, [0; 0], "these seeds fail");
 }
 
