@@ -209,6 +209,11 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
         self.entries.len() >= self.capacity as usize
     }
 
+    /// How many entries it has, including expired ones that are not removed yet.
+    pub(crate) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
     /// Removes expired entries.
     pub fn expire(&mut self, now: Mono) {
         self.expire_unless(now, |_| false);

@@ -77,7 +77,7 @@ impl Broadcast {
         self.traffic.is_busy(now).then(|| way.into())
     }
 
-    /// Whether a message goes to all neighbours. An author's first one does, so that several neighbours speak for the author.
+    /// Whether a message goes to all neighbours. An author's first one may have to, so that several neighbours speak for the author.
     fn floods(&self, now: Mono, message: &Signed, is_first: bool) -> bool {
         let is_rare = matches!(message.kind, Kind::Beacon | Kind::Lookup);
         !message.is_large() && (is_first || is_rare || !self.traffic.is_busy(now))
@@ -201,7 +201,8 @@ impl Broadcast {
         let large = message.is_large();
         let floods = if let Some(source) = &source {
             self.from_parent = (self.tree.parent() == Some(source.link)).then_some(message.id);
-            self.floods(now, message, source.is_first)
+            let is_first = source.is_first && self.authors.needs_witnesses(now);
+            self.floods(now, message, is_first)
         } else {
             self.traffic.note(now, false);
             let is_first = self.spoke.is_none_or(|at| now >= at + PAUSE);

@@ -166,6 +166,11 @@ impl Strangers {
         self.unknown.level(now, UNKNOWN) < UNKNOWN.burst - CROWD
     }
 
+    /// Whether the places for authors that nobody speaks for are about to run out. They do so at all members alike.
+    pub(super) fn is_nearly_full(&self, now: Mono) -> bool {
+        self.unknown.level(now, UNKNOWN) < UNKNOWN.burst / 4.0
+    }
+
     /// Whether the mesh has room for the answer to a lookup, as far as we can tell.
     pub(super) fn has_room_for_answer(&self, now: Mono) -> bool {
         self.lookups.level(now, LOOKUPS) > LOOKUPS.burst / 2.0
