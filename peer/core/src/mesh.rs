@@ -24,6 +24,8 @@ mod queries;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::{Capabilities, Chunk, Frame, Signal};
 use rand::SeedableRng;
@@ -519,6 +521,17 @@ impl Mesh {
     /// The neighbour at the other end of this link is alive, although no whole frame has arrived.
     pub(crate) fn note_progress(&mut self, now: Mono, link: LinkId) {
         self.neighbors.note_heard(now, link, false);
+    }
+
+    pub(crate) fn note_heartbeat(&mut self, since: Mono, link: LinkId) {
+        self.neighbors.note_heartbeat(since, link);
+    }
+
+    /// How long the neighbours take to answer at present. Asking for it costs a PING on each link every few seconds.
+    pub(crate) fn survey(&mut self, now: Now) -> Duration {
+        let round_trip = self.neighbors.survey(now);
+        self.route_neighbors(now);
+        round_trip
     }
 
     /// Both sides have accepted a link: it counts, unless another one to the same peer stays.

@@ -27,8 +27,9 @@ impl Members {
             self.digest = (digest, now);
             self.tell_at.get_or_insert(now + COMPARE);
         }
-        if self.tell_at.take_if(|due| *due <= now).is_some() {
+        if self.next_digest().is_some_and(|due| due <= now) {
             // A digest must not overtake the news in it.
+            (self.tell_at, self.last_batch) = (None, Some(now));
             self.flush();
             let told = self.links.keys().map(|id| Output::Send(*id, digest.into()));
             self.out.extend(told);
@@ -36,6 +37,11 @@ impl Members {
         if let Some((_, id)) = self.next_to_ask().filter(|(due, _)| *due <= now) {
             self.ask(now, id);
         }
+    }
+
+    /// When the neighbours get our digest. It shares its packet with the news that waits.
+    pub(super) fn next_digest(&self) -> Option<Mono> {
+        Some(self.tell_at?.max(self.next_batch().unwrap_or_default()))
     }
 
     pub(super) fn ask(&mut self, now: Mono, id: LinkId) {

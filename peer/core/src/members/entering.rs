@@ -43,6 +43,8 @@ impl Members {
         if self.entering.is_in {
             return;
         }
+        let mono = self.clock.read(now.mono);
+        let now = Now { mono, ..now };
         let has_list = self.fetch_list(now.mono);
         let is_covered = self.links.is_empty()
             || (self.links.values().all(|it| it.fetched.is_some())
@@ -92,6 +94,7 @@ impl Members {
 
     /// Takes all members but the neighbours off the list.
     pub(crate) fn forget_others(&mut self, now: Mono) {
+        let now = self.clock.read(now);
         let is_neighbor = |peer| self.links.values().any(|it| it.peer == peer);
         self.has_forgotten |= self.list.digest.count > 0;
         (self.list).sweep(now, Some(Mono::MAX), is_neighbor, &mut self.out);

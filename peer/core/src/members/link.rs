@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
-use easypeers_proto::wire::frame::{MAX_RECORDS, Members, Present, Roster};
+use easypeers_proto::wire::frame::{MAX_MEMBERS, MAX_RECORDS, Members, Present, Roster};
 
 use super::{Output, Outputs};
 use crate::mesh::LinkId;
@@ -96,6 +96,18 @@ impl Link {
         has_answers || !self.records.is_empty() || !self.lost.is_empty()
     }
 
+    /// Queues a record in place of an older one of the same member.
+    pub(super) fn add_record(&mut self, record: &Arc<Record>) {
+        self.forget_records(record);
+        self.records.push(Arc::clone(record));
+    }
+
+    /// The neighbour has this record, or is about to get it. It needs neither a copy nor an older one.
+    pub(super) fn forget_records(&mut self, record: &Record) {
+        let (address, incarnation) = (record.address(), record.incarnation());
+        (self.records).retain(|it| it.address() != address || it.incarnation() > incarnation);
+    }
+
     /// Sends what waits.
     pub(super) fn flush(&mut self, id: LinkId, out: &mut Outputs) {
         let (records, lost) = (
@@ -104,6 +116,7 @@ impl Link {
         );
         send_members(id, true, &records, &lost, out);
         if self.has_news() {
+            self.present.prefixes.truncate(MAX_MEMBERS + 1);
             out.push_back(Output::Send(id, std::mem::take(&mut self.present).into()));
         }
     }

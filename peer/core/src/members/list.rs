@@ -13,7 +13,7 @@ use super::{Output, Outputs};
 use crate::time::Mono;
 
 /// Time for a member to refute a report that it is lost.
-const REFUTE: Duration = Duration::from_secs(5);
+pub(super) const REFUTE: Duration = Duration::from_secs(5);
 
 /// How long a member that left or was reported is remembered. Neighbours that missed it are corrected meanwhile.
 const GONE: Duration = Duration::from_secs(60);
@@ -48,6 +48,11 @@ impl Entry {
     pub(super) const fn is_listed(&self) -> bool {
         matches!(self.status, Status::Alive | Status::Suspect)
     }
+
+    /// When it was last known to be there.
+    pub(super) fn heard(&self) -> Mono {
+        self.present.unwrap_or_default().max(self.learned)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -60,6 +65,8 @@ pub(super) struct List {
     pub(super) due: Option<Mono>,
     /// When a member was last taken off the list.
     pub(super) shrunk: Mono,
+    /// A member has been reported, and had not refuted that at the last sweep.
+    pub(super) has_suspects: bool,
 }
 
 impl List {
@@ -154,6 +161,7 @@ impl List {
             return false;
         };
         (entry.status, entry.until) = (Status::Suspect, now + REFUTE);
+        self.has_suspects = true;
         self.wake(now + REFUTE);
         true
     }
@@ -174,9 +182,8 @@ impl List {
         self.entries.retain(|it| it.is_listed() || now < it.until);
         let mut wants_call = false;
         for entry in self.entries.iter_mut().filter(|it| it.is_listed()) {
-            let heard = entry.present.unwrap_or_default().max(entry.learned);
             let is_reported = entry.until <= now;
-            if !is_reported && missed.is_none_or(|missed| heard >= missed) {
+            if !is_reported && missed.is_none_or(|missed| entry.heard() >= missed) {
                 wants_call |= missed > entry.present && !is_neighbor(entry.record.address());
                 continue;
             }
@@ -193,6 +200,7 @@ impl List {
                 out.push_back(Output::Leave(Arc::clone(&entry.record)));
             }
         }
+        self.has_suspects = self.entries.iter().any(|it| it.status == Status::Suspect);
         let ends = self.entries.iter().map(|it| it.until);
         self.due = ends.min().filter(|due| *due < Mono::MAX);
         wants_call

@@ -6,11 +6,13 @@
 //! - When a link breaks without a goodbye, each end reports the other. A member that is alive refutes that with a new
 //!   record (SWIM: Das, Gupta and Motivala, 2002).
 //! - A roll call after a loss finds the members that were cut off along with all their neighbours.
+//! - All times are those of a `clock` that runs slower while the room is overloaded.
 //! - In a topic with a key, the record of a writer has a proof. See `writers`.
 //! - A newcomer is *in* once it has the list. Of those that are in, the one that came first is the host.
 //!
 //! The driver hands over frames, calls [`Members::advance`] and [`Members::enter`] once a turn, and then takes the outputs.
 
+mod clock;
 mod compare;
 mod entering;
 mod link;
@@ -34,6 +36,7 @@ use easypeers_proto::{InfoHash, PeerId};
 use crate::map::Map;
 use crate::mesh::{LinkId, Neighbor};
 use crate::time::{Mono, Now};
+use clock::Clock;
 pub use entering::Census;
 use entering::Entering;
 use link::{Link, send_members};
@@ -42,6 +45,10 @@ use roll_call::{RollCall, SAME_ANSWER};
 
 /// Shortest time between two batches of news. The first one goes out at once.
 const BATCH: Duration = Duration::from_millis(50);
+
+/// The same for joins and for answers to a roll call, which are in no hurry: this long for each member, up to the second time.
+/// Every member handles every join, and a packet costs far more than a record in it.
+const BATCH_OF_JOINS: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(500));
 
 /// Shortest time between two of our records.
 const SIGN: Duration = Duration::from_millis(250);
@@ -88,7 +95,10 @@ pub struct Members {
     /// Members were taken off the list for lack of a link, and nobody was told.
     has_forgotten: bool,
     links: Map<LinkId, Link>,
-    next_batch: Mono,
+    clock: Clock,
+    last_batch: Option<Mono>,
+    /// News waits that is more than a join or an answer to a roll call.
+    is_urgent: bool,
     next_index: Mono,
     /// The digest at the last turn, and since when.
     digest: (Roster, Mono),
@@ -123,7 +133,9 @@ impl Members {
             is_partial: false,
             has_forgotten: false,
             links: Map::default(),
-            next_batch: Mono::ZERO,
+            clock: Clock::default(),
+            last_batch: None,
+            is_urgent: false,
             next_index: Mono::ZERO,
             digest: (Roster::default(), Mono::ZERO),
             tell_at: None,
@@ -223,6 +235,7 @@ impl Members {
         frame: Addition,
         verify: impl Fn(&Record) -> bool,
     ) {
+        let now = self.clock.read(now);
         self.add_link(now, from);
         match frame {
             Addition::Members(frame) => self.on_members(now, from.link, frame, verify),
@@ -268,6 +281,9 @@ impl Members {
             if !self.list.make_room(now, &record, &mut self.out) {
                 continue;
             }
+            let known = self.list.get(record.address());
+            let is_join =
+                known.is_none_or(|it| it.status == Status::Alive && rank::of(&it.record).is_none());
             self.list.put(now, &record, &mut self.out);
             if record.has_left() {
                 self.roll_call.want();
@@ -276,7 +292,8 @@ impl Members {
                 }
             }
             if frame.is_news {
-                self.pass_on(Some(from), |link| link.records.push(Arc::clone(&record)));
+                self.is_urgent |= !is_join || record.has_left();
+                self.pass_on(Some(from), |link| link.add_record(&record));
             } else if let Some(link) = self.links.get_mut(&from) {
                 link.asked = None;
             }
@@ -302,13 +319,16 @@ impl Members {
         let Some(link) = self.links.get_mut(&from) else {
             return false;
         };
+        link.forget_records(record);
         let is_new = match self.list.get(address) {
             _ if address == self.own.address() => incarnation > self.own.incarnation(),
             Some(known) if incarnation <= known.record.incarnation() => {
                 if address == link.peer && incarnation < known.record.incarnation() {
                     // It has restarted, and has to sign above its earlier run.
                     link.records.push(Arc::clone(&known.record));
+                    self.is_urgent = true;
                 } else if known.status == Status::Gone && !record.has_left() {
+                    self.is_urgent = true;
                     if known.record.has_left() {
                         link.records.push(Arc::clone(&known.record));
                     } else {
@@ -332,6 +352,7 @@ impl Members {
 
     fn report(&mut self, now: Mono, from: Option<LinkId>, address: PeerId, incarnation: u64) {
         if self.list.suspect(now, address, incarnation) {
+            self.is_urgent = true;
             self.pass_on(from, |link| link.lost.push((address, incarnation)));
         }
     }
@@ -354,6 +375,7 @@ impl Members {
         if !self.roll_call.join(now) {
             return;
         }
+        self.is_urgent = true;
         self.pass_on(from, |link| link.present.is_call = true);
         let me = prefix(self.own.address());
         self.pass_on(None, |link| link.present.prefixes.push(me));
@@ -388,8 +410,15 @@ impl Members {
                 self.roll_call.want();
             }
         }
-        self.links
-            .insert(neighbor.link, Link::new(now, neighbor.peer));
+        let mut link = Link::new(now, neighbor.peer);
+        // The neighbour may be in a part of the room that the answers to a running roll call have not reached.
+        let began = self.roll_call.began();
+        if began.is_some() {
+            let present = self.list.listed().filter(|it| it.present >= began);
+            let present = present.map(|it| &it.record).chain([&self.own]);
+            link.present.prefixes = present.map(|it| prefix(it.address())).collect();
+        }
+        self.links.insert(neighbor.link, link);
         // A member that was cut off for a moment has missed the report that it has to refute.
         let suspects = self.list.listed().filter(|it| it.status == Status::Suspect);
         let lost = suspects.map(|it| (it.record.address(), it.record.incarnation()));
@@ -402,8 +431,12 @@ impl Members {
     /// Notes which links there are, runs the timers and sends what waits. `neighbors` is what
     /// [`Mesh::member_neighbors`](crate::mesh::Mesh::member_neighbors) returns.
     pub fn advance(&mut self, now: Mono, neighbors: &[Neighbor]) {
+        let now = self.clock.read(now);
         self.set_links(now, neighbors);
-        let missed = self.roll_call.finish(now);
+        let mut missed = self.roll_call.finish(now);
+        if let Some(missed) = missed.take_if(|_| self.clock.is_out_of_step()) {
+            self.report_absent(now, missed);
+        }
         if let Some(missed) = missed {
             // Once it is off our list, a neighbour that has missed the call would hand it back.
             self.report_silent_host(now, missed);
@@ -424,11 +457,43 @@ impl Members {
             self.next_signature = now + SIGN;
             self.sign(outdated, true);
         }
-        if now >= self.next_batch && self.links.values().any(Link::has_news) {
-            self.next_batch = now + BATCH;
+        self.compare(now);
+        if self.next_batch().is_some_and(|due| due <= now) {
+            self.last_batch = Some(now);
             self.flush();
         }
-        self.compare(now);
+    }
+
+    /// A roll call is only reliable while all clocks keep step. Otherwise, members that have missed it get a chance to refute that.
+    fn report_absent(&mut self, now: Mono, missed: Mono) {
+        let absent = self.list.listed().filter(|it| it.heard() < missed);
+        let absent: Vec<_> = absent.map(|it| Arc::clone(&it.record)).collect();
+        for record in absent {
+            if self.links.values().all(|it| it.peer != record.address()) {
+                self.report(now, None, record.address(), record.incarnation());
+            }
+        }
+    }
+
+    /// When the news goes out, if there is any.
+    fn next_batch(&self) -> Option<Mono> {
+        let (each, longest) = BATCH_OF_JOINS;
+        let pause = match self.is_urgent {
+            true => BATCH,
+            false => (each.saturating_mul(self.list.digest.count)).clamp(BATCH, longest),
+        };
+        let due = self.last_batch.map_or(Mono::ZERO, |last| last + pause);
+        self.links.values().any(Link::has_news).then_some(due)
+    }
+
+    /// Whether a member will be taken off the list unless it answers in time.
+    pub(crate) fn is_judging(&self) -> bool {
+        self.roll_call.began().is_some() || self.list.has_suspects
+    }
+
+    /// The neighbours take this long to answer at present. Call it before [`advance`](Self::advance).
+    pub(crate) fn set_round_trip(&mut self, round_trip: Duration) {
+        self.clock.set_speed(round_trip, self.list.digest.count);
     }
 
     fn set_links(&mut self, now: Mono, neighbors: &[Neighbor]) {
@@ -460,11 +525,13 @@ impl Members {
             about,
             self.proof,
         ));
-        self.pass_on(None, |link| link.records.push(Arc::clone(&own)));
+        self.is_urgent = true;
+        self.pass_on(None, |link| link.add_record(&own));
         self.own = own;
     }
 
     fn flush(&mut self) {
+        self.is_urgent = false;
         for (id, link) in self.links.iter_mut() {
             link.flush(*id, &mut self.out);
         }
@@ -484,16 +551,16 @@ impl Members {
     /// When [`advance`](Self::advance) is due, if nothing else happens before.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Mono> {
-        let has_news = self.links.values().any(Link::has_news);
         let deadlines = [
             self.list.due,
             self.roll_call.deadline(),
             self.outdated.map(|_| self.next_signature),
-            has_news.then_some(self.next_batch),
-            self.tell_at,
+            self.next_batch(),
+            self.next_digest(),
             self.entering.due,
             self.next_to_ask().map(|(due, _)| due),
         ];
-        deadlines.into_iter().flatten().min()
+        let due = deadlines.into_iter().flatten().min();
+        due.map(|due| self.clock.real_time_of(due))
     }
 }

@@ -40,6 +40,11 @@ impl RollCall {
         }
     }
 
+    /// When the call began that is running.
+    pub(super) fn began(&self) -> Option<Mono> {
+        self.last.filter(|_| self.is_running)
+    }
+
     /// Whether it is time to start one.
     pub(super) fn is_due(&self, now: Mono) -> bool {
         !self.is_running && self.deadline().is_some_and(|due| due <= now)

@@ -14,6 +14,7 @@ mod clock;
 mod interface;
 mod probes;
 mod succession;
+mod survey;
 #[cfg(test)]
 mod tests;
 
@@ -32,6 +33,7 @@ use crate::time::{Mono, Now, Short};
 use clock::WallClock;
 pub(crate) use clock::difference;
 use succession::{BUSY_IDLE, Succession};
+use survey::Survey;
 
 pub use interface::{Goodbye, Input, NeighborView, Output, Penalty, Reason};
 
@@ -89,6 +91,8 @@ pub struct Link {
     token: u64,
     admitted: Short,
     last_heard: Short,
+    /// When it last answered a probe.
+    answered: Short,
     /// What its NEIGHBOR said. The link is not up before that came.
     said: Option<Neighbor>,
     capabilities: Capabilities,
@@ -181,6 +185,7 @@ pub struct Neighbors {
     opened: u64,
     /// For the link that is admitted next.
     next_succession: Option<Succession>,
+    survey: Option<Survey>,
     out: Vec<Output>,
 }
 
@@ -199,6 +204,7 @@ impl Neighbors {
             banned: ExpiringMap::new(BANS, BAN),
             opened: 0,
             next_succession: None,
+            survey: None,
             out: Vec::new(),
         }
     }
@@ -237,6 +243,7 @@ impl Neighbors {
                     token,
                     admitted: now.into(),
                     last_heard: now.into(),
+                    answered: now.into(),
                     said: None,
                     capabilities: Capabilities::default(),
                     up_since: None,

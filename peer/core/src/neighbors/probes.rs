@@ -10,18 +10,35 @@ use crate::message::LinkId;
 use crate::random::Random;
 use crate::time::{Mono, Now, Short};
 
+/// A link with a heartbeat of its own is still probed this often, which keeps its round trip and its peer's clock known.
+const RARELY: Duration = Duration::from_secs(120);
+
+/// If our own timers run this late, a heartbeat that seems to be missing may only be waiting to be read.
+const OVERLOADED: Duration = Duration::from_millis(500);
+
 impl Neighbors {
+    /// The link's own heartbeat takes the place of probes. A young link gets more of them: the pause doubles with its age.
+    pub(crate) fn note_heartbeat(&mut self, since: Mono, id: LinkId) {
+        if let Some(link) = self.links.get_mut(&id).filter(|it| it.probe.is_none()) {
+            let answered = Mono::from(link.answered);
+            let pause = answered.saturating_sub(link.admitted.into()).min(RARELY);
+            link.last_heard = link.last_heard.max(since.min(answered + pause).into());
+        }
+    }
+
     pub(super) fn on_suspect(&mut self, now: Now, rng: &mut Random, id: LinkId) {
+        let is_overloaded = self.lateness(now.mono) >= OVERLOADED;
         let link = self.links.get_mut(&id);
         let Some(link) = link.filter(|link| link.up_since.is_some() && !link.is_v1()) else {
             return;
         };
         match &mut link.succession {
-            // The usual probes leave time for a successor.
+            // Two probes leave time for a successor.
             Some(succession) => {
-                (succession.is_busy, succession.is_in_doubt) = (false, true);
+                succession.is_busy = false;
+                succession.is_in_doubt |= !is_overloaded;
                 if link.probe.is_none() {
-                    self.probe(now, rng, id);
+                    self.probe_with(now, rng, id, MISSES - 2, None);
                 }
             }
             // One probe decides: the connection itself has already missed several checks.
@@ -42,6 +59,7 @@ impl Neighbors {
     }
 
     pub(super) fn on_pong(&mut self, now: Now, id: LinkId, pong: Pong) {
+        self.note_answer(now.mono, pong.token);
         if let Some(link) = self.links.get_mut(&id) {
             // On a slow path, the answer comes after the probe has been repeated.
             if let Some(probe) = link.probe.filter(|probe| probe.first.0 == pong.token) {
@@ -49,7 +67,7 @@ impl Neighbors {
             }
             if let Some(probe) = link.probe.filter(|probe| probe.token == pong.token) {
                 link.rtt = Some(now.mono.saturating_sub(probe.sent.into()).into());
-                link.probe = None;
+                (link.probe, link.answered) = (None, now.mono.into());
                 link.time_is_old = false;
                 if let Some(succession) = &mut link.succession {
                     succession.is_busy = false;

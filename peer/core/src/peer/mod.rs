@@ -213,6 +213,12 @@ impl Peer {
         self.mesh.note_progress(now.mono, link);
     }
 
+    /// The connection of this link has had a heartbeat since this time, and everything that was sent along it is acknowledged.
+    #[doc(hidden)]
+    pub fn on_heartbeat(&mut self, since: Mono, link: LinkId) {
+        self.mesh.note_heartbeat(since, link);
+    }
+
     /// The signature of a broadcast that came along its author's link does not fit.
     pub fn discard(&mut self, id: &MessageId, author: LinkId) {
         self.mesh.discard(id);
@@ -374,6 +380,9 @@ impl Peer {
         match self.step {
             Step::Members => {
                 self.requests.expire(self.now.mono, &mut self.out);
+                let is_judging = self.members.is_judging();
+                let round_trip = is_judging.then(|| self.mesh.survey(self.now));
+                self.members.set_round_trip(round_trip.unwrap_or_default());
                 (self.members).advance(self.now.mono, &self.mesh.member_neighbors());
                 Step::Enter
             }

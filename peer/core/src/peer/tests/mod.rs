@@ -2,7 +2,9 @@
 //! while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds.
 //!
 //! - `room`: the application and the rules that are checked. `mishaps`: what happens to it. `host`: tests of the hand-over.
+//!   `crowds`: large and overloaded rooms.
 
+mod crowds;
 mod host;
 mod mishaps;
 mod room;
@@ -222,6 +224,26 @@ fn a_member_whose_last_link_is_to_a_crashed_one_does_not_set_the_count_back() {
         room.go_offline(line[2], 7 * SECOND, (true, true));
         room.run(20 * SECOND);
         assert_eq!(room.hosts(), 1);
+    }
+}
+
+#[test]
+fn members_that_find_each_other_again_during_a_roll_call_stay_listed() {
+    let mut room = Room::with(1, 1, false, false, Tracker::default());
+    room.tracker().started = None;
+    let [a, b, c] = [(); 3].map(|()| room.add(false));
+    for at in [a, b, c] {
+        room.world.link(0, at);
+    }
+    room.run(30 * SECOND);
+    // The goodbye of the centre starts a roll call at each of the others, which has no link to pass it on.
+    room.world.leave(0);
+    room.run(SECOND / 2);
+    room.world.link(a, b);
+    room.world.link(b, c);
+    for _ in 0..30 {
+        room.run(SECOND);
+        assert_eq!(room.world.nodes[a].peer.members().list().count(), 2);
     }
 }
 

@@ -3,6 +3,7 @@
 //! The first member fills the empty board. The host raises a count twice a second, and whenever a member asks it for a number.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use easypeers_proto::crypto::kept::unbundle;
@@ -25,6 +26,11 @@ const DISTRUST: Duration = Duration::from_secs(58);
 /// The time that two parts of a room get to agree on one host and one count after they have met.
 const REUNION: Duration = Duration::from_secs(10);
 
+static HOME: LazyLock<InfoHash> = LazyLock::new(|| InfoHash::of_topic(TOPIC));
+
+/// With `LIFE_TRACE=1`, every change of a member's links, host and count is printed.
+static IS_TRACED: LazyLock<bool> = LazyLock::new(|| std::env::var_os("LIFE_TRACE").is_some());
+
 /// What the test knows of a member.
 #[derive(Default)]
 pub(super) struct Member {
@@ -33,6 +39,10 @@ pub(super) struct Member {
     pub(super) has_loaded: bool,
     /// The count that it saw when it was last current.
     pub(super) seen: u64,
+    /// The count that it had at the step before, and who wrote that.
+    had: (u64, usize),
+    /// The line that was last printed for it.
+    trace: String,
     /// The last round of catching up in which it came in.
     entered: u64,
     /// Whether it had a link at the step before, and the count that it had then.
@@ -56,6 +66,8 @@ pub(super) struct Room {
     pub(super) at_risk: u64,
     /// When a host last counted on from an old value.
     forked: Option<Mono>,
+    /// When the store last brought a member the count of a host that it has no way to.
+    crossed: Option<Mono>,
     /// Since when both ends of each link have been awake.
     working: BTreeMap<LinkId, Mono>,
     requests: u64,
@@ -89,6 +101,7 @@ impl Room {
             highest: 0,
             at_risk: 0,
             forked: None,
+            crossed: None,
             working: BTreeMap::new(),
             requests: 0,
             written: Vec::new(),
@@ -123,11 +136,18 @@ impl Room {
     }
 
     pub(super) fn is_home(&self, at: usize) -> bool {
-        self.world.nodes[at].topic == InfoHash::of_topic(TOPIC)
+        self.world.nodes[at].topic == *HOME
     }
 
     pub(super) fn count(&self, at: usize) -> u64 {
-        (self.world.get(at, "count")).map_or(0, |it| it.parse().unwrap())
+        self.count_and_author(at).0
+    }
+
+    fn count_and_author(&self, at: usize) -> (u64, usize) {
+        self.world.get(at, "count").map_or((0, at), |value| {
+            let (count, author) = value.split_once(" by ").unwrap();
+            (count.parse().unwrap(), author.parse().unwrap())
+        })
     }
 
     /// The members in the order in which they become the host.
@@ -178,7 +198,11 @@ impl Room {
             }
             self.world.step();
             for at in self.world.awake() {
+                if *IS_TRACED {
+                    self.trace(at);
+                }
                 if self.is_home(at) {
+                    self.note_author(at);
                     self.check(at);
                 }
             }
@@ -206,6 +230,36 @@ impl Room {
                     self.members[*at].linked = Some(world.now);
                 }
             }
+        }
+    }
+
+    fn note_author(&mut self, at: usize) {
+        let has = self.count_and_author(at);
+        if std::mem::replace(&mut self.members[at].had, has) != has && self.members[at].keeps {
+            let is_working = |link| self.working.contains_key(&link);
+            if !self.world.reachable(at, is_working).contains(&has.1) {
+                self.crossed = Some(self.world.now);
+            }
+        }
+    }
+
+    fn trace(&mut self, at: usize) {
+        let (world, node) = (&self.world, &self.world.nodes[at]);
+        let others = 0..world.nodes.len();
+        let neighbors = others.filter(|it| node.mesh().is_neighbor(world.nodes[*it].me));
+        let line = format!(
+            "{at} links {:?}, lists {}, is told {:?}, rank {:?}, host {:?}, current {}, count {:?}",
+            neighbors.collect::<Vec<_>>(),
+            node.peer.members().list().count(),
+            node.client.told,
+            node.peer.members().rank().map(|it| it.0 % 1_000_000),
+            world.host(at),
+            world.is_current(at),
+            self.count_and_author(at),
+        );
+        if line != self.members[at].trace {
+            println!("{:?}: {line}", world.now);
+            self.members[at].trace = line;
         }
     }
 
@@ -287,8 +341,9 @@ impl Room {
     fn raise(&mut self, at: usize) -> u64 {
         let (now, count) = (self.world.now, self.count(at));
         if count < self.highest {
-            // Any new link may just have brought the count of another part of the room.
-            let is_settled = self.working.values().all(|it| now >= *it + REUNION);
+            // A new link or the store may just have brought the count of another part of the room.
+            let mut meetings = self.working.values().chain(&self.crossed);
+            let is_settled = meetings.all(|it| now >= *it + REUNION);
             let is_working = |link| is_settled && self.working.contains_key(&link);
             let reachable = self.world.reachable(at, is_working).into_iter();
             let mut current = reachable.filter(|it| self.world.is_current(*it));
@@ -300,7 +355,7 @@ impl Room {
         if self.forked.is_some_and(|it| now <= it + SECOND) {
             self.at_risk = self.highest;
         }
-        self.world.set(at, "count", &(count + 1).to_string());
+        (self.world).set(at, "count", &format!("{} by {at}", count + 1));
         count + 1
     }
 }

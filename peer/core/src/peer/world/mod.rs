@@ -153,8 +153,11 @@ impl World {
             peer.deliver_rest(now);
             peer.leave();
         });
-        for link in self.nodes[at].links() {
-            self.send(at, link, Arrival::Closed { is_goodbye: true });
+        // This includes links that are not up yet.
+        for (link, ends) in self.ends.clone() {
+            if ends.contains(&at) {
+                self.send(at, link, Arrival::Closed { is_goodbye: true });
+            }
         }
         (self.nodes[at].is_alive, self.nodes[at].due) = (false, None);
     }
@@ -172,6 +175,21 @@ impl World {
         for (link, arrival) in std::mem::take(&mut node.unread) {
             self.serial += 1;
             (self.queue).insert((self.now, self.serial), (at, link, arrival));
+        }
+    }
+
+    /// A node that was stopped runs again, but takes only this many of the arrivals that wait for it. Its links take turns, as
+    /// their tasks do in the driver.
+    pub(crate) fn work_off(&mut self, at: usize, most: usize) {
+        self.nodes[at].is_asleep = false;
+        for _ in 0..most {
+            let node = &mut self.nodes[at];
+            let turns = node.unread.iter().enumerate();
+            let next = turns.min_by_key(|(_, (link, _))| (*link <= node.last_read, *link));
+            let Some((next, _)) = next else { return };
+            let (link, arrival) = node.unread.remove(next);
+            node.last_read = link;
+            self.deliver(at, link, arrival);
         }
     }
 

@@ -69,7 +69,8 @@ pub(crate) struct Node {
     pub(crate) is_alive: bool,
     pub(crate) is_asleep: bool,
     /// What has arrived during its sleep.
-    pub(super) unread: Vec<(LinkId, Arrival)>,
+    pub(crate) unread: Vec<(LinkId, Arrival)>,
+    pub(super) last_read: LinkId,
     /// It can reach the tracker and the store.
     pub(crate) is_online: bool,
     pub(crate) client: Client,
@@ -129,6 +130,7 @@ impl Node {
             is_alive: true,
             is_asleep: false,
             unread: Vec::new(),
+            last_read: LinkId(0),
             is_online: true,
             client: Client::default(),
             post: None,

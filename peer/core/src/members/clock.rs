@@ -1,0 +1,80 @@
+//! The member list's own clock, which runs slower while news travels slowly.
+//!
+//! The list takes a member off when it has not answered in time. In an overloaded room, fixed times would remove living members, and
+//! the repair would add to the load. With a slower clock, members get more time to answer, and news goes out in fewer, larger batches.
+//! The idea is that of Lifeguard (Dadgar, Phillips and Currey, 2017).
+
+use std::time::Duration;
+
+use super::list::REFUTE;
+use crate::time::{Mono, ms};
+
+/// The clock runs at least at this fraction of its normal speed, so a member that has crashed is gone within a minute.
+const SLOWEST: u64 = 12;
+
+/// A report and its refutation cross a room of N members in about log2(N) half round trips. The list allows this many whole ones
+/// for each of those.
+const MARGIN: u64 = 3;
+
+/// This is longer than a roll call and the pause before it.
+const OUT_OF_STEP: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Default)]
+pub(super) struct Clock {
+    /// The real time and its own time when it was last read.
+    real: Mono,
+    own: Mono,
+    /// How many further real seconds pass for each of its own.
+    drag: u32,
+    /// It counts as out of step with the clocks of other members until this real time.
+    out_of_step: Mono,
+}
+
+impl Clock {
+    /// Sets its speed from the round trip to the neighbours and the size of the room.
+    pub(super) fn set_speed(&mut self, round_trip: Duration, members: u32) {
+        let hops = members.checked_ilog2().unwrap_or(0).saturating_add(1);
+        let needed = ms(round_trip).saturating_mul(MARGIN.saturating_mul(hops.into()));
+        let slowness = needed.checked_div(ms(REFUTE)).unwrap_or(0).min(SLOWEST);
+        self.drag = slowness.saturating_sub(1) as u32;
+    }
+
+    pub(super) fn read(&mut self, now: Mono) -> Mono {
+        let passed = now.saturating_sub(self.real);
+        let counted = passed.checked_div(self.drag.saturating_add(1));
+        self.own = self.own.saturating_add(counted.unwrap_or(passed));
+        self.real = self.real.max(now);
+        if self.drag > 0 {
+            self.out_of_step = now + OUT_OF_STEP;
+        }
+        self.own
+    }
+
+    /// Whether it has been slow lately. The clocks of other members have then run at other speeds.
+    pub(super) fn is_out_of_step(&self) -> bool {
+        self.real < self.out_of_step
+    }
+
+    /// When it will show this time, if it keeps its speed.
+    pub(super) fn real_time_of(&self, own: Mono) -> Mono {
+        let left = own.saturating_sub(self.own);
+        (self.real).saturating_add(left.saturating_mul(self.drag.saturating_add(1)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_keeps_real_time_on_an_ordinary_network_and_slows_down_on_an_overloaded_one() {
+        let (mut clock, second) = (Clock::default(), Duration::from_secs(1));
+        clock.set_speed(Duration::from_millis(250), 2000);
+        assert_eq!(clock.read(10 * second), 10 * second);
+        clock.set_speed(second, 600);
+        assert_eq!(clock.real_time_of(11 * second), 16 * second);
+        assert_eq!(clock.read(16 * second), 11 * second);
+        clock.set_speed(Duration::MAX, 600);
+        assert_eq!(clock.read(76 * second), 16 * second);
+    }
+}

@@ -1,0 +1,80 @@
+//! Measures how long the neighbours take to answer at present, including the time that frames wait for a processor at either end.
+//!
+//! Probes cannot tell that, because a busy link is never probed. A survey sends one PING to all neighbours and ends when half of them
+//! have answered. So neither one slow neighbour nor one that has crashed changes the result.
+
+use std::time::Duration;
+
+use super::{Neighbors, Output};
+use crate::time::{Mono, Now, nanos};
+
+/// The shortest time from the start of one survey to the next.
+const PAUSE: Duration = Duration::from_secs(3);
+
+/// A survey that began longer ago says nothing about the present.
+const OUTDATED: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Survey {
+    started: Mono,
+    answers: usize,
+    is_running: bool,
+    /// The result of the last survey that has ended.
+    round_trip: Duration,
+}
+
+impl Survey {
+    const fn token(&self) -> u64 {
+        !nanos(self.started)
+    }
+}
+
+impl Neighbors {
+    /// The present round trip to the neighbours. It starts a survey if it is time for one, so call it only while the result matters.
+    pub(crate) fn survey(&mut self, clocks: Now) -> Duration {
+        let now = clocks.mono;
+        let links = self.others(None);
+        self.survey
+            .take_if(|it| links.is_empty() || now >= it.started + OUTDATED);
+        let mut round_trip = Duration::ZERO;
+        if let Some(survey) = &mut self.survey {
+            // Neighbours that have not answered may have gone since.
+            survey.is_running &= survey.answers.saturating_mul(2) < links.len();
+            let waited = now.saturating_sub(survey.started);
+            if survey.is_running {
+                return survey.round_trip.max(waited);
+            }
+            round_trip = survey.round_trip;
+            if waited < PAUSE {
+                return round_trip;
+            }
+        }
+        if !links.is_empty() {
+            let survey = *self.survey.insert(Survey {
+                started: now,
+                answers: 0,
+                is_running: true,
+                round_trip,
+            });
+            let ping = self.ping(clocks, survey.token());
+            self.out.push(Output::Send(links, ping.into()));
+        }
+        round_trip
+    }
+
+    /// A PONG has arrived, which may belong to the survey.
+    pub(super) fn note_answer(&mut self, now: Mono, token: u64) {
+        let Some(mut survey) = (self.survey).filter(|it| it.is_running && it.token() == token)
+        else {
+            return;
+        };
+        survey.answers = survey.answers.saturating_add(1);
+        if survey.answers.saturating_mul(2) >= self.mesh_links().count() {
+            survey.is_running = false;
+            // An overload ends later for some members than for most, so the result falls only gradually.
+            let before = survey.round_trip.checked_div(2).unwrap_or_default();
+            survey.round_trip = now.saturating_sub(survey.started).max(before);
+        }
+        self.survey = Some(survey);
+    }
+}

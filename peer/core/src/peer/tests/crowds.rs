@@ -1,0 +1,145 @@
+//! Rooms that are large or short of CPU time.
+
+use std::time::Duration;
+
+use crate::peer::world::{SECOND, STEP, World};
+use crate::peer::{Count, Output, Peer};
+
+/// A room whose members list each other, and look for new links when they lose one.
+fn room(members: usize, seed: u64) -> World {
+    let mut world = World::room(6, seed);
+    for _ in 0..members {
+        let at = world.add_member(None, false, 0);
+        world.nodes[at].peer.set_count(Count {
+            others: Some(members - 1),
+            is_complete: true,
+            ..Count::default()
+        });
+    }
+    world.connect_randomly(6);
+    (world.makes_links, world.drops_walks) = (true, false);
+    world.run(30 * SECOND);
+    assert_whole(&world);
+    world
+}
+
+/// Every living member lists exactly the other living ones, is current, and has the same host.
+#[track_caller]
+fn assert_whole(world: &World) {
+    let living = world.awake();
+    let host = world.host(living[0]).unwrap();
+    assert!(living.contains(&host));
+    for &at in &living {
+        let members = world.nodes[at].peer.members();
+        let is_listed =
+            |other: &usize| *other == at || members.get(world.nodes[*other].me).is_some();
+        assert!(living.iter().all(is_listed), "{at} lacks a member");
+        assert_eq!(members.list().count(), living.len() - 1, "the list of {at}");
+        assert!(world.is_current(at) && world.host(at) == Some(host), "{at}");
+    }
+}
+
+/// How often a living member has taken another living one off its list.
+fn false_leaves(world: &World) -> usize {
+    let living: Vec<_> = world.nodes.iter().filter(|it| it.is_alive).collect();
+    let events = living.iter().flat_map(|it| &it.events);
+    let is_false = |event: &&Output| matches!(event, Output::Unlisted(gone) if living.iter().any(|it| it.me == *gone));
+    events.filter(is_false).count()
+}
+
+/// Lets one step pass in which each member has CPU time for its timers and for this many frames. The others wait for it.
+fn step_with(world: &mut World, frames: usize) {
+    let living = world.awake();
+    living.iter().for_each(|at| world.sleep(*at));
+    world.run(STEP);
+    for at in living {
+        world.work_off(at, frames);
+        if world.nodes[at].peer.poll_timeout() <= Some(world.nodes[at].clocks(world.now).mono) {
+            world.act(at, Peer::on_timeout);
+        }
+    }
+}
+
+/// Every member broadcasts five times a second, and the host and four others crash after the first second. Returns the broadcasts of the
+/// living ones.
+fn load(world: &mut World, time: Duration, mut step: impl FnMut(&mut World)) -> usize {
+    let host = world.host(0).unwrap();
+    let doomed: Vec<_> = (0..5)
+        .map(|it| (host + it * 7) % world.nodes.len())
+        .collect();
+    let mut broadcasts = 0;
+    for turn in 0..(time.as_millis() / STEP.as_millis()) as usize {
+        for at in world.awake() {
+            if doomed.contains(&at) && turn == 20 {
+                world.crash(at);
+            } else if !doomed.contains(&at) && (at + turn) % 4 == 0 {
+                world.broadcast(at, b"load");
+                broadcasts += 1;
+            }
+        }
+        step(world);
+    }
+    broadcasts
+}
+
+/// Runs the load with this share of the CPU time that it needs, and goes on with no more until hardly a frame waits. So repairs must not
+/// keep the room overloaded.
+fn overload(share: f64, time: Duration) -> (World, usize) {
+    let mut world = room(30, 1);
+    let before = world.costs.frames;
+    load(&mut world, time, |world| world.run(STEP));
+    let steps = time.div_duration_f64(STEP) * world.nodes.len() as f64;
+    let needed = (world.costs.frames - before) as f64 / steps;
+
+    let (mut world, mut credit) = (room(30, 1), 0.0);
+    let mut step = |world: &mut World| {
+        credit += needed * share;
+        step_with(world, credit as usize);
+        credit = credit.fract();
+    };
+    let broadcasts = load(&mut world, time, &mut step);
+    let start = world.now;
+    while (world.awake().iter()).any(|at| world.nodes[*at].unread.len() > 6) {
+        assert!(world.now < start + 600 * SECOND, "the overload never ends");
+        step(&mut world);
+    }
+    println!("the overload ended after {:?}", world.now - start);
+    world.run(60 * SECOND);
+    println!(
+        "{needed} frames a step, {} false leaves",
+        false_leaves(&world)
+    );
+    (world, broadcasts)
+}
+
+#[test]
+fn a_room_with_half_the_cpu_time_that_it_needs_is_slow_but_never_wrong() {
+    let (world, broadcasts) = overload(0.5, 8 * SECOND);
+    assert_eq!(false_leaves(&world), 0);
+    assert_whole(&world);
+    let living = world.awake();
+    let heard: usize = living.iter().map(|at| world.heard(*at).len()).sum();
+    assert_eq!(heard, broadcasts * (living.len() - 1));
+}
+
+#[test]
+fn a_room_with_a_tenth_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends() {
+    let (world, _) = overload(0.1, 3 * SECOND);
+    assert_whole(&world);
+}
+
+#[test]
+fn a_write_costs_each_member_one_copy_when_all_write_at_once() {
+    let mut world = room(150, 1);
+    let before = world.costs;
+    for at in world.awake() {
+        world.set(at, &format!("{at:08}"), "1");
+    }
+    world.run(5 * SECOND);
+    assert!(world.awake().iter().all(|at| world.board(*at).len() == 150));
+    let each = |total: u64| total as f64 / 150.0 / 150.0;
+    let copies = each(world.costs.copies - before.copies);
+    let bytes = each(world.costs.bytes - before.bytes);
+    println!("{copies:.2} copies and {bytes:.0} bytes for each key and member");
+    assert!(copies < 1.8 && bytes < 550.0);
+}
