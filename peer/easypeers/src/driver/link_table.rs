@@ -63,6 +63,8 @@ struct Entry {
     browser: bool,
     /// It goes through a TURN server.
     relayed: bool,
+    /// The checks of its connection go unanswered.
+    is_suspect: bool,
     /// Its place in its line of links, if it has a fallback.
     origin: Option<Origin>,
     /// The neighbour has said goodbye, because another link takes over.
@@ -168,6 +170,7 @@ impl LinkTable {
             v1: false,
             browser: false,
             relayed: false,
+            is_suspect: false,
             origin: None,
             is_replaced: false,
             lingers_until: None,
@@ -239,7 +242,12 @@ impl LinkTable {
                 }
                 Vec::new()
             }
-            FromLink::Suspect => vec![Action::Mesh(Input::LinkSuspect(link))],
+            FromLink::Suspect(is_suspect) => {
+                if let Some(entry) = self.links.get_mut(&link) {
+                    entry.is_suspect = is_suspect;
+                }
+                Vec::from_iter(is_suspect.then_some(Action::Mesh(Input::LinkSuspect(link))))
+            }
             FromLink::Progress => vec![Action::Progress(link)],
             FromLink::Notice(Notice::Throttled(limit)) => {
                 self.throttled = Some((limit, now.mono + THROTTLED));
@@ -478,6 +486,16 @@ impl LinkTable {
         for (link, _) in self.links.iter().filter(|(_, entry)| are_meant(entry)) {
             self.say_goodbye(*link, Some(&goodbye));
         }
+    }
+
+    /// The idle WebRTC links to native peers whose checks are answered. A browser answers checks even for a frozen tab.
+    #[cfg(not(target_family = "wasm"))]
+    pub(super) fn with_heartbeat(&self) -> impl Iterator<Item = LinkId> {
+        let links = self.links.iter().filter(|(_, it)| {
+            let is_native = it.datagrams.is_some() && it.member && !it.browser;
+            is_native && !it.is_suspect && it.lingers_until.is_none() && it.outbox.unsent() == 0
+        });
+        links.map(|(link, _)| *link)
     }
 
     /// Whether any neighbour has not acknowledged all that was sent to it.

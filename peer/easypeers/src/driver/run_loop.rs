@@ -349,7 +349,7 @@ impl Membership {
                 Some(Some(done)) = v1 => self.on_v1(done),
                 // A message may have waited for it.
                 () = room.notified() => {}
-                () = rt::sleep(wait) => self.peer.on_timeout(self.clock.both()),
+                () = rt::sleep(wait) => self.on_timer(),
             }
             self.settle();
             for _ in 0..BATCH {
@@ -361,6 +361,15 @@ impl Membership {
             }
             self.on_time();
         }
+    }
+
+    fn on_timer(&mut self) {
+        #[cfg(not(target_family = "wasm"))]
+        for link in self.io.links.with_heartbeat() {
+            let since = self.clock.now().saturating_sub(crate::link::HEARD_WITHIN);
+            self.peer.on_heartbeat(since, link);
+        }
+        self.peer.on_timeout(self.clock.both());
     }
 
     fn deadline(&self) -> Mono {

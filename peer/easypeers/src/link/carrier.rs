@@ -172,13 +172,11 @@ impl Receiver {
     /// The next event, or `None` once the connection has ended. It is safe to cancel.
     pub(crate) async fn recv(&mut self) -> Option<Incoming> {
         match self {
-            Self::WebRtc(receiver) => loop {
-                match receiver.recv().await? {
-                    LinkEvent::Data(data) => return Some(Incoming::Data(data)),
-                    LinkEvent::Suspect => return Some(Incoming::Suspect),
-                    LinkEvent::Recovered => {}
-                }
-            },
+            Self::WebRtc(receiver) => Some(match receiver.recv().await? {
+                LinkEvent::Data(data) => Incoming::Data(data),
+                LinkEvent::Suspect => Incoming::Suspect,
+                LinkEvent::Recovered => Incoming::Recovered,
+            }),
             Self::WebSocket(link) => link.recv().await,
             #[cfg(test)]
             Self::Simulated(link) => link.recv().await.map(Incoming::Data),

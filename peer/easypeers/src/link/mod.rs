@@ -37,6 +37,8 @@ use self::browser::Datagrams;
 pub(crate) use self::browser::has_webrtc;
 #[cfg(not(target_family = "wasm"))]
 use self::native::Datagrams;
+#[cfg(not(target_family = "wasm"))]
+pub(crate) use self::native::HEARD_WITHIN;
 // Not part of the API: the benchmark `link_cost` measures these.
 #[cfg(target_family = "wasm")]
 #[doc(hidden)]
@@ -133,6 +135,8 @@ pub(crate) enum Incoming {
     Data(Vec<u8>),
     /// The other side has stopped answering the connection's own checks.
     Suspect,
+    /// It answers them again.
+    Recovered,
     /// The tracker that carries the connection has something to say about it.
     Notice(Notice),
     /// A record did not decrypt or broke the rules. The connection ends after this.

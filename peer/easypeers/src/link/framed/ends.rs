@@ -31,7 +31,8 @@ pub(crate) enum FromLink {
     V1Message(Vec<u8>),
     /// Whether it goes through a TURN server. It does not until this says so.
     Relayed(bool),
-    Suspect,
+    /// Whether the checks of its connection go unanswered.
+    Suspect(bool),
     /// The neighbour is alive, although no whole frame has arrived for a while.
     Progress,
     /// What the tracker that carries the link says about it.

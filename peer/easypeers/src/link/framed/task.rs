@@ -141,7 +141,8 @@ impl LinkTask {
             };
             let data = match event {
                 Incoming::Data(data) => Ok(data),
-                Incoming::Suspect => Err(FromLink::Suspect),
+                Incoming::Suspect => Err(FromLink::Suspect(true)),
+                Incoming::Recovered => Err(FromLink::Suspect(false)),
                 Incoming::Notice(notice) => Err(FromLink::Notice(notice)),
                 Incoming::Altered => Err(FromLink::Altered),
             };

@@ -137,6 +137,7 @@ impl LinkSender {
         let mut window = self.window.lock().await;
         for piece in bytes.chunks(self.piece) {
             self.wait_until(&mut window, Window::may_send).await?;
+            self.open.connection.set_sending(true);
             let sent = self.open.channel.send(piece.into()).await;
             sent.map_err(|_| LinkError::Closed)?;
             window.on_sent(Instant::now(), piece.len());
@@ -171,6 +172,7 @@ impl LinkSender {
         loop {
             let outstanding = self.outstanding().await?;
             let now = Instant::now();
+            self.open.connection.set_sending(outstanding > 0);
             window.on_outstanding(now, outstanding);
             if window.is_stalled(now) {
                 return Err(LinkError::Timeout);

@@ -10,6 +10,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::wire::description::Cookie;
 use tokio::sync::{mpsc, watch};
 use webrtc::data_channel::DataChannel;
@@ -18,6 +19,7 @@ use webrtc::peer_connection::{
     RTCIceGatheringState, RTCPeerConnectionIceEvent, RTCPeerConnectionState,
 };
 
+use super::Terms;
 use super::cookie::ServerCookie;
 use super::socket::{Setup, go_deaf};
 use super::streams::Streams;
@@ -210,8 +212,15 @@ impl Connection {
         go_deaf(&self.setup);
     }
 
+    /// Says whether data waits for its acknowledgement.
+    pub(super) fn set_sending(&self, is_sending: bool) {
+        self.setup.heartbeat.set_sending(is_sending);
+    }
+
     /// The channel is open.
-    pub(super) fn set_open(&self, to_browser: bool) {
+    pub(super) fn set_open(&self, terms: &Terms) {
+        let to_browser = terms.is_browser();
+        (self.setup.heartbeat).start(to_browser || terms.role == Role::Offerer);
         self.setup.is_browser.store(to_browser, Ordering::Relaxed);
         self.setup.is_open.store(true, Ordering::Relaxed);
     }

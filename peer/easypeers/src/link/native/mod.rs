@@ -5,6 +5,7 @@ mod channel;
 mod connection;
 mod cookie;
 mod datagrams;
+mod heartbeat;
 mod intake;
 mod nonces;
 mod packets;
@@ -27,6 +28,7 @@ mod window;
 
 pub use self::channel::{Link, LinkReceiver, LinkSender};
 pub(super) use self::datagrams::Datagrams;
+pub(crate) use self::heartbeat::HEARD_WITHIN;
 pub use self::pending::{PendingAnswer, PendingOffer};
 pub use self::webrtc::Transport;
 

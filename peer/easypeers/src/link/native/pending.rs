@@ -130,7 +130,7 @@ impl Pending {
         };
         match opened {
             Ok(channel) => {
-                self.connection.set_open(terms.is_browser());
+                self.connection.set_open(&terms);
                 let link = Link::new(self.connection, channel, self.state, terms);
                 #[cfg(quic)]
                 let link = link.with_quic(&self.transport);

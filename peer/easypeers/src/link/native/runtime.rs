@@ -1,12 +1,13 @@
 //! The runtime for the WebRTC stack: tokio, with our own sockets.
 //!
-//! Seven things differ from the stack's tokio runtime:
+//! Eight things differ from the stack's tokio runtime:
 //! - Drivers run as tasks of the application's runtime and end when their connection is dropped.
 //! - A socket hands the driver an empty datagram after each burst. The driver writes
 //!   before it handles what it read, so the answer to the last datagram of a burst would wait for
 //!   the next timer: 456 ms of a connection's start. The driver skips empty datagrams.
 //! - The driver does not sleep before it has had two more turns, as long as a connection is being made. Each
 //!   step through a TURN server would wait for the next timer otherwise: 200 ms.
+//! - An idle connection sleeps until its next check is due, see `heartbeat`.
 //! - Connections may share sockets, see [`SharedPort`].
 //! - A socket also reaches TURN servers over TCP and TLS, see [`Streams`].
 //! - A socket takes one datagram per read, which saves 96 KiB of buffer per connection.
@@ -113,7 +114,7 @@ impl Runtime for LinkRuntime {
 
     fn sleep(&self, duration: Duration) -> Boxed<'static, ()> {
         if !self.setup.needs_turn() {
-            return TokioRuntime.sleep(duration);
+            return TokioRuntime.sleep(self.setup.sleep_time(duration));
         }
         let setup = Arc::clone(&self.setup);
         Box::pin(async move { setup.had_turn() })

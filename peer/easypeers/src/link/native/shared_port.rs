@@ -385,7 +385,9 @@ impl AsyncUdpSocket for VirtualSocket {
     /// would be further on, and sent again by SCTP.
     fn poll_send(&self, _: &mut Context<'_>, transmit: &Transmit<'_>) -> Poll<io::Result<usize>> {
         let (bytes, to) = (transmit.contents, transmit.destination);
-        self.burst.on_sent(to);
+        if !self.burst.sends(transmit) {
+            return Poll::Ready(Ok(bytes.len()));
+        }
         let size = transmit.segment_size.unwrap_or(bytes.len()).max(1);
         let mut table = lock(&self.port.table);
         if !(bytes.chunks(size)).all(|datagram| table.sends(self.id, datagram, to)) {

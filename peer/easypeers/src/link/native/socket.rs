@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use webrtc::runtime::{AsyncUdpSocket, RecvMeta, Transmit};
 
 use super::cookie::{Hellos, ServerCookie};
+use super::heartbeat::Heartbeat;
 use super::intake::Intake;
 use super::nonces::{Accounts, Nonces};
 use super::permissions::Permissions;
@@ -50,6 +51,7 @@ pub(super) struct Setup {
     /// Turns that the driver had since it last waited.
     turns: AtomicU8,
     pub(super) intake: Intake,
+    pub(super) heartbeat: Heartbeat,
     /// What the other side tells of its DTLS cookie.
     pub(super) server: OnceLock<ServerCookie>,
     /// Notified when the driver has taken in a whole burst, acknowledgements among it.
@@ -109,6 +111,14 @@ impl Setup {
         needs_turn
     }
 
+    /// How long the driver sleeps when it asks for this time.
+    pub(super) fn sleep_time(&self, asked: Duration) -> Duration {
+        match self.is_closing.load(Ordering::Relaxed) {
+            true => asked,
+            false => self.heartbeat.stretch(asked),
+        }
+    }
+
     /// The driver has had that turn.
     pub(super) fn had_turn(&self) {
         self.turns.fetch_add(1, Ordering::Relaxed);
@@ -140,9 +150,10 @@ impl Burst {
         }
     }
 
-    /// A datagram goes to this address.
-    pub(super) fn on_sent(&self, to: SocketAddr) {
-        self.setup.intake.on_sent(to);
+    /// The stack sends something. Returns whether it is to go out.
+    pub(super) fn sends(&self, transmit: &Transmit<'_>) -> bool {
+        self.setup.intake.on_sent(transmit.destination);
+        self.setup.heartbeat.lets_pass(transmit)
     }
 
     /// Whether the driver gets this datagram.
@@ -151,6 +162,7 @@ impl Burst {
         if !setup.intake.takes(setup.is_open(), datagram, from) {
             return false;
         }
+        setup.heartbeat.on_received(datagram, from);
         // Records of DTLS with data, maybe from a TURN server.
         let is_data = matches!(datagram, [23, ..] | [0x40..=0x4f, _, _, _, 23, ..]);
         !is_data || !setup.is_deaf.load(Ordering::Relaxed)
@@ -269,11 +281,10 @@ impl AsyncUdpSocket for LinkSocket {
         let permissions = self.permissions.lock();
         let mut permissions = permissions.unwrap_or_else(PoisonError::into_inner);
         let now = tokio::time::Instant::now().into_std();
-        if !permissions.allow(now, transmit.contents) {
+        if !permissions.allow(now, transmit.contents) || !self.burst.sends(transmit) {
             return Poll::Ready(Ok(transmit.contents.len()));
         }
         drop(permissions);
-        self.setup.intake.on_sent(transmit.destination);
         if !self.setup.is_open() {
             let (server, to) = (self.setup.server.get(), transmit.destination);
             if let Some(before) = self.hellos.sends(server, transmit.contents, to) {

@@ -14,7 +14,7 @@ pub(super) fn attribute(message: &[u8], kind: u16) -> Option<&[u8]> {
     }
 }
 
-/// What a TURN server wraps for a peer (RFC 8656, sections 11.5 and 12.4), or the datagram itself.
+/// What is wrapped for the way to or from a TURN server (RFC 8656, sections 11 and 12.4), or the datagram itself.
 pub(super) fn relayed(datagram: &[u8]) -> &[u8] {
     const DATA: u16 = 0x0013;
     match datagram {
@@ -22,7 +22,7 @@ pub(super) fn relayed(datagram: &[u8]) -> &[u8] {
             let length = u16::from_be_bytes([*high, *low]);
             rest.get(..length.into()).unwrap_or_default()
         }
-        [0x00, 0x17, ..] => attribute(datagram, DATA).unwrap_or_default(),
+        [0x00, 0x16 | 0x17, ..] => attribute(datagram, DATA).unwrap_or_default(),
         _ => datagram,
     }
 }

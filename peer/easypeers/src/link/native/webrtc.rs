@@ -24,6 +24,7 @@ use webrtc::peer_connection::{
 use super::addresses::Addresses;
 use super::connection::{Connection, Handler, Signals};
 use super::cookie::{CookieProvider, ServerCookie};
+use super::heartbeat::{OFFERED, SUSPECT};
 use super::nonces::Accounts;
 use super::packets::CheckedPackets;
 use super::pending::{PendingAnswer, PendingOffer, named_channel};
@@ -479,8 +480,8 @@ impl Transport {
             // Time for a direct way to be found, which may need several tries through two NATs.
             .with_relay_acceptance_min_wait(ms(300))
             .with_ice_connection_attempts(ms(20), Some(100))
-            // Suspect after 2.7 s. A shorter time to fail would lose answers that come late.
-            .with_ice_timeouts(ms(3_000), ms(15_000), ms(1_000))
+            // A shorter time to fail would lose answers that come late.
+            .with_ice_timeouts(Some(SUSPECT), ms(15_400), Some(OFFERED))
             .with_sctp_max_message_size(SctpMaxMessageSize::Bounded(self.inner.options.max_message))
             .with_sctp_max_receive_buffer_size(MOST as u32)
     }

@@ -60,12 +60,12 @@ impl StreamSocket {
     }
 
     /// Fails if the stream has ended or belongs to another socket. The stack then gives that server up.
-    fn send(&self, datagram: &[u8], to: SocketAddr, index: usize) -> io::Result<()> {
+    fn send(&self, transmit: &Transmit<'_>, index: usize) -> io::Result<()> {
+        let (datagram, to) = (transmit.contents, transmit.destination);
         let now = tokio::time::Instant::now().into_std();
-        if !lock(&self.permissions).allow(now, datagram) {
+        if !lock(&self.permissions).allow(now, datagram) || !self.burst.sends(transmit) {
             return Ok(());
         }
-        self.burst.on_sent(to);
         let renewed = self.nonces.renew(datagram, to);
         let datagram = renewed.unwrap_or_else(|| datagram.to_vec());
         let mut outgoing = lock(&self.outgoing);
@@ -120,7 +120,7 @@ impl AsyncUdpSocket for StreamSocket {
         let (datagram, to) = (transmit.contents, transmit.destination);
         match self.streams.index_of(to) {
             // The stack sends what is for TURN servers one by one.
-            Some(index) => Poll::Ready(self.send(datagram, to, index).map(|()| datagram.len())),
+            Some(index) => Poll::Ready(self.send(transmit, index).map(|()| datagram.len())),
             None => self.udp.poll_send(cx, transmit),
         }
     }

@@ -1,0 +1,214 @@
+//! The heartbeat of an open connection: one ICE check and its answer every two seconds, and no wake-up in between.
+//!
+//! By itself the stack wakes five times a second, both of its ends send checks, and the end that answered the offer returns each check
+//! with one of its own. So the stack is told to offer a check whenever it wakes, our sockets drop those that are not due, and
+//! our runtime lets it sleep until the next one is.
+//!
+//! One end *leads*, and checks regularly. Both ends check quickly once they have heard nothing for longer than that.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use webrtc::runtime::Transmit;
+
+use super::stun;
+
+/// Time between two checks of the end that leads.
+const PERIOD: Duration = Duration::from_secs(2);
+
+/// After this much silence, a check or its answer was lost, and either end sends checks at the pace of [`RETRY`].
+const SILENCE: Duration = Duration::from_millis(2250);
+const RETRY: Duration = Duration::from_millis(250);
+
+/// After this much silence, the stack reports the connection as suspect at its next check.
+pub(super) const SUSPECT: Duration = Duration::from_millis(2600);
+
+/// A connection that is not suspect has been heard from within this time.
+pub(crate) const HEARD_WITHIN: Duration = SUSPECT.saturating_add(RETRY);
+
+/// How often the stack offers a check at most. It must be less than [`RETRY`].
+pub(super) const OFFERED: Duration = Duration::from_millis(200);
+
+/// For this long after data, SCTP may owe an acknowledgement.
+const DELAYED_ACK: Duration = Duration::from_millis(250);
+
+/// All connections of a process check at the same moments, so that it wakes once for all of them.
+static FIRST_BEAT: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+#[derive(Debug)]
+struct Beats {
+    leads: bool,
+    /// Where data last went. Checks of other candidates pass unhindered.
+    path: Option<SocketAddr>,
+    /// When the last check was sent, when a check or an answer last arrived, and when data last went either way.
+    checked: Instant,
+    heard: Instant,
+    data: Instant,
+}
+
+impl Beats {
+    fn next_check(&self) -> Instant {
+        let retry = (self.checked + RETRY).max(self.heard + SILENCE);
+        let age = self.checked.saturating_duration_since(*FIRST_BEAT);
+        let phase = Duration::from_nanos((age.as_nanos() % PERIOD.as_nanos()) as u64);
+        match self.leads {
+            true => retry.min(self.checked + (PERIOD - phase)),
+            false => retry,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Heartbeat {
+    /// `None` until the channel is open.
+    beats: Mutex<Option<Beats>>,
+    /// Data waits for its acknowledgement, so SCTP needs its timers to be on time.
+    is_sending: AtomicBool,
+}
+
+impl Heartbeat {
+    fn lock(&self) -> MutexGuard<'_, Option<Beats>> {
+        self.beats.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The channel is open. This end has to lead unless the other one is sure to.
+    pub(super) fn start(&self, leads: bool) {
+        LazyLock::force(&FIRST_BEAT);
+        let now = Instant::now();
+        *self.lock() = Some(Beats {
+            leads,
+            path: None,
+            checked: now,
+            heard: now,
+            data: now,
+        });
+    }
+
+    pub(super) fn set_sending(&self, is_sending: bool) {
+        self.is_sending.store(is_sending, Ordering::Relaxed);
+    }
+
+    /// Whether what the stack sends may go out.
+    pub(super) fn lets_pass(&self, transmit: &Transmit<'_>) -> bool {
+        let is_single = (transmit.segment_size).is_none_or(|it| it >= transmit.contents.len());
+        let mut beats = self.lock();
+        let Some(beats) = beats.as_mut() else {
+            return true;
+        };
+        let (now, to) = (Instant::now(), Some(transmit.destination));
+        match stun::relayed(transmit.contents) {
+            [23, ..] => (beats.path, beats.data) = (to, now),
+            [0, 1, ..] if to == beats.path && is_single => {
+                if now < beats.next_check() {
+                    return false;
+                }
+                beats.checked = now;
+            }
+            _ => {}
+        }
+        true
+    }
+
+    /// A datagram has arrived. Anybody could have sent it, but a forged one cannot hold back the checks of the end that leads.
+    pub(super) fn on_received(&self, datagram: &[u8], from: SocketAddr) {
+        if let Some(beats) = self.lock().as_mut() {
+            match stun::relayed(datagram) {
+                [23, ..] => beats.data = Instant::now(),
+                [0 | 1, 1, ..] if beats.path == Some(from) => beats.heard = Instant::now(),
+                _ => {}
+            }
+        }
+    }
+
+    /// How long the stack sleeps when it asks for this time.
+    pub(super) fn stretch(&self, asked: Duration) -> Duration {
+        let (now, beats) = (Instant::now(), self.lock());
+        let is_idle = |it: &&Beats| {
+            it.path.is_some()
+                && now >= it.data + DELAYED_ACK
+                && !self.is_sending.load(Ordering::Relaxed)
+        };
+        let next = beats.as_ref().filter(is_idle).map(Beats::next_check);
+        asked.max(next.map_or(asked, |it| it.saturating_duration_since(now)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CHECK: &[u8] = &[0, 1, 0, 0];
+    const ANSWER: &[u8] = &[1, 1, 0, 0];
+    const DATA: &[u8] = &[23, 254, 253];
+
+    fn address(port: u16) -> SocketAddr {
+        ([127, 0, 0, 1], port).into()
+    }
+
+    fn sends(end: &Heartbeat, contents: &[u8], port: u16) -> bool {
+        end.lets_pass(&Transmit {
+            destination: address(port),
+            ecn: None,
+            contents,
+            segment_size: None,
+            src_ip: None,
+        })
+    }
+
+    fn open(leads: bool) -> Heartbeat {
+        let end = Heartbeat::default();
+        end.start(leads);
+        assert!(sends(&end, DATA, 1));
+        end
+    }
+
+    /// Runs one end for a minute as the stack does. Returns how often it woke and how many checks it sent.
+    async fn minute(end: &Heartbeat, is_answered: bool) -> (u32, u32) {
+        let (start, mut wakes, mut checks) = (Instant::now(), 0, 0);
+        while start.elapsed() < Duration::from_secs(60) {
+            tokio::time::sleep(end.stretch(OFFERED)).await;
+            wakes += 1;
+            if sends(end, CHECK, 1) {
+                checks += 1;
+                if is_answered {
+                    end.on_received(ANSWER, address(1));
+                }
+            }
+        }
+        (wakes, checks)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_connection_wakes_only_for_its_checks() {
+        let (wakes, checks) = minute(&open(true), true).await;
+        assert!((30..=32).contains(&checks), "{checks}");
+        assert!(wakes <= checks + 2, "{wakes}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_end_that_follows_checks_only_after_a_silence_and_then_quickly() {
+        let end = open(false);
+        for _ in 0..10 {
+            tokio::time::sleep(PERIOD).await;
+            end.on_received(CHECK, address(1));
+            assert!(sends(&end, ANSWER, 1) && !sends(&end, CHECK, 1));
+            assert!(sends(&end, CHECK, 2), "another candidate");
+        }
+        assert_eq!(end.stretch(OFFERED), SILENCE);
+        let (_, checks) = minute(&end, false).await;
+        assert!(checks > 200, "{checks}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn timers_stay_on_time_while_data_is_under_way() {
+        let end = open(false);
+        assert_eq!(end.stretch(OFFERED), OFFERED, "an acknowledgement is owed");
+        tokio::time::sleep(DELAYED_ACK).await;
+        assert!(end.stretch(OFFERED) > OFFERED);
+        end.set_sending(true);
+        assert_eq!(end.stretch(OFFERED), OFFERED);
+    }
+}
