@@ -30,6 +30,9 @@ pub(super) enum Gathering {
     #[default]
     Nothing,
     SomeCandidate,
+    /// A STUN server has answered.
+    #[cfg(target_family = "wasm")]
+    Reflexive,
     /// One of them is a relay.
     Relay,
     Complete,

@@ -130,8 +130,11 @@ impl Connection {
             let Some(candidate) = event.candidate() else {
                 return;
             };
-            let reached = if candidate.candidate().contains(RELAYED) {
+            let line = candidate.candidate();
+            let reached = if line.contains(RELAYED) {
                 Gathering::Relay
+            } else if line.contains(" typ srflx") {
+                Gathering::Reflexive
             } else {
                 Gathering::SomeCandidate
             };

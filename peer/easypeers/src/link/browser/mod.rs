@@ -182,12 +182,12 @@ impl Transport {
         urls: Urls,
     ) -> Result<Pending, LinkError> {
         let asks_relay = urls != Urls::Stun && self.has_relay();
-        let gather_time = match asks_relay {
-            true => self.relay_patience.get(),
-            false => GATHER,
+        // Chromium goes on gathering for seconds after the last candidate that it will find.
+        let goal = match asks_relay {
+            true => (Gathering::Relay, self.relay_patience.get()),
+            false => (Gathering::Reflexive, GATHER),
         };
-        let pending =
-            Pending::describe(connection, description, kind, names_channel, gather_time).await;
+        let pending = Pending::describe(connection, description, kind, names_channel, goal).await;
         if asks_relay {
             let has_udp_relay = |it: &Pending| it.connection.facts().has_udp_relay;
             self.has_udp_relay
@@ -373,11 +373,11 @@ impl Pending {
         description: &JsValue,
         kind: Kind,
         names_channel: bool,
-        gather_time: Duration,
+        goal: (Gathering, Duration),
     ) -> Result<Self, LinkError> {
         let peer = connection.peer();
         JsFuture::from(peer.set_local_description(description.unchecked_ref())).await?;
-        gather(&connection, gather_time).await?;
+        gather(&connection, goal).await?;
         let complete = connection.peer().local_description();
         // The browser's priorities say which of its addresses are best.
         let mut sdp = best_candidates(&complete.ok_or(LinkError::Closed)?.sdp(), |_| 0);
@@ -423,7 +423,11 @@ impl Pending {
     }
 }
 
-async fn gather(connection: &Connection, time: Duration) -> Result<(), LinkError> {
+/// Waits until the search for candidates has come this far, for this time at most.
+async fn gather(
+    connection: &Connection,
+    (goal, time): (Gathering, Duration),
+) -> Result<(), LinkError> {
     let within = |time: Duration, reached: Gathering| {
         rt::timeout(
             time,
@@ -436,7 +440,7 @@ async fn gather(connection: &Connection, time: Duration) -> Result<(), LinkError
         return Err(LinkError::NoCandidate);
     }
     within(STUN_ANSWER, Gathering::Complete).await;
-    within(time.saturating_sub(STUN_ANSWER), Gathering::Relay).await;
+    within(time.saturating_sub(STUN_ANSWER), goal).await;
     Ok(())
 }
 
