@@ -13,14 +13,15 @@
 #   --ways A,B         only these next to a file: page, native, bare-N for N connections; default page,native,bare-1,bare-8
 #   --package DIR      our package; default tracker/web/pkg, which "bash tests/wasm.sh" builds
 #   --programs DIR     where tracker, wan and libeasypeers_node.so are; by default, cargo builds them in target/release
+#   --queue MS         the length of the line's queue; default 50
 #   --seed N           decides which packets are lost
 #
-# Every line has a round trip of 50 ms and a queue of 50 ms. A figure that misses its target is printed in bold.
+# Every line has a round trip of 50 ms. A figure that misses its target is printed in bold.
 # 77: skipped, with the reason.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-rows=() document=() seconds='' ways=page,native,bare-1,bare-8 package=tracker/web/pkg bin='' seed=$RANDOM
+rows=() document=() seconds='' ways=page,native,bare-1,bare-8 package=tracker/web/pkg bin='' queue=50 seed=$RANDOM
 while [ $# -gt 0 ]; do
   case $1 in
     --write) document=(docs/internals/measurements/network.md) ;;
@@ -28,6 +29,7 @@ while [ $# -gt 0 ]; do
     --ways) ways=$2 && shift ;;
     --package) package=$2 && shift ;;
     --programs) bin=$(realpath "$2") && shift ;;
+    --queue) queue=$2 && shift ;;
     --seed) seed=$2 && shift ;;
     loss-[0-9]* | firefox-[0-9]* | file-[0-9]*-[0-9]* | cubic) rows+=("$1") ;;
     *) echo "unknown option or row $1; see the head of $0" >&2 && exit 2 ;;
@@ -54,7 +56,7 @@ cp "$bin/libeasypeers_node.so" "$work/package/easypeers.node"
 # measure MBIT LOSS KIND SECONDS WAY: a new line, on which b sends to a.
 measure() {
   fresh wan a b
-  cable a b 50 "$2" "$1" 50 "$seed"
+  cable a b 50 "$2" "$1" "$queue" "$seed"
   ip -n "$lab-b" route replace 10.77.0.1/32 dev right congctl cubic
   start tracker a "$bin/tracker" --listen 10.77.0.1:3000 --no-stun --fallback-budget 0
   until ip netns exec "$lab-a" ss -ltn | grep -q ':3000 '; do kill -0 "${pid[tracker]}" && sleep 0.05; done

@@ -35,6 +35,12 @@ const tables = [
   }],
   ['TCP with Cubic next to a file', ['MB/s', 'of the line'], ({ cubic }) => cubic && [rate(cubic).toFixed(2), share(rate(cubic), LINE, 0.25)]],
   ['Whole commands, in MB/s', ['`wormhole receive`', '`peer receive`'], ({ wormhole, peer }) => peer && [speed(wormhole), speed(peer)]],
+  ['500 KB on a slow network, in seconds', ['TCP with Cubic', '`peer receive`', 'of TCP'], ({ 'narrow-tcp': tcp, narrow }) => {
+    if (!narrow) return
+    const ratio = rate(tcp) / rate(narrow)
+    return [tcp.sent.seconds.toFixed(), isGood(narrow) ? narrow.seconds.toFixed() : '**failed**', mark(ratio.toFixed(2), ratio <= 1.3)]
+  }],
+  ['A sender whose address has just changed, in seconds', ['`peer receive`'], ({ moved }) => moved && [isGood(moved) ? moved.seconds.toFixed(1) : '**failed**']],
   ['Behind NATs, in MB/s', ['direct messages'], ({ tcp, direct }) => !tcp && direct && [speed(direct)]]
 ]
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # How fast native peers move large data, next to the kernel's TCP with BBR on the same path. Needs root. See README.md.
 #
-#   speed.sh [--mb N] [--mbit N] [--seed N] [--no-quic] [ROW...]    these rows, or all of them in about 6 minutes
+#   speed.sh [--mb N] [--mbit N] [--seed N] [--no-quic] [ROW...]    these rows, or all of them in about 9 minutes
 #   speed.sh --write                                                all rows, into docs/internals/measurements/network.md
 #   speed.sh --small                                                only whether QUIC works through NATs and TURN
 #
@@ -10,10 +10,12 @@
 #   beside-RTT-LOSS    small messages while a file fills the path
 #   cubic-QUEUE        what a TCP flow with Cubic keeps while a file is sent, with a queue of so many ms
 #   wormhole           `peer send` next to magic-wormhole
+#   narrow             `peer send` of 500 KB at 64 kbit/s with a queue of 1 s, next to TCP
+#   moved              `peer send` waits for 35 s, its address changes, and then a receiver comes
 #   stun, turn         direct messages between two cone NATs, and between two symmetric ones
 #
 # Fails if something does not arrive, or QUIC did not carry it. A figure that misses its target is printed in bold.
-# 77: skipped, with the reason.
+# BIN is a folder with the programs. Without it, cargo builds them. 77: skipped, with the reason.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -27,13 +29,13 @@ while [ $# -gt 0 ]; do
     --mb) mb=$2 && shift ;;
     --mbit) mbit=$2 && shift ;;
     --seed) seed=$2 && shift ;;
-    [0-9]*-[0-9]* | beside-[0-9]*-[0-9]* | cubic-[0-9]* | wormhole | stun | turn) rows+=("$1") ;;
+    [0-9]*-[0-9]* | beside-[0-9]*-[0-9]* | cubic-[0-9]* | wormhole | narrow | moved | stun | turn) rows+=("$1") ;;
     *) echo "unknown option or row $1; see the head of $0" >&2 && exit 2 ;;
   esac
   shift
 done
 [ ${#rows[@]} -gt 0 ] ||
-  rows=(1-0 {50,150}-{0,0.1,1} {50,150}-1-bursts beside-{50,150}-{0,1} cubic-{20,50,200} wormhole)
+  rows=(1-0 {50,150}-{0,0.1,1} {50,150}-1-bursts beside-{50,150}-{0,1} cubic-{20,50,200} wormhole narrow moved)
 
 # A file ends with an fsync, and no disk is measured here.
 export TMPDIR=/dev/shm
@@ -48,10 +50,13 @@ if reason=$(missing "${needed[@]}"); then
   exit 77
 fi
 
-cargo build --quiet --locked --workspace "${build[@]}" --bin tracker --bin peer --bin wan --bin probe
-bin=$(realpath "${CARGO_TARGET_DIR:-target}/$profile")
-bytes=$((mb * 1000000))
-head -c "$bytes" /dev/urandom >"$work/file"
+[ -n "${BIN:-}" ] || cargo build --quiet --locked --workspace "${build[@]}" --bin tracker --bin peer --bin wan --bin probe
+bin=$(realpath "${BIN:-${CARGO_TARGET_DIR:-target}/$profile}")
+
+make_file() { # BYTES
+  bytes=$1
+  head -c "$bytes" /dev/urandom >"$work/file"
+}
 
 record() { # COLUMN FIELDS
   printf '{"row":"%s","path":"%s","column":"%s",%s}\n' "$row" "$path" "$1" "$2" | tee -a "$work/results" >&2
@@ -84,7 +89,7 @@ tcp() {
   ip -n "$lab-b" route replace 10.77.0.1/32 dev right congctl "$2"
   start tcp-receiver a node tests/net/reference.mjs tcp receive 10.77.0.1 "$3"
   hear tcp-receiver
-  start tcp-sender b timeout 60 node tests/net/reference.mjs tcp send 10.77.0.1 "$3"
+  start tcp-sender b timeout 120 node tests/net/reference.mjs tcp send 10.77.0.1 "$3"
   hear tcp-sender || true
   stop tcp-sender tcp-receiver
   record "$1" "\"bytes\":$3,\"sent\":$heard"
@@ -143,9 +148,17 @@ wormholes() {
   start sender b "${wormhole[@]}" send --hide-progress --code 7-test-code "$work/file"
   until grep -qs 'code is' "$work/sender.log"; do kill -0 "${pid[sender]}" && sleep 0.05; done
   timed wormhole "${wormhole[@]}" receive --hide-progress --accept-file 7-test-code
+  offer_file
+  receive_file peer
+}
+
+offer_file() {
   start sender b "$bin/peer" send --json --tracker "$tracker" --no-stun "${options[@]}" "$work/file"
   hear sender
-  timed peer "$bin/peer" receive --tracker "$tracker" --no-stun "$(node -p 'JSON.parse(process.argv[1]).code' "$heard")"
+}
+
+receive_file() { # COLUMN
+  timed "$1" "$bin/peer" receive --tracker "$tracker" --no-stun "$(node -p 'JSON.parse(process.argv[1]).code' "$heard")"
 }
 
 nats() { # KIND [OPTION...]
@@ -159,7 +172,25 @@ nats() { # KIND [OPTION...]
 echo "seed $seed" >&2
 for row in "${rows[@]}"; do
   IFS=- read -r first second third <<<"$row"
+  make_file $((mb * 1000000))
   case $first in
+    narrow)
+      make_file 500000
+      connect 50 0 0.064 1000
+      tcp narrow-tcp cubic "$bytes"
+      offer_file
+      receive_file narrow
+      ;;
+    moved)
+      make_file 1000
+      connect 50 0 100 50
+      offer_file
+      sleep 35
+      ip -n "$lab-b" addr del 10.77.0.2/24 dev right
+      ip -n "$lab-b" addr add 10.77.0.3/24 dev right
+      ip -n "$lab-b" route replace default via 10.77.0.1
+      receive_file moved
+      ;;
     stun) nats cone ;;
     turn) nats symmetric --ice-server turn:203.0.113.1:3478 --turn-secret-file "$work/secret" ;;
     wormhole) wormholes ;;

@@ -32,6 +32,9 @@ const PING: Duration = Duration::from_secs(50);
 /// announce. Without an answer after this time it gets a ping, and after as long again the connection is dead.
 const ANSWER: Duration = Duration::from_secs(5);
 
+/// How often a peer that waits alone checks that its device still has the same address. No link would show a change of network.
+const WATCH: Duration = Duration::from_secs(2);
+
 /// Time for the reply to the first announce of a connection. aquatic_ws ignores an id that another connection holds, and
 /// frees it when either of them closes. A peer that was just cut off waits only [`ANSWER`].
 const FIRST_REPLY: Duration = Duration::from_secs(45);
@@ -324,6 +327,8 @@ impl Task {
                 .min(self.reply_by.unwrap_or(Mono::MAX))
                 .min(self.started_at.unwrap_or(Mono::MAX))
                 .saturating_sub(self.clock.now());
+            let watches_address = deficit == Deficit::Alone && socket.local_address().is_some();
+            let wake = wake.min(if watches_address { WATCH } else { wake });
             let (mut ping, mut before) = (false, None);
             let message = tokio::select! {
                 received = socket.receive() => {
@@ -369,7 +374,7 @@ impl Task {
                 }
             };
             // Nothing can arrive there any more, and the system would try for minutes.
-            if message.is_some() && socket.is_stranded() {
+            if (message.is_some() || watches_address) && socket.is_stranded() {
                 return Ok(self.cut_off("this device has another address now"));
             }
             let sent = async {
