@@ -35,6 +35,7 @@ const USAGE = `usage: node bench.mjs [OPTION...] [ROW...]
 Prints a Markdown table of medians. Rows: ${ROWS.join(', ')}. Default: all.
 
   --rounds N       default 3
+  --slowest        prints the highest figure of all rounds in place of the median
   --seconds N      how long a row sends; default 3. A room warms up for 10 and is measured for 10, or both for N
   --rates N,N      values a second from each page of a room, in place of the usual ones
   --chart FILE     draws the CPU time of room20 as SVG
@@ -50,7 +51,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 function readArguments () {
   const text = { type: 'string' }
   const flag = { type: 'boolean' }
-  const options = { rounds: text, seconds: text, rates: text, chart: text, package: text, programs: text, other: text, profile: text, alone: flag, help: flag }
+  const options = { rounds: text, seconds: text, rates: text, chart: text, package: text, programs: text, other: text, profile: text, alone: flag, slowest: flag, help: flag }
   const { values, positionals } = parseArgs({ options, allowPositionals: true })
   const unknown = positionals.find(row => !ROWS.includes(row))
   if (unknown) throw new Error(`there is no row "${unknown}"`)
@@ -83,12 +84,13 @@ function otherPackage (folder, other) {
 }
 
 /** `figures` has for each row, and in it for each column, the value of each round. */
-function table (columns, figures) {
+function table (columns, figures, { slowest }) {
+  const summary = slowest ? values => Math.max(...values) : median
   const shown = value => Number.isFinite(value) ? value.toLocaleString('en', value < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 }) : ''
   const others = columns.slice(1)
   const head = ['work', ...columns.map(({ name }) => name), ...others.map(({ name }) => `ratio to ${name}`)]
   const rows = Object.entries(figures).map(([work, values]) => {
-    const [ours, ...rest] = columns.map(({ id }) => median(values[id] ?? []))
+    const [ours, ...rest] = columns.map(({ id }) => summary(values[id] ?? []))
     return [work, ...[ours, ...rest, ...rest.map(other => ours / other)].map(shown)]
   })
   return [head, head.map((_, at) => at === 0 ? '---' : '---:'), ...rows].map(cells => `| ${cells.join(' | ')} |`).join('\n')
@@ -98,7 +100,7 @@ function draw (columns, figures, { rates = RATES }) {
   const point = (id, hertz) => [hertz, median(figures[rowOf(20, hertz, 'CPU per broadcast, ms')]?.[id] ?? [])]
   const lines = columns.map(({ id, name }) => ({ name: name.split(',')[0], points: rates.map(hertz => point(id, hertz)) }))
   if (lines.some(({ points }) => points.some(([, ms]) => ms === undefined))) throw new Error('--chart needs all figures of the row room20')
-  return chart(lines)
+  return chart('20 pages: CPU time of the whole browser for one broadcast, in ms', 'values that each page sends in a second', lines)
 }
 
 async function measureAll (lab, columns, settings) {
@@ -146,7 +148,7 @@ try {
   if (!process.env.TRACKER_BIN && !existsSync(path.join(root, 'target/debug/tracker'))) cargo('--bin', 'tracker')
   await lab.start()
   const figures = await measureAll(lab, columns, settings)
-  console.log(table(columns, figures))
+  console.log(table(columns, figures, settings))
   if (settings.chart) writeFileSync(settings.chart, draw(columns, figures, settings))
 } finally {
   await lab.stop()

@@ -1,18 +1,21 @@
 // What one browser tab pays in a room whose other members are native peers.
 //
-//   node tests/browser/tab-bench.mjs MEMBERS...
+//   node tests/browser/tab-bench.mjs [--chart FILE] MEMBERS...
 //
 // It takes the programs as the tests do (README.md). CPU time is that of all of Chromium's processes, less what an empty tab uses.
 /* global room */
-import { rmSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { chart } from './bench/chart.mjs'
 import { Crowd, cpuMs, enterNamespace, memoryMiB, quantile, sum } from './crowd.mjs'
 import { hex20, install, launch, startTracker } from './harness.mjs'
 
 const [SETTLE, REST, BUSY, RATE] = [15, 20, 8, 50]
-const sizes = process.argv.slice(2).map(Number)
+const { values, positionals } = parseArgs({ options: { chart: { type: 'string' } }, allowPositionals: true })
+const sizes = positionals.map(Number)
 if (!sizes.length || !sizes.every(size => Number.isInteger(size) && size > 2)) {
-  console.error('usage: node tab-bench.mjs MEMBERS..., with at least 3 members')
+  console.error('usage: node tab-bench.mjs [--chart FILE] MEMBERS..., with at least 3 members')
   process.exit(2)
 }
 enterNamespace()
@@ -61,6 +64,7 @@ try {
   await empty.browser.close()
   console.log(`| members | time to join, ms | CPU at rest, ms/s | CPU at ${RATE} broadcasts a second, ms/s | median latency, ms | memory, MiB |`)
   console.log('| ---: | ---: | ---: | ---: | ---: | ---: |')
+  const lines = [{ name: 'at rest', points: [] }, { name: 'busy room', points: [] }]
   let native = 0
   for (const size of sizes.toSorted((a, b) => a - b)) {
     await crowd.join(size - 1 - native, topic, tracker.ws)
@@ -76,9 +80,13 @@ try {
     const latency = quantile(await page.evaluate(() => room.latencies), 0.5)
     const figures = [size, joinMs.toFixed(0), rest.toFixed(1), busy.toFixed(0), latency.toFixed(0), (await memory() - base.memory).toFixed(0)]
     console.log(`| ${figures.join(' | ')} |`)
+    lines[0].points.push([size, rest])
+    lines[1].points.push([size, busy])
     await page.evaluate(() => room.peer.close())
     await Promise.all([browser.close(), crowd.all('takeLatencies')])
   }
+  const title = `CPU time of one tab in ms per second, at rest and at ${RATE} broadcasts a second`
+  if (values.chart) writeFileSync(values.chart, chart(title, 'members of the room', lines))
 } finally {
   crowd.close()
   await tracker.stop()

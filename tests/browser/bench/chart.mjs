@@ -1,11 +1,11 @@
-// A chart of what a broadcast costs in a room of 20 pages, against the room's rate.
+// A line chart of milliseconds.
 
 const [WIDTH, HEIGHT] = [640, 320]
 const PLOT = { left: 50, right: 540, top: 50, bottom: 270 }
 const COLOURS = ['#0b7285', '#c2410c', '#6b7280']
 
-/** SVG for `lines`, each `{ name, points: [[hertz, ms], ...] }`. */
-export function chart (lines) {
+/** SVG for `lines`, each `{ name, points: [[x, ms], ...] }`. `across` says what x is. */
+export function chart (title, across, lines) {
   const points = lines.flatMap(line => line.points)
   const rates = [...new Set(points.map(([hertz]) => hertz))]
   const step = Math.ceil(Math.max(...points.map(([, ms]) => ms)) / 4)
@@ -24,10 +24,10 @@ export function chart (lines) {
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${HEIGHT}" width="${WIDTH}" font-family="sans-serif" font-size="13" fill="#222">`,
     `<rect width="${WIDTH}" height="${HEIGHT}" fill="#fff"/>`,
-    text(PLOT.left, 26, '20 pages: CPU time of the whole browser for one broadcast, in ms', ' font-weight="bold"'),
+    text(PLOT.left, 26, title, ' font-weight="bold"'),
     ...grid,
     ...rates.map(hertz => text(x(hertz), PLOT.bottom + 18, hertz, ' text-anchor="middle"')),
-    text((PLOT.left + PLOT.right) / 2, PLOT.bottom + 40, 'values that each page sends in a second', ' text-anchor="middle"'),
+    text((PLOT.left + PLOT.right) / 2, PLOT.bottom + 40, across, ' text-anchor="middle"'),
     ...curves,
     '</svg>\n'
   ].join('\n')
