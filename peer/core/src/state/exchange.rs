@@ -2,7 +2,8 @@
 //! al., 1987): partners tell each other their digests after a change, and one that differs asks for what it lacks.
 //!
 //! A member's partners are its neighbours that are in. If none of them came before it, the member that came just before it is
-//! a partner too. So partners connect all members, also across neighbours of an older release.
+//! a partner too. So partners connect all members, also across viewers and members of an older release. A loaded member does
+//! without that partner if the room has neither, because finding the way to it costs every member two flooded frames.
 //!
 //! A member asks one partner at a time, so it gets everything once. It is *loaded* after the answer of an earlier member, and
 //! answers later ones only then. The earliest one first asks its neighbours, which may have newer states, or have come in at the
@@ -56,6 +57,9 @@ const POLL: Duration = Duration::from_secs(2);
 
 /// Viewers do not answer. The earliest writer waits this long for them to pass on the record of one that came at the same moment.
 const CROSSING: Duration = Duration::from_millis(300);
+
+/// A member that is not in when the list has been unchanged for this long is no newcomer, but runs an older release.
+const STEADY: Duration = Duration::from_secs(2);
 
 /// Pause after a message to a partner has failed.
 const RETRY: Duration = Duration::from_secs(1);
@@ -121,8 +125,12 @@ pub struct Exchange {
     /// Our answers and digests wait, although we are loaded.
     is_held: bool,
     partners: Map<PeerId, Partner>,
-    /// The list and the links for which the partners were chosen.
-    chosen_for: Option<(Roster, u64)>,
+    /// The list and the links for which the partners were chosen, and whether it was loaded then.
+    chosen_for: Option<(Roster, u64, bool)>,
+    /// The list at the last turn, and when it will count as steady.
+    list: (Roster, Option<Mono>),
+    /// When it last was steady, it had members of an older release.
+    has_older: bool,
     /// The partner that we asked, and when we stop waiting.
     asked: Option<(PeerId, Mono)>,
     /// The last one that did not answer.
@@ -263,6 +271,7 @@ impl Exchange {
         // A message may fail while this peer is not in.
         self.pause.take_if(|end| *end <= now);
         let Some(own) = around.members.rank().filter(|_| self.is_active) else {
+            self.list = Default::default();
             return;
         };
         if let Some((silent, _)) = self.asked.take_if(|(_, end)| *end <= now) {
@@ -274,6 +283,7 @@ impl Exchange {
         if self.own.replace(own) != Some(own) {
             self.chosen_for = None;
         }
+        self.note_list(now, around.members);
         self.choose_partners(own, around);
         self.poll(now, around);
         self.note_digest(now, tables.digest());
@@ -282,6 +292,15 @@ impl Exchange {
         }
         self.ask(now, own, tables);
         self.answer_and_tell(own, tables);
+    }
+
+    fn note_list(&mut self, now: Mono, members: &Members) {
+        if self.list.0 != members.digest() {
+            self.list = (members.digest(), Some(now + STEADY));
+        } else if self.list.1.take_if(|due| *due <= now).is_some() {
+            self.has_older = members.list().any(|it| rank::of(it).is_none());
+            self.chosen_for = None;
+        }
     }
 
     /// Decides whether the earliest member is loaded.
@@ -309,7 +328,11 @@ impl Exchange {
             allows,
         } = around;
         let mix = |sum: u64, it: &Neighbor| sum.wrapping_mul(1_000_003) ^ it.link.0.wrapping_add(1);
-        let now_for = Some((members.digest(), neighbors.iter().fold(0, mix)));
+        let now_for = Some((
+            members.digest(),
+            neighbors.iter().fold(0, mix),
+            self.is_loaded,
+        ));
         if std::mem::replace(&mut self.chosen_for, now_for) == now_for {
             return;
         }
@@ -324,7 +347,9 @@ impl Exchange {
             let earlier = ranks.filter(|it| *it < own && allows(it.1));
             afar = earlier.max_by_key(|it| (Some(it.1) != self.silent, *it));
             self.is_first = afar.is_none();
-            chosen.extend(afar.filter(|_| !neighbors.is_empty()));
+            let has_gaps = self.has_older || members.writers().count() < members.list().count();
+            let is_needed = !neighbors.is_empty() && (has_gaps || !self.is_loaded);
+            chosen.extend(afar.filter(|_| is_needed));
         }
         for (_, address) in &chosen {
             self.partners.get_or_insert_with(*address, Partner::default);
@@ -422,6 +447,7 @@ impl Exchange {
             self.tell.map(|it| it.0),
             self.pause,
             self.poll_end,
+            self.list.1,
             self.audience.due,
         ];
         deadlines.into_iter().flatten().min()

@@ -184,6 +184,21 @@ fn a_room_without_states_sends_nothing_for_them_until_one_is_opened() {
 }
 
 #[test]
+fn a_member_whose_neighbours_all_came_later_floods_no_search_for_another_partner() {
+    let mut world = chain(&[0, 0, 0]);
+    world.set(0, "key", "1");
+    world.link_once(0, 2);
+    world.run(5 * SECOND);
+    world.cut_where(|ends| ends.contains(&0) && ends.contains(&1));
+    world.run(5 * SECOND);
+    world.nodes[1].is_deaf = true;
+    world.set(0, "key", "2");
+    world.run(5 * SECOND);
+    assert_eq!(world.board(1)["key"], "2");
+    assert_eq!(world.costs.flooded, 0);
+}
+
+#[test]
 fn a_write_after_seeing_another_wins_whatever_the_clocks_say() {
     let mut world = chain(&SKEWS);
     for (round, at) in [7, 6, 4, 0, 7, 5].into_iter().enumerate() {
