@@ -52,6 +52,14 @@ var init_errors = __esm({
 });
 
 // peer/js/warnings.js
+var warnings_exports = {};
+__export(warnings_exports, {
+  counted: () => counted,
+  unknown: () => unknown,
+  warn: () => warn,
+  warnOnce: () => warnOnce,
+  warnUnlessComposed: () => warnUnlessComposed
+});
 function warn(text2) {
   console.warn(`easypeers: ${text2}`);
 }
@@ -700,6 +708,65 @@ var init_documents = __esm({
   }
 });
 
+// peer/js/failures.js
+var PATIENCE, FAILURES, WELL, Failures;
+var init_failures = __esm({
+  "peer/js/failures.js"() {
+    init_errors();
+    PATIENCE = 5e3;
+    FAILURES = {
+      password_mismatch: [0, "Check that all members use the same password or key."],
+      tracker_refused: [0, 'Check the option "token" and the access settings of the tracker.'],
+      token_failed: [0],
+      no_tracker: [PATIENCE, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
+      identity_in_use: [PATIENCE],
+      wrong_clock: [PATIENCE],
+      no_network: [PATIENCE],
+      // Single attempts often fail. This one is reported when the peer gives up waiting for its room.
+      link_failed: [Infinity, "Open the tracker's /check on both devices."]
+    };
+    WELL = ["connected", "alone", "few_links"];
+    Failures = class {
+      #report;
+      /** @type {Set<string>} */
+      #reported = /* @__PURE__ */ new Set();
+      /** @type {Status | undefined} */
+      #status;
+      /** @type {any} */
+      #timer;
+      /** @param {(error: Error & { code: string }) => void} report */
+      constructor(report2) {
+        this.#report = report2;
+      }
+      /** @param {Status} [status] none while the peer is not meant to be connected */
+      note(status) {
+        const isNew = status?.code !== this.#status?.code;
+        this.#status = status;
+        if (!isNew) return;
+        clearTimeout(this.#timer);
+        if (!status) return;
+        if (WELL.includes(status.code)) this.#reported.clear();
+        const [patience = Infinity] = FAILURES[status.code] ?? [];
+        if (patience === 0) return this.#tell();
+        if (patience === Infinity) return;
+        this.#timer = setTimeout(() => this.#tell(), patience);
+        this.#timer.unref?.();
+      }
+      /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why. */
+      onHost() {
+        if (this.#status?.code === "link_failed" || this.#status?.code === "no_network") this.#tell();
+      }
+      #tell() {
+        if (!this.#status || this.#reported.has(this.#status.code)) return;
+        const { code, reason } = this.#status;
+        const [, cure2] = FAILURES[code];
+        this.#reported.add(code);
+        this.#report(failure(code, cure2 ? `${reason}. ${cure2}` : `${reason}.`));
+      }
+    };
+  }
+});
+
 // peer/js/files.js
 async function storedBlob(parts, type) {
   const blob = new Blob(parts, { type });
@@ -1309,7 +1376,9 @@ function define(Peer2, defaultTracker) {
     /** Resolves when the peer has left the swarm that `identifier` took it from. */
     #moved = Promise.resolve();
     #paused = false;
-    #hasWarnedOfOthers = false;
+    #failures = new Failures((error) => {
+      if (!this.#left && !this.#listeners.emit(this, "error", error)) warn(`${error.code}: ${error.message}`);
+    });
     #left = false;
     #life = {
       leave: () => {
@@ -1384,21 +1453,9 @@ function define(Peer2, defaultTracker) {
         peer.call("fail", { id, reason: String(error?.message ?? error) });
       }
     }
-    /**
-     * A peer that cannot link to the other members ends up as the host of a room that looks empty, so it says why.
-     * @param {{ code: string, reason: string }} status
-     */
-    #warnOfOthers({ code, reason }) {
-      if (this.#hasWarnedOfOthers || !["password_mismatch", "link_failed", "no_network"].includes(code)) return;
-      this.#hasWarnedOfOthers = true;
-      const advice = code === "password_mismatch" ? " Check that all members use the same password or key." : "";
-      warn(`this peer has no link to the other members of its room (${code}): ${reason}.${advice}`);
-    }
     #emit(name, value) {
       if (name === "states") return this.#look();
       if (name === "token") return this.#fetchToken(value);
-      if (name === "state" && value.code === "password_mismatch") this.#warnOfOthers(value);
-      if (name === "host" && value === this.address) this.#warnOfOthers(this.status());
       const isAllowed = !value.from || !this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true);
       if (name === "keep") return this.#documents.take(value);
       if (name === "request") return this.#requests.run(value, isAllowed || value.from === this.address);
@@ -1414,6 +1471,8 @@ function define(Peer2, defaultTracker) {
       if (name === "message") return this.#backlog.take(value);
       this.#listeners.emit(this, name, value);
       if (name === "connect") leaveLast();
+      if (name === "state") this.#failures.note(this.#paused && value.code === "no_tracker" ? void 0 : value);
+      if (name === "host" && value === this.address) this.#failures.onHost();
     }
     /** Hands a plain message or the value of a channel to its listeners. Its sender may have been blocked while it waited. */
     #deliver(arrival) {
@@ -1663,6 +1722,7 @@ var init_api = __esm({
     init_checks();
     init_documents();
     init_errors();
+    init_failures();
     init_files();
     init_heard();
     init_listeners();
@@ -1697,7 +1757,7 @@ var init_api = __esm({
       "allow",
       "token"
     ];
-    EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host", "saved"];
+    EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host", "saved", "error"];
     SEEN = 1024;
     NO_ID = "0".repeat(40);
     SELF = /* @__PURE__ */ Symbol("easypeers");
@@ -1719,6 +1779,26 @@ var init_api = __esm({
       return false;
     };
     isAddress = (value) => Array.isArray(value) || typeof value === "string" && /^[0-9a-f]{40}$/i.test(value);
+  }
+});
+
+// peer/js/node-events.js
+var node_events_exports = {};
+__export(node_events_exports, {
+  ignoreHelpers: () => ignoreHelpers
+});
+function ignoreHelpers({ prototype }) {
+  for (const method of ["on", "once"]) {
+    const add = prototype[method];
+    prototype[method] = function(name, listener) {
+      return isHelper(name, listener) ? this : add.call(this, name, listener);
+    };
+  }
+}
+var isHelper;
+var init_node_events = __esm({
+  "peer/js/node-events.js"() {
+    isHelper = (name, listener) => name === "error" && /^error(Listener|Handler)$/.test(listener?.name) && /\b(once|eventTargetAgnosticAddListener) \(node:events/.test(String(new Error().stack));
   }
 });
 
@@ -1885,24 +1965,41 @@ var init_node_peer = __esm({
 // peer/js/node.cjs
 var { define: define2 } = (init_api(), __toCommonJS(api_exports));
 var { failure: failure2 } = (init_errors(), __toCommonJS(errors_exports));
+var { ignoreHelpers: ignoreHelpers2 } = (init_node_events(), __toCommonJS(node_events_exports));
 var { nodePeer: nodePeer2 } = (init_node_peer(), __toCommonJS(node_peer_exports));
+var { warn: warn2 } = (init_warnings(), __toCommonJS(warnings_exports));
+var WITHOUT_ADDON = "./node-wasm.cjs";
+var testPeer = () => globalThis[/* @__PURE__ */ Symbol.for("easypeers test peer")];
 var builtIn = () => process.getBuiltinModule ? ["node:module", "node:timers", "node:util"].map((name) => process.getBuiltinModule(name)) : [require("node:module"), require("node:timers"), require("node:util")];
+function installed(createRequire) {
+  const places = [typeof __filename === "string" && __filename, `${process.cwd()}/`].filter(Boolean);
+  for (const place of places) {
+    try {
+      return createRequire(createRequire(place).resolve("easypeers/easypeers.wasm"));
+    } catch {
+    }
+  }
+  return createRequire(places[0]);
+}
 function load(createRequire) {
   const platform = `${process.platform}-${process.arch}`;
   const packages = (process.platform === "linux" ? ["-gnu", "-musl"] : [""]).map((libc) => `@easypeers/${platform}${libc}`);
-  const require2 = createRequire(typeof __filename === "string" ? __filename : `${process.cwd()}/`);
-  let cause;
+  const require2 = installed(createRequire);
+  let broken;
   for (const name of ["./easypeers.node", ...packages]) {
     try {
       return require2(name);
     } catch (error) {
-      if (!cause || error.code !== "MODULE_NOT_FOUND") cause = error;
+      if (error.code !== "MODULE_NOT_FOUND") broken = error.message.split("\n")[0];
     }
   }
-  const reason = cause.code === "MODULE_NOT_FOUND" ? `${packages[0]} is not installed` : cause.message.split("\n")[0];
-  const isBundled = typeof __filename !== "string" || !/[\\/]node\.cjs$/.test(__filename);
-  const advice = isBundled ? 'A bundler has copied easypeers into your program, without the native peer. Mark it as external: "--external:easypeers" for esbuild, "externals" for webpack, "ssr.external" for Vite, "serverExternalPackages" for Next.js.' : `If npm has ${packages[0]}, install easypeers again, without "--omit=optional" and without a lock file from another platform. Otherwise build it: run "bash peer/node/build.sh" in the source of easypeers and install the package that it makes.`;
-  throw failure2("unsupported", `easypeers: no native peer for Node on ${platform}: ${reason}. ${advice}`, { cause });
+  if (broken) warn2(`the native peer cannot be loaded, so links go through the tracker: ${broken}. Install easypeers again on this machine.`);
+  try {
+    return require2(WITHOUT_ADDON);
+  } catch (cause) {
+    const advice = cause.code === "MODULE_NOT_FOUND" ? "A bundler has copied easypeers into your program, without the files that it loads. Deploy node_modules/easypeers with the program." : `${cause.message}.`;
+    throw failure2("unsupported", `easypeers: cannot start a peer. ${advice}`, { cause });
+  }
 }
 var NodePeer;
 function loaded() {
@@ -1911,11 +2008,12 @@ function loaded() {
   return NodePeer = nodePeer2(load(createRequire).Peer, timers, util);
 }
 var tracker = process.env.EASYPEERS_TRACKER || "ws://localhost:3000";
-var Peer = function(...args) {
-  return new (loaded())(...args);
+var Peer = function(topic, options, ...args) {
+  return new (testPeer()?.takes(options) ? testPeer() : loaded())(topic, options, ...args);
 };
-Peer.newKey = () => loaded().newKey();
-Peer.nicknameOf = (address) => loaded().nicknameOf(address);
+Peer.newKey = () => (testPeer() ?? loaded()).newKey();
+Peer.nicknameOf = (address) => (testPeer() ?? loaded()).nicknameOf(address);
 var Easypeers = define2(Peer, tracker);
+ignoreHelpers2(Easypeers);
 module.exports = Easypeers;
 module.exports.Easypeers = Easypeers;

@@ -48,7 +48,8 @@ export class Peer {
     }
     /**
      * Joins the mesh of a topic. `options` is JSON, and `seed` is an identity's, 32 bytes. `listener` is called with
-     * the two parts of each batch of events. `allow` takes an address.
+     * the two parts of each batch of events, and without arguments when the peer has ended. If it returns a promise, the
+     * next batch waits for that. `allow` takes an address.
      *
      * # Errors
      * An `Error` for options that cannot work.
@@ -114,63 +115,63 @@ if (Symbol.dispose) Peer.prototype[Symbol.dispose] = Peer.prototype.free;
 function __wbg_get_imports() {
     const import0 = {
         __proto__: null,
-        __wbg_BigInt_3ce25b1933d9ed9c: function() { return handleError(function (arg0) {
+        __wbg_BigInt_3ce2000000000000: function() { return handleError(function (arg0) {
             const ret = BigInt(arg0);
             return ret;
         }, arguments); },
-        __wbg_BigInt_8646f9871262cc3b: function(arg0) {
+        __wbg_BigInt_8646000000000000: function(arg0) {
             const ret = BigInt(arg0);
             return ret;
         },
-        __wbg___wbindgen_add_7859b7151d4116b3: function(arg0, arg1) {
+        __wbg___wbindgen_add_7859000000000000: function(arg0, arg1) {
             const ret = arg0 + arg1;
             return ret;
         },
-        __wbg___wbindgen_boolean_get_4f1baf9a00be3c74: function(arg0) {
+        __wbg___wbindgen_boolean_get_4f1b000000000000: function(arg0) {
             const v = arg0;
             const ret = typeof(v) === 'boolean' ? v : undefined;
             return isLikeNone(ret) ? 0xFFFFFF : ret ? 1 : 0;
         },
-        __wbg___wbindgen_div_afa8bf966f91854b: function(arg0, arg1) {
+        __wbg___wbindgen_div_afa8000000000000: function(arg0, arg1) {
             const ret = arg0 / arg1;
             return ret;
         },
-        __wbg___wbindgen_is_falsy_d864b623500ae65d: function(arg0) {
+        __wbg___wbindgen_is_falsy_d864000000000000: function(arg0) {
             const ret = !arg0;
             return ret;
         },
-        __wbg___wbindgen_is_function_741ff2bb612836f5: function(arg0) {
+        __wbg___wbindgen_is_function_741f000000000000: function(arg0) {
             const ret = typeof(arg0) === 'function';
             return ret;
         },
-        __wbg___wbindgen_is_string_fc456fee5d3317de: function(arg0) {
+        __wbg___wbindgen_is_string_fc45000000000000: function(arg0) {
             const ret = typeof(arg0) === 'string';
             return ret;
         },
-        __wbg___wbindgen_is_undefined_be5b34249ff1fc15: function(arg0) {
+        __wbg___wbindgen_is_undefined_be5b000000000000: function(arg0) {
             const ret = arg0 === undefined;
             return ret;
         },
-        __wbg___wbindgen_jsval_eq_38d7bfbe4cc84039: function(arg0, arg1) {
+        __wbg___wbindgen_jsval_eq_38d7000000000000: function(arg0, arg1) {
             const ret = arg0 === arg1;
             return ret;
         },
-        __wbg___wbindgen_lt_0e30ec898d8dffe8: function(arg0, arg1) {
+        __wbg___wbindgen_lt_0e30000000000000: function(arg0, arg1) {
             const ret = arg0 < arg1;
             return ret;
         },
-        __wbg___wbindgen_mul_1aef7acdbe3b4b2a: function(arg0, arg1) {
+        __wbg___wbindgen_mul_1aef000000000000: function(arg0, arg1) {
             const ret = arg0 * arg1;
             return ret;
         },
-        __wbg___wbindgen_rem_387d5a468b80539e: function(arg0, arg1) {
+        __wbg___wbindgen_rem_387d000000000000: function(arg0, arg1) {
             const ret = arg0 % arg1;
             return ret;
         },
-        __wbg___wbindgen_rethrow_d953c34c2e20677f: function(arg0) {
+        __wbg___wbindgen_rethrow_d953000000000000: function(arg0) {
             throw arg0;
         },
-        __wbg___wbindgen_string_get_7ce8eee7fd327545: function(arg0, arg1) {
+        __wbg___wbindgen_string_get_7ce8000000000000: function(arg0, arg1) {
             const obj = arg1;
             const ret = typeof(obj) === 'string' ? obj : undefined;
             var ptr1 = isLikeNone(ret) ? 0 : passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
@@ -178,134 +179,130 @@ function __wbg_get_imports() {
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
-        __wbg___wbindgen_sub_bf803d9e0e620b06: function(arg0, arg1) {
+        __wbg___wbindgen_sub_bf80000000000000: function(arg0, arg1) {
             const ret = arg0 - arg1;
             return ret;
         },
-        __wbg___wbindgen_throw_4c88d8bf264fd984: function(arg0, arg1) {
+        __wbg___wbindgen_throw_4c88000000000000: function(arg0, arg1) {
             throw new Error(getStringFromWasm0(arg0, arg1));
         },
-        __wbg__wbg_cb_unref_09736879a3f67559: function(arg0) {
+        __wbg__wbg_cb_unref_0973000000000000: function(arg0) {
             arg0._wbg_cb_unref();
         },
-        __wbg_apply_bfe2b07b146427e2: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_apply_bfe2000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             const ret = arg0.apply(arg1, arg2);
             return ret;
         }, arguments); },
-        __wbg_bufferedAmount_1a6499d60a181d57: function(arg0) {
+        __wbg_bufferedAmount_1a64000000000000: function(arg0) {
             const ret = arg0.bufferedAmount;
             return ret;
         },
-        __wbg_bufferedAmount_cddfb0078c5a7083: function(arg0) {
+        __wbg_bufferedAmount_cddf000000000000: function(arg0) {
             const ret = arg0.bufferedAmount;
             return ret;
         },
-        __wbg_byteLength_fa48f24814f5ef46: function(arg0) {
+        __wbg_byteLength_fa48000000000000: function(arg0) {
             const ret = arg0.byteLength;
             return ret;
         },
-        __wbg_call_40b008ba32f73991: function() { return handleError(function (arg0, arg1) {
+        __wbg_call_40b0000000000000: function() { return handleError(function (arg0, arg1) {
             const ret = arg0.call(arg1);
             return ret;
         }, arguments); },
-        __wbg_call_a410eb4b59ed5965: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_call_a410000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             const ret = arg0.call(arg1, arg2);
             return ret;
         }, arguments); },
-        __wbg_candidate_b5ea8f22f09e1ec0: function(arg0, arg1) {
+        __wbg_candidate_b5ea000000000000: function(arg0, arg1) {
             const ret = arg1.candidate;
             const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
             const len1 = WASM_VECTOR_LEN;
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
-        __wbg_candidate_b6483ce0da788ec0: function(arg0) {
+        __wbg_candidate_b648000000000000: function(arg0) {
             const ret = arg0.candidate;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        __wbg_channel_c5f38af88993f99f: function(arg0) {
+        __wbg_channel_c5f3000000000000: function(arg0) {
             const ret = arg0.channel;
             return ret;
         },
-        __wbg_clearTimeout_94fb42cd4d0985e1: function(arg0) {
+        __wbg_clearTimeout_94fb000000000000: function(arg0) {
             clearTimeout(arg0);
         },
-        __wbg_close_5ee9c5fe4e8754a4: function() { return handleError(function (arg0) {
+        __wbg_close_5ee9000000000000: function() { return handleError(function (arg0) {
             arg0.close();
         }, arguments); },
-        __wbg_close_aaf2c0f05564d744: function(arg0) {
+        __wbg_close_aaf2000000000000: function(arg0) {
             arg0.close();
         },
-        __wbg_code_3e6881d821eab2c4: function(arg0) {
+        __wbg_code_3e68000000000000: function(arg0) {
             const ret = arg0.code;
             return ret;
         },
-        __wbg_createAnswer_d38093b76998dee0: function(arg0) {
+        __wbg_createAnswer_d380000000000000: function(arg0) {
             const ret = arg0.createAnswer();
             return ret;
         },
-        __wbg_createDataChannel_0835ae3a94125ad2: function() { return handleError(function (arg0, arg1, arg2, arg3) {
+        __wbg_createDataChannel_0835000000000000: function() { return handleError(function (arg0, arg1, arg2, arg3) {
             const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
             return ret;
         }, arguments); },
-        __wbg_createDataChannel_1d7d9adbad8d5f1c: function(arg0, arg1, arg2, arg3) {
+        __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
             const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
             return ret;
         },
-        __wbg_createOffer_179e441c42d36ee9: function(arg0) {
+        __wbg_createOffer_179e000000000000: function(arg0) {
             const ret = arg0.createOffer();
             return ret;
         },
-        __wbg_data_c7e5e8500f1bca2f: function(arg0) {
+        __wbg_data_c7e5000000000000: function(arg0) {
             const ret = arg0.data;
             return ret;
         },
-        __wbg_done_57e08d0be6e30c02: function(arg0) {
+        __wbg_done_57e0000000000000: function(arg0) {
             const ret = arg0.done;
             return ret;
         },
-        __wbg_error_7288d7b7cfee5603: function(arg0) {
+        __wbg_error_7288000000000000: function(arg0) {
             console.error(arg0);
         },
-        __wbg_fetch_6fa6c761bb2a03a2: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_fetch_6fa6000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             const ret = fetch(getStringFromWasm0(arg0, arg1), arg2);
             return ret;
         }, arguments); },
-        __wbg_getRandomValues_8b6f1f663e6f188d: function() { return handleError(function (arg0, arg1) {
+        __wbg_getRandomValues_8b6f000000000000: function() { return handleError(function (arg0, arg1) {
             globalThis.crypto.getRandomValues(getArrayU8FromWasm0(arg0, arg1));
         }, arguments); },
-        __wbg_getStats_889dfe602080f42c: function(arg0) {
+        __wbg_getStats_889d000000000000: function(arg0) {
             const ret = arg0.getStats();
             return ret;
         },
-        __wbg_get_2080c49015e35254: function() { return handleError(function (arg0, arg1) {
+        __wbg_get_2080000000000000: function() { return handleError(function (arg0, arg1) {
             const ret = Reflect.get(arg0, arg1);
             return ret;
         }, arguments); },
-        __wbg_get_57b93e4469e51558: function(arg0, arg1) {
+        __wbg_get_57b9000000000000: function(arg0, arg1) {
             const ret = arg0.get(arg1);
             return ret;
         },
-        __wbg_has_2c4d5cf25ec8c1cf: function() { return handleError(function (arg0, arg1) {
-            const ret = Reflect.has(arg0, arg1);
-            return ret;
-        }, arguments); },
-        __wbg_hidden_b68e6cd9ec234e5b: function(arg0) {
+        __wbg_hidden_b68e000000000000: function(arg0) {
             const ret = arg0.hidden;
             return ret;
         },
-        __wbg_href_436d1661275da591: function(arg0, arg1) {
+        __wbg_href_436d000000000000: function(arg0, arg1) {
             const ret = arg1.href;
             const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
             const len1 = WASM_VECTOR_LEN;
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
-        __wbg_iceGatheringState_b709edc7609af45e: function(arg0) {
+        __wbg_iceGatheringState_b709000000000000: function(arg0) {
             const ret = arg0.iceGatheringState;
             return (__wbindgen_enum_RtcIceGatheringState.indexOf(ret) + 1 || 4) - 1;
         },
-        __wbg_instanceof_ArrayBuffer_12cdaa4161423e6b: function(arg0) {
+        __wbg_instanceof_ArrayBuffer_12cd000000000000: function(arg0) {
             let result;
             try {
                 result = arg0 instanceof ArrayBuffer;
@@ -315,7 +312,7 @@ function __wbg_get_imports() {
             const ret = result;
             return ret;
         },
-        __wbg_instanceof_Error_74e3cca0c4a69161: function(arg0) {
+        __wbg_instanceof_Error_74e3000000000000: function(arg0) {
             let result;
             try {
                 result = arg0 instanceof Error;
@@ -325,7 +322,7 @@ function __wbg_get_imports() {
             const ret = result;
             return ret;
         },
-        __wbg_instanceof_Response_5b0b4f7f1daeae51: function(arg0) {
+        __wbg_instanceof_Response_5b0b000000000000: function(arg0) {
             let result;
             try {
                 result = arg0 instanceof Response;
@@ -335,82 +332,82 @@ function __wbg_get_imports() {
             const ret = result;
             return ret;
         },
-        __wbg_is_2248ff2b575d60c7: function(arg0, arg1) {
+        __wbg_is_2248000000000000: function(arg0, arg1) {
             const ret = Object.is(arg0, arg1);
             return ret;
         },
-        __wbg_length_186163212ffe79c3: function(arg0) {
+        __wbg_length_1861000000000000: function(arg0) {
             const ret = arg0.length;
             return ret;
         },
-        __wbg_length_b03a0fabb109b1e9: function(arg0) {
+        __wbg_length_b03a000000000000: function(arg0) {
             const ret = arg0.length;
             return ret;
         },
-        __wbg_length_e83e819f48c774e4: function(arg0) {
+        __wbg_length_e83e000000000000: function(arg0) {
             const ret = arg0.length;
             return ret;
         },
-        __wbg_localDescription_8f7cccc59cf7b805: function(arg0) {
+        __wbg_localDescription_8f7c000000000000: function(arg0) {
             const ret = arg0.localDescription;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        __wbg_maxPacketLifeTime_8e9898ee750e6820: function(arg0) {
+        __wbg_maxPacketLifeTime_8e98000000000000: function(arg0) {
             const ret = arg0.maxPacketLifeTime;
             return isLikeNone(ret) ? 0xFFFFFF : ret;
         },
-        __wbg_maxRetransmits_1d84b746deea4538: function(arg0) {
+        __wbg_maxRetransmits_1d84000000000000: function(arg0) {
             const ret = arg0.maxRetransmits;
             return isLikeNone(ret) ? 0xFFFFFF : ret;
         },
-        __wbg_message_43d8c8f1d543a349: function(arg0) {
+        __wbg_message_43d8000000000000: function(arg0) {
             const ret = arg0.message;
             return ret;
         },
-        __wbg_name_d1fa514fdca6a975: function(arg0) {
+        __wbg_name_d1fa000000000000: function(arg0) {
             const ret = arg0.name;
             return ret;
         },
-        __wbg_new_13de428334042d26: function(arg0) {
+        __wbg_new_13de000000000000: function(arg0) {
             const ret = new Uint8Array(arg0);
             return ret;
         },
-        __wbg_new_37eb45aaf5eeb820: function() {
+        __wbg_new_37eb000000000000: function() {
             const ret = new Array();
             return ret;
         },
-        __wbg_new_787b9fb330d55d78: function(arg0, arg1) {
+        __wbg_new_787b000000000000: function(arg0, arg1) {
             const ret = new Error(getStringFromWasm0(arg0, arg1));
             return ret;
         },
-        __wbg_new_96baed0986e0d99f: function() { return handleError(function (arg0, arg1) {
+        __wbg_new_96ba000000000000: function() { return handleError(function (arg0, arg1) {
             const ret = new URL(getStringFromWasm0(arg0, arg1));
             return ret;
         }, arguments); },
-        __wbg_new_c7956118014a24dd: function() {
+        __wbg_new_c795000000000000: function() {
             const ret = new MessageChannel();
             return ret;
         },
-        __wbg_new_cd4348290afae586: function() {
+        __wbg_new_cd43000000000000: function() {
             const ret = new Object();
             return ret;
         },
-        __wbg_new_d72daa1c90ded389: function() { return handleError(function (arg0, arg1) {
+        __wbg_new_d72d000000000000: function() { return handleError(function (arg0, arg1) {
             const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
             return ret;
         }, arguments); },
-        __wbg_new_from_slice_b8daf545a41c6aa0: function(arg0, arg1) {
+        __wbg_new_from_slice_b8da000000000000: function(arg0, arg1) {
             const ret = new Uint8Array(getArrayU8FromWasm0(arg0, arg1));
             return ret;
         },
-        __wbg_new_typed_e09da9dae6ee5935: function(arg0, arg1) {
+        __wbg_new_typed_e09d000000000000: function(arg0, arg1) {
             try {
                 var state0 = {a: arg0, b: arg1};
                 var cb0 = (arg0, arg1) => {
                     const a = state0.a;
                     state0.a = 0;
                     try {
-                        return wasm_bindgen__convert__closures_____invoke__h2328bc9056e7bfc7(a, state0.b, arg0, arg1);
+                        return wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(a, state0.b, arg0, arg1);
                     } finally {
                         state0.a = a;
                     }
@@ -421,260 +418,260 @@ function __wbg_get_imports() {
                 state0.a = 0;
             }
         },
-        __wbg_new_with_configuration_c141f4198cdcdc39: function() { return handleError(function (arg0) {
+        __wbg_new_with_configuration_c141000000000000: function() { return handleError(function (arg0) {
             const ret = new RTCPeerConnection(arg0);
             return ret;
         }, arguments); },
-        __wbg_new_with_length_01b143a7e5dd5a3e: function(arg0) {
+        __wbg_new_with_length_01b1000000000000: function(arg0) {
             const ret = new Uint8Array(arg0 >>> 0);
             return ret;
         },
-        __wbg_next_af5ac6a08bb0a717: function() { return handleError(function (arg0) {
+        __wbg_next_af5a000000000000: function() { return handleError(function (arg0) {
             const ret = arg0.next();
             return ret;
         }, arguments); },
-        __wbg_now_0ceaf72ee6d9469d: function() {
+        __wbg_now_0cea000000000000: function() {
             const ret = performance.now();
             return ret;
         },
-        __wbg_now_463ac581d2fc7ea3: function() {
+        __wbg_now_463a000000000000: function() {
             const ret = Date.now();
             return ret;
         },
-        __wbg_of_e7ea0fcd535c1444: function(arg0, arg1) {
+        __wbg_of_e7ea000000000000: function(arg0, arg1) {
             const ret = Array.of(arg0, arg1);
             return ret;
         },
-        __wbg_port1_7c7ef0d018301452: function(arg0) {
+        __wbg_port1_7c7e000000000000: function(arg0) {
             const ret = arg0.port1;
             return ret;
         },
-        __wbg_port2_33ebbf7d69fe16fe: function(arg0) {
+        __wbg_port2_33eb000000000000: function(arg0) {
             const ret = arg0.port2;
             return ret;
         },
-        __wbg_postMessage_dc378829566f1f43: function(arg0, arg1) {
+        __wbg_postMessage_dc37000000000000: function(arg0, arg1) {
             arg0.postMessage(arg1);
         },
-        __wbg_prototypesetcall_13162965d1fe7aa3: function(arg0, arg1, arg2) {
+        __wbg_prototypesetcall_1316000000000000: function(arg0, arg1, arg2) {
             Uint8Array.prototype.set.call(getArrayU8FromWasm0(arg0, arg1), arg2);
         },
-        __wbg_push_c9f4893fc209f768: function(arg0, arg1) {
+        __wbg_push_c9f4000000000000: function(arg0, arg1) {
             const ret = arg0.push(arg1);
             return ret;
         },
-        __wbg_queueMicrotask_1e8503a8a690f0a3: function(arg0) {
+        __wbg_queueMicrotask_1e85000000000000: function(arg0) {
             const ret = arg0.queueMicrotask;
             return ret;
         },
-        __wbg_queueMicrotask_4a1a4d8dd332373b: function(arg0) {
+        __wbg_queueMicrotask_4a1a000000000000: function(arg0) {
             queueMicrotask(arg0);
         },
-        __wbg_readyState_9363a615898534d8: function(arg0) {
+        __wbg_readyState_9363000000000000: function(arg0) {
             const ret = arg0.readyState;
             return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
         },
-        __wbg_reason_34b16516ab3f72d4: function(arg0, arg1) {
+        __wbg_reason_34b1000000000000: function(arg0, arg1) {
             const ret = arg1.reason;
             const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
             const len1 = WASM_VECTOR_LEN;
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
-        __wbg_resolve_dbf78ab4942478b0: function(arg0) {
+        __wbg_resolve_dbf7000000000000: function(arg0) {
             const ret = Promise.resolve(arg0);
             return ret;
         },
-        __wbg_sdp_4a340d3e33f5553d: function(arg0, arg1) {
+        __wbg_sdp_4a34000000000000: function(arg0, arg1) {
             const ret = arg1.sdp;
             const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
             const len1 = WASM_VECTOR_LEN;
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
-        __wbg_send_cd51063ca1be4d0f: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_send_cd51000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             arg0.send(getStringFromWasm0(arg1, arg2));
         }, arguments); },
-        __wbg_send_d83d0891cf698779: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_send_d83d000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             arg0.send(getArrayU8FromWasm0(arg1, arg2));
         }, arguments); },
-        __wbg_send_e6281a97396b9cc8: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_send_e628000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             arg0.send(getArrayU8FromWasm0(arg1, arg2));
         }, arguments); },
-        __wbg_setLocalDescription_540e0949bd891b71: function(arg0, arg1) {
+        __wbg_setLocalDescription_540e000000000000: function(arg0, arg1) {
             const ret = arg0.setLocalDescription(arg1);
             return ret;
         },
-        __wbg_setRemoteDescription_4353578ac3302b90: function(arg0, arg1) {
+        __wbg_setRemoteDescription_4353000000000000: function(arg0, arg1) {
             const ret = arg0.setRemoteDescription(arg1);
             return ret;
         },
-        __wbg_setTimeout_16d50299686868e6: function(arg0, arg1) {
+        __wbg_setTimeout_16d5000000000000: function(arg0, arg1) {
             const ret = setTimeout(arg0, arg1);
             return ret;
         },
-        __wbg_set_2793479888329cb6: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_set_2793000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             const ret = Reflect.set(arg0, arg1, arg2);
             return ret;
         }, arguments); },
-        __wbg_set_binaryType_a32a21f86fbe2660: function(arg0, arg1) {
+        __wbg_set_binaryType_a32a000000000000: function(arg0, arg1) {
             arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
         },
-        __wbg_set_binaryType_d5b4dafd0f127fb2: function(arg0, arg1) {
+        __wbg_set_binaryType_d5b4000000000000: function(arg0, arg1) {
             arg0.binaryType = __wbindgen_enum_BinaryType[arg1];
         },
-        __wbg_set_bufferedAmountLowThreshold_364f18d6d69bb23e: function(arg0, arg1) {
+        __wbg_set_bufferedAmountLowThreshold_364f000000000000: function(arg0, arg1) {
             arg0.bufferedAmountLowThreshold = arg1 >>> 0;
         },
-        __wbg_set_credential_b776646c3596fe70: function(arg0, arg1, arg2) {
+        __wbg_set_credential_b776000000000000: function(arg0, arg1, arg2) {
             arg0.credential = getStringFromWasm0(arg1, arg2);
         },
-        __wbg_set_feb3714f475485ba: function(arg0, arg1, arg2) {
+        __wbg_set_feb3000000000000: function(arg0, arg1, arg2) {
             arg0.set(getArrayU8FromWasm0(arg1, arg2));
         },
-        __wbg_set_hash_89e5e2c008b91d31: function(arg0, arg1, arg2) {
+        __wbg_set_hash_89e5000000000000: function(arg0, arg1, arg2) {
             arg0.hash = getStringFromWasm0(arg1, arg2);
         },
-        __wbg_set_ice_servers_0582e7c62f53c089: function(arg0, arg1) {
+        __wbg_set_ice_servers_0582000000000000: function(arg0, arg1) {
             arg0.iceServers = arg1;
         },
-        __wbg_set_ice_transport_policy_088ae1c13c6dee5a: function(arg0, arg1) {
+        __wbg_set_ice_transport_policy_088a000000000000: function(arg0, arg1) {
             arg0.iceTransportPolicy = __wbindgen_enum_RtcIceTransportPolicy[arg1];
         },
-        __wbg_set_id_7d8f8d23f234a90a: function(arg0, arg1) {
+        __wbg_set_id_7d8f000000000000: function(arg0, arg1) {
             arg0.id = arg1;
         },
-        __wbg_set_max_retransmits_afe4dc8abc29e733: function(arg0, arg1) {
+        __wbg_set_max_retransmits_afe4000000000000: function(arg0, arg1) {
             arg0.maxRetransmits = arg1;
         },
-        __wbg_set_negotiated_8efd1114268dcb64: function(arg0, arg1) {
+        __wbg_set_negotiated_8efd000000000000: function(arg0, arg1) {
             arg0.negotiated = arg1 !== 0;
         },
-        __wbg_set_onbufferedamountlow_5338056914d5225a: function(arg0, arg1) {
+        __wbg_set_onbufferedamountlow_5338000000000000: function(arg0, arg1) {
             arg0.onbufferedamountlow = arg1;
         },
-        __wbg_set_onclose_078935cf8d0fb024: function(arg0, arg1) {
+        __wbg_set_onclose_0789000000000000: function(arg0, arg1) {
             arg0.onclose = arg1;
         },
-        __wbg_set_onclose_c847a34647f61ba5: function(arg0, arg1) {
+        __wbg_set_onclose_c847000000000000: function(arg0, arg1) {
             arg0.onclose = arg1;
         },
-        __wbg_set_onconnectionstatechange_b04f55e658a67336: function(arg0, arg1) {
+        __wbg_set_onconnectionstatechange_b04f000000000000: function(arg0, arg1) {
             arg0.onconnectionstatechange = arg1;
         },
-        __wbg_set_ondatachannel_45a10164c9a44b6a: function(arg0, arg1) {
+        __wbg_set_ondatachannel_45a1000000000000: function(arg0, arg1) {
             arg0.ondatachannel = arg1;
         },
-        __wbg_set_onicecandidate_047fe8b28edbce28: function(arg0, arg1) {
+        __wbg_set_onicecandidate_047f000000000000: function(arg0, arg1) {
             arg0.onicecandidate = arg1;
         },
-        __wbg_set_oniceconnectionstatechange_ef62d398e4f12582: function(arg0, arg1) {
+        __wbg_set_oniceconnectionstatechange_ef62000000000000: function(arg0, arg1) {
             arg0.oniceconnectionstatechange = arg1;
         },
-        __wbg_set_onicegatheringstatechange_0f9449531464e0e2: function(arg0, arg1) {
+        __wbg_set_onicegatheringstatechange_0f94000000000000: function(arg0, arg1) {
             arg0.onicegatheringstatechange = arg1;
         },
-        __wbg_set_onmessage_26abc49cfa5f9ffc: function(arg0, arg1) {
+        __wbg_set_onmessage_26ab000000000000: function(arg0, arg1) {
             arg0.onmessage = arg1;
         },
-        __wbg_set_onmessage_b774ce693f973df0: function(arg0, arg1) {
+        __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
             arg0.onmessage = arg1;
         },
-        __wbg_set_onmessage_ff481f7e6156d30f: function(arg0, arg1) {
+        __wbg_set_onmessage_ff48000000000000: function(arg0, arg1) {
             arg0.onmessage = arg1;
         },
-        __wbg_set_onopen_5d4bdb6344270e9b: function(arg0, arg1) {
+        __wbg_set_onopen_5d4b000000000000: function(arg0, arg1) {
             arg0.onopen = arg1;
         },
-        __wbg_set_onopen_757be120cc7b1ea6: function(arg0, arg1) {
+        __wbg_set_onopen_757b000000000000: function(arg0, arg1) {
             arg0.onopen = arg1;
         },
-        __wbg_set_ordered_f3b26306125e757e: function(arg0, arg1) {
+        __wbg_set_ordered_f3b2000000000000: function(arg0, arg1) {
             arg0.ordered = arg1 !== 0;
         },
-        __wbg_set_sdp_3bffcb18d35fb38a: function(arg0, arg1, arg2) {
+        __wbg_set_sdp_3bff000000000000: function(arg0, arg1, arg2) {
             arg0.sdp = getStringFromWasm0(arg1, arg2);
         },
-        __wbg_set_type_b1196faf3f4671ef: function(arg0, arg1) {
+        __wbg_set_type_b119000000000000: function(arg0, arg1) {
             arg0.type = __wbindgen_enum_RtcSdpType[arg1];
         },
-        __wbg_set_urls_0bb76d5634da2170: function(arg0, arg1) {
+        __wbg_set_urls_0bb7000000000000: function(arg0, arg1) {
             arg0.urls = arg1;
         },
-        __wbg_set_username_2426078039436d12: function(arg0, arg1, arg2) {
+        __wbg_set_username_2426000000000000: function(arg0, arg1, arg2) {
             arg0.username = getStringFromWasm0(arg1, arg2);
         },
-        __wbg_static_accessor_DOCUMENT_e8ff8192da501409: function() {
+        __wbg_static_accessor_DOCUMENT_e8ff000000000000: function() {
             const ret = typeof document === 'undefined' ? undefined : document;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        __wbg_static_accessor_GLOBAL_THIS_003ee833af9699fc: function() {
+        __wbg_static_accessor_GLOBAL_THIS_003e000000000000: function() {
             const ret = typeof globalThis === 'undefined' ? undefined : globalThis;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        __wbg_static_accessor_GLOBAL_e4293fb22cbe77da: function() {
+        __wbg_static_accessor_GLOBAL_e429000000000000: function() {
             const ret = typeof global === 'undefined' ? undefined : global;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        __wbg_static_accessor_SELF_53bb20457401453d: function() {
+        __wbg_static_accessor_SELF_53bb000000000000: function() {
             const ret = typeof self === 'undefined' ? undefined : self;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        __wbg_static_accessor_WINDOW_b5e0810bfecb7feb: function() {
+        __wbg_static_accessor_WINDOW_b5e0000000000000: function() {
             const ret = typeof window === 'undefined' ? undefined : window;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        __wbg_status_cb85b6c8d1769fa1: function(arg0) {
+        __wbg_status_cb85000000000000: function(arg0) {
             const ret = arg0.status;
             return ret;
         },
-        __wbg_subarray_58f388a9247ac0bb: function(arg0, arg1, arg2) {
+        __wbg_subarray_58f3000000000000: function(arg0, arg1, arg2) {
             const ret = arg0.subarray(arg1 >>> 0, arg2 >>> 0);
             return ret;
         },
-        __wbg_then_656f253a5dd7d8ea: function(arg0, arg1, arg2) {
+        __wbg_then_656f000000000000: function(arg0, arg1, arg2) {
             const ret = arg0.then(arg1, arg2);
             return ret;
         },
-        __wbg_then_e3f7f2d365708be8: function(arg0, arg1) {
+        __wbg_then_e3f7000000000000: function(arg0, arg1) {
             const ret = arg0.then(arg1);
             return ret;
         },
-        __wbg_toString_ac62c4a5cb3e62c7: function() { return handleError(function (arg0, arg1) {
+        __wbg_toString_ac62000000000000: function() { return handleError(function (arg0, arg1) {
             const ret = arg0.toString(arg1);
             return ret;
         }, arguments); },
-        __wbg_value_e0f328965e184931: function(arg0) {
+        __wbg_value_e0f3000000000000: function(arg0) {
             const ret = arg0.value;
             return ret;
         },
-        __wbg_values_d9284a54ca0d557b: function(arg0) {
+        __wbg_values_d928000000000000: function(arg0) {
             const ret = arg0.values();
             return ret;
         },
         __wbindgen_generic_0000000000000001: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 109, ret: Result(Unit), inner_ret: Some(Result(Unit)) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hae55d05bbb2a7d5a);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f);
             return ret;
         },
         __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 16, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e);
             return ret;
         },
         __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_7);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 16, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7);
             return ret;
         },
         __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_8);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 16, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8);
             return ret;
         },
         __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 17, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2235209a63c7dec9);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866);
             return ret;
         },
         __wbindgen_generic_0000000000000006: function(arg0) {
@@ -702,31 +699,31 @@ function __wbg_get_imports() {
     };
 }
 
-function wasm_bindgen__convert__closures_____invoke__h2235209a63c7dec9(arg0, arg1) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h2235209a63c7dec9(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1) {
+    wasm.wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_7(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_8(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h0119be19eec9150a_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__hae55d05bbb2a7d5a(arg0, arg1, arg2) {
-    const ret = wasm.wasm_bindgen__convert__closures_____invoke__hae55d05bbb2a7d5a(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
+    const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);
     if (ret[1]) {
         throw takeFromExternrefTable0(ret[0]);
     }
 }
 
-function wasm_bindgen__convert__closures_____invoke__h2328bc9056e7bfc7(arg0, arg1, arg2, arg3) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h2328bc9056e7bfc7(arg0, arg1, arg2, arg3);
+function wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3);
 }
 
 

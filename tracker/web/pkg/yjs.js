@@ -910,6 +910,10 @@ var EasypeersProvider = class {
       throw error;
     }
   }
+  // Vue puts objects of the type `Object` behind a Proxy. That would hide the private fields, and wrap the document too, which breaks Yjs.
+  get [Symbol.toStringTag]() {
+    return "EasypeersProvider";
+  }
   get connected() {
     return this.#session !== null;
   }

@@ -1,0 +1,1494 @@
+var __create = Object.create;
+var __defProp = Object.defineProperty;
+var __getOwnPropDesc = Object.getOwnPropertyDescriptor;
+var __getOwnPropNames = Object.getOwnPropertyNames;
+var __getProtoOf = Object.getPrototypeOf;
+var __hasOwnProp = Object.prototype.hasOwnProperty;
+var __export = (target, all) => {
+  for (var name in all)
+    __defProp(target, name, { get: all[name], enumerable: true });
+};
+var __copyProps = (to, from, except, desc) => {
+  if (from && typeof from === "object" || typeof from === "function") {
+    for (let key of __getOwnPropNames(from))
+      if (!__hasOwnProp.call(to, key) && key !== except)
+        __defProp(to, key, { get: () => from[key], enumerable: !(desc = __getOwnPropDesc(from, key)) || desc.enumerable });
+  }
+  return to;
+};
+var __toESM = (mod, isNodeMode, target) => (target = mod != null ? __create(__getProtoOf(mod)) : {}, __copyProps(
+  // If the importer is in node compatibility mode or this is not an ESM
+  // file that has been converted to a CommonJS file using a Babel-
+  // compatible transform (i.e. "__esModule" has not been set), then set
+  // "default" to the CommonJS "module.exports" for node compatibility.
+  isNodeMode || !mod || !mod.__esModule ? __defProp(target, "default", { value: mod, enumerable: true }) : target,
+  mod
+));
+var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
+
+// peer/js/testing.js
+var testing_exports = {};
+__export(testing_exports, {
+  createTestNetwork: () => createTestNetwork
+});
+module.exports = __toCommonJS(testing_exports);
+
+// peer/js/testing-globals.js
+var import_node_perf_hooks = require("node:perf_hooks");
+var import_node_timers = __toESM(require("node:timers"), 1);
+var import_node_util = require("node:util");
+var timers = { ...import_node_timers.default };
+var now = import_node_perf_hooks.performance.now.bind(import_node_perf_hooks.performance);
+var performance = { now };
+var Date = { now: () => Math.floor(import_node_perf_hooks.performance.timeOrigin + now()) };
+var document = void 0;
+var clearTimeout = timers.clearTimeout;
+var setTimeout = (callback, delay) => timers.setTimeout(callback, delay).unref();
+var queueMicrotask = (callback) => void Promise.resolve().then(callback);
+var MessageChannel = class {
+  port1 = { onmessage() {
+  } };
+  port2 = { postMessage: () => timers.setImmediate(() => this.port1.onmessage()) };
+};
+var routes = /* @__PURE__ */ new Map();
+var WebSocket = class {
+  bufferedAmount = 0;
+  /** @type {(() => void) | undefined} */
+  onopen;
+  /** @type {((event: { data: string | Uint8Array }) => void) | undefined} */
+  onmessage;
+  /** @type {((event: { code: number, reason: string }) => void) | undefined} */
+  onclose;
+  /** @type {import('./testing-tracker.js').Session | undefined} */
+  #session;
+  #route;
+  #isClosed = false;
+  /** @param {string} address */
+  constructor(address) {
+    const url = new URL(address);
+    const route = this.#route = routes.get(url.host);
+    timers.setImmediate(() => {
+      if (!route?.isOnline || this.#isClosed) return this.cut();
+      route.sockets.add(this);
+      this.onopen?.();
+      this.#session = route.tracker.accept(url, this);
+    });
+  }
+  /** Bytes are a view of the WebAssembly's memory, so they are copied. @param {string | Uint8Array} data */
+  send(data) {
+    if (!this.#isClosed) this.#session?.onMessage(typeof data === "string" ? data : data.slice());
+  }
+  close() {
+    this.cut();
+  }
+  /** @param {string | Uint8Array} data */
+  deliver(data) {
+    if (!this.#isClosed) timers.setImmediate(() => this.onmessage?.({ data }));
+  }
+  /** What was delivered before still arrives. */
+  cut() {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#route?.sockets.delete(this);
+    this.#session?.onClose();
+    timers.setImmediate(() => this.onclose?.({ code: 1006, reason: "" }));
+  }
+};
+var Response = class {
+  /** @param {number} status @param {Uint8Array} [bytes] */
+  constructor(status, bytes) {
+    const parts = [bytes];
+    this.status = status;
+    this.body = { getReader: () => ({ read: async () => ({ value: parts.pop() }) }) };
+  }
+};
+async function fetch(address, request) {
+  await new Promise((resolve) => timers.setImmediate(resolve));
+  const { host, pathname } = new URL(address);
+  const route = routes.get(host);
+  if (!route?.isOnline) throw new TypeError("fetch failed");
+  return request?.body && pathname === "/easypeers/store" ? new Response(...route.store.serve(request.body)) : new Response(404);
+}
+
+// peer/js/testing.js
+var import_node_fs = require("node:fs");
+
+// tracker/web/pkg/wasm.js
+var Peer = class {
+  __destroy_into_raw() {
+    const ptr = this.__wbg_ptr;
+    this.__wbg_ptr = 0;
+    PeerFinalization.unregister(this);
+    return ptr;
+  }
+  free() {
+    const ptr = this.__destroy_into_raw();
+    wasm.__wbg_peer_free(ptr, 0);
+  }
+  /**
+   * Carries out a call. Returns the result as JSON, or a promise of a batch that has it.
+   *
+   * # Errors
+   * An `Error` for arguments that cannot work.
+   * @param {string} call
+   * @param {any} body
+   * @returns {any}
+   */
+  call(call, body) {
+    const ptr0 = passStringToWasm0(call, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+    const len0 = WASM_VECTOR_LEN;
+    const ret = wasm.peer_call(this.__wbg_ptr, ptr0, len0, body);
+    if (ret[2]) {
+      throw takeFromExternrefTable0(ret[1]);
+    }
+    return takeFromExternrefTable0(ret[0]);
+  }
+  /**
+   * A new edit key.
+   * @returns {string}
+   */
+  static newKey() {
+    let deferred1_0;
+    let deferred1_1;
+    try {
+      const ret = wasm.peer_newKey();
+      deferred1_0 = ret[0];
+      deferred1_1 = ret[1];
+      return getStringFromWasm0(ret[0], ret[1]);
+    } finally {
+      wasm.__wbindgen_free(deferred1_0, deferred1_1, 1);
+    }
+  }
+  /**
+   * Joins the mesh of a topic. `options` is JSON, and `seed` is an identity's, 32 bytes. `listener` is called with
+   * the two parts of each batch of events, and without arguments when the peer has ended. If it returns a promise, the
+   * next batch waits for that. `allow` takes an address.
+   *
+   * # Errors
+   * An `Error` for options that cannot work.
+   * @param {string} topic
+   * @param {string} options
+   * @param {Uint8Array | number[]} seed
+   * @param {Function} listener
+   * @param {Function | null} [allow]
+   */
+  constructor(topic, options, seed, listener, allow) {
+    let ptr0, len0, ptr1, len1, ptr2, len2;
+    try {
+      ptr0 = passStringToWasm0(topic, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      len0 = WASM_VECTOR_LEN;
+      ptr1 = passStringToWasm0(options, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      len1 = WASM_VECTOR_LEN;
+      ptr2 = passArray8ToWasm0(seed, wasm.__wbindgen_malloc);
+      len2 = WASM_VECTOR_LEN;
+    } catch (e) {
+      if (ptr2) {
+        wasm.__wbindgen_free(ptr2, len2 * 1, 1);
+      }
+      if (ptr1) {
+        wasm.__wbindgen_free(ptr1, len1 * 1, 1);
+      }
+      if (ptr0) {
+        wasm.__wbindgen_free(ptr0, len0 * 1, 1);
+      }
+      throw e;
+    }
+    const ret = wasm.peer_new(ptr0, len0, ptr1, len1, ptr2, len2, listener, isLikeNone(allow) ? 0 : addToExternrefTable0(allow));
+    if (ret[2]) {
+      throw takeFromExternrefTable0(ret[1]);
+    }
+    this.__wbg_ptr = ret[0];
+    PeerFinalization.register(this, this.__wbg_ptr, this);
+    return this;
+  }
+  /**
+   * What people call the peer with this address, as JSON.
+   *
+   * # Errors
+   * An `Error` for a malformed address.
+   * @param {string} address
+   * @returns {string}
+   */
+  static nicknameOf(address) {
+    let deferred3_0;
+    let deferred3_1;
+    try {
+      const ptr0 = passStringToWasm0(address, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      const len0 = WASM_VECTOR_LEN;
+      const ret = wasm.peer_nicknameOf(ptr0, len0);
+      var ptr2 = ret[0];
+      var len2 = ret[1];
+      if (ret[3]) {
+        ptr2 = 0;
+        len2 = 0;
+        throw takeFromExternrefTable0(ret[2]);
+      }
+      deferred3_0 = ptr2;
+      deferred3_1 = len2;
+      return getStringFromWasm0(ptr2, len2);
+    } finally {
+      wasm.__wbindgen_free(deferred3_0, deferred3_1, 1);
+    }
+  }
+};
+if (Symbol.dispose) Peer.prototype[Symbol.dispose] = Peer.prototype.free;
+function __wbg_get_imports() {
+  const import0 = {
+    __proto__: null,
+    __wbg_BigInt_3ce2000000000000: function() {
+      return handleError(function(arg0) {
+        const ret = BigInt(arg0);
+        return ret;
+      }, arguments);
+    },
+    __wbg_BigInt_8646000000000000: function(arg0) {
+      const ret = BigInt(arg0);
+      return ret;
+    },
+    __wbg___wbindgen_add_7859000000000000: function(arg0, arg1) {
+      const ret = arg0 + arg1;
+      return ret;
+    },
+    __wbg___wbindgen_boolean_get_4f1b000000000000: function(arg0) {
+      const v = arg0;
+      const ret = typeof v === "boolean" ? v : void 0;
+      return isLikeNone(ret) ? 16777215 : ret ? 1 : 0;
+    },
+    __wbg___wbindgen_div_afa8000000000000: function(arg0, arg1) {
+      const ret = arg0 / arg1;
+      return ret;
+    },
+    __wbg___wbindgen_is_falsy_d864000000000000: function(arg0) {
+      const ret = !arg0;
+      return ret;
+    },
+    __wbg___wbindgen_is_function_741f000000000000: function(arg0) {
+      const ret = typeof arg0 === "function";
+      return ret;
+    },
+    __wbg___wbindgen_is_string_fc45000000000000: function(arg0) {
+      const ret = typeof arg0 === "string";
+      return ret;
+    },
+    __wbg___wbindgen_is_undefined_be5b000000000000: function(arg0) {
+      const ret = arg0 === void 0;
+      return ret;
+    },
+    __wbg___wbindgen_jsval_eq_38d7000000000000: function(arg0, arg1) {
+      const ret = arg0 === arg1;
+      return ret;
+    },
+    __wbg___wbindgen_lt_0e30000000000000: function(arg0, arg1) {
+      const ret = arg0 < arg1;
+      return ret;
+    },
+    __wbg___wbindgen_mul_1aef000000000000: function(arg0, arg1) {
+      const ret = arg0 * arg1;
+      return ret;
+    },
+    __wbg___wbindgen_rem_387d000000000000: function(arg0, arg1) {
+      const ret = arg0 % arg1;
+      return ret;
+    },
+    __wbg___wbindgen_rethrow_d953000000000000: function(arg0) {
+      throw arg0;
+    },
+    __wbg___wbindgen_string_get_7ce8000000000000: function(arg0, arg1) {
+      const obj = arg1;
+      const ret = typeof obj === "string" ? obj : void 0;
+      var ptr1 = isLikeNone(ret) ? 0 : passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      var len1 = WASM_VECTOR_LEN;
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
+    },
+    __wbg___wbindgen_sub_bf80000000000000: function(arg0, arg1) {
+      const ret = arg0 - arg1;
+      return ret;
+    },
+    __wbg___wbindgen_throw_4c88000000000000: function(arg0, arg1) {
+      throw new Error(getStringFromWasm0(arg0, arg1));
+    },
+    __wbg__wbg_cb_unref_0973000000000000: function(arg0) {
+      arg0._wbg_cb_unref();
+    },
+    __wbg_apply_bfe2000000000000: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        const ret = arg0.apply(arg1, arg2);
+        return ret;
+      }, arguments);
+    },
+    __wbg_bufferedAmount_1a64000000000000: function(arg0) {
+      const ret = arg0.bufferedAmount;
+      return ret;
+    },
+    __wbg_bufferedAmount_cddf000000000000: function(arg0) {
+      const ret = arg0.bufferedAmount;
+      return ret;
+    },
+    __wbg_byteLength_fa48000000000000: function(arg0) {
+      const ret = arg0.byteLength;
+      return ret;
+    },
+    __wbg_call_40b0000000000000: function() {
+      return handleError(function(arg0, arg1) {
+        const ret = arg0.call(arg1);
+        return ret;
+      }, arguments);
+    },
+    __wbg_call_a410000000000000: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        const ret = arg0.call(arg1, arg2);
+        return ret;
+      }, arguments);
+    },
+    __wbg_candidate_b5ea000000000000: function(arg0, arg1) {
+      const ret = arg1.candidate;
+      const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      const len1 = WASM_VECTOR_LEN;
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
+    },
+    __wbg_candidate_b648000000000000: function(arg0) {
+      const ret = arg0.candidate;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    __wbg_channel_c5f3000000000000: function(arg0) {
+      const ret = arg0.channel;
+      return ret;
+    },
+    __wbg_clearTimeout_94fb000000000000: function(arg0) {
+      clearTimeout(arg0);
+    },
+    __wbg_close_5ee9000000000000: function() {
+      return handleError(function(arg0) {
+        arg0.close();
+      }, arguments);
+    },
+    __wbg_close_aaf2000000000000: function(arg0) {
+      arg0.close();
+    },
+    __wbg_code_3e68000000000000: function(arg0) {
+      const ret = arg0.code;
+      return ret;
+    },
+    __wbg_createAnswer_d380000000000000: function(arg0) {
+      const ret = arg0.createAnswer();
+      return ret;
+    },
+    __wbg_createDataChannel_0835000000000000: function() {
+      return handleError(function(arg0, arg1, arg2, arg3) {
+        const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+        return ret;
+      }, arguments);
+    },
+    __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
+      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+      return ret;
+    },
+    __wbg_createOffer_179e000000000000: function(arg0) {
+      const ret = arg0.createOffer();
+      return ret;
+    },
+    __wbg_data_c7e5000000000000: function(arg0) {
+      const ret = arg0.data;
+      return ret;
+    },
+    __wbg_done_57e0000000000000: function(arg0) {
+      const ret = arg0.done;
+      return ret;
+    },
+    __wbg_error_7288000000000000: function(arg0) {
+      console.error(arg0);
+    },
+    __wbg_fetch_6fa6000000000000: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        const ret = fetch(getStringFromWasm0(arg0, arg1), arg2);
+        return ret;
+      }, arguments);
+    },
+    __wbg_getRandomValues_8b6f000000000000: function() {
+      return handleError(function(arg0, arg1) {
+        globalThis.crypto.getRandomValues(getArrayU8FromWasm0(arg0, arg1));
+      }, arguments);
+    },
+    __wbg_getStats_889d000000000000: function(arg0) {
+      const ret = arg0.getStats();
+      return ret;
+    },
+    __wbg_get_2080000000000000: function() {
+      return handleError(function(arg0, arg1) {
+        const ret = Reflect.get(arg0, arg1);
+        return ret;
+      }, arguments);
+    },
+    __wbg_get_57b9000000000000: function(arg0, arg1) {
+      const ret = arg0.get(arg1);
+      return ret;
+    },
+    __wbg_hidden_b68e000000000000: function(arg0) {
+      const ret = arg0.hidden;
+      return ret;
+    },
+    __wbg_href_436d000000000000: function(arg0, arg1) {
+      const ret = arg1.href;
+      const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      const len1 = WASM_VECTOR_LEN;
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
+    },
+    __wbg_iceGatheringState_b709000000000000: function(arg0) {
+      const ret = arg0.iceGatheringState;
+      return (__wbindgen_enum_RtcIceGatheringState.indexOf(ret) + 1 || 4) - 1;
+    },
+    __wbg_instanceof_ArrayBuffer_12cd000000000000: function(arg0) {
+      let result;
+      try {
+        result = arg0 instanceof ArrayBuffer;
+      } catch (_) {
+        result = false;
+      }
+      const ret = result;
+      return ret;
+    },
+    __wbg_instanceof_Error_74e3000000000000: function(arg0) {
+      let result;
+      try {
+        result = arg0 instanceof Error;
+      } catch (_) {
+        result = false;
+      }
+      const ret = result;
+      return ret;
+    },
+    __wbg_instanceof_Response_5b0b000000000000: function(arg0) {
+      let result;
+      try {
+        result = arg0 instanceof Response;
+      } catch (_) {
+        result = false;
+      }
+      const ret = result;
+      return ret;
+    },
+    __wbg_is_2248000000000000: function(arg0, arg1) {
+      const ret = Object.is(arg0, arg1);
+      return ret;
+    },
+    __wbg_length_1861000000000000: function(arg0) {
+      const ret = arg0.length;
+      return ret;
+    },
+    __wbg_length_b03a000000000000: function(arg0) {
+      const ret = arg0.length;
+      return ret;
+    },
+    __wbg_length_e83e000000000000: function(arg0) {
+      const ret = arg0.length;
+      return ret;
+    },
+    __wbg_localDescription_8f7c000000000000: function(arg0) {
+      const ret = arg0.localDescription;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    __wbg_maxPacketLifeTime_8e98000000000000: function(arg0) {
+      const ret = arg0.maxPacketLifeTime;
+      return isLikeNone(ret) ? 16777215 : ret;
+    },
+    __wbg_maxRetransmits_1d84000000000000: function(arg0) {
+      const ret = arg0.maxRetransmits;
+      return isLikeNone(ret) ? 16777215 : ret;
+    },
+    __wbg_message_43d8000000000000: function(arg0) {
+      const ret = arg0.message;
+      return ret;
+    },
+    __wbg_name_d1fa000000000000: function(arg0) {
+      const ret = arg0.name;
+      return ret;
+    },
+    __wbg_new_13de000000000000: function(arg0) {
+      const ret = new Uint8Array(arg0);
+      return ret;
+    },
+    __wbg_new_37eb000000000000: function() {
+      const ret = new Array();
+      return ret;
+    },
+    __wbg_new_787b000000000000: function(arg0, arg1) {
+      const ret = new Error(getStringFromWasm0(arg0, arg1));
+      return ret;
+    },
+    __wbg_new_96ba000000000000: function() {
+      return handleError(function(arg0, arg1) {
+        const ret = new URL(getStringFromWasm0(arg0, arg1));
+        return ret;
+      }, arguments);
+    },
+    __wbg_new_c795000000000000: function() {
+      const ret = new MessageChannel();
+      return ret;
+    },
+    __wbg_new_cd43000000000000: function() {
+      const ret = new Object();
+      return ret;
+    },
+    __wbg_new_d72d000000000000: function() {
+      return handleError(function(arg0, arg1) {
+        const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
+        return ret;
+      }, arguments);
+    },
+    __wbg_new_from_slice_b8da000000000000: function(arg0, arg1) {
+      const ret = new Uint8Array(getArrayU8FromWasm0(arg0, arg1));
+      return ret;
+    },
+    __wbg_new_typed_e09d000000000000: function(arg0, arg1) {
+      try {
+        var state0 = { a: arg0, b: arg1 };
+        var cb0 = (arg02, arg12) => {
+          const a = state0.a;
+          state0.a = 0;
+          try {
+            return wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(a, state0.b, arg02, arg12);
+          } finally {
+            state0.a = a;
+          }
+        };
+        const ret = new Promise(cb0);
+        return ret;
+      } finally {
+        state0.a = 0;
+      }
+    },
+    __wbg_new_with_configuration_c141000000000000: function() {
+      return handleError(function(arg0) {
+        const ret = new RTCPeerConnection(arg0);
+        return ret;
+      }, arguments);
+    },
+    __wbg_new_with_length_01b1000000000000: function(arg0) {
+      const ret = new Uint8Array(arg0 >>> 0);
+      return ret;
+    },
+    __wbg_next_af5a000000000000: function() {
+      return handleError(function(arg0) {
+        const ret = arg0.next();
+        return ret;
+      }, arguments);
+    },
+    __wbg_now_0cea000000000000: function() {
+      const ret = performance.now();
+      return ret;
+    },
+    __wbg_now_463a000000000000: function() {
+      const ret = Date.now();
+      return ret;
+    },
+    __wbg_of_e7ea000000000000: function(arg0, arg1) {
+      const ret = Array.of(arg0, arg1);
+      return ret;
+    },
+    __wbg_port1_7c7e000000000000: function(arg0) {
+      const ret = arg0.port1;
+      return ret;
+    },
+    __wbg_port2_33eb000000000000: function(arg0) {
+      const ret = arg0.port2;
+      return ret;
+    },
+    __wbg_postMessage_dc37000000000000: function(arg0, arg1) {
+      arg0.postMessage(arg1);
+    },
+    __wbg_prototypesetcall_1316000000000000: function(arg0, arg1, arg2) {
+      Uint8Array.prototype.set.call(getArrayU8FromWasm0(arg0, arg1), arg2);
+    },
+    __wbg_push_c9f4000000000000: function(arg0, arg1) {
+      const ret = arg0.push(arg1);
+      return ret;
+    },
+    __wbg_queueMicrotask_1e85000000000000: function(arg0) {
+      const ret = arg0.queueMicrotask;
+      return ret;
+    },
+    __wbg_queueMicrotask_4a1a000000000000: function(arg0) {
+      queueMicrotask(arg0);
+    },
+    __wbg_readyState_9363000000000000: function(arg0) {
+      const ret = arg0.readyState;
+      return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
+    },
+    __wbg_reason_34b1000000000000: function(arg0, arg1) {
+      const ret = arg1.reason;
+      const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      const len1 = WASM_VECTOR_LEN;
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
+    },
+    __wbg_resolve_dbf7000000000000: function(arg0) {
+      const ret = Promise.resolve(arg0);
+      return ret;
+    },
+    __wbg_sdp_4a34000000000000: function(arg0, arg1) {
+      const ret = arg1.sdp;
+      const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
+      const len1 = WASM_VECTOR_LEN;
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
+      getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
+    },
+    __wbg_send_cd51000000000000: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        arg0.send(getStringFromWasm0(arg1, arg2));
+      }, arguments);
+    },
+    __wbg_send_d83d000000000000: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        arg0.send(getArrayU8FromWasm0(arg1, arg2));
+      }, arguments);
+    },
+    __wbg_send_e628000000000000: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        arg0.send(getArrayU8FromWasm0(arg1, arg2));
+      }, arguments);
+    },
+    __wbg_setLocalDescription_540e000000000000: function(arg0, arg1) {
+      const ret = arg0.setLocalDescription(arg1);
+      return ret;
+    },
+    __wbg_setRemoteDescription_4353000000000000: function(arg0, arg1) {
+      const ret = arg0.setRemoteDescription(arg1);
+      return ret;
+    },
+    __wbg_setTimeout_16d5000000000000: function(arg0, arg1) {
+      const ret = setTimeout(arg0, arg1);
+      return ret;
+    },
+    __wbg_set_2793000000000000: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        const ret = Reflect.set(arg0, arg1, arg2);
+        return ret;
+      }, arguments);
+    },
+    __wbg_set_binaryType_a32a000000000000: function(arg0, arg1) {
+      arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
+    },
+    __wbg_set_binaryType_d5b4000000000000: function(arg0, arg1) {
+      arg0.binaryType = __wbindgen_enum_BinaryType[arg1];
+    },
+    __wbg_set_bufferedAmountLowThreshold_364f000000000000: function(arg0, arg1) {
+      arg0.bufferedAmountLowThreshold = arg1 >>> 0;
+    },
+    __wbg_set_credential_b776000000000000: function(arg0, arg1, arg2) {
+      arg0.credential = getStringFromWasm0(arg1, arg2);
+    },
+    __wbg_set_feb3000000000000: function(arg0, arg1, arg2) {
+      arg0.set(getArrayU8FromWasm0(arg1, arg2));
+    },
+    __wbg_set_hash_89e5000000000000: function(arg0, arg1, arg2) {
+      arg0.hash = getStringFromWasm0(arg1, arg2);
+    },
+    __wbg_set_ice_servers_0582000000000000: function(arg0, arg1) {
+      arg0.iceServers = arg1;
+    },
+    __wbg_set_ice_transport_policy_088a000000000000: function(arg0, arg1) {
+      arg0.iceTransportPolicy = __wbindgen_enum_RtcIceTransportPolicy[arg1];
+    },
+    __wbg_set_id_7d8f000000000000: function(arg0, arg1) {
+      arg0.id = arg1;
+    },
+    __wbg_set_max_retransmits_afe4000000000000: function(arg0, arg1) {
+      arg0.maxRetransmits = arg1;
+    },
+    __wbg_set_negotiated_8efd000000000000: function(arg0, arg1) {
+      arg0.negotiated = arg1 !== 0;
+    },
+    __wbg_set_onbufferedamountlow_5338000000000000: function(arg0, arg1) {
+      arg0.onbufferedamountlow = arg1;
+    },
+    __wbg_set_onclose_0789000000000000: function(arg0, arg1) {
+      arg0.onclose = arg1;
+    },
+    __wbg_set_onclose_c847000000000000: function(arg0, arg1) {
+      arg0.onclose = arg1;
+    },
+    __wbg_set_onconnectionstatechange_b04f000000000000: function(arg0, arg1) {
+      arg0.onconnectionstatechange = arg1;
+    },
+    __wbg_set_ondatachannel_45a1000000000000: function(arg0, arg1) {
+      arg0.ondatachannel = arg1;
+    },
+    __wbg_set_onicecandidate_047f000000000000: function(arg0, arg1) {
+      arg0.onicecandidate = arg1;
+    },
+    __wbg_set_oniceconnectionstatechange_ef62000000000000: function(arg0, arg1) {
+      arg0.oniceconnectionstatechange = arg1;
+    },
+    __wbg_set_onicegatheringstatechange_0f94000000000000: function(arg0, arg1) {
+      arg0.onicegatheringstatechange = arg1;
+    },
+    __wbg_set_onmessage_26ab000000000000: function(arg0, arg1) {
+      arg0.onmessage = arg1;
+    },
+    __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
+      arg0.onmessage = arg1;
+    },
+    __wbg_set_onmessage_ff48000000000000: function(arg0, arg1) {
+      arg0.onmessage = arg1;
+    },
+    __wbg_set_onopen_5d4b000000000000: function(arg0, arg1) {
+      arg0.onopen = arg1;
+    },
+    __wbg_set_onopen_757b000000000000: function(arg0, arg1) {
+      arg0.onopen = arg1;
+    },
+    __wbg_set_ordered_f3b2000000000000: function(arg0, arg1) {
+      arg0.ordered = arg1 !== 0;
+    },
+    __wbg_set_sdp_3bff000000000000: function(arg0, arg1, arg2) {
+      arg0.sdp = getStringFromWasm0(arg1, arg2);
+    },
+    __wbg_set_type_b119000000000000: function(arg0, arg1) {
+      arg0.type = __wbindgen_enum_RtcSdpType[arg1];
+    },
+    __wbg_set_urls_0bb7000000000000: function(arg0, arg1) {
+      arg0.urls = arg1;
+    },
+    __wbg_set_username_2426000000000000: function(arg0, arg1, arg2) {
+      arg0.username = getStringFromWasm0(arg1, arg2);
+    },
+    __wbg_static_accessor_DOCUMENT_e8ff000000000000: function() {
+      const ret = typeof document === "undefined" ? void 0 : document;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    __wbg_static_accessor_GLOBAL_THIS_003e000000000000: function() {
+      const ret = typeof globalThis === "undefined" ? void 0 : globalThis;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    __wbg_static_accessor_GLOBAL_e429000000000000: function() {
+      const ret = typeof global === "undefined" ? void 0 : global;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    __wbg_static_accessor_SELF_53bb000000000000: function() {
+      const ret = typeof self === "undefined" ? void 0 : self;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    __wbg_static_accessor_WINDOW_b5e0000000000000: function() {
+      const ret = typeof window === "undefined" ? void 0 : window;
+      return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
+    },
+    __wbg_status_cb85000000000000: function(arg0) {
+      const ret = arg0.status;
+      return ret;
+    },
+    __wbg_subarray_58f3000000000000: function(arg0, arg1, arg2) {
+      const ret = arg0.subarray(arg1 >>> 0, arg2 >>> 0);
+      return ret;
+    },
+    __wbg_then_656f000000000000: function(arg0, arg1, arg2) {
+      const ret = arg0.then(arg1, arg2);
+      return ret;
+    },
+    __wbg_then_e3f7000000000000: function(arg0, arg1) {
+      const ret = arg0.then(arg1);
+      return ret;
+    },
+    __wbg_toString_ac62000000000000: function() {
+      return handleError(function(arg0, arg1) {
+        const ret = arg0.toString(arg1);
+        return ret;
+      }, arguments);
+    },
+    __wbg_value_e0f3000000000000: function(arg0) {
+      const ret = arg0.value;
+      return ret;
+    },
+    __wbg_values_d928000000000000: function(arg0) {
+      const ret = arg0.values();
+      return ret;
+    },
+    __wbindgen_generic_0000000000000001: function(arg0, arg1) {
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f);
+      return ret;
+    },
+    __wbindgen_generic_0000000000000002: function(arg0, arg1) {
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e);
+      return ret;
+    },
+    __wbindgen_generic_0000000000000003: function(arg0, arg1) {
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7);
+      return ret;
+    },
+    __wbindgen_generic_0000000000000004: function(arg0, arg1) {
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8);
+      return ret;
+    },
+    __wbindgen_generic_0000000000000005: function(arg0, arg1) {
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866);
+      return ret;
+    },
+    __wbindgen_generic_0000000000000006: function(arg0) {
+      const ret = arg0;
+      return ret;
+    },
+    __wbindgen_generic_0000000000000007: function(arg0, arg1) {
+      const ret = getStringFromWasm0(arg0, arg1);
+      return ret;
+    },
+    __wbindgen_init_externref_table: function() {
+      const table = wasm.__wbindgen_externrefs;
+      table.set(0, void 0);
+      table.set(1024, void 0);
+      table.set(1025, null);
+      table.set(1026, true);
+      table.set(1027, false);
+    }
+  };
+  return {
+    __proto__: null,
+    "./wasm_bg.js": import0
+  };
+}
+function wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1);
+}
+function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2);
+}
+function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2);
+}
+function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2);
+}
+function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
+  const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);
+  if (ret[1]) {
+    throw takeFromExternrefTable0(ret[0]);
+  }
+}
+function wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3);
+}
+var __wbindgen_enum_BinaryType = ["blob", "arraybuffer"];
+var __wbindgen_enum_RtcDataChannelState = ["connecting", "open", "closing", "closed"];
+var __wbindgen_enum_RtcDataChannelType = ["arraybuffer", "blob"];
+var __wbindgen_enum_RtcIceGatheringState = ["new", "gathering", "complete"];
+var __wbindgen_enum_RtcIceTransportPolicy = ["relay", "all"];
+var __wbindgen_enum_RtcSdpType = ["offer", "pranswer", "answer", "rollback"];
+var PeerFinalization = typeof FinalizationRegistry === "undefined" ? { register: () => {
+}, unregister: () => {
+} } : new FinalizationRegistry((ptr) => wasm.__wbg_peer_free(ptr, 1));
+function addToExternrefTable0(obj) {
+  const idx = wasm.__externref_table_alloc();
+  wasm.__wbindgen_externrefs.set(idx, obj);
+  return idx;
+}
+var CLOSURE_DTORS = typeof FinalizationRegistry === "undefined" ? { register: () => {
+}, unregister: () => {
+} } : new FinalizationRegistry((state) => wasm.__wbindgen_destroy_closure(state.a, state.b));
+function getArrayU8FromWasm0(ptr, len) {
+  ptr = ptr >>> 0;
+  return getUint8ArrayMemory0().subarray(ptr / 1, ptr / 1 + len);
+}
+var cachedDataViewMemory0 = null;
+function getDataViewMemory0() {
+  if (cachedDataViewMemory0 === null || cachedDataViewMemory0.buffer.detached === true || cachedDataViewMemory0.buffer.detached === void 0 && cachedDataViewMemory0.buffer !== wasm.memory.buffer) {
+    cachedDataViewMemory0 = new DataView(wasm.memory.buffer);
+  }
+  return cachedDataViewMemory0;
+}
+function getStringFromWasm0(ptr, len) {
+  ptr = ptr >>> 0;
+  return decodeText(getUint8ArrayMemory0().subarray(ptr, ptr + len));
+}
+var cachedUint8ArrayMemory0 = null;
+function getUint8ArrayMemory0() {
+  if (cachedUint8ArrayMemory0 === null || cachedUint8ArrayMemory0.byteLength === 0) {
+    cachedUint8ArrayMemory0 = new Uint8Array(wasm.memory.buffer);
+  }
+  return cachedUint8ArrayMemory0;
+}
+function handleError(f, args) {
+  try {
+    return f.apply(this, args);
+  } catch (e) {
+    const idx = addToExternrefTable0(e);
+    wasm.__wbindgen_exn_store(idx);
+  }
+}
+function isLikeNone(x) {
+  return x === void 0 || x === null;
+}
+function makeMutClosure(arg0, arg1, f) {
+  const state = { a: arg0, b: arg1, cnt: 1 };
+  const real = (...args) => {
+    state.cnt++;
+    const a = state.a;
+    state.a = 0;
+    try {
+      return f(a, state.b, ...args);
+    } finally {
+      state.a = a;
+      real._wbg_cb_unref();
+    }
+  };
+  real._wbg_cb_unref = () => {
+    if (--state.cnt === 0) {
+      wasm.__wbindgen_destroy_closure(state.a, state.b);
+      state.a = 0;
+      CLOSURE_DTORS.unregister(state);
+    }
+  };
+  CLOSURE_DTORS.register(real, state, state);
+  return real;
+}
+function passArray8ToWasm0(arg, malloc) {
+  const ptr = malloc(arg.length * 1, 1) >>> 0;
+  getUint8ArrayMemory0().set(arg, ptr / 1);
+  WASM_VECTOR_LEN = arg.length;
+  return ptr;
+}
+function passStringToWasm0(arg, malloc, realloc) {
+  if (realloc === void 0) {
+    const buf = cachedTextEncoder.encode(arg);
+    const ptr2 = malloc(buf.length, 1) >>> 0;
+    getUint8ArrayMemory0().subarray(ptr2, ptr2 + buf.length).set(buf);
+    WASM_VECTOR_LEN = buf.length;
+    return ptr2;
+  }
+  let len = arg.length;
+  let ptr = malloc(len, 1) >>> 0;
+  const mem = getUint8ArrayMemory0();
+  let offset = 0;
+  for (; offset < len; offset++) {
+    const code = arg.charCodeAt(offset);
+    if (code > 127) break;
+    mem[ptr + offset] = code;
+  }
+  if (offset !== len) {
+    if (offset !== 0) {
+      arg = arg.slice(offset);
+    }
+    ptr = realloc(ptr, len, len = offset + arg.length * 3, 1) >>> 0;
+    const view = getUint8ArrayMemory0().subarray(ptr + offset, ptr + len);
+    const ret = cachedTextEncoder.encodeInto(arg, view);
+    offset += ret.written;
+    ptr = realloc(ptr, len, offset, 1) >>> 0;
+  }
+  WASM_VECTOR_LEN = offset;
+  return ptr;
+}
+function takeFromExternrefTable0(idx) {
+  const value = wasm.__wbindgen_externrefs.get(idx);
+  wasm.__externref_table_dealloc(idx);
+  return value;
+}
+var cachedTextDecoder = new import_node_util.TextDecoder("utf-8", { ignoreBOM: true });
+cachedTextDecoder.decode();
+var MAX_SAFARI_DECODE_BYTES = 2146435072;
+var numBytesDecoded = 0;
+function decodeText(bytes) {
+  numBytesDecoded += bytes.length;
+  if (numBytesDecoded >= MAX_SAFARI_DECODE_BYTES) {
+    cachedTextDecoder = new import_node_util.TextDecoder("utf-8", { ignoreBOM: true });
+    cachedTextDecoder.decode();
+    numBytesDecoded = bytes.length;
+  }
+  return cachedTextDecoder.decode(bytes);
+}
+var cachedTextEncoder = new import_node_util.TextEncoder();
+if (!("encodeInto" in cachedTextEncoder)) {
+  cachedTextEncoder.encodeInto = function(arg, view) {
+    const buf = cachedTextEncoder.encode(arg);
+    view.set(buf);
+    return {
+      read: arg.length,
+      written: buf.length
+    };
+  };
+}
+var WASM_VECTOR_LEN = 0;
+var wasmModule;
+var wasmInstance;
+var wasm;
+function __wbg_finalize_init(instance, module2) {
+  wasmInstance = instance;
+  wasm = instance.exports;
+  wasmModule = module2;
+  cachedDataViewMemory0 = null;
+  cachedUint8ArrayMemory0 = null;
+  wasm.__wbindgen_start();
+  return wasm;
+}
+function initSync(module2) {
+  if (wasm !== void 0) return wasm;
+  if (module2 !== void 0) {
+    if (Object.getPrototypeOf(module2) === Object.prototype) {
+      ({ module: module2 } = module2);
+    } else {
+      console.warn("using deprecated parameters for `initSync()`; pass a single object instead");
+    }
+  }
+  const imports = __wbg_get_imports();
+  if (!(module2 instanceof WebAssembly.Module)) {
+    module2 = new WebAssembly.Module(module2);
+  }
+  const instance = new WebAssembly.Instance(module2, imports);
+  return __wbg_finalize_init(instance, module2);
+}
+
+// peer/js/errors.js
+var failure = (code, message, options) => Object.assign(new Error(message, options), { code });
+var invalid = (message, Kind = TypeError) => Object.assign(new Kind(message), { code: "invalid_argument" });
+var FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
+
+// peer/js/batch.js
+function toJson(value) {
+  const json = JSON.stringify(value);
+  if (!json.includes("\\ud")) return json;
+  return JSON.stringify(value, (_, part) => typeof part === "string" ? part.replace(/\p{Surrogate}/gu, "�") : part);
+}
+var pack = (name, argument) => toJson(argument === void 0 ? name : { [name]: argument });
+function unpack(heads, bodies, utf8) {
+  const entries = JSON.parse(heads);
+  let at = 0;
+  for (const [name, value, hasBody] of entries) {
+    if (!hasBody) continue;
+    const data = value.data = bodies[at++];
+    if (!value.binary) {
+      value.message = utf8.decode(data);
+    } else if (name === "message") {
+      let text;
+      Object.defineProperty(value, "message", { get: () => text ??= utf8.decode(data), enumerable: true, configurable: true });
+    }
+  }
+  return entries;
+}
+
+// peer/js/warnings.js
+function warn(text) {
+  console.warn(`easypeers: ${text}`);
+}
+var counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+
+// peer/js/node-peer.js
+var LONG = 2 ** 31 - 1;
+function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDecoder: TextDecoder2 }) {
+  const utf8 = new TextDecoder2("utf-8", { ignoreBOM: true });
+  const running = /* @__PURE__ */ new Set();
+  function exit() {
+    for (const peer of running) peer.startExit();
+    for (const peer of running) peer.finishExit();
+  }
+  class NodePeer extends Peer2 {
+    #listener;
+    #waiting;
+    /** @type {import('./batch.js').Entry[]} */
+    #entries = [];
+    #next = 0;
+    /** @type {Map<number, Call>} */
+    #calls = /* @__PURE__ */ new Map();
+    #number = 0;
+    /** Keeps the process running, as an open socket does. */
+    #timer = setInterval(() => {
+    }, LONG);
+    #isHeld = true;
+    #hasEnded = false;
+    /** @type {(() => void)[]} */
+    #leavers = [];
+    /**
+     * @param {string} topic
+     * @param {object} options
+     * @param {Uint8Array} seed
+     * @param {import('./batch.js').Listener} listener
+     * @param {((address: string) => boolean) | undefined} allow
+     * @param {() => number} waiting counts the accepted messages that have not come here yet
+     */
+    constructor(topic, options, seed, listener, allow, waiting) {
+      super(topic, toJson(options), seed, (heads, bodies) => {
+        for (const entry of unpack(heads, bodies, utf8)) {
+          if (entry[0] === "allow") {
+            this.allowed(entry[1], allow?.(entry[1]));
+            continue;
+          }
+          this.#entries.push(entry);
+          setImmediate(this.#dispatch);
+        }
+      }, allow !== void 0);
+      this.#listener = listener;
+      this.#waiting = waiting;
+      if (running.size === 0) process.on("exit", exit);
+      running.add(this);
+    }
+    #dispatch = () => {
+      const [name, value, , number] = this.#entries[this.#next++];
+      if (this.#next === this.#entries.length) this.#entries.length = this.#next = 0;
+      if (name === "ok") this.#calls.get(number)?.resolve(value ?? void 0);
+      else if (name === "error") this.#calls.get(number)?.reject(failure(value.code, value.message));
+      else if (name === "end") this.#hasEnded = true;
+      else return this.#listener(name, value);
+      this.#calls.delete(number);
+      this.#hold();
+    };
+    /** Calls that wait for their results keep the process running, also after `unref()`. */
+    #hold() {
+      if (this.#hasEnded && this.#calls.size === 0) {
+        clearInterval(this.#timer);
+        running.delete(this);
+        if (running.size === 0) process.off("exit", exit);
+        for (const resolve of this.#leavers.splice(0)) resolve();
+      } else if (this.#isHeld || this.#calls.size > 0 || this.#leavers.length > 0) this.#timer.ref();
+      else this.#timer.unref();
+    }
+    /** @type {import('./batch.js').Peer['call']} */
+    call(name, argument, body) {
+      const number = this.#number = this.#number % LONG + 1;
+      let result;
+      try {
+        result = super.call(number, pack(name, argument), body);
+      } catch (error) {
+        if (
+          /** @type {any} */
+          error.code === "closed"
+        ) return Promise.reject(error);
+        throw error;
+      }
+      if (typeof result === "string") return JSON.parse(result);
+      return new Promise((resolve, reject) => {
+        this.#calls.set(number, { resolve, reject, isSending: result });
+        this.#hold();
+      });
+    }
+    ref() {
+      this.#isHeld = true;
+      this.#hold();
+    }
+    unref() {
+      this.#isHeld = false;
+      this.#hold();
+    }
+    /** Resolves when the peer has left and the listener has had every event. Senders have receipts for them. */
+    ended() {
+      return new Promise((resolve) => {
+        this.#leavers.push(() => resolve(void 0));
+        this.#hold();
+      });
+    }
+    /** Waits for what `startExit` began, and says what is lost. */
+    finishExit() {
+      const { isFlushed, heads } = super.finishExit();
+      const entries = [...this.#entries.slice(this.#next), ...JSON.parse(heads)];
+      const isDone = (value) => value?.result !== "timeout" && value?.result !== "unreachable";
+      for (const [name, value, , number] of entries) if (name === "ok" && isDone(value)) this.#calls.delete(number);
+      const unsent = [...this.#calls.values()].filter(({ isSending }) => isSending).length + this.#waiting();
+      const unread = entries.filter(([name, value, hasBody]) => (hasBody || name === "channel") && value.direct).length;
+      const advice = 'To wait for them, use "await peer.close()" first.';
+      if (unsent > 0) warn(`the process ends, and ${counted(unsent, "message")} may not have arrived. ${advice}`);
+      else if (!isFlushed) warn(`the process ends, and its last broadcasts may not have arrived. ${advice}`);
+      if (unread > 0) warn(`the process ends, and no listener has had ${counted(unread, "direct message")}. ${advice}`);
+    }
+  }
+  return NodePeer;
+}
+
+// peer/js/testing-store.js
+var import_node_buffer = require("node:buffer");
+var import_node_crypto = require("node:crypto");
+var [LOAD, APPEND, COMPACT, ERASE] = [1, 2, 3, 4];
+var [IS_WHOLE, WANTS_SNAPSHOT] = [1, 2];
+var MAX_DOCUMENT = 16 << 20;
+var sizeOf = (log) => log.reduce((sum, { record }) => sum + record.length + 64, 0);
+var wantsSnapshot = (log) => log.length >= 200 || sizeOf(log.slice(1)) > Math.max(sizeOf(log.slice(0, 1)) / 2, 64 << 10);
+var uint32 = (value) => import_node_buffer.Buffer.of(value >>> 24, value >>> 16, value >>> 8, value);
+function answer(log, entries = [], flags = 0) {
+  const head = [import_node_buffer.Buffer.from("eps"), import_node_buffer.Buffer.of(flags | (wantsSnapshot(log) ? WANTS_SNAPSHOT : 0)), uint32(entries.length)];
+  return [200, import_node_buffer.Buffer.concat([...head, ...entries.flatMap(({ mark, record }) => [mark, uint32(record.length), record])])];
+}
+var refusal = (status, code, message) => [status, import_node_buffer.Buffer.from(JSON.stringify({ code, message }))];
+function decode(body) {
+  const isSigned = body[3] === 2;
+  return {
+    action: body[4],
+    swarm: body.toString("latin1", 5, 25),
+    name: body.toString("hex", 25, 57),
+    secret: body.toString("hex", 57, 89),
+    mark: body.subarray(89, 105),
+    writer: isSigned ? body.toString("hex", 105, 137) : "",
+    record: isSigned ? body.subarray(137, -64) : body.subarray(105)
+  };
+}
+var Store = class {
+  /** An erased document has an empty log. @type {Map<string, { secret: string, log: Entry[] }>} */
+  #documents = /* @__PURE__ */ new Map();
+  #onChange;
+  /** @param {(swarm: string, prefix: string) => void} onChange */
+  constructor(onChange) {
+    this.#onChange = onChange;
+  }
+  /** @param {Uint8Array} body @returns {Answer} */
+  serve(body) {
+    const { action, swarm, name, secret, mark, writer, record } = decode(import_node_buffer.Buffer.from(body));
+    const id = swarm + name + writer;
+    const known = this.#documents.get(id);
+    if (known && known.secret !== secret) return refusal(403, "wrong_secret", "this document was saved with another password; use that one, or another name");
+    if (known?.log.length === 0) return refusal(410, "deleted", "this document has been erased for good; use another name for a new one");
+    const old = known?.log ?? [];
+    const at = old.findIndex((entry2) => entry2.mark.equals(mark));
+    if (action === LOAD) return answer(old, old.slice(at + 1), at < 0 ? IS_WHOLE : 0);
+    if (action === COMPACT && at < 0) return refusal(409, "stale", "another snapshot has replaced these records; load the document again");
+    const entry = { mark: (0, import_node_crypto.randomBytes)(16), record };
+    const log = { [APPEND]: [...old, entry], [COMPACT]: [entry, ...old.slice(at + 1)], [ERASE]: [] }[action] ?? old;
+    if (sizeOf(log) > MAX_DOCUMENT) return refusal(413, "document_full", "this document is as large as a tracker allows by default");
+    this.#documents.set(id, { secret, log });
+    this.#onChange(swarm, name.slice(0, 16));
+    return answer(log);
+  }
+};
+
+// peer/js/testing-tracker.js
+var NAME = "7e577e577e577e57";
+var send = (client, message) => client?.socket.deliver(JSON.stringify(message));
+var Tracker = class {
+  /** @type {Set<Client>} */
+  #clients = /* @__PURE__ */ new Set();
+  /** The sockets of each link, by its query. @type {Map<string, Socket[]>} */
+  #waiting = /* @__PURE__ */ new Map();
+  /** @param {URL} url @param {Socket} socket @returns {Session} */
+  accept({ pathname, searchParams }, socket) {
+    if (pathname === "/link") return this.#acceptLink(`${searchParams.get("info_hash")} ${searchParams.get("name")}`, socket);
+    const client = { socket };
+    this.#clients.add(client);
+    return { onMessage: (text) => this.#onMessage(client, JSON.parse(String(text))), onClose: () => this.#clients.delete(client) };
+  }
+  /** @param {string} name @param {Socket} socket @returns {Session} */
+  #acceptLink(name, socket) {
+    const ends = this.#waiting.get(name) ?? [];
+    const other = 1 - ends.length;
+    if (ends.push(socket) === 1) {
+      this.#waiting.set(name, ends);
+    } else {
+      this.#waiting.delete(name);
+      for (const end of ends) end.deliver("paired");
+    }
+    return { onMessage: (record) => ends[other]?.deliver(record), onClose: () => ends[other] ? ends[other].cut() : this.#waiting.delete(name) };
+  }
+  /** @param {string} swarm */
+  #members(swarm) {
+    return [...this.#clients].filter((client) => client.swarm === swarm);
+  }
+  /** @param {Client} client @param {any} message */
+  #onMessage(client, message) {
+    if (message.action === "scrape") return send(client, { action: "scrape", files: {} });
+    const { action, info_hash: swarm, peer_id: id, offer_id, answer: answer2, offers = [] } = message;
+    const from = { action, info_hash: swarm, peer_id: id };
+    const others = this.#members(swarm).filter((other) => other !== client);
+    if (answer2) return send(others.find((other) => other.id === message.to_peer_id), { ...from, offer_id, answer: answer2 });
+    const stays = message.event !== "stopped";
+    if (stays && others.some((other) => other.id === id)) {
+      return send(client, { action, info_hash: swarm, "failure reason": "peer_id is in use by another connection" });
+    }
+    Object.assign(client, { id, swarm: stays ? swarm : void 0 });
+    send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: NAME });
+    if (message.follow && !client.follows) send(client, { action: "changed", documents: "", info_hash: swarm });
+    client.follows ||= message.follow;
+    for (const offer of offers) send(others.splice(Math.floor(Math.random() * others.length), 1)[0], { ...from, ...offer });
+  }
+  /**
+   * Tells the followers of a swarm that a document has changed.
+   * @param {string} swarm the infohash, one character for each byte
+   * @param {string} documents the first eight bytes of the document's name, in hex
+   */
+  hint(swarm, documents) {
+    for (const member of this.#members(swarm)) if (member.follows) send(member, { action: "changed", documents, info_hash: swarm });
+  }
+};
+
+// peer/js/wasm-addon.js
+var SENDING = /^\{"(broadcast|direct|channelSend)"/;
+var FRESH = 1e3;
+var MAX_ANSWERS = 4096;
+var batchOf = (name, value) => JSON.stringify([[name, value, false, 0]]);
+function wasmAddon(Peer2, waitUntil) {
+  return class WasmAddon {
+    #peer;
+    #listener;
+    /** @type {Map<string, { isAllowed: boolean, asked: number }>} */
+    #answers = /* @__PURE__ */ new Map();
+    /** @type {Set<Promise<unknown>>} */
+    #sends = /* @__PURE__ */ new Set();
+    #pending = 0;
+    #hasEnded = false;
+    /**
+     * @param {string} topic
+     * @param {string} options
+     * @param {Uint8Array} seed
+     * @param {BatchListener} listener if it returns a promise, further events wait for that
+     * @param {boolean} hasGate
+     */
+    constructor(topic, options, seed, listener, hasGate) {
+      this.#listener = listener;
+      const onEvents = (heads, bodies) => {
+        if (heads !== void 0) return listener(heads, bodies);
+        this.#hasEnded = true;
+        listener(batchOf("end", null), []);
+      };
+      this.#peer = new Peer2(topic, options, seed, onEvents, hasGate ? this.#allows : void 0);
+    }
+    /** Whether the listener will never be called again. */
+    get isOver() {
+      return this.#hasEnded && this.#pending === 0;
+    }
+    /**
+     * Returns the result as JSON. Or the result comes in a batch, under this number, and this returns whether the call sends a message.
+     * @param {number} number
+     * @param {string} call
+     * @param {string | Uint8Array} [body]
+     */
+    call(number, call, body) {
+      const result = this.#peer.call(call, body);
+      if (typeof result === "string") return result;
+      if (this.isOver) {
+        result.catch(() => {
+        });
+        throw failure("closed", "the peer is closed");
+      }
+      this.#pending++;
+      const settle = ([heads, bodies]) => {
+        this.#pending--;
+        this.#sends.delete(told);
+        this.#listener(`${heads.slice(0, -"0]]".length)}${number}]]`, bodies);
+      };
+      const told = result.then(settle, ({ code, message }) => settle([batchOf("error", { code, message }), []]));
+      const isSending = SENDING.test(call);
+      if (isSending) this.#sends.add(told);
+      return isSending;
+    }
+    /** Only an address that is not known to be allowed makes the peer wait. api.js asks again before it delivers a message. */
+    #allows = (address) => {
+      const known = this.#answers.get(address);
+      if (known && performance.now() - known.asked < FRESH) return known.isAllowed;
+      if (known?.isAllowed) known.asked = performance.now();
+      else this.#answers.delete(address);
+      this.#listener(batchOf("allow", address), []);
+      waitUntil(() => this.#answers.has(address));
+      return this.#answers.get(address)?.isAllowed ?? false;
+    };
+    /** @param {string} address @param {boolean} isAllowed */
+    allowed(address, isAllowed) {
+      if (this.#answers.size >= MAX_ANSWERS) this.#answers.clear();
+      this.#answers.set(address, { isAllowed, asked: performance.now() });
+    }
+    /** Resolves to whether a neighbour has every broadcast, once all messages are finished. */
+    async finishSends() {
+      await Promise.all(this.#sends);
+      return this.#peer.call('"flush"').then(() => true, (error) => error.code === "closed");
+    }
+    async sayGoodbye() {
+      await this.#peer.call('"leave"');
+    }
+  };
+}
+
+// peer/js/testing.js
+var DOMAIN = ".easypeers.invalid";
+var networks = /* @__PURE__ */ new Map();
+var lastHost = 0;
+initSync({ module: (0, import_node_fs.readFileSync)(require.resolve("./easypeers.wasm")) });
+function addRoute(network) {
+  const host = `test-${++lastHost}${DOMAIN}`;
+  const route = { isOnline: true, sockets: /* @__PURE__ */ new Set(), tracker: network.tracker, store: network.store };
+  routes.set(host, route);
+  network.hosts.push(host);
+  return { url: `ws://${host}`, route };
+}
+var isOurs = (url) => url.endsWith(DOMAIN);
+var Addon = class extends wasmAddon(Peer, () => {
+}) {
+  static newKey = Peer.newKey;
+  static nicknameOf = Peer.nicknameOf;
+  /** An application may close its documents after the network has ended its peer, so calls keep getting their results. */
+  get isOver() {
+    return false;
+  }
+  startExit() {
+  }
+  finishExit() {
+    return { isFlushed: true, heads: "[]" };
+  }
+};
+var TestPeer = class extends nodePeer(
+  Addon,
+  timers,
+  /** @type {any} */
+  { TextDecoder: import_node_util.TextDecoder }
+) {
+  isOpen = true;
+  /** Its network has been closed. */
+  isAbandoned = false;
+  /** False between `pauseTrackers` and `resumeTrackers`. */
+  usesTrackers = true;
+  /** @param {{ trackers: string[] }} options */
+  static takes({ trackers }) {
+    return trackers.some(isOurs);
+  }
+  /**
+   * @param {string} topic
+   * @param {{ trackers: string[] }} options
+   * @param {[Uint8Array, import('./batch.js').Listener, ((address: string) => boolean) | undefined, () => number]} args
+   */
+  constructor(topic, options, ...args) {
+    const network = networks.get(options.trackers.find(isOurs) ?? "");
+    if (!network) throw failure("closed", "this test network is closed. Create a new one for each test.");
+    const { url, route } = addRoute(network);
+    super(topic, { ...options, trackers: [url] }, ...args);
+    this.route = route;
+    network.peers.push(this);
+  }
+  /** @type {import('./batch.js').Peer['call']} */
+  call(name, argument, body) {
+    if (name === "useTrackers") this.usesTrackers = !!argument;
+    if (name === "leave") this.isOpen = false;
+    if (name === "flush" && this.isAbandoned) return Promise.resolve();
+    return super.call(name, argument, body);
+  }
+  async end() {
+    this.isAbandoned = true;
+    if (this.isOpen) await this.call("leave");
+    await this.ended();
+  }
+};
+Object.assign(globalThis, { [/* @__PURE__ */ Symbol.for("easypeers test peer")]: TestPeer });
+function find({ peers }, peer) {
+  const found = peers.find((one) => one.isOpen && one.call("address") === peer?.address && one.call("identifier") === peer.identifier);
+  if (found) return found;
+  throw invalid("this is not an open peer of this test network. Create the peer with network.options. For a provider, pass provider.peer.");
+}
+function createTestNetwork() {
+  const tracker = new Tracker();
+  const network = { tracker, store: new Store((swarm, prefix) => tracker.hint(swarm, prefix)), hosts: [], peers: [] };
+  const { url } = addRoute(network);
+  networks.set(url, network);
+  return {
+    options: { trackers: url, transports: ["websocket"] },
+    disconnect(peer) {
+      const { route } = find(network, peer);
+      route.isOnline = false;
+      for (const socket of route.sockets) socket.cut();
+    },
+    reconnect(peer) {
+      const found = find(network, peer);
+      found.route.isOnline = true;
+      Reflect.get(peer, /* @__PURE__ */ Symbol.for("easypeers documents"))().hurry(false);
+      if (found.usesTrackers) found.call("useTrackers", true).catch(() => {
+      });
+    },
+    async close() {
+      networks.delete(url);
+      await Promise.all(network.peers.splice(0).map((peer) => peer.end()));
+      for (const host of network.hosts.splice(0)) routes.delete(host);
+    }
+  };
+}
+// Annotate the CommonJS export names for ESM import in node:
+0 && (module.exports = {
+  createTestNetwork
+});

@@ -1,0 +1,5 @@
+// peer/js/testing.mjs
+import { createTestNetwork } from "./testing.cjs";
+export {
+  createTestNetwork
+};
