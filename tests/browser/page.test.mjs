@@ -376,7 +376,7 @@ test('without WebRTC the page links through the tracker, and without JavaScript 
   await shown(blocked.page)
   const { page } = await lab.openUrl(lab.tracker.http, { javaScriptEnabled: false })
   assert.match(await page.locator('noscript').first().textContent(), /needs JavaScript/)
-  assert.match(await page.locator('header').innerText(), /No server reads what its peers say/)
+  assert.match(await page.locator('header').innerText(), /no server reads what they say/)
 })
 
 test('the page says how old its counts are when the server is silent', { skip }, async () => {

@@ -36,7 +36,7 @@ async fn a_viewer_reads_and_answers_and_only_a_writer_writes_and_hosts() {
     assert_eq!(seen.set("question", &2), Err(AppError::ReadOnly));
     assert_eq!(seen.delete("question").unwrap_err().code(), "read_only");
     until("the host", || {
-        ready(pupil.host() == Some(teacher.address()))
+        ready([pupil.host(), teacher.host()] == [Some(teacher.address()); 2])
     })
     .await;
     assert!(pupil.members()[0].can_write && !teacher.members()[0].can_write);
