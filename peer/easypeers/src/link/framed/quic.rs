@@ -16,10 +16,11 @@ const KEPT: usize = 16 << 20;
 pub(super) async fn run(side: Side, mut listener: Listener) {
     let (link, mut pause) = (side.ends.id.0, Duration::ZERO);
     loop {
+        let is_due = listener.wide().then(|()| sleep(pause));
         let call = tokio::select! {
             biased;
             call = listener.called() => Some(call),
-            () = sleep(pause).then(|()| side.ends.outbox.backlog()) => None,
+            () = is_due.then(|()| side.ends.outbox.backlog()) => None,
         };
         let start = Instant::now();
         // Boxed, because most links never need it.

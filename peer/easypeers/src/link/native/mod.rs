@@ -7,6 +7,7 @@ mod cookie;
 mod datagrams;
 mod heartbeat;
 mod intake;
+mod narrow;
 mod nonces;
 mod packets;
 mod pending;

@@ -110,6 +110,12 @@ impl Listener {
         std::future::pending().await
     }
 
+    /// Waits until the path has shown that it is not narrow. QUIC gains nothing on a narrow one, and its first window would overrun it.
+    pub(crate) fn wide(&self) -> impl Future<Output = ()> + use<> {
+        let mut is_wide = self.quic.path.is_wide();
+        async move { drop(is_wide.wait_for(|it| *it).await) }
+    }
+
     /// Whether this is an Initial packet for this link: type, version, and a connection id with our tag.
     fn is_call(&self, datagram: &[u8]) -> bool {
         matches!(datagram, [0xc0..=0xcf, _, _, _, _, _, id @ ..] if id.starts_with(&self.tag))

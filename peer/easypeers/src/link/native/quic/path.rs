@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use bytes::BytesMut;
 use quinn_udp::Transmit;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use crate::link::native::stun;
 use crate::link::native::udp::Udp;
@@ -41,11 +41,23 @@ struct State {
 
 /// Shared by the sockets of a connection and its QUIC.
 #[derive(Debug, Default)]
-pub(in crate::link::native) struct Path(Mutex<State>);
+pub(in crate::link::native) struct Path {
+    state: Mutex<State>,
+    is_wide: watch::Sender<bool>,
+}
 
 impl Path {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The data channel has found that the path is not narrow.
+    pub(in crate::link::native) fn set_wide(&self) {
+        self.is_wide.send_replace(true);
+    }
+
+    pub(super) fn is_wide(&self) -> watch::Receiver<bool> {
+        self.is_wide.subscribe()
     }
 
     /// The WebRTC stack sends this datagram.

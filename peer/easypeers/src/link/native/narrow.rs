@@ -1,0 +1,148 @@
+//! Keeps little data in flight between two native peers until their path has shown that it holds more.
+//!
+//! The smallest [window](super::window) is 64 KiB, which takes eight seconds at 64 kbit/s. SCTP would overrun the path's queue with
+//! that, and spend the path on copies while probes wait behind them. So a link begins with a smaller limit, which doubles in each
+//! round trip as long as acknowledgements are prompt. That is ahead of SCTP's own slow start, so a fast path loses nothing.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// The limit of a new link, and the lowest one.
+const FIRST: usize = 8 << 10;
+const LEAST: usize = 4 << 10;
+
+/// A path that takes this much without a long queue is not narrow, and is left to the window for good.
+const WIDE: usize = 16 << 10;
+
+/// An acknowledgement is prompt within two round trips and this time. SCTP may delay one by 200 ms.
+const PROMPT: Duration = Duration::from_millis(250);
+
+/// How long the shortest recent round trip is remembered. Another program may have filled the path's queue since the link began.
+const RECENT: Duration = Duration::from_secs(20);
+
+#[derive(Debug)]
+pub(super) struct Narrow {
+    limit: usize,
+    sent: u64,
+    /// Where each piece in flight ends, its length, and when it was sent.
+    pieces: VecDeque<(u64, usize, Instant)>,
+    /// The shortest time to an acknowledgement ever, and the shortest since the given moment.
+    shortest: Duration,
+    recent: (Duration, Instant),
+    /// The limit has held data back since everything was last acknowledged.
+    was_reached: bool,
+}
+
+impl Narrow {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            limit: FIRST,
+            sent: 0,
+            pieces: VecDeque::new(),
+            shortest: Duration::MAX,
+            recent: (Duration::MAX, now),
+            was_reached: false,
+        }
+    }
+
+    pub(super) const fn is_wide(&self) -> bool {
+        self.limit >= WIDE
+    }
+
+    /// The longest piece to send at once.
+    pub(super) const fn piece(&self) -> usize {
+        self.limit / 4
+    }
+
+    /// Whether another piece may be sent while this many bytes are not acknowledged.
+    pub(super) const fn has_room(&mut self, outstanding: usize) -> bool {
+        self.was_reached |= outstanding >= self.limit;
+        outstanding < self.limit
+    }
+
+    pub(super) fn on_sent(&mut self, now: Instant, bytes: usize) {
+        self.sent += bytes as u64;
+        self.pieces.push_back((self.sent, bytes, now));
+    }
+
+    pub(super) fn on_outstanding(&mut self, now: Instant, outstanding: usize) {
+        let acknowledged = self.sent.saturating_sub(outstanding as u64);
+        while let Some((_, bytes, sent)) = self.pieces.pop_front_if(|it| it.0 <= acknowledged) {
+            let took = now.saturating_duration_since(sent);
+            self.shortest = self.shortest.min(took);
+            if took < self.recent.0 || now >= self.recent.1 + RECENT {
+                self.recent = (took, now);
+            }
+            if took > self.shortest + self.recent.0 + PROMPT {
+                self.limit = self.limit.saturating_sub(bytes / 2).max(LEAST);
+            } else if self.was_reached {
+                self.limit += bytes;
+            }
+        }
+        self.was_reached &= outstanding > 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends for 15 s on a path with this many bytes a second. Returns when it counted as wide, or else the most that was in flight.
+    fn run(rate: f64, round_trip: Duration) -> Result<Duration, usize> {
+        let start = Instant::now();
+        let (mut narrow, mut flight) = (Narrow::new(start), VecDeque::new());
+        let (mut now, mut free, mut outstanding, mut most) = (start, start, 0, 0);
+        // The handshake has shown the round trip.
+        narrow.on_sent(now, 100);
+        now += round_trip;
+        narrow.on_outstanding(now, 0);
+        while now < start + Duration::from_secs(15) {
+            while narrow.has_room(outstanding) {
+                let bytes = narrow.piece();
+                narrow.on_sent(now, bytes);
+                outstanding += bytes;
+                free = free.max(now) + Duration::from_secs_f64(bytes as f64 / rate);
+                flight.push_back((free + round_trip, bytes));
+            }
+            most = most.max(outstanding);
+            let (arrival, bytes) = flight.pop_front().unwrap();
+            (now, outstanding) = (arrival, outstanding - bytes);
+            narrow.on_outstanding(now, outstanding);
+            if narrow.is_wide() {
+                return Ok(now - start - round_trip);
+            }
+        }
+        Err(most)
+    }
+
+    #[test]
+    fn a_fast_path_is_wide_within_three_round_trips_however_long_they_are() {
+        for round_trip in [1, 50, 600, 3000].map(Duration::from_millis) {
+            let took = run(12.5e6, round_trip).unwrap();
+            assert!(
+                took <= round_trip * 3 + Duration::from_millis(3),
+                "{took:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_path_of_64_kbit_never_has_much_more_in_flight_than_at_first() {
+        let most = run(8000.0, Duration::from_millis(50)).unwrap_err();
+        assert!(most < FIRST * 3 / 2, "{most}");
+    }
+
+    #[test]
+    fn small_messages_do_not_make_a_path_wide() {
+        let now = Instant::now();
+        let mut narrow = Narrow::new(now);
+        for _ in 0..1000 {
+            assert!(narrow.has_room(0));
+            narrow.on_sent(now, 1000);
+            narrow.on_outstanding(now, 0);
+        }
+        assert!(!narrow.is_wide());
+    }
+}
