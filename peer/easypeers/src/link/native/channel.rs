@@ -46,6 +46,8 @@ impl fmt::Debug for Open {
 pub struct Link {
     pub(super) open: Arc<Open>,
     terms: Terms,
+    /// It is an extra connection of another link, and needs each slice in one message.
+    pub(super) is_extra: bool,
     /// QUIC on the same path.
     #[cfg(quic)]
     pub(crate) quic: Option<super::quic::Quic>,
@@ -66,6 +68,7 @@ impl Link {
         Self {
             open,
             terms,
+            is_extra: false,
             #[cfg(quic)]
             quic: None,
         }
@@ -103,8 +106,8 @@ impl Link {
         } else {
             MOST
         };
-        // A browser's extra connections need each slice in one message.
-        let narrow = (!self.terms.is_browser()).then(|| Narrow::new(Instant::now()));
+        let narrow =
+            (!self.terms.is_browser() && !self.is_extra).then(|| Narrow::new(Instant::now()));
         let sender = LinkSender {
             open: Arc::clone(&self.open),
             piece: self.terms.remote_max_message.clamp(1, MAX_PIECE),

@@ -69,7 +69,8 @@ impl Narrow {
 
     pub(super) fn on_outstanding(&mut self, now: Instant, outstanding: usize) {
         let acknowledged = self.sent.saturating_sub(outstanding as u64);
-        while let Some((_, bytes, sent)) = self.pieces.pop_front_if(|it| it.0 <= acknowledged) {
+        let arrived = self.pieces.partition_point(|it| it.0 <= acknowledged);
+        for (_, bytes, sent) in self.pieces.drain(..arrived) {
             let took = now.saturating_duration_since(sent);
             self.shortest = self.shortest.min(took);
             if took < self.recent.0 || now >= self.recent.1 + RECENT {

@@ -131,7 +131,8 @@ impl Pending {
         match opened {
             Ok(channel) => {
                 self.connection.set_open(&terms);
-                let link = Link::new(self.connection, channel, self.state, terms);
+                let mut link = Link::new(self.connection, channel, self.state, terms);
+                link.is_extra = self.transport.is_extra;
                 #[cfg(quic)]
                 let link = link.with_quic(&self.transport);
                 Ok(link)

@@ -55,6 +55,8 @@ pub struct Transport {
     inner: Arc<Inner>,
     /// Whether connections ask TURN servers.
     uses_relays: bool,
+    /// Whether it makes the extra connections of a link.
+    pub(super) is_extra: bool,
 }
 
 struct Inner {
@@ -224,6 +226,7 @@ impl Transport {
                 shared: Mutex::new(shared),
             }),
             uses_relays: true,
+            is_extra: false,
         };
         transport.set_ice_servers(transport.inner.options.ice_servers.clone());
         Ok(transport)
@@ -303,6 +306,7 @@ impl Transport {
         Self {
             inner: Arc::clone(&self.inner),
             uses_relays: is_relayed || self.inner.options.relay_only,
+            is_extra: true,
         }
     }
 

@@ -193,12 +193,13 @@ async fn a_megabyte_arrives_over_tcp_although_other_ways_never_answer() {
         }
     };
     let receive = async {
-        let mut expected = messages().peekable();
-        while expected.peek().is_some() {
-            if let LinkEvent::Data(message) = from_left.recv().await.unwrap() {
-                assert_eq!(Some(message), expected.next());
+        let (expected, mut stream) = (messages().flatten().collect::<Vec<_>>(), Vec::new());
+        while stream.len() < expected.len() {
+            if let LinkEvent::Data(piece) = from_left.recv().await.unwrap() {
+                stream.extend(piece);
             }
         }
+        assert!(stream == expected, "other bytes have arrived");
     };
     tokio::join!(send, receive);
 }
