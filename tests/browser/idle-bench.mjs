@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { cpuMs, enterNamespace, packets } from './crowd.mjs'
+import { cpuMs, enterNamespace, packets } from './natives.mjs'
 
 const [PEERS, CONNECTIONS, SETTLE, SECONDS] = [7, 21, 30, 30]
 const { values, positionals } = parseArgs({ options: { installed: { type: 'string' } }, allowPositionals: true })

@@ -8,7 +8,7 @@ import assert from 'node:assert'
 import { rmSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { Crowd, enterNamespace, memoryMiB, packets, quantile, sum } from './crowd.mjs'
+import { Crowd, enterNamespace, memoryMiB, packets, quantile, sum } from './natives.mjs'
 import { hex20, install, startTracker } from './harness.mjs'
 
 const PROCESSES = 10

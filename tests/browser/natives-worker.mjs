@@ -1,4 +1,4 @@
-// One process of a crowd (crowd.mjs). Each of its peers opens a channel and a state, and notes what arrives.
+// One process of a crowd (natives.mjs). Each of its peers opens a channel and a state, and notes what arrives.
 import { createRequire } from 'node:module'
 import { setTimeout as delay } from 'node:timers/promises'
 

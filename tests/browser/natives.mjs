@@ -30,9 +30,9 @@ export const cpuMs = pid => sum(readdirSync(`/proc/${pid}/task`).map(thread => {
 
 export const memoryMiB = pid => Number(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8').match(/^Pss:\s*(\d+)/m)[1]) / 1024
 
-/** One process. `call` runs a function of crowd-worker.mjs there. */
+/** One process. `call` runs a function of natives-worker.mjs there. */
 function startWorker (folder) {
-  const child = fork(new URL('crowd-worker.mjs', import.meta.url), { cwd: folder })
+  const child = fork(new URL('natives-worker.mjs', import.meta.url), { cwd: folder })
   const waiting = []
   child.on('message', result => waiting.shift()(result))
   child.on('exit', (code, signal) => {

@@ -8,7 +8,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { chart } from './bench/chart.mjs'
-import { Crowd, cpuMs, enterNamespace, memoryMiB, quantile, sum } from './crowd.mjs'
+import { Crowd, cpuMs, enterNamespace, memoryMiB, quantile, sum } from './natives.mjs'
 import { hex20, install, launch, startTracker } from './harness.mjs'
 
 const [SETTLE, REST, BUSY, RATE] = [15, 20, 8, 50]
