@@ -9,11 +9,11 @@ use std::time::Duration;
 use super::list::REFUTE;
 use crate::time::{Mono, ms};
 
-/// The clock runs at least at this fraction of its normal speed, so a member that has crashed is gone within a minute.
+/// The clock runs at most this many times slower than real time, so a member that has crashed is gone within a minute.
 const SLOWEST: u64 = 12;
 
-/// A report and its refutation cross a room of N members in about log2(N) half round trips. The list allows this many whole ones
-/// for each of those.
+/// In a room of N members, a member gets at least log2(N) times this many round trips to refute a report. That is several times
+/// what the report and the refutation need to cross the room.
 const MARGIN: u64 = 3;
 
 /// This is longer than a roll call and the pause before it.
