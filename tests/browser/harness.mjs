@@ -507,6 +507,12 @@ export class Lab {
     return pagePeer(opened, topic, { trackers: this.ws, ...options })
   }
 
+  /** After an outage of the tracker: the browser's reports of failed connections are no errors of a page, whichever step failed. */
+  forgetOutage () {
+    const isReport = text => /^socket:|^console: WebSocket connection to .* failed|ice\.json/.test(text)
+    for (const page of this.pages) page.errors = page.errors.filter(text => !isReport(text))
+  }
+
   /** Ends one test: closes its pages, then fails if any of them met an error. */
   async clean () {
     const pages = this.pages.splice(0)

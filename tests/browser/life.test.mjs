@@ -197,7 +197,7 @@ test('a page that was offline looks for its tracker as soon as it is online', { 
   await until('the tracker is back', () => tab.page.evaluate(() => easypeers.status().trackers === 1))
   peer.say('still here')
   await tab.hears('still here')
-  for (const page of lab.pages) page.errors = page.errors.filter(text => !/ERR_CONNECTION_REFUSED|ERR_INTERNET_DISCONNECTED|Unexpected response code: 503|socket:|ice\.json/.test(text))
+  lab.forgetOutage()
 })
 
 /** Runs in a page before its scripts: its candidates name no address but `.local` names, as without a camera. */

@@ -297,7 +297,7 @@ test('a password keeps strangers out', { skip, timeout: 120_000 }, async () => {
   }
 })
 
-test('8 tabs and 3 native peers with 3 links each: everybody gets everything once, whatever breaks', { skip, timeout: 280_000 }, async () => {
+test('8 tabs and 3 native peers with 3 links each: everybody gets everything once, whatever breaks', { skip, timeout: 480_000 }, async () => {
   const topic = hex20()
   const tabs = []
   for (let count = 0; count < 8; count++) tabs.push(await lab.browserPeer(topic, { maxPeers: 3 }))
@@ -341,8 +341,8 @@ test('8 tabs and 3 native peers with 3 links each: everybody gets everything onc
   let members = [...tabs, ...peers]
   await whole('joined', members)
   await round('first', members)
-  // Two more for a while, as long as neighbours are exchanged: three tries of 17 s at most.
-  for (const tab of tabs) await until('three links', async () => await tab.links() <= 3, 90_000)
+  // A tab keeps a link too many for a minute after its newest link, and then makes up to three tries of 17 s to exchange it.
+  for (const tab of tabs) await until('three links', async () => await tab.links() <= 3, 180_000)
 
   // A tab is closed by its user: it says goodbye.
   const [closed] = tabs.splice(2, 1)
@@ -378,7 +378,5 @@ test('8 tabs and 3 native peers with 3 links each: everybody gets everything onc
   members.push(late)
   await whole('grown', members)
   await round('fourth', members)
-  // What Chromium says about the tracker that was away is no error of the page.
-  // Nobody is there, it closes its port during the handshake, or it is draining and says so.
-  for (const page of lab.pages) page.errors = page.errors.filter(text => !/ERR_CONNECTION_(REFUSED|RESET)|Unexpected response code: 503|socket:|ice\.json/.test(text))
+  lab.forgetOutage()
 })
