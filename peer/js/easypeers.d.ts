@@ -259,7 +259,8 @@ export interface SharedState<T = Record<string, any>> {
   readonly name: string
   /**
    * Resolves when this peer has what the room already had, and with `keep` also what the tracker has stored. Await it before you write
-   * defaults. It rejects if the store refuses the document, or if the peer is closed first.
+   * defaults. It rejects if the store refuses the document, or if the peer is closed first. When the store accepts after a refusal, this property
+   * holds a new promise.
    */
   readonly loaded: Promise<void>
   /** `false` while the peer resynchronises: at the start, after the device has slept, and after an outage. You can still write. */

@@ -30,6 +30,8 @@ export class Failures {
   #status
   /** @type {any} */
   #timer
+  /** What the option `token` threw last. @type {unknown} */
+  tokenError
 
   /** @param {(error: Error & { code: string }) => void} report */
   constructor (report) {
@@ -61,6 +63,6 @@ export class Failures {
     const { code, reason } = this.#status
     const [, cure] = FAILURES[code]
     this.#reported.add(code)
-    this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`))
+    this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`, code === 'token_failed' ? { cause: this.tokenError } : {}))
   }
 }

@@ -83,7 +83,10 @@ export class EasypeersProvider {
   readonly synced: boolean
   /** `false` while the peer resynchronises: at the start, after the device has slept, and after an outage. You can still edit. */
   readonly current: boolean
-  /** Resolves when the document has what the room and the store have, also for a member that is alone. It rejects if the store refuses. */
+  /**
+   * Resolves when the document has what the room and the store have, also for a member that is alone. It rejects if the store refuses.
+   * When the store accepts after a refusal, this property holds a new promise.
+   */
   readonly loaded: Promise<void>
   /** With `keep`: whether every local change is on the tracker's disk. */
   readonly saved: boolean

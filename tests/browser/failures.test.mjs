@@ -1,5 +1,6 @@
 // A peer that cannot reach its room says so once: with the event `error`, or else on the console. token.test.mjs has refused tokens in a browser.
 import assert from 'node:assert/strict'
+import { createHmac } from 'node:crypto'
 import { on, once } from 'node:events'
 import { rm, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
@@ -98,6 +99,33 @@ describe('in Node', { skip: standIn || running ? 'needs trackers of its own' : f
     const [error] = await once(join(t, hex20(), { trackers: `${trackers}/?token=SECRET` }, false).peer, 'error')
     assert.equal(error.code, 'tracker_refused')
     assert.ok(error.message.includes(trackers) && /token is not valid here/.test(error.message) && !/SECRET/.test(error.message), error.message)
+  })
+
+  test('the option token is asked again after it has thrown, after a token for another room, and quietly after an expiry', async t => {
+    const [key, secret] = [path.join(folder, 'key'), hex20()]
+    await writeFile(key, secret)
+    const trackers = await tracker(t, { args: ['--token-key', key] })
+    const sign = (seconds, claims) => {
+      const parts = [{ alg: 'HS256' }, { exp: Math.ceil(Date.now() / 1000) + seconds, ...claims }]
+      const text = parts.map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
+      return `${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`
+    }
+    const thrown = new Error('logged out')
+    // The tracker takes a token until a minute after its expiry.
+    const answers = [() => { throw thrown }, () => sign(600, { infohashes: [hex20()] }), () => sign(-55)]
+    let calls = 0
+    const topic = hex20()
+    const { peer, errors } = join(t, topic, { trackers, token: () => answers[calls]() })
+    peer.on('error', () => calls++)
+    await until('it has joined', () => peer.status().code === 'alone')
+    assert.deepEqual(errors.map(({ code, cause }) => [code, cause]), [['token_failed', thrown], ['tracker_refused', undefined]])
+    const codes = []
+    peer.on('state', ({ code }) => codes.push(code))
+    let isRenewed = false
+    answers[calls] = () => (isRenewed = true) && sign(600)
+    await until('the token is renewed', () => isRenewed)
+    await once(join(t, topic, { trackers, token: () => sign(600) }).peer, 'join')
+    assert.ok(!codes.includes('no_tracker'), codes.join())
   })
 
   test('a tracker that is down gives one warning, and the helpers of node:events wait until it is back', async t => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use easypeers_proto::json::Json;
 use easypeers_proto::tracker::client::{Announce, Answer, ClientMessage, Event, Offer, Scrape};
-use easypeers_proto::tracker::server::{PEER_ID_IN_USE, ServerMessage};
+use easypeers_proto::tracker::server::{PEER_ID_IN_USE, ServerMessage, ServerMessageError};
 use easypeers_proto::tracker::{fallback, hints, starting};
 use easypeers_proto::wire::sdp::own_hosts;
 use easypeers_proto::{InfoHash, OfferId, PeerId};
@@ -19,7 +19,7 @@ use super::{Command, STOP, TrackerEvent, TrackerId, TrackerUrl, Wish, Wishes};
 use crate::link::websocket::Fallback;
 use crate::model::Token;
 use crate::rt::{self, Clock};
-use crate::socket::{CONNECT, Connector, Ended, Received, Socket};
+use crate::socket::{ACCESS_REFUSED, CONNECT, Connector, Ended, Received, Socket};
 use crate::text::visible;
 use easypeers_core::schedule::{Backoff, Deficit, Schedule};
 use easypeers_core::time::Mono;
@@ -71,6 +71,13 @@ const BETWEEN_REASONS: Duration = Duration::from_secs(1);
 /// peer should ask why not.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 
+/// What our tracker says about a token that has expired, and about one for another room. Only a new connection can bring another token.
+const TOKEN_EXPIRED: &str = "your access token is no longer valid";
+const TOKEN_FOR_ANOTHER_ROOM: &str = "your access token is not for this infohash";
+
+/// A token that has lasted this long is renewed at once, and the application hears nothing of it.
+const SHORTEST_TOKEN: Duration = Duration::from_secs(1);
+
 pub(super) struct Task {
     pub(super) id: TrackerId,
     pub(super) url: TrackerUrl,
@@ -78,7 +85,7 @@ pub(super) struct Task {
     pub(super) is_eager: bool,
     /// Announces ask for hints about kept documents.
     pub(super) follows: bool,
-    /// The connection is from before a sleep.
+    /// The connection is from before a sleep, or its token has expired. That is no failure, so the next one follows at once.
     pub(super) is_stale: bool,
     /// The time that the next connection gets to open, and the time that the last one took.
     pub(super) patience: Duration,
@@ -334,9 +341,21 @@ impl Task {
                 received = socket.receive() => {
                     signs.hear(self.clock.now());
                     match received {
-                        Received::Text(text) => self.on_text(&text).await?,
+                        Received::Text(text) => {
+                            let message = ServerMessage::decode(&text);
+                            if let (Some(_), Ok(ServerMessage::Failure { reason, .. })) = (&self.token, &message)
+                                && reason == TOKEN_FOR_ANOTHER_ROOM
+                            {
+                                return Ok([ACCESS_REFUSED, TOKEN_FOR_ANOTHER_ROOM].concat());
+                            }
+                            self.on_text(&text, message).await?;
+                        }
                         Received::Binary(_) | Received::Other => {}
-                        Received::Closed(reason) => return Ok(reason),
+                        Received::Closed(reason) => {
+                            let has_lasted = self.clock.now() >= now + SHORTEST_TOKEN;
+                            self.is_stale = self.token.is_some() && reason == TOKEN_EXPIRED && has_lasted;
+                            return Ok(reason);
+                        }
                     }
                     None
                 }
@@ -509,7 +528,11 @@ impl Task {
         }))
     }
 
-    async fn on_text(&mut self, text: &str) -> Result<(), Left> {
+    async fn on_text(
+        &mut self,
+        text: &str,
+        message: Result<ServerMessage<'_>, ServerMessageError>,
+    ) -> Result<(), Left> {
         #[derive(serde::Deserialize)]
         struct Description {
             sdp: String,
@@ -522,7 +545,6 @@ impl Task {
         if let Some(documents) = hints::read(text) {
             return self.tell(TrackerEvent::Changed(tracker, documents)).await;
         }
-        let message = ServerMessage::decode(text);
         // A page pings with a scrape, which a tracker answers even if it ignores our id.
         if !matches!(message, Ok(ServerMessage::Scraped(_))) {
             self.reply_by = None;
