@@ -234,7 +234,14 @@ impl Mesh {
     }
 
     fn on_frame(&mut self, now: Now, link: LinkId, frame: Frame) {
-        let is_data = !matches!(frame, Frame::Ping(_) | Frame::Pong(_));
+        let is_data = !matches!(
+            frame,
+            Frame::Ping(_)
+                | Frame::Pong(_)
+                | Frame::Neighbor(_)
+                | Frame::Digest(_)
+                | Frame::LinkRequest(_)
+        );
         if !self.neighbors.note_heard(now.mono, link, is_data) || !self.is_paid(now, link, &frame) {
             return;
         }

@@ -260,7 +260,7 @@ impl Conversation {
             return self.repeat(|it| it.way == Some(Way::Link) && !is_queued);
         }
         let moved = std::mem::replace(&mut self.moved, now);
-        self.end_those(|it| it.accepted <= moved, Outcome::Timeout, ended);
+        self.end_those(&|it| it.accepted <= moved, Outcome::Timeout, ended);
     }
 
     pub(super) fn on_receipt(&mut self, now: Mono, receipt: Receipt, ended: &mut Ended) {
@@ -335,17 +335,22 @@ impl Conversation {
         let (ticket, was_large) = (failed.ticket, failed.count > 1);
         let goes_too =
             |it: &Message| is_gone && it.accepted <= sent && (was_large || it.count == 1);
-        self.end_those(|it| it.ticket == ticket || goes_too(it), outcome, ended);
+        self.end_those(&|it| it.ticket == ticket || goes_too(it), outcome, ended);
     }
 
     /// Ends every message, because there is no way to the receiver.
     pub(super) fn end_all(&mut self, ended: &mut Ended) {
         let unsent = self.unsent;
-        self.end_those(|it| it.first < unsent, Outcome::Timeout, ended);
-        self.end_those(|_| true, Outcome::Unreachable, ended);
+        self.end_those(&|it| it.first < unsent, Outcome::Timeout, ended);
+        self.end_those(&|_| true, Outcome::Unreachable, ended);
     }
 
-    fn end_those(&mut self, these: impl Fn(&Message) -> bool, outcome: Outcome, ended: &mut Ended) {
+    pub(super) fn end_those(
+        &mut self,
+        these: &dyn Fn(&Message) -> bool,
+        outcome: Outcome,
+        ended: &mut Ended,
+    ) {
         for message in std::mem::take(&mut self.messages) {
             if !these(&message) {
                 self.messages.push_back(message);

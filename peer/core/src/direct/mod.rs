@@ -114,6 +114,11 @@ impl Directs {
             .accept(now, (to, stream), Content::Binary, items)
     }
 
+    /// Ends these messages to a receiver in one stream, although they have no receipt yet.
+    pub(crate) fn withdraw(&mut self, lane: Lane, these: &dyn Fn(Ticket) -> bool) {
+        self.outgoing.withdraw(lane, these, &mut self.out);
+    }
+
     /// The mesh has found a member's keys, or given up.
     pub fn on_keys(&mut self, peer: PeerId, keys: Option<PublicKeys>) {
         self.outgoing.on_keys(peer, keys, &mut self.out);

@@ -139,6 +139,17 @@ impl Outgoing {
             .take_if(|it| it.strong_count() == 0 || self.count == 0);
     }
 
+    pub(super) fn withdraw(
+        &mut self,
+        lane: Lane,
+        these: &dyn Fn(Ticket) -> bool,
+        out: &mut Outputs,
+    ) {
+        self.with(lane, out, |conversation, ended| {
+            conversation.end_those(&|it| these(it.ticket), Outcome::Timeout, ended);
+        });
+    }
+
     pub(super) fn on_keys(&mut self, peer: PeerId, keys: Option<PublicKeys>, out: &mut Outputs) {
         let mut ended = Ended::new();
         for conversation in self.conversations.iter_mut().filter(|it| it.lane.0 == peer) {

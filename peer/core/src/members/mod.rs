@@ -50,6 +50,10 @@ const BATCH: Duration = Duration::from_millis(50);
 /// Every member handles every join, and a packet costs far more than a record in it.
 const BATCH_OF_JOINS: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(500));
 
+/// In a room of this size, late timers slow the list's clock down as much as a round trip of the same length does. The larger the room,
+/// the more likely it is that the list itself causes the load.
+const CROWD: u32 = 300;
+
 /// Shortest time between two of our records.
 const SIGN: Duration = Duration::from_millis(250);
 
@@ -491,9 +495,12 @@ impl Members {
         self.roll_call.began().is_some() || self.list.has_suspects
     }
 
-    /// The neighbours take this long to answer at present. Call it before [`advance`](Self::advance).
-    pub(crate) fn set_round_trip(&mut self, round_trip: Duration) {
-        self.clock.set_speed(round_trip, self.list.digest.count);
+    /// Says how long the neighbours take to answer at present, and how late our own timers run. Call it before
+    /// [`advance`](Self::advance).
+    pub(crate) fn set_pace(&mut self, round_trip: Duration, lateness: Duration, room_size: u32) {
+        let strain = lateness.saturating_mul(room_size) / CROWD;
+        self.clock
+            .set_speed(round_trip.max(strain), self.list.digest.count);
     }
 
     fn set_links(&mut self, now: Mono, neighbors: &[Neighbor]) {

@@ -86,6 +86,11 @@ impl Mesh {
     }
 
     /// This peer has slept until now, which says nothing about its timers from here on.
+    /// How late this peer's timers have run recently.
+    pub(crate) fn lateness(&self, now: Mono) -> Duration {
+        self.neighbors.lateness(now)
+    }
+
     pub(crate) const fn forget_lateness(&mut self, now: Mono) {
         self.neighbors.forget_lateness(now);
     }
@@ -149,7 +154,11 @@ impl Mesh {
     }
 
     fn on_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
-        if !self.neighbors.heard(now.mono, link) {
+        let is_data = !matches!(
+            frame,
+            Addition::Members(_) | Addition::Roster(_) | Addition::Present(_) | Addition::Tree(_)
+        );
+        if !self.neighbors.note_heard(now.mono, link, is_data) {
             return;
         }
         let answer = self.broadcast.addition_answer_len(&frame);

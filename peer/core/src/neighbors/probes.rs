@@ -165,7 +165,7 @@ impl Neighbors {
     }
 
     /// How late our own timers have run.
-    fn lateness(&self, now: Mono) -> Duration {
+    pub(crate) fn lateness(&self, now: Mono) -> Duration {
         let (lateness, at) = self.late;
         let halvings = now.saturating_sub(at).as_secs_f64() / HALF_LIFE.as_secs_f64();
         // Linear between two halvings: `powf` has a table of 4 KiB, which a page would have to load.

@@ -68,7 +68,7 @@ impl Neighbors {
         link.succession.is_some() && link.up_since.is_none() && self.links.values().any(is_rival)
     }
 
-    /// Something arrived on this link. `is_data` is false for probes and their answers.
+    /// Something arrived on this link. `is_data` is false for the mesh's own upkeep, which would otherwise be followed by a probe each time.
     pub(crate) fn note_heard(&mut self, now: Mono, id: LinkId, is_data: bool) -> bool {
         let Some(link) = self.links.get_mut(&id) else {
             return false;

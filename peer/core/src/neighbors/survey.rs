@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{Neighbors, Output};
 use crate::time::{Mono, Now, nanos};
 
-/// The shortest time from the start of one survey to the next.
+/// The shortest time from the start of one survey to the next. Twice our own lateness is added, because surveys add to an overload.
 const PAUSE: Duration = Duration::from_secs(3);
 
 /// A survey that began longer ago says nothing about the present.
@@ -33,7 +33,7 @@ impl Neighbors {
     /// The present round trip to the neighbours. It starts a survey if it is time for one, so call it only while the result matters.
     pub(crate) fn survey(&mut self, clocks: Now) -> Duration {
         let now = clocks.mono;
-        let links = self.others(None);
+        let (links, pause) = (self.others(None), PAUSE + self.lateness(now) * 2);
         self.survey
             .take_if(|it| links.is_empty() || now >= it.started + OUTDATED);
         let mut round_trip = Duration::ZERO;
@@ -45,7 +45,7 @@ impl Neighbors {
                 return survey.round_trip.max(waited);
             }
             round_trip = survey.round_trip;
-            if waited < PAUSE {
+            if waited < pause {
                 return round_trip;
             }
         }

@@ -42,6 +42,11 @@ const GONE: Duration = Duration::from_secs(5);
 /// How long a member without a link waits at a tracker. Those that the tracker counts may be asleep or have another password.
 const WAIT: Duration = Duration::from_secs(12);
 
+/// [`GONE`] and [`WAIT`] grow by this time for each member beyond this number. When a large room loses many members at once, some lose
+/// all their links, and a new link takes a while because everybody wants one.
+const EACH_MEMBER: Duration = Duration::from_millis(100);
+const SMALL_ROOM: u32 = 20;
+
 /// For this long after a member has vanished without a goodbye, a count of zero may be wrong, or about to change.
 const MISSED: Duration = Duration::from_secs(60);
 
@@ -73,6 +78,13 @@ pub(super) struct Facts {
     pub(super) is_empty: bool,
     /// Every tracker has failed.
     pub(super) is_offline: bool,
+    pub(super) room_size: u32,
+}
+
+impl Facts {
+    const fn patience(self) -> Duration {
+        EACH_MEMBER.saturating_mul(self.room_size.saturating_sub(SMALL_ROOM))
+    }
 }
 
 /// What [`Life`] asks the peer to do.
@@ -82,7 +94,9 @@ pub(super) enum Need {
     Count,
     /// Begin a round.
     CatchUp,
-    /// Close the silent links and take the members off the list, since no link leads to them.
+    /// Close the silent links, which makes room for new ones.
+    GiveUpLinks,
+    /// Take the members off the list, since no link leads to them.
     Forget,
     /// Close the links that have been silent since this time.
     CloseSilent(Mono),
@@ -107,8 +121,10 @@ pub(super) struct Progress {
 enum Loss {
     /// After [`CUT_OFF`], this member begins a round, unless the tracker says that it is the only one left.
     Fresh,
-    /// After [`GONE`], it forgets the others.
+    /// After [`GONE`], it gives up its links.
     Old,
+    /// Then it forgets the others, which in a large room waits a while longer.
+    Final,
 }
 
 /// The wait of a member that is neither in nor linked.
@@ -267,6 +283,10 @@ impl Life {
             }
         }
         if self.loss == Some(Loss::Old) && self.has_passed(now, since + GONE) {
+            self.loss = Some(Loss::Final);
+            return Some(Need::GiveUpLinks);
+        }
+        if self.loss == Some(Loss::Final) && self.has_passed(now, since + GONE + facts.patience()) {
             self.loss = None;
             return Some(Need::Forget);
         }
@@ -282,7 +302,11 @@ impl Life {
 
     fn wait_at_tracker(&mut self, now: Mono, facts: Facts) -> Option<Need> {
         self.wait.take_if(|_| facts.is_offline);
-        self.wait = (self.wait).or_else(|| facts.others.map(|_| Wait::Until(now + WAIT)));
+        self.wait = (self.wait).or_else(|| {
+            facts
+                .others
+                .map(|_| Wait::Until(now + WAIT + facts.patience()))
+        });
         match self.wait? {
             Wait::Until(end) => self.has_passed(now, end).then(|| {
                 self.wait = Some(Wait::Confirming);

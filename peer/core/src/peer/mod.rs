@@ -41,7 +41,7 @@ use std::sync::Arc;
 use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::description::Hello;
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::frame::{Addition, MAX_MEMBERS};
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
 use self::callers::Callers;
@@ -382,7 +382,14 @@ impl Peer {
                 self.requests.expire(self.now.mono, &mut self.out);
                 let is_judging = self.members.is_judging();
                 let round_trip = is_judging.then(|| self.mesh.survey(self.now));
-                self.members.set_round_trip(round_trip.unwrap_or_default());
+                // The timers of a hidden tab are late without any load.
+                let lateness = (!around.is_throttled()).then(|| self.mesh.lateness(self.now.mono));
+                let size = self.room_size();
+                (self.members).set_pace(
+                    round_trip.unwrap_or_default(),
+                    lateness.unwrap_or_default(),
+                    size,
+                );
                 (self.members).advance(self.now.mono, &self.mesh.member_neighbors());
                 Step::Enter
             }
@@ -408,6 +415,12 @@ impl Peer {
                 Step::Done
             }
         }
+    }
+
+    /// The number of members. A newcomer knows it from the trackers before it has the list.
+    fn room_size(&self) -> u32 {
+        let counted = self.mesh.swarm_size().min(MAX_MEMBERS) as u32;
+        self.members.digest().count.max(counted)
     }
 
     /// Gives the mesh the next broadcast of the application. Returns whether there was one.

@@ -233,6 +233,7 @@ impl Peer {
             others,
             is_empty: others == Some(0) && !count.is_starting,
             is_offline: count.is_complete && others.is_none(),
+            room_size: self.room_size(),
         }
     }
 
@@ -245,11 +246,11 @@ impl Peer {
             match need {
                 Need::Count => self.ask_trackers(false),
                 Need::CatchUp => self.catch_up(false),
-                Need::Forget => {
+                Need::GiveUpLinks => {
                     self.close_links(now.saturating_sub(SILENCE));
                     self.members.advance(now, &self.mesh.member_neighbors());
-                    self.members.forget_others(now);
                 }
+                Need::Forget => self.members.forget_others(now),
                 Need::CloseSilent(since) => self.close_links(since),
                 Need::GoOnAlone => {
                     self.members.rank_last(self.now);

@@ -1,13 +1,15 @@
 //! Makes the states of all members equal. Own writes are broadcast. Whatever that misses is repaired by anti-entropy (Demers et
 //! al., 1987): partners tell each other their digests after a change, and one that differs asks for what it lacks.
 //!
-//! A member's partners are its neighbours that are in. If none of them came before it, the member that came just before it is
-//! a partner too. So partners connect all members, also across viewers and members of an older release. A loaded member does
-//! without that partner if the room has neither, because finding the way to it costs every member two flooded frames.
+//! A member's partners are its neighbours that are in. It asks one of them at a time, so it gets everything once. It is *loaded* after
+//! the answer of a loaded member. It asks an earlier partner, which answers once it is loaded itself, and turns to any loaded one if
+//! it hears that it would have to wait. A member without an earlier neighbour *polls* the later ones, which answer at once and say
+//! whether they are loaded. The earliest member of all is loaded after its poll: its neighbours may have newer states, or have come in at
+//! the same moment.
 //!
-//! A member asks one partner at a time, so it gets everything once. It is *loaded* after the answer of an earlier member, and
-//! answers later ones only then. The earliest one first asks its neighbours, which may have newer states, or have come in at the
-//! same moment.
+//! Viewers and members of an older release may cut partners off from each other. In a room with those, a member without an earlier
+//! neighbour also takes the member that came just before it as a partner. So does a member whose poll has failed for a while. This is
+//! the last resort, because the search for that partner floods the room.
 //!
 //! In a topic with a key, all this is between writers. `audience` is how viewers follow them.
 
@@ -25,7 +27,7 @@ use super::Tables;
 use crate::map::Map;
 use crate::members::Members;
 use crate::members::rank::{self, Rank};
-use crate::mesh::Neighbor;
+use crate::mesh::{LinkId, Neighbor};
 use crate::time::{Mono, Now};
 
 /// The `number` of an item.
@@ -33,6 +35,11 @@ const WRITES: u64 = 0;
 const DIGEST: u64 = 1;
 const ASK: u64 = 2;
 const DONE: u64 = 3;
+/// Its sender uses states and is not loaded. That news has to reach the earliest member, before which nobody is loaded.
+const WAITING: u64 = 5;
+
+/// The `id` of `DONE` from a loaded member. Older releases never say so.
+const LOADED: u64 = 1;
 
 /// The `id` of writes that come with a request or an answer. They are broadcast too.
 const ALSO_BROADCAST: u64 = 1;
@@ -60,6 +67,10 @@ const CROSSING: Duration = Duration::from_millis(300);
 
 /// A member that is not in when the list has been unchanged for this long is no newcomer, but runs an older release.
 const STEADY: Duration = Duration::from_secs(2);
+
+/// For each member of the room, this is added to the waits that end in a search. Every member pays for a search, and a large room
+/// may be slow only because it is overloaded.
+const EACH_MEMBER: Duration = Duration::from_millis(100);
 
 /// Pause after a message to a partner has failed.
 const RETRY: Duration = Duration::from_secs(1);
@@ -93,10 +104,14 @@ pub struct Message {
 struct Partner {
     /// Its rank, if we chose it. A member that has only written to us has none.
     rank: Option<Rank>,
-    /// We chose it, although it is no neighbour.
-    is_afar: bool,
+    /// Its link, if it is a neighbour.
+    link: Option<LinkId>,
     /// It chose us in that way.
     is_guest: bool,
+    /// Whether it is loaded, as far as it has said.
+    is_loaded: Option<bool>,
+    /// It has no use for `WAITING`: it has heard from us since its last question, or is loaded itself.
+    is_informed: bool,
     /// Our digest as it knows it.
     told: Option<u64>,
     /// It has answered since we began to catch up.
@@ -117,9 +132,15 @@ pub struct Exchange {
     is_loaded: bool,
     /// No member that we deal with came before us.
     is_first: bool,
+    /// One of the partners came before us.
+    has_earlier: bool,
     /// As the first we poll our neighbours, until this time at most.
     polls: bool,
     poll_end: Option<Mono>,
+    /// When any other member's poll counts as failed, and whether it has.
+    search_at: Option<Mono>,
+    searches: bool,
+    pub(crate) room_size: u32,
     /// Our own rank.
     own: Option<Rank>,
     /// Our answers and digests wait, although we are loaded.
@@ -145,6 +166,8 @@ pub struct Exchange {
     published: u64,
     audience: Audience,
     out: VecDeque<Message>,
+    /// Former partners to which messages are still under way.
+    dropped: Vec<PeerId>,
 }
 
 impl Exchange {
@@ -171,6 +194,7 @@ impl Exchange {
     pub(crate) fn catch_up(&mut self) {
         (self.is_loaded, self.polls, self.poll_end) = (false, true, None);
         (self.asked, self.chosen_for, self.pause, self.tell) = (None, None, None, None);
+        (self.search_at, self.searches) = (None, false);
         self.audience.catch_up();
         for partner in self.partners.values_mut() {
             (partner.has_answered, partner.told) = (false, None);
@@ -226,11 +250,13 @@ impl Exchange {
             DONE if self.asked.is_some_and(|(asked, _)| asked == from) => {
                 self.asked = None;
                 if let Some(partner) = self.partners.get_mut(&from) {
-                    partner.has_answered = true;
-                    self.is_loaded |= partner.rank.is_some() && partner.rank < self.own;
+                    (partner.has_answered, partner.is_loaded) = (true, Some(item.id == LOADED));
+                    let is_enough =
+                        partner.rank < self.own || (item.id == LOADED && !self.is_first);
+                    self.is_loaded |= partner.rank.is_some() && is_enough;
                 }
             }
-            DIGEST | ASK => {
+            DIGEST | ASK | WAITING => {
                 if self.partners.len() >= MAX_PARTNERS && !self.partners.contains_key(&from) {
                     return false;
                 }
@@ -238,10 +264,18 @@ impl Exchange {
                     return false;
                 };
                 partner.is_guest |= item.name == FROM_AFAR;
-                if item.number == DIGEST {
-                    partner.theirs = Some(item.id);
-                } else {
-                    partner.question = Some(fingerprints(item.body));
+                // Its link may have closed since it sent this.
+                self.chosen_for.take_if(|_| partner.link.is_none());
+                match item.number {
+                    ASK => {
+                        (partner.question, partner.is_informed) =
+                            (Some(fingerprints(item.body)), false)
+                    }
+                    DIGEST => {
+                        partner.theirs = Some(item.id);
+                        (partner.is_loaded, partner.is_informed) = (Some(true), true);
+                    }
+                    _ => partner.is_loaded = Some(false),
                 }
             }
             _ => {}
@@ -270,21 +304,32 @@ impl Exchange {
         self.is_active |= tables.digest() != 0;
         // A message may fail while this peer is not in.
         self.pause.take_if(|end| *end <= now);
-        let Some(own) = around.members.rank().filter(|_| self.is_active) else {
-            self.list = Default::default();
+        if !self.is_active {
             return;
+        }
+        let Some(own) = around.members.rank() else {
+            (self.list, self.search_at, self.own) = Default::default();
+            // Nothing is sent now, but messages on a link that has closed must still be withdrawn.
+            return self.choose_partners((u64::MAX, PeerId::new([0; 20])), around);
         };
         if let Some((silent, _)) = self.asked.take_if(|(_, end)| *end <= now) {
             (self.silent, self.chosen_for) = (Some(silent), None);
             if let Some(partner) = self.partners.get_mut(&silent) {
                 partner.theirs.get_or_insert_with(|| !tables.digest());
+                partner.is_loaded = None;
             }
         }
         if self.own.replace(own) != Some(own) {
             self.chosen_for = None;
         }
-        self.note_list(now, around.members);
+        let patience = EACH_MEMBER.saturating_mul(self.room_size);
+        self.note_list(now, around.members, patience);
+        if self.search_at.take_if(|at| *at <= now).is_some() {
+            (self.searches, self.chosen_for) = (true, None);
+        }
         self.choose_partners(own, around);
+        let is_polling = !(self.is_loaded || self.is_first || self.has_earlier || self.searches);
+        self.search_at = is_polling.then(|| self.search_at.unwrap_or(now + patience));
         self.poll(now, around);
         self.note_digest(now, tables.digest());
         if self.pause.is_some() {
@@ -294,9 +339,9 @@ impl Exchange {
         self.answer_and_tell(own, tables);
     }
 
-    fn note_list(&mut self, now: Mono, members: &Members) {
+    fn note_list(&mut self, now: Mono, members: &Members, patience: Duration) {
         if self.list.0 != members.digest() {
-            self.list = (members.digest(), Some(now + STEADY));
+            self.list = (members.digest(), Some(now + STEADY + patience));
         } else if self.list.1.take_if(|due| *due <= now).is_some() {
             self.has_older = members.list().any(|it| rank::of(it).is_none());
             self.chosen_for = None;
@@ -340,33 +385,40 @@ impl Exchange {
             .iter()
             .filter_map(|it| members.rank_of_writer(it.peer));
         let mut chosen: Vec<Rank> = ranks.collect();
-        let mut afar = None;
         self.is_first = false;
         if !chosen.iter().any(|it| *it < own) {
             let ranks = members.writers().filter_map(|it| rank::of(it));
             let earlier = ranks.filter(|it| *it < own && allows(it.1));
-            afar = earlier.max_by_key(|it| (Some(it.1) != self.silent, *it));
+            let afar = earlier.max_by_key(|it| (Some(it.1) != self.silent, *it));
             self.is_first = afar.is_none();
             let has_gaps = self.has_older || members.writers().count() < members.list().count();
-            let is_needed = !neighbors.is_empty() && (has_gaps || !self.is_loaded);
-            chosen.extend(afar.filter(|_| is_needed));
+            let is_needed = has_gaps || (self.searches && !self.is_loaded);
+            chosen.extend(afar.filter(|_| is_needed && !neighbors.is_empty()));
         }
+        self.has_earlier = chosen.iter().any(|it| *it < own);
         for (_, address) in &chosen {
             self.partners.get_or_insert_with(*address, Partner::default);
         }
         self.partners.retain(|address, partner| {
             let rank = chosen.iter().find(|it| it.1 == *address).copied();
-            let is_afar = rank.is_some() && rank == afar;
-            if (rank, is_afar) != (partner.rank, partner.is_afar) {
-                (partner.rank, partner.is_afar, partner.told) = (rank, is_afar, None);
-            }
+            let neighbor = neighbors.iter().find(|it| it.peer == *address);
+            let link = neighbor.map(|it| it.link);
             let has_business = partner.question.is_some() || partner.theirs.is_some();
             let is_listed = members.get(*address).is_some() && allows(*address);
-            rank.is_some() || (is_listed && (partner.is_guest || has_business))
+            let stays = rank.is_some()
+                || (is_listed && (partner.is_guest || (has_business && link.is_some())));
+            // A partner that has lost its link to us drops our question and withdraws its answer.
+            if !stays || (partner.link.is_some() && link != partner.link) {
+                self.asked.take_if(|(asked, _)| asked == address);
+            }
+            if (rank, link) != (partner.rank, partner.link) {
+                (partner.rank, partner.link, partner.told) = (rank, link, None);
+            }
+            if !stays && partner.in_flight > 0 {
+                self.dropped.push(*address);
+            }
+            stays
         });
-        let partners = &self.partners;
-        self.asked
-            .take_if(|(asked, _)| !partners.contains_key(asked));
     }
 
     fn note_digest(&mut self, now: Mono, digest: u64) {
@@ -382,15 +434,23 @@ impl Exchange {
     }
 
     fn ask(&mut self, now: Mono, own: Rank, tables: &Tables) {
-        if self.asked.is_some() {
-            return;
+        let takes_any = !self.is_loaded && !self.is_first;
+        let can_load = |it: &Partner| takes_any && it.rank.is_some() && it.is_loaded == Some(true);
+        if let Some((asked, _)) = self.asked {
+            let is_waiting = |it: &Partner| it.is_loaded == Some(false);
+            let is_stuck = self.partners.get(&asked).is_some_and(is_waiting);
+            if !is_stuck || !self.partners.values().any(can_load) {
+                return;
+            }
         }
         let mut next: Option<(_, _, &mut Partner)> = None;
         for (address, partner) in self.partners.iter_mut() {
             partner.theirs.take_if(|it| *it == self.digest || *it == 0);
             let is_worth_asking = if self.is_loaded {
                 partner.theirs.is_some()
-            } else if self.is_first {
+            } else if can_load(partner) {
+                true
+            } else if !self.has_earlier {
                 partner.rank.is_some() && !partner.has_answered
             } else {
                 // Members that wait for earlier ones never wait for each other. One that has told its digest waits for nobody, so it
@@ -399,8 +459,8 @@ impl Exchange {
                     || (self.silent.is_some() && partner.theirs.is_some())
             };
             // Only neighbours take the messages of a member whose clock is far off.
-            let is_near = partner.rank.is_some() && !partner.is_afar;
-            let worth = (Some(*address) != self.silent, is_near);
+            let is_near = partner.rank.is_some() && partner.link.is_some();
+            let worth = (can_load(partner), Some(*address) != self.silent, is_near);
             if is_worth_asking && next.as_ref().is_none_or(|(best, ..)| worth >= *best) {
                 next = Some((worth, *address, partner));
             }
@@ -420,7 +480,7 @@ impl Exchange {
             let may_answer = (is_serving || is_polled) && partner.in_flight == 0;
             if let Some(known) = partner.question.take_if(|_| may_answer) {
                 let mut items = items_of(&mut tables.others_than(&known), 0);
-                items.extend(partner.item(DONE, 0, &[]));
+                items.extend(partner.item(DONE, if is_serving { LOADED } else { 0 }, &[]));
                 self.out.push_back(partner.send(*to, items));
             }
             let is_due = partner
@@ -429,6 +489,9 @@ impl Exchange {
             if is_serving && is_due && (partner.rank.is_some() || partner.is_guest) {
                 partner.told = Some(self.digest);
                 let items = partner.item(DIGEST, self.digest, &[]);
+                self.out.push_back(partner.send(*to, items));
+            } else if !self.is_loaded && !partner.is_informed {
+                let items = partner.item(WAITING, 0, &[]);
                 self.out.push_back(partner.send(*to, items));
             }
         }
@@ -439,6 +502,11 @@ impl Exchange {
         self.out.pop_front()
     }
 
+    /// A former partner whose messages are to be withdrawn. Otherwise the whole room would be searched for a way to it.
+    pub(crate) fn poll_dropped(&mut self) -> Option<PeerId> {
+        self.dropped.pop()
+    }
+
     /// When [`advance`](Self::advance) is due, if nothing else happens before.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Mono> {
@@ -447,6 +515,7 @@ impl Exchange {
             self.tell.map(|it| it.0),
             self.pause,
             self.poll_end,
+            self.search_at,
             self.list.1,
             self.audience.due,
         ];
@@ -456,13 +525,14 @@ impl Exchange {
 
 impl Partner {
     fn item(&self, number: u64, id: u64, body: &[u8]) -> Vec<u8> {
-        let mut item = Item::new(ItemKind::State, if self.is_afar { FROM_AFAR } else { "" });
+        let is_afar = self.rank.is_some() && self.link.is_none();
+        let mut item = Item::new(ItemKind::State, if is_afar { FROM_AFAR } else { "" });
         (item.number, item.id, item.body) = (number, id, body);
         item.encode()
     }
 
     const fn send(&mut self, to: PeerId, items: Vec<u8>) -> Message {
-        self.in_flight = self.in_flight.saturating_add(1);
+        (self.in_flight, self.is_informed) = (self.in_flight.saturating_add(1), true);
         Message { to, items }
     }
 }

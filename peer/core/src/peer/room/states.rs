@@ -22,6 +22,7 @@ const UNDER_WAY: Duration = Duration::from_secs(1);
 
 impl Peer {
     pub(super) fn advance_exchange(&mut self) {
+        self.room.exchange.room_size = self.room_size();
         let (now, room) = (self.now.mono, &mut self.room);
         let mut documents = room.documents.lock();
         documents.is_peer_called = false;
@@ -73,6 +74,11 @@ impl Peer {
             room.ahead.retain(|(_, had)| *had > old);
         }
         drop(documents);
+        while let Some(to) = room.exchange.poll_dropped() {
+            let is_for = |ticket| room.tickets.contains(&(ticket, to));
+            self.directs.withdraw((to, Exchange::STREAM), &is_for);
+            room.tickets.retain(|it| it.1 != to);
+        }
         while let Some(message) = room.exchange.poll_output() {
             let (to, items) = (message.to, room.marked(message.items).into());
             match self.directs.send_items(now, to, Exchange::STREAM, items) {

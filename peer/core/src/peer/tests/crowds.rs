@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::mesh::{Input, LinkId};
 use crate::peer::world::{SECOND, STEP, World};
 use crate::peer::{Count, Output, Peer};
 
@@ -130,16 +131,96 @@ fn a_room_with_a_tenth_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends
 
 #[test]
 fn a_write_costs_each_member_one_copy_when_all_write_at_once() {
-    let mut world = room(150, 1);
-    let before = world.costs;
-    for at in world.awake() {
-        world.set(at, &format!("{at:08}"), "1");
+    // The first messages of the first 24 authors are flooded, which costs five copies.
+    for (earlier_authors, most_copies, most_bytes) in [(30, 1.1, 300.0), (0, 1.9, 550.0)] {
+        let mut world = room(150, 1);
+        for at in 0..earlier_authors {
+            world.broadcast(at, b"hello");
+        }
+        world.run(5 * SECOND);
+        let before = world.costs;
+        for at in world.awake() {
+            world.set(at, &format!("{at:08}"), "1");
+        }
+        world.run(5 * SECOND);
+        assert!(world.awake().iter().all(|at| world.board(*at).len() == 150));
+        let each = |total: u64| total as f64 / 150.0 / 150.0;
+        let copies = each(world.costs.copies - before.copies);
+        let bytes = each(world.costs.bytes - before.bytes);
+        println!("{copies:.2} copies and {bytes:.0} bytes for each key and member");
+        assert!(copies < most_copies && bytes < most_bytes);
     }
-    world.run(5 * SECOND);
-    assert!(world.awake().iter().all(|at| world.board(*at).len() == 150));
-    let each = |total: u64| total as f64 / 150.0 / 150.0;
-    let copies = each(world.costs.copies - before.copies);
-    let bytes = each(world.costs.bytes - before.bytes);
-    println!("{copies:.2} copies and {bytes:.0} bytes for each key and member");
-    assert!(copies < 1.8 && bytes < 550.0);
+}
+
+/// Twelve members that have come in one after the other, and have not opened a state. Their links form a path from member 0 over 11, 10
+/// and so on to member 1, which so has no earlier neighbour. Also returns the link of member 1.
+fn path() -> (World, LinkId) {
+    let (mut world, mut links) = (World::room(6, 1), Vec::new());
+    for at in 0..12 {
+        world.add_member(None, false, 0);
+        set_open(&mut world, at, false);
+        world.nodes[at].peer.set_count(Count {
+            others: Some(at),
+            is_complete: true,
+            ..Count::default()
+        });
+        links.extend((at > 0).then(|| world.link(at - 1, at)));
+        world.run(SECOND);
+    }
+    world.link(11, 0);
+    world.run(SECOND);
+    world.cut(links[0]);
+    world.run(40 * SECOND);
+    (world, links[1])
+}
+
+fn set_open(world: &mut World, at: usize, is_open: bool) {
+    let mut documents = world.nodes[at].documents.lock();
+    (documents.is_open, documents.is_used) = (is_open, is_open);
+}
+
+#[test]
+fn a_member_without_an_earlier_neighbour_loads_from_a_later_one() {
+    let (mut world, _) = path();
+    world.input(1, Input::SwarmSize(600));
+    set_open(&mut world, 1, true);
+    world.act(1, Peer::on_timeout);
+    world.run(10 * SECOND);
+    assert!(world.is_current(1));
+    assert_eq!(world.costs.flooded, 0, "a search");
+}
+
+#[test]
+fn a_digest_on_a_link_that_closes_starts_no_search() {
+    let (mut world, link) = path();
+    (0..12).for_each(|at| set_open(&mut world, at, true));
+    (0..12).for_each(|at| world.act(at, Peer::on_timeout));
+    world.run(10 * SECOND);
+    world.link(1, 5);
+    world.sleep(2);
+    world.set(1, "score", "1");
+    // The digest follows after a second, and has no receipt yet.
+    world.run(2 * SECOND);
+    let before = world.costs.flooded;
+    world.cut(link);
+    world.wake(2, Duration::ZERO);
+    world.run(20 * SECOND);
+    assert_eq!(world.costs.flooded, before, "a search");
+    assert_eq!(world.get(2, "score").as_deref(), Some("1"));
+}
+
+#[test]
+fn in_a_large_room_a_member_whose_neighbours_all_crash_reports_nobody_else_as_gone() {
+    let mut world = room(80, 1);
+    world.makes_links = false;
+    let neighbors = world.nodes[0].links().into_iter();
+    let ends: Vec<_> = neighbors.map(|link| world.cut(link)).collect();
+    for [a, b] in ends {
+        world.crash(a.max(b));
+    }
+    world.run(9 * SECOND);
+    world.link(0, *world.awake().last().unwrap());
+    world.run(60 * SECOND);
+    assert_eq!(false_leaves(&world), 0);
+    assert_whole(&world);
 }
