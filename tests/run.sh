@@ -28,7 +28,7 @@ fi
 
 default_steps=(build format javascript wasm rust browser readme)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(book crates semver wasm-build slow reach lossy simulator-1000 viewers-1000 fuzz windows readme-release install static)
+full_steps=(book crates semver wasm-build slow reach lossy simulator-1000 viewers-1000 large-room fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator)
 
@@ -64,6 +64,7 @@ declare -A about=(
   [lossy]='latency and file rates of browsers on slow and lossy networks'
   [simulator-1000]='the same meshes with 1,000 peers'
   [viewers-1000]='1,000 viewers join one writer, in virtual time'
+  [large-room]='40 real peers join, broadcast and write at once, and then three tenths are killed'
   [fuzz]='every fuzz target for 15 s'
   [windows]='the programs compile for Windows'
   [readme-release]="the README's first commands as they stand"
@@ -391,6 +392,14 @@ step_simulator-1000() { bash tests/simulate.sh --full; }
 step_viewers-1000() {
   install_nextest
   cargo nextest run --locked --release -p easypeers-core --run-ignored only --no-capture a_thousand_viewers
+}
+
+step_large-room() {
+  is_root || { skipped 'all, because only root may make network namespaces' && return; }
+  can_run all npm ip || return 0
+  node_modules tests/browser
+  build --quiet
+  node tests/browser/large-room-bench.mjs 40 --rest 3
 }
 
 step_fuzz() {

@@ -14,7 +14,6 @@ import { hex20, install, startTracker } from './harness.mjs'
 const PROCESSES = 10
 const KILLED = 3
 const BROADCASTS = 20
-const LIMIT = 120
 
 const options = { rest: { type: 'string', default: '30' }, installed: { type: 'string' } }
 const { values, positionals } = parseArgs({ options, allowPositionals: true })
@@ -24,6 +23,9 @@ if (!Number.isInteger(peers) || peers < PROCESSES || !(rest > 0)) {
   process.exit(2)
 }
 enterNamespace()
+
+/** Seconds for each phase. An overloaded room may be slow. */
+const LIMIT = Math.max(120, peers / 2)
 
 const show = (what, value, digits = 0) => console.log(`| ${what} | ${value?.toFixed(digits) ?? `not in ${LIMIT} s`} |`)
 const tracker = await startTracker({ args: ['--no-stun'] })
