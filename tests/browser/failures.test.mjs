@@ -121,9 +121,8 @@ describe('in Node', { skip: standIn || running ? 'needs trackers of its own' : f
     assert.deepEqual(errors.map(({ code, cause }) => [code, cause]), [['token_failed', thrown], ['tracker_refused', undefined]])
     const codes = []
     peer.on('state', ({ code }) => codes.push(code))
-    let isRenewed = false
-    answers[calls] = () => (isRenewed = true) && sign(600)
-    await until('the token is renewed', () => isRenewed)
+    answers[calls] = t.mock.fn(() => sign(600))
+    await until('the token is renewed', () => answers[calls].mock.callCount())
     await once(join(t, topic, { trackers, token: () => sign(600) }).peer, 'join')
     assert.ok(!codes.includes('no_tracker'), codes.join())
   })

@@ -158,7 +158,7 @@ fn path() -> (World, LinkId) {
     let (mut world, mut links) = (World::room(6, 1), Vec::new());
     for at in 0..12 {
         world.add_member(None, false, 0);
-        set_open(&mut world, at, false);
+        set_open(&world, at, false);
         world.nodes[at].peer.set_count(Count {
             others: Some(at),
             is_complete: true,
@@ -174,7 +174,7 @@ fn path() -> (World, LinkId) {
     (world, links[1])
 }
 
-fn set_open(world: &mut World, at: usize, is_open: bool) {
+fn set_open(world: &World, at: usize, is_open: bool) {
     let mut documents = world.nodes[at].documents.lock();
     (documents.is_open, documents.is_used) = (is_open, is_open);
 }
@@ -183,7 +183,7 @@ fn set_open(world: &mut World, at: usize, is_open: bool) {
 fn a_member_without_an_earlier_neighbour_loads_from_a_later_one() {
     let (mut world, _) = path();
     world.input(1, Input::SwarmSize(600));
-    set_open(&mut world, 1, true);
+    set_open(&world, 1, true);
     world.act(1, Peer::on_timeout);
     world.run(10 * SECOND);
     assert!(world.is_current(1));
@@ -193,7 +193,7 @@ fn a_member_without_an_earlier_neighbour_loads_from_a_later_one() {
 #[test]
 fn a_digest_on_a_link_that_closes_starts_no_search() {
     let (mut world, link) = path();
-    (0..12).for_each(|at| set_open(&mut world, at, true));
+    (0..12).for_each(|at| set_open(&world, at, true));
     (0..12).for_each(|at| world.act(at, Peer::on_timeout));
     world.run(10 * SECOND);
     world.link(1, 5);
