@@ -734,6 +734,8 @@ var init_failures = __esm({
       #status;
       /** @type {any} */
       #timer;
+      /** What the option `token` threw last. @type {unknown} */
+      tokenError;
       /** @param {(error: Error & { code: string }) => void} report */
       constructor(report2) {
         this.#report = report2;
@@ -761,7 +763,7 @@ var init_failures = __esm({
         const { code, reason } = this.#status;
         const [, cure2] = FAILURES[code];
         this.#reported.add(code);
-        this.#report(failure(code, cure2 ? `${reason}. ${cure2}` : `${reason}.`));
+        this.#report(failure(code, cure2 ? `${reason}. ${cure2}` : `${reason}.`, code === "token_failed" ? { cause: this.tokenError } : {}));
       }
     };
   }
@@ -1447,9 +1449,11 @@ function define(Peer2, defaultTracker) {
     }
     async #fetchToken({ id, url }) {
       const peer = this.#peer;
+      this.#failures.tokenError = void 0;
       try {
         peer.call("answer", { id, format: "bytes" }, Uint8Array.from(text("a token", await this.#token(url)), (sign) => Math.min(sign.charCodeAt(0), 127)));
       } catch (error) {
+        this.#failures.tokenError = error;
         peer.call("fail", { id, reason: String(error?.message ?? error) });
       }
     }
