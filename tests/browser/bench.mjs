@@ -67,6 +67,8 @@ const cargo = (...args) => execFileSync('cargo', ['build', '--workspace', ...arg
 /** A copy of our package, with the native programs if a row needs them. */
 function ourPackage (folder, { rows, programs, package: built = path.join(root, 'tracker/web/pkg') }) {
   cpSync(built, folder, { recursive: true })
+  // Node looks for the addon in the package of this name.
+  writeFileSync(path.join(folder, 'package.json'), JSON.stringify({ name: 'easypeers', exports: { './*': './*' } }))
   for (const [row, file, name] of [['node', 'libeasypeers_node.so', 'easypeers.node'], ['native', 'mesh-bench', 'mesh-bench']]) {
     if (!rows.includes(row)) continue
     if (!programs) cargo('--release', '--lib', '--bin', 'mesh-bench')

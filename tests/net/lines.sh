@@ -52,6 +52,8 @@ if [ -z "$bin" ]; then
 fi
 cp -r "$package" "$work/package"
 cp "$bin/libeasypeers_node.so" "$work/package/easypeers.node"
+# Node looks for the addon in the package of this name.
+echo '{ "name": "easypeers", "exports": { "./*": "./*" } }' >"$work/package/package.json"
 
 # measure MBIT LOSS KIND SECONDS WAY: a new line, on which b sends to a.
 measure() {
