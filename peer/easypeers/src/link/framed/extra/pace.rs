@@ -41,9 +41,15 @@ const QUEUE: Duration = Duration::from_millis(20);
 /// The window shrinks if two round trips in a row take this much longer than the shortest. One may have waited for a lost packet.
 const LONG_QUEUE: Duration = Duration::from_millis(60);
 
-/// The window at its smallest and at first: four and ten parts of a direct message.
+/// The window at first: three parts of a direct message. A larger one would fill the queue of a slow line for seconds.
+const FIRST_WINDOW: usize = 144 << 10;
+
+/// A queue shrinks the window no further than this on a fast line, where it may only show that a page is busy.
 const LEAST_WINDOW: usize = 192 << 10;
-const FIRST_WINDOW: usize = 480 << 10;
+
+/// On a slow line that is too long a queue. There the window may shrink to what the line carries in this many seconds, but
+/// not below two parts.
+const SLOW_LINE: (f32, usize) = (0.12, 64 << 10);
 
 /// What was seen with one number of connections. It counts only the time in which data waited for them.
 #[derive(Debug, Default)]
@@ -64,6 +70,7 @@ impl Period {
 pub(super) struct Pace {
     connections: usize,
     window: usize,
+    least_window: usize,
     shortest: Duration,
     period: Period,
     /// When bytes were last confirmed, if more were waiting then.
@@ -88,6 +95,7 @@ impl Default for Pace {
         Self {
             connections: 1,
             window: FIRST_WINDOW,
+            least_window: FIRST_WINDOW,
             shortest: Duration::from_secs(60),
             period: Period::default(),
             busy_since: None,
@@ -139,8 +147,8 @@ impl Pace {
             false => !is_long && kept > self.window / 2,
         };
         if std::mem::replace(&mut self.was_long, is_long) && is_long {
-            self.window = (self.window.min(kept) / 4 * 3).max(LEAST_WINDOW);
-            if self.window == LEAST_WINDOW {
+            self.window = (self.window.min(kept) / 4 * 3).max(self.least_window);
+            if self.window == self.least_window {
                 // The path may have become longer.
                 self.shortest += Duration::from_millis(2);
             }
@@ -183,6 +191,8 @@ impl Pace {
     fn judge(&mut self, now: Mono) -> bool {
         let period = std::mem::take(&mut self.period);
         let rate = period.rate();
+        self.least_window = ((rate * SLOW_LINE.0) as usize).clamp(SLOW_LINE.1, LEAST_WINDOW);
+        self.window = self.window.max(self.least_window);
         match self.before.take() {
             Some((connections, before)) if rate < before * GAIN => {
                 (self.connections, self.failed) = (connections, rate);
@@ -382,6 +392,20 @@ mod tests {
     }
 
     #[test]
+    fn only_on_a_slow_line_the_window_shrinks_to_two_parts() {
+        for (all, window) in [(500, SLOW_LINE.1), (12_000, LEAST_WINDOW)] {
+            let mut run = Run::new();
+            let line = Line {
+                each: all,
+                all,
+                ..LOSSY
+            };
+            run.on(line, 5);
+            assert_eq!(run.round_trips(400, 20), window);
+        }
+    }
+
+    #[test]
     fn the_window_follows_a_queue_and_not_a_lost_packet() {
         for is_in_browser in [true, false] {
             let mut run = Run::new();
@@ -392,7 +416,7 @@ mod tests {
                 run.echo(ms, WINDOW);
             }
             assert_eq!(run.pace.window(), WINDOW);
-            assert_eq!(run.round_trips(400, 20), LEAST_WINDOW);
+            assert_eq!(run.round_trips(400, 20), FIRST_WINDOW);
         }
     }
 }
