@@ -50,11 +50,12 @@ async function broadcast (living, when) {
 try {
   console.log(`| | ${peers} peers |\n| --- | ---: |`)
   await crowd.all('addresses')
-  const empty = { cpu: crowd.cpuMs(), memory: sum(crowd.workers.map(it => memoryMiB(it.pid))) }
+  const empty = { cpu: crowd.cpuMs(), packets: packets(), memory: sum(crowd.workers.map(it => memoryMiB(it.pid))) }
   await crowd.join(peers, hex20(), tracker.ws)
   const listed = await crowd.secondsUntil(LIMIT, 'lists', peers - 1)
   show('everybody is listed, after the last join, s', listed, 1)
   show('CPU time until then for each peer, ms', (crowd.cpuMs() - empty.cpu) / peers)
+  show('packets until then for each peer', (packets() - empty.packets) / peers)
   show('from the constructor to `loaded`, median, ms', quantile((await crowd.all('loadTimes')).map(it => it ?? Infinity), 0.5))
 
   await delay(rest * 1000 * 2 / 3)
