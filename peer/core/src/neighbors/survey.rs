@@ -36,10 +36,11 @@ impl Neighbors {
         let (links, pause) = (self.others(None), PAUSE + self.lateness(now) * 2);
         self.survey
             .take_if(|it| links.is_empty() || now >= it.started + OUTDATED);
+        let has_half = self.survey.is_some_and(|it| self.has_half(it));
         let mut round_trip = Duration::ZERO;
         if let Some(survey) = &mut self.survey {
             // Neighbours that have not answered may have gone since.
-            survey.is_running &= survey.answers.saturating_mul(2) < links.len();
+            survey.is_running &= !has_half;
             let waited = now.saturating_sub(survey.started);
             if survey.is_running {
                 return survey.round_trip.max(waited);
@@ -62,6 +63,12 @@ impl Neighbors {
         round_trip
     }
 
+    /// Whether half of the neighbours have answered. Links that came up after the start were never asked, so they do not count.
+    fn has_half(&self, survey: Survey) -> bool {
+        let asked = (self.mesh_links()).filter(|(_, it)| it.up_since() <= Some(survey.started));
+        survey.answers.saturating_mul(2) >= asked.count()
+    }
+
     /// A PONG has arrived, which may belong to the survey.
     pub(super) fn note_answer(&mut self, now: Mono, token: u64) {
         let Some(mut survey) = (self.survey).filter(|it| it.is_running && it.token() == token)
@@ -69,7 +76,7 @@ impl Neighbors {
             return;
         };
         survey.answers = survey.answers.saturating_add(1);
-        if survey.answers.saturating_mul(2) >= self.mesh_links().count() {
+        if self.has_half(survey) {
             survey.is_running = false;
             // An overload ends later for some members than for most, so the result falls only gradually.
             let before = survey.round_trip.checked_div(2).unwrap_or_default();

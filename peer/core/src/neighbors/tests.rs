@@ -222,3 +222,34 @@ fn what_a_link_brought_before_a_jump_does_not_count_although_it_was_not_up() {
         "{out:?}"
     );
 }
+
+#[test]
+fn a_survey_does_not_wait_for_the_links_that_replace_crashed_neighbours() {
+    let mut world = World::new(6);
+    let second = Duration::from_secs(1);
+    let link_up = |world: &mut World, link: u8, now| {
+        world.admit(link.into(), link, true, 0);
+        world.accept(link.into(), 1);
+        world.neighbors.raise(now, LinkId(link.into()));
+    };
+    (1..=4).for_each(|link| link_up(&mut world, link, Mono::ZERO));
+    world.neighbors.survey(clocks(second));
+    let out = world.neighbors.take_outputs();
+    let [Output::Send(_, Frame::Ping(ping))] = &out[..] else {
+        panic!("{out:?}");
+    };
+    let pong = Pong {
+        token: ping.token,
+        links: 1,
+        lateness_ms: 0,
+        time_ms: ping.time_ms,
+    };
+    world.handle(second, Input::Pong(LinkId(1), pong));
+    assert_eq!(world.neighbors.survey(clocks(3 * second)), 2 * second);
+
+    for link in 2..=4 {
+        link_up(&mut world, link + 3, 4 * second);
+        world.neighbors.remove(LinkId(link.into()));
+    }
+    assert_eq!(world.neighbors.survey(clocks(6 * second)), Duration::ZERO);
+}
