@@ -48,7 +48,7 @@ const BATCH: Duration = Duration::from_millis(50);
 
 /// The same for joins and for answers to a roll call, which are in no hurry: this long for each member, up to the second time.
 /// Every member handles every join, and a packet costs far more than a record in it.
-const BATCH_OF_JOINS: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(500));
+const BATCH_OF_JOINS: (Duration, Duration) = (Duration::from_millis(4), Duration::from_secs(1));
 
 /// In a room of this size, late timers slow the list's clock down as much as a round trip of the same length does. The larger the room,
 /// the more likely it is that the list itself causes the load.
