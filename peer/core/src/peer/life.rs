@@ -26,6 +26,10 @@ const SLEEP: Duration = Duration::from_secs(4);
 /// The same for a hidden browser tab, with and without a link. Its timers fire once a second, or once a minute without a link.
 const HIDDEN_SLEEP: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(65));
 
+/// Timers also fire late when the machine is overloaded, and a member that resynchronises adds to the load of every other member. So the
+/// limits for a sleep grow by this many times the lateness of recent timers, but no more than [`GONE`] grows with the room.
+const OVERLOAD: u32 = 4;
+
 /// After a sleep this long, the neighbours have closed their links.
 const LONG_SLEEP: Duration = Duration::from_secs(20);
 
@@ -81,10 +85,22 @@ pub(super) struct Facts {
     pub(super) room_size: u32,
 }
 
-impl Facts {
-    const fn patience(self) -> Duration {
-        EACH_MEMBER.saturating_mul(self.room_size.saturating_sub(SMALL_ROOM))
-    }
+/// What is added to the waits in a room of this size.
+const fn patience(room_size: u32) -> Duration {
+    EACH_MEMBER.saturating_mul(room_size.saturating_sub(SMALL_ROOM))
+}
+
+/// What decides how late the next turn may come before it counts as the end of a sleep.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Rest {
+    /// When the other parts want the next turn.
+    pub(super) due: Option<Mono>,
+    pub(super) has_documents: bool,
+    pub(super) is_hidden: bool,
+    pub(super) is_host: bool,
+    /// How late timers have fired lately.
+    pub(super) lateness: Duration,
+    pub(super) room_size: u32,
 }
 
 /// What [`Life`] asks the peer to do.
@@ -158,8 +174,10 @@ pub(super) struct Life {
     misses_until_ms: u64,
     /// A turn after this time follows a sleep.
     awake_until: Option<Now>,
-    /// When the last sleep ended, until the links have been checked.
-    woke: Option<Mono>,
+    /// What is added to the limits for a sleep at present. See [`OVERLOAD`].
+    slack: Duration,
+    /// When the last sleep ended, and when the links are checked.
+    woke: Option<(Mono, Mono)>,
     /// The end of the earliest wait, and the next heartbeat.
     due: Option<Mono>,
     heartbeat: Option<Mono>,
@@ -202,19 +220,25 @@ impl Life {
         let until = self.awake_until.take_if(is_late)?;
         let by_wall = Duration::from_millis(now.wall_ms.saturating_sub(until.wall_ms));
         let late = by_wall.max(now.mono.saturating_sub(until.mono));
-        (self.woke, self.unlinked, self.uncounted) = (Some(now.mono), None, None);
-        Some(late + SLEEP >= LONG_SLEEP)
+        self.woke = Some((now.mono, now.mono + SIGN_OF_LIFE + self.slack));
+        (self.unlinked, self.uncounted) = (None, None);
+        Some(late + SLEEP >= LONG_SLEEP + self.slack)
     }
 
-    /// A turn ends. `due` is when the other parts want the next one.
-    pub(super) fn rest(&mut self, now: Now, due: Option<Mono>, has_documents: bool, hidden: bool) {
-        self.heartbeat = has_documents.then(|| now.mono + HEARTBEAT);
-        let sleep = match (hidden, self.unlinked) {
-            (false, _) => SLEEP,
+    /// A turn ends.
+    pub(super) fn rest(&mut self, now: Now, rest: Rest) {
+        self.heartbeat = rest.has_documents.then(|| now.mono + HEARTBEAT);
+        // The timers of a hidden tab are late without any load.
+        let strain = if rest.is_hidden { 0 } else { OVERLOAD };
+        self.slack = (rest.lateness.saturating_mul(strain)).min(patience(rest.room_size));
+        let sleep = match (rest.is_hidden, self.unlinked) {
+            // The others may not be overloaded, and then they replace the host as soon as ever.
+            (false, _) if rest.is_host => SLEEP,
+            (false, _) => SLEEP + self.slack,
             (true, None) => HIDDEN_SLEEP.0,
             (true, Some(_)) => HIDDEN_SLEEP.1,
         };
-        let due = due.into_iter().chain(self.poll_timeout()).min();
+        let due = rest.due.into_iter().chain(self.poll_timeout()).min();
         self.awake_until = due.map(|due| {
             let wait = due.saturating_sub(now.mono).saturating_add(sleep);
             Now {
@@ -259,8 +283,8 @@ impl Life {
     pub(super) fn watch(&mut self, clocks: Now, facts: Facts) -> Option<Need> {
         let now = clocks.mono;
         self.due = None;
-        if let Some(woke) = self.woke
-            && self.has_passed(now, woke + SIGN_OF_LIFE)
+        if let Some((woke, check)) = self.woke
+            && self.has_passed(now, check)
         {
             self.woke = None;
             return Some(Need::CloseSilent(woke));
@@ -286,7 +310,9 @@ impl Life {
             self.loss = Some(Loss::Final);
             return Some(Need::GiveUpLinks);
         }
-        if self.loss == Some(Loss::Final) && self.has_passed(now, since + GONE + facts.patience()) {
+        if self.loss == Some(Loss::Final)
+            && self.has_passed(now, since + GONE + patience(facts.room_size))
+        {
             self.loss = None;
             return Some(Need::Forget);
         }
@@ -305,7 +331,7 @@ impl Life {
         self.wait = (self.wait).or_else(|| {
             facts
                 .others
-                .map(|_| Wait::Until(now + WAIT + facts.patience()))
+                .map(|_| Wait::Until(now + WAIT + patience(facts.room_size)))
         });
         match self.wait? {
             Wait::Until(end) => self.has_passed(now, end).then(|| {

@@ -14,7 +14,7 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 
 use self::host::Resignation;
-use super::life::{Facts, Life, Need};
+use super::life::{Facts, Life, Need, Rest};
 use super::{Call, Count, Output, Peer, SharedDocuments, Surroundings};
 use crate::direct::Ticket;
 use crate::members::{Census, rank};
@@ -320,9 +320,16 @@ impl Peer {
 
     /// A turn ends.
     pub(super) fn rest(&mut self, around: &dyn Surroundings) {
-        let (due, room) = (self.others_deadline(), &mut self.room);
-        let is_hidden = around.is_throttled();
-        (room.life).rest(self.now, due, room.has_documents, is_hidden);
+        let rest = Rest {
+            due: self.others_deadline(),
+            has_documents: self.room.has_documents,
+            is_hidden: around.is_throttled(),
+            is_host: self.room.host == Some(self.me),
+            lateness: self.mesh.lateness(self.now.mono),
+            room_size: self.room_size(),
+        };
+        let room = &mut self.room;
+        room.life.rest(self.now, rest);
         room.documents.lock().awake_until_ms = room.life.awake_until_ms();
     }
 }

@@ -126,6 +126,7 @@ fn a_room_with_half_the_cpu_time_that_it_needs_is_slow_but_never_wrong() {
 #[test]
 fn a_room_with_a_tenth_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends() {
     let (world, _) = overload(0.1, 3 * SECOND);
+    assert_eq!(false_leaves(&world), 0);
     assert_whole(&world);
 }
 
@@ -222,5 +223,44 @@ fn in_a_large_room_a_member_whose_neighbours_all_crash_reports_nobody_else_as_go
     world.link(0, *world.awake().last().unwrap());
     world.run(60 * SECOND);
     assert_eq!(false_leaves(&world), 0);
+    assert_whole(&world);
+}
+
+/// These members get no turn for this long, and then they all get one.
+fn stall(world: &mut World, members: &[usize], time: Duration) {
+    members.iter().for_each(|at| world.sleep(*at));
+    world.run(time);
+    (members.iter()).for_each(|at| world.wake(*at, Duration::ZERO));
+    world.run(STEP);
+}
+
+#[test]
+fn turns_that_come_ever_later_in_a_large_room_count_as_a_sleep_only_for_the_host() {
+    let mut world = room(100, 1);
+    let (members, host) = (world.awake(), world.host(0).unwrap());
+    let others: Vec<_> = members.iter().copied().filter(|it| *it != host).collect();
+    let ranks = |world: &World| -> Vec<_> {
+        let rank = |at: &usize| world.nodes[*at].peer.members.rank();
+        others.iter().map(rank).collect()
+    };
+    let before = ranks(&world);
+    for seconds in [2, 3, 4, 4, 4, 7, 9] {
+        stall(&mut world, &members, seconds * SECOND);
+    }
+    assert!(world.nodes[host].peer.host() != Some(world.nodes[host].me));
+    world.run(60 * SECOND);
+    assert!(ranks(&world) == before, "a member has resynchronised");
+    assert_eq!(false_leaves(&world), 0);
+    assert_whole(&world);
+}
+
+#[test]
+fn a_member_of_a_large_room_that_was_not_overloaded_notices_a_short_sleep() {
+    let mut world = room(100, 1);
+    let sleeper = (world.host(0).unwrap() + 1) % 100;
+    let before = world.nodes[sleeper].peer.members.rank();
+    stall(&mut world, &[sleeper], 6 * SECOND);
+    world.run(10 * SECOND);
+    assert!(world.nodes[sleeper].peer.members.rank() > before);
     assert_whole(&world);
 }
