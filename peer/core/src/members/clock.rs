@@ -9,8 +9,11 @@ use std::time::Duration;
 use super::list::REFUTE;
 use crate::time::{Mono, ms};
 
-/// The clock runs at most this many times slower than real time, so a member that has crashed is gone within a minute.
-const SLOWEST: u64 = 12;
+/// The clock runs at most this many times slower than real time, so a member that has crashed is gone within five minutes.
+const SLOWEST: u64 = 60;
+
+/// The same limit for late timers, which are remembered for longer than a load lasts.
+const SLOWEST_BY_STRAIN: u64 = 12;
 
 /// In a room of N members, a member gets at least log2(N) times this many round trips to refute a report. That is several times
 /// what the report and the refutation need to cross the room.
@@ -31,11 +34,16 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    /// Sets its speed from the round trip to the neighbours and the size of the room.
-    pub(super) fn set_speed(&mut self, round_trip: Duration, members: u32) {
+    /// Sets its speed from the round trip to the neighbours and the size of the room. `strain` is the round trip that our own late timers
+    /// count as.
+    pub(super) fn set_speed(&mut self, round_trip: Duration, strain: Duration, members: u32) {
         let hops = members.checked_ilog2().unwrap_or(0).saturating_add(1);
-        let needed = ms(round_trip).saturating_mul(MARGIN.saturating_mul(hops.into()));
-        let slowness = needed.checked_div(ms(REFUTE)).unwrap_or(0).min(SLOWEST);
+        let slowness_for = |round_trip, slowest| {
+            let needed = ms(round_trip).saturating_mul(MARGIN.saturating_mul(hops.into()));
+            needed.checked_div(ms(REFUTE)).unwrap_or(0).min(slowest)
+        };
+        let slowness =
+            slowness_for(round_trip, SLOWEST).max(slowness_for(strain, SLOWEST_BY_STRAIN));
         self.drag = slowness.saturating_sub(1) as u32;
     }
 
@@ -69,12 +77,14 @@ mod tests {
     #[test]
     fn it_keeps_real_time_on_an_ordinary_network_and_slows_down_on_an_overloaded_one() {
         let (mut clock, second) = (Clock::default(), Duration::from_secs(1));
-        clock.set_speed(Duration::from_millis(250), 2000);
+        clock.set_speed(Duration::from_millis(250), Duration::ZERO, 2000);
         assert_eq!(clock.read(10 * second), 10 * second);
-        clock.set_speed(second, 600);
+        clock.set_speed(second, Duration::ZERO, 600);
         assert_eq!(clock.real_time_of(11 * second), 16 * second);
         assert_eq!(clock.read(16 * second), 11 * second);
-        clock.set_speed(Duration::MAX, 600);
+        clock.set_speed(Duration::ZERO, Duration::MAX, 600);
         assert_eq!(clock.read(76 * second), 16 * second);
+        clock.set_speed(Duration::MAX, Duration::ZERO, 600);
+        assert_eq!(clock.read(376 * second), 21 * second);
     }
 }

@@ -500,7 +500,7 @@ impl Members {
     pub(crate) fn set_pace(&mut self, round_trip: Duration, lateness: Duration, room_size: u32) {
         let strain = lateness.saturating_mul(room_size) / CROWD;
         self.clock
-            .set_speed(round_trip.max(strain), self.list.digest.count);
+            .set_speed(round_trip, strain, self.list.digest.count);
     }
 
     fn set_links(&mut self, now: Mono, neighbors: &[Neighbor]) {
