@@ -3,7 +3,10 @@
 //   node tests/browser/tab-bench.mjs [--chart FILE] MEMBERS...
 //
 // It takes the programs as the tests do (README.md). CPU time is that of all of Chromium's processes, less what an empty tab uses.
+// The other members share this machine, so a large room cannot keep up with the broadcasts. The tab's work for them is therefore counted
+// until the last one has arrived, and divided by the time that sending took.
 /* global room */
+import assert from 'node:assert'
 import { rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -49,12 +52,20 @@ const join = page => page.evaluate(async ([topic, trackers]) => {
   return now() - start
 }, [topic, tracker.ws])
 
-async function broadcast (seconds) {
+/** Lets the native peers broadcast, and waits until the tab has heard all. Returns the median latency and the seconds that it all took. */
+async function broadcast (page, seconds, rate) {
   const start = performance.now()
-  for (let at = 0; at < seconds * RATE; at++) {
-    await delay(start + at * 1000 / RATE - performance.now())
+  for (let at = 0; at < seconds * rate; at++) {
+    await delay(start + at * 1000 / rate - performance.now())
     crowd.workers[at % 2].call('broadcast')
   }
+  const latencies = await page.evaluate(async count => {
+    const end = performance.now() + 120_000
+    while (room.latencies.length < count && performance.now() < end) await new Promise(resolve => setTimeout(resolve, 100))
+    return room.latencies.splice(0)
+  }, seconds * rate)
+  assert.equal(latencies.length, seconds * rate, 'broadcasts that have reached the tab')
+  return { latency: quantile(latencies, 0.5), seconds: (performance.now() - start) / 1000 }
 }
 
 try {
@@ -62,8 +73,9 @@ try {
   await delay(SETTLE * 1000)
   const base = { cpu: await empty.cpuPerSecond(() => delay(REST * 500)), memory: await empty.memory() }
   await empty.browser.close()
-  console.log(`| members | time to join, ms | CPU at rest, ms/s | CPU at ${RATE} broadcasts a second, ms/s | median latency, ms | memory, MiB |`)
-  console.log('| ---: | ---: | ---: | ---: | ---: | ---: |')
+  const head = ['members', 'time to join, ms', 'CPU at rest, ms/s', `CPU at ${RATE} broadcasts a second, ms/s`,
+    'median latency at 1 a second, ms', `at ${RATE} a second, ms`, 'memory, MiB']
+  console.log(`| ${head.join(' | ')} |\n|${' ---: |'.repeat(head.length)}`)
   const lines = [{ name: 'at rest', points: [] }, { name: 'busy room', points: [] }]
   let native = 0
   for (const size of sizes.toSorted((a, b) => a - b)) {
@@ -71,15 +83,17 @@ try {
     native = size - 1
     await crowd.secondsUntil(120, 'lists', native - 1)
     const { browser, page, cpuPerSecond, memory } = await openTab()
+    await delay(SETTLE * 1000)
     const joinMs = await join(page)
     await delay(SETTLE * 1000)
     const rest = await cpuPerSecond(() => delay(REST * 1000)) - base.cpu
-    await broadcast(BUSY / 2)
-    await page.evaluate(() => { room.latencies = [] })
-    const busy = await cpuPerSecond(() => broadcast(BUSY)) - base.cpu
-    const latency = quantile(await page.evaluate(() => room.latencies), 0.5)
-    const figures = [size, joinMs.toFixed(0), rest.toFixed(1), busy.toFixed(0), latency.toFixed(0), (await memory() - base.memory).toFixed(0)]
-    console.log(`| ${figures.join(' | ')} |`)
+    const quiet = await broadcast(page, BUSY, 1)
+    await broadcast(page, BUSY / 2, RATE)
+    let loud
+    const average = await cpuPerSecond(async () => { loud = await broadcast(page, BUSY, RATE) }) - base.cpu
+    const busy = rest + (average - rest) * loud.seconds / BUSY
+    const figures = [size, joinMs, rest, busy, quiet.latency, loud.latency, await memory() - base.memory]
+    console.log(`| ${figures.map(it => it.toFixed(0)).join(' | ')} |`)
     lines[0].points.push([size, rest])
     lines[1].points.push([size, busy])
     await page.evaluate(() => room.peer.close())
