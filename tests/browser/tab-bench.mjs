@@ -95,7 +95,8 @@ try {
     const figures = [size, joinMs, rest, busy, quiet.latency, loud.latency, await memory() - base.memory]
     console.log(`| ${figures.map(it => it.toFixed(0)).join(' | ')} |`)
     lines[0].points.push([size, rest])
-    lines[1].points.push([size, busy])
+    // A room that falls behind puts far more broadcasts into each packet, so its figure would flatter the chart.
+    if (loud.latency < 1000) lines[1].points.push([size, busy])
     await page.evaluate(() => room.peer.close())
     await Promise.all([browser.close(), crowd.all('takeLatencies')])
   }
