@@ -172,7 +172,7 @@ can_run() { # PART PROGRAM...
 part() { "$@" || echo "${*:1:12}" >>"$failures"; }
 
 # Takes no time when nothing has changed. Other packages or targets would have other features, and build the dependencies again.
-build() { cargo build --locked --workspace --all-targets "$@"; }
+build() { cargo build --locked --workspace --lib --bins --tests --examples "$@"; }
 
 install_nextest() {
   has cargo-nextest || CARGO_PROFILE_DEV_DEBUG=false cargo install cargo-nextest --version "$nextest_version" --locked --debug \
