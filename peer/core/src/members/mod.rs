@@ -303,17 +303,27 @@ impl Members {
             }
         }
         for (address, incarnation) in frame.lost {
-            let entry = self.list.get(address);
-            if (address, incarnation) == (self.own.address(), self.own.incarnation()) {
-                self.outdate(incarnation);
-            } else if entry.is_some_and(|it| it.status == Status::Alive)
-                && self
-                    .links
-                    .get_mut(&from)
-                    .is_some_and(|it| it.may_report(now))
-            {
-                self.report(now, Some(from), address, incarnation);
-            }
+            self.on_report(now, from, address, incarnation);
+        }
+    }
+
+    fn on_report(&mut self, now: Mono, from: LinkId, address: PeerId, incarnation: u64) {
+        if (address, incarnation) == (self.own.address(), self.own.incarnation()) {
+            return self.outdate(incarnation);
+        }
+        let alive = (self.list.get(address)).filter(|it| it.status == Status::Alive);
+        let (Some(entry), Some(link)) = (alive, self.links.get_mut(&from)) else {
+            return;
+        };
+        if !link.may_report(now) {
+            return;
+        }
+        if incarnation < entry.record.incarnation() {
+            // The member would not refute a report about an old record, so the neighbour needs the record that it has missed.
+            link.add_record(&entry.record);
+            self.is_urgent = true;
+        } else {
+            self.report(now, Some(from), address, incarnation);
         }
     }
 

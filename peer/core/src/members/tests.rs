@@ -187,6 +187,22 @@ fn a_false_report_is_refuted_and_a_replaced_link_is_no_leave() {
 }
 
 #[test]
+fn a_report_about_an_old_record_is_answered_with_the_present_one() {
+    let mut graph = Graph::chain(3);
+    let old = Arc::clone(&graph.nodes[2].own);
+    graph.nodes[2].outdate(old.incarnation());
+    let end = graph.now + 2 * SECOND;
+    while graph.now < end {
+        graph.run(STEP);
+        graph.frames.retain(|(_, to, _)| *to != 0);
+    }
+    graph.nodes[0].report(graph.now, None, old.address(), old.incarnation());
+    graph.run(30 * SECOND);
+    assert_eq!(graph.nodes[0].digest(), graph.nodes[2].digest());
+    assert!(graph.events.iter().all(Vec::is_empty), "{:?}", graph.events);
+}
+
+#[test]
 fn a_link_that_ends_with_a_goodbye_causes_no_report() {
     let mut graph = Graph::chain(4);
     graph.link(0, 3);
