@@ -37,7 +37,8 @@ describe('Trystero', { skip, timeout: 600_000 }, () => {
       await page.evaluate(args => join(...args), [strategy, name])
     }
     const look = async () => pairsOf(await Promise.all(pages.map(({ page }) => page.evaluate(() => state()))))
-    await until('each pair has one connection', async () => (await look()).every(({ links }) => links === 1), 90_000)
+    // A link that stalls is given up after 23 s, and the tracker then has 90 s to introduce its pair again.
+    await until('each pair has one connection', async () => (await look()).every(({ links }) => links === 1), 120_000)
     t.diagnostic(`28 links ${(Date.now() - start) / 1000} s after the first page joined`)
     // A message that is only late looks like a lost one, so a loss counts only after a long wait for the peer.
     const isListed = async () => (await look()).every(({ isListed }) => isListed)

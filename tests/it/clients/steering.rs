@@ -1,6 +1,7 @@
 //! Clients that make one offer at a time, as Trystero's torrent strategy does.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use e2e::{Announce, Client, Received, TestServer, answer, hash, offer_id, peer, sdp};
 
@@ -82,6 +83,46 @@ async fn an_offer_that_crosses_another_goes_to_no_second_peer() {
     cleo.next().await;
     assert_eq!(offer(&mut ann, 0, 0).await, 10);
     assert!(cleo.offers().await.is_empty());
+}
+
+async fn pass(seconds: u64) {
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_secs(seconds)).await;
+    tokio::time::resume();
+}
+
+/// The first peer that gets Ann's offer drops it, which can stall her link to the next one.
+#[tokio::test]
+async fn a_peer_that_answered_a_used_offer_gets_new_ones() {
+    let server = TestServer::start().await;
+    let mut room = Vec::new();
+    for number in 0..6 {
+        let mut client = server.client().await;
+        client
+            .send(Announce::new(hash(1), peer(number)).text())
+            .await;
+        client.next().await;
+        room.push(client);
+    }
+    let mut ann = server.client().await;
+    offer(&mut ann, 9, 0).await;
+    receivers(&mut room).await;
+    pass(10).await;
+    let mut met = Vec::new();
+    for id in 0..6 {
+        offer(&mut ann, 9, id).await;
+        let place = receivers(&mut room).await[0];
+        let from = peer(place as u32);
+        let text = answer(hash(1), from, peer(9), offer_id(id), &sdp("answer", id));
+        room[place].send(text).await;
+        assert!(matches!(ann.next().await, Received::Answer { .. }));
+        met.push(place);
+    }
+    for _ in 0..4 {
+        assert_eq!(offer(&mut ann, 9, 6).await, 10);
+        assert_eq!(receivers(&mut room).await, [met[0]]);
+        pass(10).await;
+    }
 }
 
 #[tokio::test]

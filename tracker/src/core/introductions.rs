@@ -4,7 +4,9 @@
 //! that is linked to it already ignores the offer, and the chain ends until the next interval. Its room
 //! fills at once if each offer goes to a peer that it has not met.
 //!
-//! Two peers have met when an answer has passed between them.
+//! Two peers have met when an answer has passed between them. That meeting is in doubt if another peer had the
+//! offer first. When two offers cross, one peer starts to connect and then drops its answer. What it has sent by
+//! then can stall the handshake of the next peer that takes the offer.
 
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 
@@ -37,6 +39,8 @@ pub(crate) struct Room {
     steered_until_ms: u64,
     /// Its latest offer that was steered to a peer, and when.
     handed: Option<(OfferId, u64)>,
+    /// Its latest offer that was steered more than once.
+    reused: Option<OfferId>,
     /// Its latest offer that got an answer.
     answered: Option<OfferId>,
     /// Oldest first.
@@ -46,16 +50,30 @@ pub(crate) struct Room {
 #[derive(Debug)]
 struct Other {
     peer_id: PeerId,
-    has_met: bool,
+    progress: Progress,
     /// When the latest offer passed between the two.
     offered_ms: u64,
 }
 
-/// How urgently two peers that have not met need an offer. The least comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Offered,
+    InDoubt,
+    Met,
+}
+
+/// How urgently two peers need an offer. The least comes first. The time is that of their latest offer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rank {
     Untried,
     TriedAt(u64),
+    MetAt(u64),
+}
+
+impl Rank {
+    pub(crate) fn has_met(self) -> bool {
+        matches!(self, Self::MetAt(_))
+    }
 }
 
 impl Introductions {
@@ -72,6 +90,7 @@ impl Introductions {
                 entered_ms: now_ms,
                 steered_until_ms: now_ms + STEERED_MS,
                 handed: None,
+                reused: None,
                 answered: None,
                 others: Vec::new(),
             });
@@ -102,52 +121,75 @@ impl Room {
 
     /// An offer of the client goes to a peer, here or on another node.
     pub(crate) fn spend(&mut self, offer_id: OfferId, now_ms: u64) {
+        if self.handed.is_some_and(|(handed, _)| handed == offer_id) {
+            self.reused = Some(offer_id);
+        }
         self.handed = Some((offer_id, now_ms));
     }
 
     /// The peers that the client has met.
     pub(crate) fn met(&self) -> impl Iterator<Item = PeerId> {
-        let met = self.others.iter().filter(|other| other.has_met);
+        let met = (self.others.iter()).filter(|other| other.progress != Progress::Offered);
         met.map(|other| other.peer_id)
     }
 
-    /// `None` if the client has met this peer.
-    pub(crate) fn rank(&self, peer_id: PeerId) -> Option<Rank> {
-        match self.others.iter().find(|other| other.peer_id == peer_id) {
-            None => Some(Rank::Untried),
-            Some(other) if other.has_met => None,
-            Some(other) => Some(Rank::TriedAt(other.offered_ms)),
+    /// Of the peers whose meeting is in doubt, the one that has had no offer for the longest time.
+    pub(crate) fn next_in_doubt(&self) -> Option<PeerId> {
+        let other = (self.others.iter()).find(|other| other.progress == Progress::InDoubt);
+        other.map(|other| other.peer_id)
+    }
+
+    pub(crate) fn rank(&self, peer_id: PeerId) -> Rank {
+        match self.other(peer_id) {
+            None => Rank::Untried,
+            Some(other) if other.progress == Progress::Offered => Rank::TriedAt(other.offered_ms),
+            Some(other) => Rank::MetAt(other.offered_ms),
         }
     }
 
     /// An offer passes between the client and this peer.
     pub(crate) fn on_offer(&mut self, peer_id: PeerId, now_ms: u64) {
-        self.note(peer_id, false, now_ms);
+        let progress = self.other(peer_id).map(|other| other.progress);
+        self.note(peer_id, progress.unwrap_or(Progress::Offered), now_ms);
     }
 
     /// The client answers an offer of this peer.
     pub(crate) fn on_answer_sent(&mut self, peer_id: PeerId, now_ms: u64) {
-        if self.rank(peer_id).is_some() {
-            self.steered_until_ms = now_ms + STEERED_MS;
-            self.note(peer_id, true, now_ms);
-        }
+        self.meet(peer_id, Progress::Met, now_ms);
     }
 
     /// This peer answers an offer of the client.
     pub(crate) fn on_answer_received(&mut self, peer_id: PeerId, offer_id: OfferId, now_ms: u64) {
-        if self.answered.replace(offer_id) != Some(offer_id) {
-            self.on_answer_sent(peer_id, now_ms);
+        if self.answered.replace(offer_id) == Some(offer_id) {
+            return;
+        }
+        let progress = if self.reused == Some(offer_id) {
+            Progress::InDoubt
+        } else {
+            Progress::Met
+        };
+        self.meet(peer_id, progress, now_ms);
+    }
+
+    fn meet(&mut self, peer_id: PeerId, progress: Progress, now_ms: u64) {
+        if !self.rank(peer_id).has_met() {
+            self.steered_until_ms = now_ms + STEERED_MS;
+            self.note(peer_id, progress, now_ms);
         }
     }
 
-    fn note(&mut self, peer_id: PeerId, has_met: bool, offered_ms: u64) {
+    fn other(&self, peer_id: PeerId) -> Option<&Other> {
+        self.others.iter().find(|other| other.peer_id == peer_id)
+    }
+
+    fn note(&mut self, peer_id: PeerId, progress: Progress, offered_ms: u64) {
         self.others.retain(|other| other.peer_id != peer_id);
         if self.others.len() == MAX_PEERS {
             self.others.remove(0);
         }
         self.others.push(Other {
             peer_id,
-            has_met,
+            progress,
             offered_ms,
         });
     }
@@ -181,6 +223,23 @@ mod tests {
         room.on_answer_received(BOB, OFFER, 60_000);
         assert_eq!(room.met().collect::<Vec<_>>(), [ANN]);
         assert!(room.is_steered(139_999) && !room.is_steered(140_000));
+    }
+
+    #[test]
+    fn peers_that_answered_a_used_offer_get_new_ones_in_turn() {
+        let mut introductions = Introductions::default();
+        let room = introductions.enter(SWARM, 0).unwrap();
+        for (peer_id, offer, at_ms) in [(ANN, OFFER, 0), (BOB, OfferId::new([4; 20]), 20_000)] {
+            room.spend(offer, at_ms);
+            room.spend(offer, at_ms + 10_000);
+            room.on_answer_received(peer_id, offer, at_ms + 10_000);
+        }
+        for peer_id in [ANN, BOB, ANN] {
+            assert_eq!(room.next_in_doubt(), Some(peer_id));
+            room.on_offer(peer_id, 40_000);
+        }
+        assert_eq!(room.met().count(), 2);
+        assert!(!room.is_steered(120_000));
     }
 
     #[test]

@@ -22,7 +22,7 @@ type Member = (PeerId, Arc<Connection>);
 #[derive(Debug)]
 pub(super) struct Steering {
     pub(super) receiver: Receiver,
-    /// The client has not met everyone in the swarm.
+    /// The client has not met everyone in the swarm, or a meeting is in doubt.
     pub(super) has_strangers: bool,
 }
 
@@ -56,33 +56,39 @@ impl TrackerState {
         }
         let is_here = |peer_id: &PeerId| members.iter().any(|(member, _)| member == peer_id);
         let met_elsewhere = room.met().filter(|peer_id| !is_here(peer_id)).count();
-        let ranked = members
-            .into_iter()
-            .filter_map(|member| Some((room.rank(member.0)?, member)));
-        let stranger = ranked.min_by_key(|(rank, _)| *rank);
-        let has_strangers = stranger.is_some()
-            || elsewhere.is_some_and(|there| there > met_elsewhere as u64 || room.is_new(now_ms));
-        let receiver = match stranger {
-            _ if room.is_spent(offer.offer_id, now_ms) => Receiver::Nobody,
-            Some((_, member)) => {
-                room.spend(offer.offer_id, now_ms);
-                room.on_offer(member.0, now_ms);
-                Receiver::Here(member)
-            }
+        let has_strangers_elsewhere =
+            elsewhere.is_some_and(|there| there > met_elsewhere as u64 || room.is_new(now_ms));
+        let ranked = members.iter().map(|(peer, _)| (room.rank(*peer), *peer));
+        let stranger = ranked
+            .filter(|(rank, _)| !rank.has_met())
+            .min_by_key(|(rank, _)| *rank);
+        let in_doubt = room.next_in_doubt().filter(|_| !has_strangers_elsewhere);
+        let wanted = stranger.map(|(_, peer)| peer).or(in_doubt);
+        let has_strangers = wanted.is_some() || has_strangers_elsewhere;
+        if room.is_spent(offer.offer_id, now_ms) {
+            return Some(Steering {
+                receiver: Receiver::Nobody,
+                has_strangers,
+            });
+        }
+        if let Some(peer) = wanted {
+            room.on_offer(peer, now_ms);
+        }
+        let receiver = match members.into_iter().find(|(peer, _)| Some(*peer) == wanted) {
+            Some(member) => Receiver::Here(member),
             // Its count of peers elsewhere may be old.
-            None if elsewhere.is_some() => {
-                room.spend(offer.offer_id, now_ms);
-                Receiver::Elsewhere
-            }
+            None if elsewhere.is_some() => Receiver::Elsewhere,
             None => return None,
         };
+        room.spend(offer.offer_id, now_ms);
         Some(Steering {
             receiver,
             has_strangers,
         })
     }
 
-    /// A better receiver than the one that was `drawn` for a single offer from another node.
+    /// A better receiver than the one that was `drawn` for a single offer from another node. If all here have met its
+    /// sender, they take turns, because only the sender's node knows which meeting is in doubt.
     pub(crate) fn steer_arrival(
         &self,
         swarm: InfoHash,
@@ -94,7 +100,7 @@ impl TrackerState {
         drawn.in_room(swarm, |_| ())?;
         let ranked = self.members(swarm, from, None)?.into_iter();
         let ranked = ranked.filter_map(|member| {
-            let rank = (member.1).in_room(swarm, |room| room.rank(from))??;
+            let rank = (member.1).in_room(swarm, |room| room.rank(from))?;
             Some((rank, member))
         });
         let (_, member) = ranked.min_by_key(|(rank, _)| *rank)?;
