@@ -25,7 +25,7 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(30);
 /// Time between two comparisons while many new authors speak. They push older messages out of the cache sooner.
 const CROWDED: Duration = Duration::from_secs(10);
 
-/// Younger messages may still be on their way.
+/// Younger messages may still be on their way, even without overload.
 const FRESH_MS: u64 = 2000;
 
 /// After the first comparison of a link, for what was too young then.
@@ -91,11 +91,12 @@ impl Digests {
     }
 
     /// The window that matters to us: not before we came, or as much earlier as the application wants.
-    fn span(&self, now: Now) -> Span {
+    fn span(&self, now: Now, delay: Duration) -> Span {
         let wall = now.wall_ms;
         let kept = wall.saturating_sub(ms(cache::AGE));
         let wanted = Since::new(now, self.started_ms, self.history).history_ms;
-        (kept.max(wanted), wall.saturating_sub(FRESH_MS))
+        let fresh = FRESH_MS.max(ms(delay));
+        (kept.max(wanted), wall.saturating_sub(fresh))
     }
 
     /// A mesh link is up.
@@ -118,7 +119,7 @@ impl Digests {
         clocks: Now,
         neighbors: &Neighbors,
         cache: &mut Cache,
-        (is_crowded, is_busy): (bool, bool),
+        (is_crowded, is_busy, delay): (bool, bool, Duration),
         out: &mut Vec<Output>,
     ) {
         let now = clocks.mono;
@@ -127,7 +128,7 @@ impl Digests {
             return;
         }
         cache.expire(now);
-        let whole = self.span(clocks);
+        let whole = self.span(clocks, delay);
         for (id, link) in self.links.iter_mut() {
             if !is_due(link) {
                 continue;
@@ -219,6 +220,8 @@ mod tests {
     use crate::random::Random;
     use crate::testing::{link_up, message, neighbors};
 
+    const AT_REST: (bool, bool, Duration) = (false, false, Duration::ZERO);
+
     fn digest(out: &mut Vec<Output>) -> Digest {
         match out.pop() {
             Some(Output::Send {
@@ -242,7 +245,7 @@ mod tests {
             mono: now,
             wall_ms: 1_000_010_000,
         };
-        digests.on_timeout(clocks, &neighbors, &mut ours, (false, false), &mut out);
+        digests.on_timeout(clocks, &neighbors, &mut ours, AT_REST, &mut out);
         let question = digest(&mut out);
         assert_eq!(
             digests.on_digest(now, theirs.shared(true), link, question.clone(), &mut out),
@@ -284,7 +287,7 @@ mod tests {
                 mono: now,
                 wall_ms: first + ms(now),
             };
-            digests.on_timeout(clocks, &neighbors, &mut ours, (false, false), &mut out);
+            digests.on_timeout(clocks, &neighbors, &mut ours, AT_REST, &mut out);
             let question = digest(&mut out);
             digests.on_digest(now, theirs.shared(true), link, question, &mut out);
             let reply = digest(&mut out);

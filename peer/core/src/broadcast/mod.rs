@@ -287,7 +287,7 @@ impl Broadcast {
                 self.ask_for_gaps(clocks, neighbors);
                 self.repair(now, neighbors);
                 let crowded = self.authors.is_crowded(now);
-                let load = (crowded, self.traffic.is_busy(now));
+                let load = (crowded, self.traffic.is_busy(now), self.traffic.delay(now));
                 let (cache, out) = (&mut self.cache, &mut self.out);
                 (self.digests).on_timeout(clocks, neighbors, cache, load, out);
             }

@@ -25,6 +25,9 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// When we leave, our messages of this many milliseconds go to all neighbours. They could not pull them from us any more.
 const LAST_MS: u64 = 2000;
 
+/// In a larger room, carrying the names of a flood's receivers along the tree to everybody costs more than the copies that they save.
+const SMALL_ROOM: u32 = 64;
+
 /// The neighbours that a message is for.
 fn receivers<'a>(
     neighbors: &'a Neighbors,
@@ -246,6 +249,8 @@ impl Broadcast {
             has.extend(whole.iter().map(|(_, peer)| *peer));
             // The latest matter most: a receiver's neighbours are more likely among them.
             has.drain(..has.len().saturating_sub(MAX_HAS));
+        } else if self.traffic.room_size > SMALL_ROOM {
+            has.clear();
         }
         // An older peer does not recognise short addresses, so they are not used near one.
         if (neighbors.mesh_links()).all(|(id, _)| is_current(neighbors, id)) {

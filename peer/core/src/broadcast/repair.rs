@@ -22,7 +22,7 @@ const ROUND_TRIP: Duration = Duration::from_millis(150);
 /// The longest round trip to wait for. A neighbour could answer probes late on purpose.
 const LONGEST: Duration = Duration::from_secs(1);
 
-/// Time for an announced message to come while our machine is full. The tree is slow then, and not broken.
+/// The least time for an announced message to come while our machine is full. The tree is slow then, and not broken.
 const OVERLOADED: Duration = Duration::from_secs(5);
 
 /// Links of the tree to wait for at most. A neighbour could name a long path on purpose.
@@ -46,6 +46,10 @@ impl Broadcast {
     ) {
         (self.tree).remove_link(now, neighbors, link, heir.is_some());
         self.on_new_ways(now, neighbors, None);
+    }
+
+    pub(crate) const fn set_room_size(&mut self, size: u32) {
+        self.traffic.room_size = size;
     }
 
     /// A neighbour has answered a PING.
@@ -215,7 +219,7 @@ impl Broadcast {
         let unasked = if !has_tree(neighbors, link) {
             asked
         } else if self.traffic.is_overloaded(now) && !self.is_eager(link) {
-            OVERLOADED
+            OVERLOADED.max(self.traffic.delay(now))
         } else if self.is_eager(link) || self.tree.is_unsettled(now) {
             Duration::ZERO
         } else {

@@ -23,8 +23,16 @@ const SAMPLE: u16 = 512;
 const FULL: Duration = Duration::from_millis(10);
 const FULL_FOR: Duration = Duration::from_secs(8);
 
+/// In an overloaded room, a broadcast may be on its way for this long for each member, up to a limit.
+const DELAY_PER_MEMBER: Duration = Duration::from_millis(60);
+const LONGEST_DELAY: Duration = Duration::from_secs(20);
+
+/// No more than this many broadcasts pass while we wait for one, so that the neighbours still keep it when we ask.
+const PASSING: f32 = 400.0;
+
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
+    pub(super) room_size: u32,
     /// Broadcasts a second at the time `at`.
     rate: f32,
     at: Mono,
@@ -70,6 +78,16 @@ impl Traffic {
     /// Whether more copies would only make us slower.
     pub(super) fn is_overloaded(&self, now: Mono) -> bool {
         now < self.full_until && self.is_busy(now)
+    }
+
+    /// How long overload may keep a broadcast on its way. Asking for it sooner would only bring a second copy.
+    pub(super) fn delay(&self, now: Mono) -> Duration {
+        if !self.is_overloaded(now) {
+            return Duration::ZERO;
+        }
+        let kept_for = Duration::from_secs_f32(PASSING / self.rate.max(1.0));
+        let delay = DELAY_PER_MEMBER.saturating_mul(self.room_size);
+        delay.min(LONGEST_DELAY).min(kept_for)
     }
 }
 

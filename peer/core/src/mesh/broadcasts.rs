@@ -79,4 +79,8 @@ impl Mesh {
     pub fn discard(&mut self, id: &MessageId) {
         self.broadcast.discard(id);
     }
+
+    pub(crate) const fn set_room_size(&mut self, size: u32) {
+        self.broadcast.set_room_size(size);
+    }
 }

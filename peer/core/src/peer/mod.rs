@@ -385,6 +385,7 @@ impl Peer {
                 // The timers of a hidden tab are late without any load.
                 let lateness = (!around.is_throttled()).then(|| self.mesh.lateness(self.now.mono));
                 let size = self.room_size();
+                self.mesh.set_room_size(size);
                 (self.members).set_pace(
                     round_trip.unwrap_or_default(),
                     lateness.unwrap_or_default(),

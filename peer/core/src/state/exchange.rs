@@ -50,7 +50,10 @@ const FROM_AFAR: &str = "afar";
 /// From the last change to its digest. Broadcasts have arrived by then, so digests agree.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// The same after an answer brought something. No broadcast takes that to the others.
+/// In a large room they take longer, so it is at least this for each member.
+const QUIET_PER_MEMBER: Duration = Duration::from_millis(15);
+
+/// From an answer that brought something to the digest. No broadcast takes that to the others.
 const REPAIRED: Duration = Duration::from_millis(50);
 
 /// From the first change to a digest, if changes never pause.
@@ -428,7 +431,8 @@ impl Exchange {
             if was_repaired {
                 latest = latest.min(now + REPAIRED);
             }
-            self.tell = Some((latest.min(now + QUIET), latest));
+            let quiet = QUIET.max(QUIET_PER_MEMBER.saturating_mul(self.room_size));
+            self.tell = Some((latest.min(now + quiet), latest));
         }
         self.tell.take_if(|(due, _)| *due <= now);
     }

@@ -49,10 +49,10 @@ fn false_leaves(world: &World) -> usize {
 }
 
 /// Lets one step pass in which each member has CPU time for its timers and for this many frames. The others wait for it.
-fn step_with(world: &mut World, frames: usize) {
+fn step_with(world: &mut World, step: Duration, frames: usize) {
     let living = world.awake();
     living.iter().for_each(|at| world.sleep(*at));
-    world.run(STEP);
+    world.run(step);
     for at in living {
         world.work_off(at, frames);
         if world.nodes[at].peer.poll_timeout() <= Some(world.nodes[at].clocks(world.now).mono) {
@@ -95,7 +95,7 @@ fn overload(share: f64, time: Duration) -> (World, usize) {
     let (mut world, mut credit) = (room(30, 1), 0.0);
     let mut step = |world: &mut World| {
         credit += needed * share;
-        step_with(world, credit as usize);
+        step_with(world, STEP, credit as usize);
         credit = credit.fract();
     };
     let broadcasts = load(&mut world, time, &mut step);
@@ -133,7 +133,7 @@ fn a_room_with_a_tenth_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends
 #[test]
 fn a_write_costs_each_member_one_copy_when_all_write_at_once() {
     // The first messages of the first 24 authors are flooded, which costs five copies.
-    for (earlier_authors, most_copies, most_bytes) in [(30, 1.1, 300.0), (0, 1.9, 550.0)] {
+    for (earlier_authors, most_copies, most_bytes) in [(30, 1.1, 260.0), (0, 1.9, 480.0)] {
         let mut world = room(150, 1);
         for at in 0..earlier_authors {
             world.broadcast(at, b"hello");
@@ -151,6 +151,25 @@ fn a_write_costs_each_member_one_copy_when_all_write_at_once() {
         println!("{copies:.2} copies and {bytes:.0} bytes for each key and member");
         assert!(copies < most_copies && bytes < most_bytes);
     }
+}
+
+#[test]
+fn writes_that_overload_delays_are_not_sent_twice() {
+    let mut world = room(200, 1);
+    let (before, start) = (world.costs, world.now);
+    for at in world.awake() {
+        world.set(at, &format!("{at:08}"), "1");
+    }
+    while (world.awake().iter()).any(|at| world.board(*at).len() < 200) {
+        assert!(world.now < start + 60 * SECOND, "keys are missing");
+        // On a full machine, the timers are late too.
+        step_with(&mut world, 3 * STEP, 9);
+    }
+    let pulled = (world.costs.pulled - before.pulled) as f64 / 200.0 / 200.0;
+    let took = world.now - start;
+    println!("{pulled:.3} pulled copies for each key and member, in {took:?}");
+    assert!(took > 8 * SECOND, "the room was not overloaded");
+    assert!(pulled < 0.02);
 }
 
 /// Twelve members that have come in one after the other, and have not opened a state. Their links form a path from member 0 over 11, 10
