@@ -3,6 +3,7 @@
 //   node tests/browser/tab-bench.mjs [--chart FILE] MEMBERS...
 //
 // It takes the programs as the tests do (README.md). CPU time is that of all of Chromium's processes, less what an empty tab uses.
+// All tabs are measured at rest during the same time, because the machine's speed changes by more than they differ.
 // The other members share this machine, so a large room cannot keep up with the broadcasts. The tab's work for them is therefore counted
 // until the last one has arrived, and divided by the time that sending took.
 /* global room */
@@ -14,7 +15,7 @@ import { chart } from './bench/chart.mjs'
 import { Crowd, cpuMs, enterNamespace, memoryMiB, quantile, sum } from './natives.mjs'
 import { hex20, install, launch, startTracker } from './harness.mjs'
 
-const [SETTLE, REST, BUSY, RATE] = [15, 20, 8, 50]
+const [SETTLE, REST, BUSY, RATE] = [30, 90, 8, 50]
 const { values, positionals } = parseArgs({ options: { chart: { type: 'string' } }, allowPositionals: true })
 const sizes = positionals.map(Number)
 if (!sizes.length || !sizes.every(size => Number.isInteger(size) && size > 2)) {
@@ -23,8 +24,7 @@ if (!sizes.length || !sizes.every(size => Number.isInteger(size) && size > 2)) {
 }
 enterNamespace()
 
-const [tracker, folder, topic] = [await startTracker({ args: ['--no-stun'] }), await install(), hex20()]
-const crowd = new Crowd(folder, 2)
+const [tracker, folder, rooms] = [await startTracker({ args: ['--no-stun'] }), await install(), []]
 
 /** A browser with one empty tab, and ways to measure all its processes. */
 async function openTab () {
@@ -42,7 +42,7 @@ async function openTab () {
   return { browser, page, cpuPerSecond, memory: () => total(memoryMiB) }
 }
 
-const join = page => page.evaluate(async ([topic, trackers]) => {
+const join = (page, topic) => page.evaluate(async ([topic, trackers]) => {
   const { default: Easypeers } = await import('/easypeers.mjs')
   const now = () => performance.timeOrigin + performance.now()
   const [start, peer] = [now(), new Easypeers(topic, { trackers, iceServers: [] })]
@@ -53,7 +53,7 @@ const join = page => page.evaluate(async ([topic, trackers]) => {
 }, [topic, tracker.ws])
 
 /** Lets the native peers broadcast, and waits until the tab has heard all. Returns the median latency and the seconds that it all took. */
-async function broadcast (page, seconds, rate) {
+async function broadcast (crowd, page, seconds, rate) {
   const start = performance.now()
   for (let at = 0; at < seconds * rate; at++) {
     await delay(start + at * 1000 / rate - performance.now())
@@ -68,42 +68,50 @@ async function broadcast (page, seconds, rate) {
   return { latency: quantile(latencies, 0.5), seconds: (performance.now() - start) / 1000 }
 }
 
+/** Fills a room with native peers, which leave one place for the tab. */
+async function fill (size) {
+  const [crowd, topic] = [new Crowd(folder, 2), hex20()]
+  rooms.push({ size, crowd, topic })
+  await crowd.join(size - 1, topic, tracker.ws)
+  await crowd.secondsUntil(120, 'lists', size - 2)
+}
+
 try {
+  for (const size of sizes.toSorted((a, b) => b - a)) await fill(size)
   const empty = await openTab()
+  for (const room of rooms) room.tab = await openTab()
   await delay(SETTLE * 1000)
-  const base = { cpu: await empty.cpuPerSecond(() => delay(REST * 500)), memory: await empty.memory() }
+  for (const room of rooms) room.joinMs = await join(room.tab.page, room.topic)
+  await delay(SETTLE * 1000)
+  const [baseCpu, ...atRest] = await Promise.all([empty, ...rooms.map(it => it.tab)].map(it => it.cpuPerSecond(() => delay(REST * 1000))))
+
+  const rows = []
+  const lines = [{ name: 'at rest', points: [] }, { name: 'busy room', points: [] }]
+  // The largest room goes first, so that it does not slow the others down.
+  for (const [at, { size, crowd, tab: { browser, page, cpuPerSecond, memory }, joinMs }] of rooms.entries()) {
+    const rest = atRest[at] - baseCpu
+    const quiet = await broadcast(crowd, page, BUSY, 1)
+    await broadcast(crowd, page, BUSY / 2, RATE)
+    let loud
+    const average = await cpuPerSecond(async () => { loud = await broadcast(crowd, page, BUSY, RATE) }) - baseCpu
+    const busy = rest + (average - rest) * loud.seconds / BUSY
+    rows.unshift([size, joinMs, rest, busy, quiet.latency, loud.latency, await memory() - await empty.memory()])
+    lines[0].points.unshift([size, rest])
+    // A room that falls behind puts far more broadcasts into each packet, so its figure would flatter the chart.
+    if (loud.latency < 1000) lines[1].points.unshift([size, busy])
+    await browser.close()
+    crowd.close()
+  }
   await empty.browser.close()
+
   const head = ['members', 'time to join, ms', 'CPU at rest, ms/s', `CPU at ${RATE} broadcasts a second, ms/s`,
     'median latency at 1 a second, ms', `at ${RATE} a second, ms`, 'memory, MiB']
   console.log(`| ${head.join(' | ')} |\n|${' ---: |'.repeat(head.length)}`)
-  const lines = [{ name: 'at rest', points: [] }, { name: 'busy room', points: [] }]
-  let native = 0
-  for (const size of sizes.toSorted((a, b) => a - b)) {
-    await crowd.join(size - 1 - native, topic, tracker.ws)
-    native = size - 1
-    await crowd.secondsUntil(120, 'lists', native - 1)
-    const { browser, page, cpuPerSecond, memory } = await openTab()
-    await delay(SETTLE * 1000)
-    const joinMs = await join(page)
-    await delay(SETTLE * 1000)
-    const rest = await cpuPerSecond(() => delay(REST * 1000)) - base.cpu
-    const quiet = await broadcast(page, BUSY, 1)
-    await broadcast(page, BUSY / 2, RATE)
-    let loud
-    const average = await cpuPerSecond(async () => { loud = await broadcast(page, BUSY, RATE) }) - base.cpu
-    const busy = rest + (average - rest) * loud.seconds / BUSY
-    const figures = [size, joinMs, rest, busy, quiet.latency, loud.latency, await memory() - base.memory]
-    console.log(`| ${figures.map(it => it.toFixed(0)).join(' | ')} |`)
-    lines[0].points.push([size, rest])
-    // A room that falls behind puts far more broadcasts into each packet, so its figure would flatter the chart.
-    if (loud.latency < 1000) lines[1].points.push([size, busy])
-    await page.evaluate(() => room.peer.close())
-    await Promise.all([browser.close(), crowd.all('takeLatencies')])
-  }
+  for (const row of rows) console.log(`| ${row.map(it => Number(it.toFixed(1))).join(' | ')} |`)
   const title = `CPU time of one tab in ms per second, at rest and at ${RATE} broadcasts a second`
   if (values.chart) writeFileSync(values.chart, chart(title, 'members of the room', lines))
 } finally {
-  crowd.close()
+  for (const { crowd } of rooms) crowd.close()
   await tracker.stop()
   rmSync(folder, { recursive: true })
 }
