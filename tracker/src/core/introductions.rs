@@ -172,8 +172,12 @@ impl Room {
     }
 
     fn meet(&mut self, peer_id: PeerId, progress: Progress, now_ms: u64) {
-        if !self.rank(peer_id).has_met() {
+        let is_new = !self.rank(peer_id).has_met();
+        if is_new {
             self.steered_until_ms = now_ms + STEERED_MS;
+        }
+        // If two peers answer each other, their link may come from either offer.
+        if is_new || progress == Progress::InDoubt {
             self.note(peer_id, progress, now_ms);
         }
     }
@@ -229,6 +233,7 @@ mod tests {
     fn peers_that_answered_a_used_offer_get_new_ones_in_turn() {
         let mut introductions = Introductions::default();
         let room = introductions.enter(SWARM, 0).unwrap();
+        room.on_answer_sent(ANN, 0);
         for (peer_id, offer, at_ms) in [(ANN, OFFER, 0), (BOB, OfferId::new([4; 20]), 20_000)] {
             room.spend(offer, at_ms);
             room.spend(offer, at_ms + 10_000);
