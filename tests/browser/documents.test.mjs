@@ -283,7 +283,8 @@ describe('the provider', () => {
   test('documents that nobody else has open send nothing while idle, and their greetings wait in no backlog', { timeout }, async t => {
     const topic = hex20()
     const [peer, bystander] = [join(topic), join(topic)]
-    await until('they know each other', () => peer.members().length === 1 && peer.wireCount === 1, LONG)
+    // `members()` can be ahead of these events, and a provider that hears of a new member sends its awareness state once more.
+    await Promise.all(['connect', 'join'].map(event => new Promise(resolve => peer.once(event, resolve))))
     const intervals = t.mock.method(globalThis, 'setInterval')
     const notes = await loaded(open(peer, { channel: 'notes' }))
     await peer.channel('game state').send({ kind: 'round' }, { to: bystander.address })
