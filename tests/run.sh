@@ -508,6 +508,8 @@ run_step() { # STEP
   # Not in a condition, where bash would ignore `set -e`.
   (
     set -e
+    # In a terminal, the programs keep their colours and progress bars.
+    [ -t 1 ] || exec > >(tee "$scratch/$step.output") 2>&1
     "step_$step"
   )
   status=$?
@@ -518,6 +520,15 @@ run_step() { # STEP
     : >"$scratch/$step.passed"
   fi
   printf '%-16s%6s  %s\n' "$step" "$(clock $((SECONDS - began)))" "$result" >"$scratch/$step.row"
+}
+
+# A CI service may show only the end of a long log, so the reason for a failure is printed again there. Node and nextest list their
+# failures below a heading. Of other programs, the last lines are shown.
+repeat_failure() { # STEP
+  local output=$scratch/$1.output
+  [ -e "$output" ] && grep -q FAILED "$scratch/$1.row" || return 0
+  printf '\n== why %s failed\n' "$1"
+  grep -a -m 2 -A 40 -E 'failing tests:|^ +Summary .* (failed|timed out)' "$output" || tail -n 40 "$output"
 }
 
 start_idle_step() { # STEP
@@ -546,6 +557,8 @@ for step in "${!idle_jobs[@]}"; do
   unset "idle_jobs[$step]"
   cat "$scratch/$step.log"
 done
+
+for step in "${steps[@]}"; do repeat_failure "$step"; done
 
 failed=()
 printf '\n%-16s%6s  %s\n' step time result
