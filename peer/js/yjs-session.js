@@ -480,9 +480,10 @@ export class Session {
     this.#fetching = { from, stop }
     try {
       const update = await this.#peer.request(from, this.#name, Y.encodeStateVector(doc), { timeout: FETCH_TIMEOUT, signal: stop.signal })
+      // Whoever sees the new content must not get the earlier failure from `loaded`.
+      if (this.#tooLong.delete(from)) this.#report.progress()
       const before = this.#ourHash()
       this.#apply(/** @type {Uint8Array} */ (update))
-      this.#tooLong.delete(from)
       this.#arrival?.met(from)
       if (this.#ourHash() !== before) this.compare()
       return true

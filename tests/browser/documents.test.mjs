@@ -274,9 +274,11 @@ describe('the provider', () => {
     type(holder, 'small')
     const newcomer = open(join(topic), {})
     await assert.rejects(newcomer.loaded, { code: 'too_long' })
+    // The earlier failure no longer counts once the content is there.
+    const loading = new Promise(resolve => text(newcomer).observe(() => resolve(newcomer.loaded)))
     holder.doc.getMap('files').delete('large')
-    await has(newcomer, 'small')
-    await newcomer.loaded
+    await loading
+    assert.equal(String(text(newcomer)), 'small')
     assert.deepEqual(newcomer.codes, ['too_long'])
   })
 

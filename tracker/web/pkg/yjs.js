@@ -683,12 +683,12 @@ var Session = class {
     this.#fetching = { from, stop };
     try {
       const update = await this.#peer.request(from, this.#name, Y3.encodeStateVector(doc), { timeout: FETCH_TIMEOUT, signal: stop.signal });
+      if (this.#tooLong.delete(from)) this.#report.progress();
       const before = this.#ourHash();
       this.#apply(
         /** @type {Uint8Array} */
         update
       );
-      this.#tooLong.delete(from);
       this.#arrival?.met(from);
       if (this.#ourHash() !== before) this.compare();
       return true;
