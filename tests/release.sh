@@ -80,9 +80,11 @@ END
 deb=$folder/easypeers_${version}_$arch.deb
 dpkg-deb --build --root-owner-group "$package" "$deb"
 
-# A root with a shell for the package's scripts, and nothing else.
+# A root with nothing but a shell for the package's scripts, and the devices from which static programs read random numbers.
 bare=$scratch/root
-mkdir -p "$bare"/{bin,var/lib/dpkg/{info,updates}}
+mkdir -p "$bare"/{bin,dev,var/lib/dpkg/{info,updates}}
+"${root[@]}" mknod -m 666 "$bare/dev/random" c 1 8
+"${root[@]}" mknod -m 666 "$bare/dev/urandom" c 1 9
 busybox=$(command -v busybox) || { echo 'this needs the package busybox-static' >&2; exit 1; }
 cp "$busybox" "$bare/bin/"
 for command in sh rm; do ln -s busybox "$bare/bin/$command"; done
