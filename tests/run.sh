@@ -169,7 +169,7 @@ can_run() { # PART PROGRAM...
 }
 
 # Runs a part of a step. If it fails, the step goes on and fails at its end.
-part() { "$@" || echo "${*:1:12}" >>"$failures"; }
+part() { "$@" || echo "This part failed: $(tee -a "$failures" <<<"${*:1:12}")"; }
 
 # Takes no time when nothing has changed. Other packages or targets would have other features, and build the dependencies again.
 build() { cargo build --locked --workspace --lib --bins --tests --examples "$@"; }
@@ -523,12 +523,13 @@ run_step() { # STEP
 }
 
 # A CI service may show only the end of a long log, so the reason for a failure is printed again there. Node and nextest list their
-# failures below a heading. Of other programs, the last lines are shown.
+# failures below a heading. Of other programs, the last lines before the failure are shown.
 repeat_failure() { # STEP
   local output=$scratch/$1.output
   [ -e "$output" ] && grep -q FAILED "$scratch/$1.row" || return 0
   printf '\n== why %s failed\n' "$1"
-  grep -a -m 2 -A 40 -E 'failing tests:|^ +Summary .* (failed|timed out)' "$output" || tail -n 40 "$output"
+  grep -a -m 2 -A 40 -E 'failing tests:|^ +Summary .* (failed|timed out)' "$output" ||
+    grep -a -m 2 -B 40 '^This part failed: ' "$output" || tail -n 40 "$output"
 }
 
 start_idle_step() { # STEP
