@@ -29,7 +29,7 @@ impl Members {
         }
         if self.next_digest().is_some_and(|due| due <= now) {
             // A digest must not overtake the news in it.
-            (self.tell_at, self.last_batch) = (None, Some(now));
+            (self.tell_at, self.batches.last) = (None, Some(now));
             self.flush();
             let told = self.links.keys().map(|id| Output::Send(*id, digest.into()));
             self.out.extend(told);

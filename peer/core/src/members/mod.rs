@@ -12,6 +12,7 @@
 //!
 //! The driver hands over frames, calls [`Members::advance`] and [`Members::enter`] once a turn, and then takes the outputs.
 
+mod batches;
 mod clock;
 mod compare;
 mod entering;
@@ -36,19 +37,13 @@ use easypeers_proto::{InfoHash, PeerId};
 use crate::map::Map;
 use crate::mesh::{LinkId, Neighbor};
 use crate::time::{Mono, Now};
+use batches::Batches;
 use clock::Clock;
 pub use entering::Census;
 use entering::Entering;
 use link::{Link, send_members};
 use list::{List, Status};
 use roll_call::{RollCall, SAME_ANSWER};
-
-/// Shortest time between two batches of news. The first one goes out at once.
-const BATCH: Duration = Duration::from_millis(50);
-
-/// The same for joins and for answers to a roll call, which are in no hurry: this long for each member, up to the second time.
-/// Every member handles every join, and a packet costs far more than a record in it.
-const BATCH_OF_JOINS: (Duration, Duration) = (Duration::from_millis(4), Duration::from_secs(1));
 
 /// In a room of this size, late timers slow the list's clock down as much as a round trip of the same length does. The larger the room,
 /// the more likely it is that the list itself causes the load.
@@ -100,9 +95,7 @@ pub struct Members {
     has_forgotten: bool,
     links: Map<LinkId, Link>,
     clock: Clock,
-    last_batch: Option<Mono>,
-    /// News waits that is more than a join or an answer to a roll call.
-    is_urgent: bool,
+    batches: Batches,
     next_index: Mono,
     /// The digest at the last turn, and since when.
     digest: (Roster, Mono),
@@ -138,8 +131,7 @@ impl Members {
             has_forgotten: false,
             links: Map::default(),
             clock: Clock::default(),
-            last_batch: None,
-            is_urgent: false,
+            batches: Batches::default(),
             next_index: Mono::ZERO,
             digest: (Roster::default(), Mono::ZERO),
             tell_at: None,
@@ -289,6 +281,7 @@ impl Members {
             let is_join =
                 known.is_none_or(|it| it.status == Status::Alive && rank::of(&it.record).is_none());
             self.list.put(now, &record, &mut self.out);
+            self.batches.on_record(now);
             if record.has_left() {
                 self.roll_call.want();
                 for link in self.links.values_mut() {
@@ -296,7 +289,7 @@ impl Members {
                 }
             }
             if frame.is_news {
-                self.is_urgent |= !is_join || record.has_left();
+                self.batches.is_urgent |= !is_join || record.has_left();
                 self.pass_on(Some(from), |link| link.add_record(&record));
             } else if let Some(link) = self.links.get_mut(&from) {
                 link.asked = None;
@@ -321,7 +314,7 @@ impl Members {
         if incarnation < entry.record.incarnation() {
             // The member would not refute a report about an old record, so the neighbour needs the record that it has missed.
             link.add_record(&entry.record);
-            self.is_urgent = true;
+            self.batches.is_urgent = true;
         } else {
             self.report(now, Some(from), address, incarnation);
         }
@@ -340,9 +333,9 @@ impl Members {
                 if address == link.peer && incarnation < known.record.incarnation() {
                     // It has restarted, and has to sign above its earlier run.
                     link.records.push(Arc::clone(&known.record));
-                    self.is_urgent = true;
+                    self.batches.is_urgent = true;
                 } else if known.status == Status::Gone && !record.has_left() {
-                    self.is_urgent = true;
+                    self.batches.is_urgent = true;
                     if known.record.has_left() {
                         link.records.push(Arc::clone(&known.record));
                     } else {
@@ -366,7 +359,7 @@ impl Members {
 
     fn report(&mut self, now: Mono, from: Option<LinkId>, address: PeerId, incarnation: u64) {
         if self.list.suspect(now, address, incarnation) {
-            self.is_urgent = true;
+            self.batches.is_urgent = true;
             self.pass_on(from, |link| link.lost.push((address, incarnation)));
         }
     }
@@ -389,7 +382,7 @@ impl Members {
         if !self.roll_call.join(now) {
             return;
         }
-        self.is_urgent = true;
+        self.batches.is_urgent = true;
         self.pass_on(from, |link| link.present.is_call = true);
         let me = prefix(self.own.address());
         self.pass_on(None, |link| link.present.prefixes.push(me));
@@ -473,7 +466,7 @@ impl Members {
         }
         self.compare(now);
         if self.next_batch().is_some_and(|due| due <= now) {
-            self.last_batch = Some(now);
+            self.batches.last = Some(now);
             self.flush();
         }
     }
@@ -491,12 +484,7 @@ impl Members {
 
     /// When the news goes out, if there is any.
     fn next_batch(&self) -> Option<Mono> {
-        let (each, longest) = BATCH_OF_JOINS;
-        let pause = match self.is_urgent {
-            true => BATCH,
-            false => (each.saturating_mul(self.list.digest.count)).clamp(BATCH, longest),
-        };
-        let due = self.last_batch.map_or(Mono::ZERO, |last| last + pause);
+        let due = self.batches.due(self.list.digest.count);
         self.links.values().any(Link::has_news).then_some(due)
     }
 
@@ -542,13 +530,13 @@ impl Members {
             about,
             self.proof,
         ));
-        self.is_urgent = true;
+        self.batches.is_urgent = true;
         self.pass_on(None, |link| link.add_record(&own));
         self.own = own;
     }
 
     fn flush(&mut self) {
-        self.is_urgent = false;
+        self.batches.is_urgent = false;
         for (id, link) in self.links.iter_mut() {
             link.flush(*id, &mut self.out);
         }

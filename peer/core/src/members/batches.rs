@@ -1,0 +1,68 @@
+//! Decides when news about members goes out to the neighbours.
+//!
+//! Every member handles every join, and a packet costs far more than a record in it. So the joins of a crowd wait for each other, while
+//! a few joins cross the room as quickly as any other news.
+
+use std::time::Duration;
+
+use crate::time::Mono;
+
+/// Shortest time between two batches of news. The first one goes out at once.
+const SHORTEST: Duration = Duration::from_millis(50);
+
+/// Joins and answers to a roll call wait this long for each member that has recently sent a record, up to the limit.
+const PER_MEMBER: Duration = Duration::from_millis(4);
+const LONGEST: Duration = Duration::from_secs(1);
+
+/// After this long without a new record, the earlier ones no longer count as recent.
+const QUIET: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Default)]
+pub(super) struct Batches {
+    /// When the last batch went out.
+    pub(super) last: Option<Mono>,
+    /// News waits that is more than a join or an answer to a roll call.
+    pub(super) is_urgent: bool,
+    recent_records: u32,
+    last_record: Mono,
+}
+
+impl Batches {
+    pub(super) fn on_record(&mut self, now: Mono) {
+        if now > self.last_record + QUIET {
+            self.recent_records = 0;
+        }
+        self.recent_records = self.recent_records.saturating_add(1);
+        self.last_record = now;
+    }
+
+    /// When the next batch may go out in a room of this size.
+    pub(super) fn due(&self, members: u32) -> Mono {
+        let pause = match self.is_urgent {
+            true => SHORTEST,
+            false => PER_MEMBER.saturating_mul(members.min(self.recent_records)),
+        };
+        (self.last).map_or(Mono::ZERO, |last| last + pause.clamp(SHORTEST, LONGEST))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_joins_of_a_crowd_wait_longer_than_other_news() {
+        let mut batches = Batches::default();
+        let mut pause_after = |records, now, members| {
+            (0..records).for_each(|_| batches.on_record(now));
+            batches.last = Some(now);
+            batches.due(members) - now
+        };
+        let second = Duration::from_secs(1);
+        assert_eq!(pause_after(10, second, 1000), SHORTEST);
+        assert_eq!(pause_after(90, 2 * second, 1000), 100 * PER_MEMBER);
+        assert_eq!(pause_after(500, 3 * second, 1000), LONGEST);
+        assert_eq!(pause_after(1, 4 * second, 12), SHORTEST);
+        assert_eq!(pause_after(10, 7 * second, 1000), SHORTEST);
+    }
+}
