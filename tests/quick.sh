@@ -56,8 +56,8 @@ step_quick() {
   ! has_changed '\.(rs|sh)$' || step_format
   if has_changed '\.[cm]?[jt]s$' && can_run JavaScript npm; then
     # The tests would run the old bundles otherwise.
-    bash tests/wasm.sh js
-    node tests/js/page.mjs
+    bash deploy/wasm.sh js
+    node deploy/js/page.mjs
     part bash tests/js/check.sh
   fi
   [ -z "$chosen" ] || part rust_tests "$chosen" --no-tests=warn

@@ -212,7 +212,7 @@ named_browser_tests() { # NAME...
 
 package_tests() { # TRACKER
   node_modules tests/browser tests/packages
-  ADDON=$target/debug/libeasypeers_node.so TRACKER=$1 PROFILE=dev bash tests/packages.sh "$target/packages"
+  ADDON=$target/debug/libeasypeers_node.so TRACKER=$1 PROFILE=dev bash deploy/packages.sh "$target/packages"
   (cd tests/packages && PACKAGES=$target/packages npm test)
 }
 
@@ -251,7 +251,7 @@ step_javascript() {
 
 step_wasm() {
   can_run all npm || return 0
-  bash tests/wasm.sh check
+  bash deploy/wasm.sh check
 }
 
 step_rust() {
@@ -332,7 +332,7 @@ step_readme() {
 
 step_book() {
   can_run all npm || return 0
-  bash tests/book.sh
+  bash deploy/book.sh
 }
 
 step_crates() {
@@ -348,8 +348,8 @@ step_semver() {
 
 step_wasm-build() {
   can_run all npm || return 0
-  part bash tests/wasm.sh lint
-  PACKAGE=$scratch/pkg part bash tests/wasm.sh
+  part bash deploy/wasm.sh lint
+  PACKAGE=$scratch/pkg part bash deploy/wasm.sh
 }
 
 step_slow() {
@@ -428,7 +428,7 @@ step_static() {
   may_be_root || { skipped 'all, because only root may change the root directory' && return; }
   can_run all curl npm "${browsers[0]}" /usr/share/doc/busybox-static || return 0
   bash tests/deploy/static.sh "$target/static-programs"
-  PROGRAMS=$target/static-programs part bash tests/release.sh "$target/release-files"
+  PROGRAMS=$target/static-programs part bash deploy/release.sh "$target/release-files"
   build --quiet
   package_tests "$target/static-programs/tracker"
 }
@@ -476,9 +476,9 @@ steps=("${steps[@]}")
 [ ${#steps[@]} -gt 0 ] || { echo 'This part has no steps.' && exit; }
 # These are large, and only one step needs them.
 ! is_among slow "${steps[@]}" || debian+=([WebKitWebDriver]=webkit2gtk-driver [Xvfb]=xvfb)
-wanted=() npm_folders=(tests/{js,browser})
+wanted=() npm_folders=(deploy/js tests/{js,browser})
 for step in "${steps[@]}"; do
-  is_among "$step" quick "${default_steps[@]}" || for_slower_steps=() npm_folders=(tests/{js,browser,packages,net})
+  is_among "$step" quick "${default_steps[@]}" || for_slower_steps=() npm_folders=(deploy/js tests/{js,browser,packages,net})
 done
 for program in "${!debian[@]}"; do is_among "$program" "${for_slower_steps[@]}" || wanted+=("$program"); done
 has cargo || { echo 'tests/run.sh: cargo is missing; install Rust with rustup' >&2 && exit 2; }

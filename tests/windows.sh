@@ -3,8 +3,8 @@
 # tracker.exe and peer.exe into target/windows/x86_64-pc-windows-gnu/debug/. Nothing is run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-# shellcheck source=tests/target.sh
-. tests/target.sh
+# shellcheck source=deploy/target.sh
+. deploy/target.sh
 
 target=x86_64-pc-windows-gnu
 use_target "$target"

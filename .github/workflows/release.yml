@@ -1,5 +1,5 @@
 # A tag such as v0.1.0 publishes that version: programs and packages for each platform, npm packages, crates and images. All of it is
-# made by tests/release.sh and tests/packages.sh, which run on any machine.
+# made by deploy/release.sh and deploy/packages.sh, which run on any machine.
 #
 # Needs the environment `release` with the secret CARGO_REGISTRY_TOKEN. npm needs no token, but each package must name this workflow as
 # its trusted publisher. npm allows that only for a package that exists, so publish the first version of each by hand, from the
@@ -88,9 +88,9 @@ jobs:
         run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: Programs, Debian package and list of components
         if: runner.os == 'Linux'
-        run: bash tests/release.sh files
+        run: bash deploy/release.sh files
       - name: npm packages and crates
-        run: bash tests/packages.sh packages
+        run: bash deploy/packages.sh packages
       - name: The addon loads with glibc 2.34
         if: runner.os == 'Linux'
         run: |
@@ -196,7 +196,7 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: BOOK_REVISION=$GITHUB_REF_NAME bash tests/book.sh site
+      - run: BOOK_REVISION=$GITHUB_REF_NAME bash deploy/book.sh site
       - uses: actions/upload-pages-artifact@7b1f4a764d45c48632c6b24a0339c27f5614fb0b # v4.0.0
         with:
           path: site

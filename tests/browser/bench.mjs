@@ -39,12 +39,12 @@ Prints a Markdown table of medians. Rows: ${ROWS.join(', ')}. Default: all.
   --seconds N      how long a row sends; default 3. A room warms up for 10 and is measured for 10, or both for N
   --rates N,N      values a second from each page of a room, in place of the usual ones
   --chart FILE     draws the CPU time of room20 as SVG
-  --package DIR    our package; default tracker/web/pkg, which "bash tests/wasm.sh" builds
+  --package DIR    our package; default tracker/web/pkg, which "bash deploy/wasm.sh" builds
   --programs DIR   where libeasypeers_node.so and mesh-bench are; by default, cargo builds them in target/release
   --other REV|DIR  another column: the package of a commit, or one in a folder. The rows node and native need a folder with
                    easypeers.node and mesh-bench in it
   --alone          leaves out Trystero, y-webrtc and p2pt
-  --profile DIR    writes CPU profiles of our pages, which slows them. "bash tests/wasm.sh names" builds a package with names`
+  --profile DIR    writes CPU profiles of our pages, which slows them. "bash deploy/wasm.sh names" builds a package with names`
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 

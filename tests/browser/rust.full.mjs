@@ -11,7 +11,7 @@ import { Lab, hex20, until } from './harness.mjs'
 const root = path.join(import.meta.dirname, '../..')
 const lab = new Lab()
 before(async () => {
-  await promisify(execFile)('bash', ['tests/wasm.sh', 'example'], { cwd: root })
+  await promisify(execFile)('bash', ['deploy/wasm.sh', 'example'], { cwd: root })
   await lab.start({ args: ['--no-stun', '--site', path.join(root, 'target/browser-example')] })
 })
 afterEach(() => lab.clean())

@@ -3,14 +3,15 @@
 # exempt.txt lists the files that are older than these checks. It also checks that the bundles of the tracker's page and docs/api.md are up to date,
 # and the types of the code in the manual.
 #
-# If a source file imports the types of a package, add that package to package.json here.
+# If a source file imports the types of a package, add that package to deploy/js/package.json, or its `@types` to package.json here.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 here=tests/js
-if ! cmp -s "$here/package-lock.json" "$here/node_modules/.installed"; then
-  (cd "$here" && npm ci && cp package-lock.json node_modules/.installed)
-fi
+for folder in "$here" deploy/js; do
+  cmp -s "$folder/package-lock.json" "$folder/node_modules/.installed" ||
+    (cd "$folder" && npm ci && cp package-lock.json node_modules/.installed)
+done
 
 mapfile -t files < <(
   find . \( -name node_modules -o -name target -o -name '.?*' -o -path ./tracker/web/pkg -o -path ./tracker/web/dist \) -prune -o \
@@ -31,8 +32,8 @@ if ! reports=$("$here/node_modules/.bin/tsc" --project "$project" --pretty false
     "$here/exempt.txt" - <<<"$reports" || status=1
 fi
 
-node "$here/page.mjs" check || status=1
-node "$here/api.mjs" check || status=1
+node deploy/js/page.mjs check || status=1
+node deploy/js/api.mjs check || status=1
 node "$here/fragments.mjs" || status=1
 
 echo "ESLint: ${#files[@]} files, tsc: ${#sources[@]} files"

@@ -11,7 +11,7 @@
 #   --write            also puts the tables into docs/internals/measurements/network.md
 #   --seconds N        how long each way is measured; default 40, and 20 next to a file
 #   --ways A,B         only these next to a file: page, native, bare-N for N connections; default page,native,bare-1,bare-8
-#   --package DIR      our package; default tracker/web/pkg, which "bash tests/wasm.sh" builds
+#   --package DIR      our package; default tracker/web/pkg, which "bash deploy/wasm.sh" builds
 #   --programs DIR     where tracker, wan and libeasypeers_node.so are; by default, cargo builds them in target/release
 #   --queue MS         the length of the line's queue; default 50
 #   --seed N           decides which packets are lost

@@ -1,5 +1,5 @@
 // `easypeers/react` and `easypeers/media` from the packed package: in a Vite build with StrictMode and hot reload, on a server, and
-// in TypeScript. `PACKAGES` names the folder in which `bash tests/packages.sh` has put it.
+// in TypeScript. `PACKAGES` names the folder in which `bash deploy/packages.sh` has put it.
 /* global app */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

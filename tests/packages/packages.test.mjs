@@ -1,5 +1,5 @@
 // The npm packages as their users get them: installed from a registry on loopback into an empty folder. `PACKAGES` names the folder in
-// which `bash tests/packages.sh` has put them.
+// which `bash deploy/packages.sh` has put them.
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'

@@ -2,7 +2,7 @@
 //! last, and it answers a request by awaiting a promise.
 //!
 //! ```sh
-//! bash tests/wasm.sh example                                  # cargo and wasm-bindgen
+//! bash deploy/wasm.sh example                                  # cargo and wasm-bindgen
 //! cargo run -p tracker -- --site target/browser-example
 //! ```
 //!
@@ -19,5 +19,5 @@ fn main() {
 
 #[cfg(not(target_family = "wasm"))]
 fn main() -> Result<(), &'static str> {
-    Err("this example runs in a browser; build it with `bash tests/wasm.sh example`")
+    Err("this example runs in a browser; build it with `bash deploy/wasm.sh example`")
 }

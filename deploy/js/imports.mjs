@@ -1,6 +1,6 @@
-// Makes the names of the WebAssembly's imports compress better. tests/wasm.sh runs it.
+// Makes the names of the WebAssembly's imports compress better. deploy/wasm.sh runs it.
 //
-//   node tests/js/imports.mjs FOLDER
+//   node deploy/js/imports.mjs FOLDER
 //
 // wasm-bindgen ends each name with a hash of 16 digits, which a page downloads twice: in the WebAssembly and in its glue. This keeps four
 // digits and writes zeros for the others. The names keep their lengths, so nothing in the binary moves.

@@ -2,11 +2,11 @@
 # Makes what is published, for this platform, in DIR: the npm packages `easypeers` and `easypeers-tracker`, the package with the native
 # part of each, and the three crates. tests/packages/ installs and uses them.
 #
-#   bash tests/packages.sh DIR
+#   bash deploy/packages.sh DIR
 #
 # PROFILE=dev packs the programs of a plain `cargo build`, which is much quicker. ADDON and TRACKER are files that are built already.
 set -euo pipefail
-mkdir -p "${1:?usage: bash tests/packages.sh DIR}"
+mkdir -p "${1:?usage: bash deploy/packages.sh DIR}"
 folder=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
 

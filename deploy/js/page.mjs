@@ -1,8 +1,8 @@
 // Bundles the tracker's page: tracker/web/src and the libraries in this folder's lock file become tracker/web/dist. That folder is
 // committed, so the tracker builds with cargo alone.
 //
-//   node tests/js/page.mjs          after a change to tracker/web/src, peer/js/yjs.js or the lock file
-//   node tests/js/page.mjs check    fails if tracker/web/dist is not what these make
+//   node deploy/js/page.mjs          after a change to tracker/web/src, peer/js/yjs.js or the lock file
+//   node deploy/js/page.mjs check    fails if tracker/web/dist is not what these make
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -11,7 +11,7 @@ import { build } from 'esbuild'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const dist = path.join(root, 'tracker/web/dist')
 
-/** The package and the editor load by themselves. The tracker serves them in the same folder. */
+/** The package and the editor load by themselves. The tracker serves them in the same folder. @type {import('esbuild').Plugin} */
 const apart = {
   name: 'apart',
   setup (build) {
@@ -25,9 +25,9 @@ const { outputFiles, metafile } = await build({
   absWorkingDir: root,
   entryPoints: { app: 'tracker/web/src/app.js', editor: 'tracker/web/src/notes/editor.js' },
   outdir: dist,
-  nodePaths: [path.join(root, 'tests/js/node_modules')],
+  nodePaths: [path.join(root, 'deploy/js/node_modules')],
   plugins: [apart],
-  banner: { js: '// Made from tracker/web/src by tests/js/page.mjs. licenses.txt names the libraries in it.' },
+  banner: { js: '// Made from tracker/web/src by deploy/js/page.mjs. licenses.txt names the libraries in it.' },
   bundle: true,
   minify: true,
   format: 'esm',
@@ -37,10 +37,11 @@ const { outputFiles, metafile } = await build({
   write: false
 })
 
+/** @param {string} folder */
 function licenseOf (folder) {
-  const read = name => readFileSync(path.join(root, folder, name), 'utf8')
+  const read = (/** @type {string} */ name) => readFileSync(path.join(root, folder, name), 'utf8')
   const { name, version } = JSON.parse(read('package.json'))
-  return `${name} ${version}\n\n${read(readdirSync(path.join(root, folder)).find(file => /^licen[cs]e/i.test(file))).trim()}\n`
+  return `${name} ${version}\n\n${read(readdirSync(path.join(root, folder)).find(file => /^licen[cs]e/i.test(file)) ?? 'LICENSE').trim()}\n`
 }
 
 const inputs = Object.values(metafile.outputs).flatMap(({ inputs }) => Object.keys(inputs))
@@ -49,7 +50,7 @@ const files = [...outputFiles, { path: path.join(dist, 'licenses.txt'), text: li
 
 if (process.argv[2] === 'check') {
   for (const file of files.filter(({ path, text }) => readFileSync(path, 'utf8') !== text)) {
-    console.error(`${path.relative(root, file.path)} is out of date: run node tests/js/page.mjs and commit what it makes`)
+    console.error(`${path.relative(root, file.path)} is out of date: run node deploy/js/page.mjs and commit what it makes`)
     process.exitCode = 1
   }
 } else {

@@ -1,6 +1,6 @@
-// Bundles peer/js with the glue of the WebAssembly. tests/wasm.sh runs it.
+// Bundles peer/js with the glue of the WebAssembly. deploy/wasm.sh runs it.
 //
-//   node tests/js/library.mjs write|check FOLDER small|names
+//   node deploy/js/library.mjs write|check FOLDER small|names
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build } from 'esbuild'
@@ -9,12 +9,14 @@ const [command, folder, form] = process.argv.slice(2)
 const root = path.resolve(import.meta.dirname, '../..')
 const minify = form === 'small'
 
+/** @type {import('esbuild').BuildOptions} */
 const forNode = { format: 'cjs', platform: 'node' }
 // Given its bytes, the WebAssembly needs no address of its own.
 const withBytes = { define: { 'import.meta.url': 'undefined' } }
 const wsLicense = readFileSync(path.join(import.meta.dirname, 'node_modules/ws/LICENSE'), 'utf8')
 
 // Those for Node and for bundlers are not minified, to keep stack traces readable.
+/** @type {Record<string, [string, import('esbuild').BuildOptions]>} */
 const bundles = {
   'easypeers.mjs': ['module.js', { format: 'esm', minify }],
   'easypeers.js': ['script.js', { format: 'iife', minify, ...withBytes }],
@@ -43,15 +45,15 @@ for (const [name, [source, options]] of Object.entries(bundles)) {
     bundle: true,
     charset: 'utf8',
     target: 'es2022',
-    write: false,
-    ...options
+    ...options,
+    write: false
   })
   // Cargo builds the tracker again if a file was written.
   if (existsSync(file) && readFileSync(file, 'utf8') === text) continue
   if (command === 'write') {
     writeFileSync(file, text)
   } else {
-    console.error(`${path.relative(root, file)} is out of date: run bash tests/wasm.sh js and commit what it makes`)
+    console.error(`${path.relative(root, file)} is out of date: run bash deploy/wasm.sh js and commit what it makes`)
     process.exitCode = 1
   }
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the manual as a searchable site, and checks its links. It compiles mdBook unless you have version 0.5.
 #
-#   bash tests/book.sh [FOLDER]    into this folder, or else target/book
+#   bash deploy/book.sh [FOLDER]    into this folder, or else target/book
 #
 # Links to files outside docs/ lead to the `repository` of Cargo.toml, at the tag or commit in BOOK_REVISION.
 set -euo pipefail
@@ -18,5 +18,5 @@ if [[ $(mdbook --version 2>/dev/null) != 'mdbook v0.5.'* ]]; then
 fi
 
 mdbook build docs --dest-dir "$site"
-node tests/js/book.mjs check "$site"
+node deploy/js/book.mjs check "$site"
 echo "The manual is at $site/index.html"

@@ -2,8 +2,8 @@
 // layout: a declaration starts in the first column, and its members two further in. It knows the tags @param, @returns, @throws and
 // @example.
 //
-//   node tests/js/api.mjs          after a change to peer/js/*.d.ts
-//   node tests/js/api.mjs check    fails if the page is not what they make, a method has no example, or docs/errors.md lacks a code
+//   node deploy/js/api.mjs          after a change to peer/js/*.d.ts
+//   node deploy/js/api.mjs check    fails if the page is not what they make, a method has no example, or docs/errors.md lacks a code
 import { readFileSync, writeFileSync } from 'node:fs'
 
 /** @typedef {{ doc: string, lines: string[] }} Declaration */
@@ -15,9 +15,9 @@ const read = file => readFileSync(new URL(file, root), 'utf8')
 const ENTRIES = {
   easypeers: 'easypeers', 'easypeers/react': 'react', 'easypeers/yjs': 'yjs', 'easypeers/yjs/react': 'yjs-react', 'easypeers/media': 'media', 'easypeers/testing': 'testing'
 }
-/** These stand in for types of the DOM, and get their names. */
+/** These stand in for types of the DOM, and get their names. @type {Record<string, string>} */
 const STAND_INS = { BlobLike: 'Blob', PlatformBlob: 'Blob', Signal: 'AbortSignal', PlatformSignal: 'AbortSignal', WritableLike: 'WritableStream' }
-/** What headings call an object of each type that has methods. */
+/** What headings call an object of each type that has methods. @type {Record<string, string>} */
 const OBJECTS = {
   Easypeers: 'peer', Channel: 'channel', SharedState: 'state', Transfer: 'transfer', FileOffer: 'offer', LoadErrorEvent: 'event', EasypeersProvider: 'provider', Media: 'media',
   TestNetwork: 'network'
@@ -45,7 +45,7 @@ function declarations (lines) {
       doc += `${line.replace(/ ?\*\/$/, '').replace(/^\s*\/?\*+ ?/, '')}\n`
       isInComment = !line.endsWith('*/')
     } else if (/^[\s)}]/.test(line)) {
-      found.at(-1).lines.push(line)
+      found[found.length - 1].lines.push(line)
     } else {
       found.push({ doc: doc.trim(), lines: [line] })
       doc = ''
@@ -97,7 +97,7 @@ function withMembers (name, { doc, lines }) {
   const properties = members.filter(member => !methodName(member)).map(({ doc, lines }) => `- ${code(oneLine(lines))}${doc && `\\\n  ${flowing(doc.split('@example')[0])}`}`)
   /** @param {string} method */
   const overloads = method => members.filter(member => methodName(member) === method)
-  const methods = [...new Set(members.map(methodName).filter(Boolean))]
+  const methods = [...new Set(members.flatMap(member => methodName(member) ?? []))]
   const likeOn = methods.filter(method => LIKE_ON.includes(method) && !overloads(method)[0].doc.includes('@example'))
   const sections = methods.filter(method => !likeOn.includes(method)).map(method => {
     const title = method === 'constructor' ? `new ${name}` : method.startsWith('static ') ? method.replace('static ', `${name}.`) : `${OBJECTS[name] ?? name}.${method}`
@@ -110,7 +110,7 @@ function withMembers (name, { doc, lines }) {
 
 /** @param {Declaration} declaration */
 function render (declaration) {
-  const [, kind, name] = /^export (\w+) (\w+)/.exec(declaration.lines[0])
+  const [, kind, name] = /^export (\w+) (\w+)/.exec(declaration.lines[0]) ?? []
   if (kind === 'function') return callable(`### ${name}()`, [declaration])
   if (kind !== 'type') return withMembers(name, declaration)
   if (!CODES.includes(name)) return paragraphs(`### ${name}`, code(oneLine(declaration.lines)), flowing(declaration.doc))
@@ -135,7 +135,7 @@ function entry ([name, file]) {
 
 const page = `# JavaScript API
 
-<!-- Made from peer/js/*.d.ts by \`node tests/js/api.mjs\`. -->
+<!-- Made from peer/js/*.d.ts by \`node deploy/js/api.mjs\`. -->
 This page lists everything that the npm package exports. Your editor shows the same text. In the examples, \`peer\` is an \`Easypeers\` and
 \`address\` is the peer address of another member.
 
@@ -147,7 +147,7 @@ ${Object.entries(ENTRIES).map(entry).join('\n\n')}
 if (process.argv[2] !== 'check') {
   writeFileSync(new URL('docs/api.md', root), page)
 } else if (read('docs/api.md') !== page) {
-  gaps.push('docs/api.md is out of date: run node tests/js/api.mjs and commit what it makes')
+  gaps.push('docs/api.md is out of date: run node deploy/js/api.mjs and commit what it makes')
 }
 for (const gap of gaps) console.error(gap)
 process.exitCode = gaps.length > 0 ? 1 : 0

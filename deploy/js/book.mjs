@@ -1,7 +1,7 @@
-// The two things that mdBook needs help with. tests/book.sh runs both.
+// The two things that mdBook needs help with. deploy/book.sh runs both.
 //
-//   node tests/js/book.mjs              as a preprocessor, points links that leave docs/ to the repository, or unlinks them if it has no URL yet
-//   node tests/js/book.mjs check DIR    fails if the built site lacks a page of docs/, or has a link that leads nowhere
+//   node deploy/js/book.mjs              as a preprocessor, points links that leave docs/ to the repository, or unlinks them if it has no URL yet
+//   node deploy/js/book.mjs check DIR    fails if the built site lacks a page of docs/, or has a link that leads nowhere
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { json } from 'node:stream/consumers'
@@ -18,7 +18,7 @@ const asIndex = file => file.replace(/(^|\/)README\.md/, '$1index.md')
  */
 function rewriteLinks (items, source) {
   for (const { Chapter: chapter } of items.filter(item => item.Chapter)) {
-    chapter.content = chapter.content.replace(/```[^]*?```|\[([^[\]]*)\]\(([^):\s]+)\)/g, (all, text, link) => {
+    chapter.content = String(chapter.content).replace(/```[^]*?```|\[([^[\]]*)\]\(([^):\s]+)\)/g, (all, text, link) => {
       if (!link) return all
       const target = path.posix.join('docs', path.posix.dirname(chapter.source_path), link)
       if (target.startsWith('docs/') && target !== 'docs/SUMMARY.md') return `[${text}](${asIndex(link)})`
@@ -29,7 +29,7 @@ function rewriteLinks (items, source) {
 }
 
 /** @param {string} folder @param {string} ending */
-const filesIn = (folder, ending) => readdirSync(folder, { recursive: true }).filter(file => file.endsWith(ending))
+const filesIn = (folder, ending) => readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith(ending))
 
 /** @param {string} page @param {string} link */
 function leadsSomewhere (page, link) {
@@ -58,8 +58,8 @@ function check () {
 if (mode === 'check') {
   check()
 } else if (mode !== 'supports') {
-  const [, book] = await json(process.stdin)
-  const [, repository] = /^repository = "(.*)"/m.exec(readFileSync(path.join(root, 'Cargo.toml'), 'utf8'))
+  const [, book] = /** @type {any[]} */ (await json(process.stdin))
+  const [, repository] = /^repository = "(.*)"/m.exec(readFileSync(path.join(root, 'Cargo.toml'), 'utf8')) ?? []
   rewriteLinks(book.items, repository && `${repository}/blob/${process.env.BOOK_REVISION || 'HEAD'}`)
   console.log(JSON.stringify(book))
 }

@@ -1,6 +1,6 @@
-// Prints files without what a compiler leaves out: comments, and Rust's layout and modules of tests. tests/wasm.sh hashes that.
+// Prints files without what a compiler leaves out: comments, and Rust's layout and modules of tests. deploy/wasm.sh hashes that.
 //
-//   node tests/js/code.mjs FILE...
+//   node deploy/js/code.mjs FILE...
 import { readFileSync } from 'node:fs'
 
 // A literal may contain "//" and spaces, so it is matched first, and kept.
