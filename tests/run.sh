@@ -235,7 +235,7 @@ step_format() {
   part cargo fmt --all --check
   can_run 'shell scripts' shellcheck || return 0
   local scripts
-  mapfile -t scripts < <(find deploy peer tests -name node_modules -prune -o -name target -prune -o -path tests/load -prune -o -name '*.sh' -print)
+  mapfile -t scripts < <(find deploy peer tests -name node_modules -prune -o -name target -prune -o -path tests/bench/load -prune -o -name '*.sh' -print)
   part shellcheck -x "${scripts[@]}" deploy/debian/*
 }
 
@@ -399,7 +399,7 @@ step_large-room() {
   can_run all npm ip || return 0
   node_modules tests/browser
   build --quiet
-  node tests/browser/large-room-bench.mjs 40 --rest 3
+  node tests/bench/browser/large-room-bench.mjs 40 --rest 3
 }
 
 step_fuzz() {

@@ -1,9 +1,7 @@
 // The folder in which the lab has installed the npm package, made into a project that also has React, Vue, Yjs and the editor.
 import { cp, mkdir, symlink } from 'node:fs/promises'
 import path from 'node:path'
-import { fileURLToPath } from 'node:url'
-
-const modules = fileURLToPath(new URL('node_modules', import.meta.url))
+import { modules } from './libraries.mjs'
 
 export async function project (lab) {
   const folder = await lab.nodeFolder()
