@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { build } from 'esbuild'
+import { failedDownload } from './page-errors.mjs'
 
 /**
  * Serves `/NAME/index.html`, and returns its URL.
@@ -21,7 +22,7 @@ export const serveJsx = (lab, folder, name, contents) => serveBundle(lab, folder
 
 /**
  * Opens a page whose WebAssembly waits. `download.fail()` ends the requests so far with an error, and `download.allow()` lets all pass.
- * The browser's own reports of the failed ones are taken out of the page's errors.
+ * The browser's own reports of the failed ones do not fail the test.
  */
 export async function openSlowly (lab, url, options = {}) {
   const opened = await lab.openUrl('about:blank', options, 'slow')
@@ -29,10 +30,7 @@ export async function openSlowly (lab, url, options = {}) {
   let isAllowed = false
   let arrived = () => {}
   await opened.page.route('**/easypeers.wasm', route => isAllowed ? route.continue() : arrived(held.push(route)))
-  opened.page.on('console', () => {
-    const at = opened.errors.findIndex(error => /Failed to load resource.*easypeers\.wasm/.test(error))
-    if (at >= 0) opened.errors.splice(at, 1)
-  })
+  lab.allowErrors(failedDownload('easypeers.wasm'))
   await opened.page.goto(url, { waitUntil: 'commit' })
   const download = {
     async fail () {

@@ -13,8 +13,6 @@ if (skip) {
   before(() => lab.start())
   afterEach(async () => {
     await Promise.all(natives.splice(0).map(peer => peer.stop()))
-    // A demo peer may leave before it has reached the tracker, and the browser remarks on that.
-    for (const { errors } of lab.pages) errors.splice(0, Infinity, ...errors.filter(it => !it.includes('closed before the connection is established')))
     await lab.clean()
   })
   after(() => lab.stop())

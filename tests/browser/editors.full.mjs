@@ -23,11 +23,7 @@ before(async () => {
   await cp(path.join(peers, 'node_modules/easypeers'), path.join(folder, 'node_modules/easypeers'), { recursive: true, filter: source => !source.endsWith('.node') })
   for (const name of ['tiptap', 'lexical']) urls[name] = await serveBundle(lab, folder, name, { entryPoints: [`${name}.tsx`], conditions: ['development', 'module'] })
 })
-afterEach(() => {
-  // StrictMode makes Lexical disconnect at once, and the browser remarks on the socket that was still opening.
-  for (const page of lab.pages) page.errors = page.errors.filter(text => !text.includes('closed before the connection is established'))
-  return lab.clean()
-})
+afterEach(() => lab.clean())
 after(() => lab.stop())
 
 test('both have strict types', { timeout }, () => run('node_modules/.bin/tsc',

@@ -15,6 +15,7 @@ import { promisify } from 'node:util'
 import { build } from 'esbuild'
 import { chromium } from 'playwright-core'
 import { Recorder } from './record.mjs'
+import { unexpected } from './page-errors.mjs'
 
 const here = path.dirname(fileURLToPath(import.meta.url))
 const modules = path.join(here, 'node_modules')
@@ -417,6 +418,7 @@ async function openNode (cwd) {
 /** One test file's tracker, site and browser. */
 export class Lab {
   pages = []
+  #allowed = []
   recorder = new Recorder()
 
   async start ({ throttled, flags, ...options } = {}) {
@@ -464,11 +466,8 @@ export class Lab {
       peer.sockets.push(seen)
       socket.on('close', () => { seen.closed = true })
       // The browser also reports a socket that is still opening when its page is closed.
-      // A peer closes the socket of a link through the tracker when WebRTC wins the race, even if it is still opening.
-      const isLink = new URL(seen.url).pathname.endsWith('/link')
-      const hasLost = error => isLink && /closed before the connection is established/.test(error)
-      socket.on('socketerror', error => isClosing || hasLost(error) || peer.errors.push(`socket: ${error}`))
-      if (isLink) return
+      socket.on('socketerror', error => isClosing || peer.errors.push(`socket: ${error}`))
+      if (new URL(seen.url).pathname.endsWith('/link')) return
       socket.on('framesent', ({ payload }) => this.recorder.add(client, 'client-to-tracker', payload))
       socket.on('framereceived', ({ payload }) => this.recorder.add(client, 'tracker-to-client', payload))
     })
@@ -507,18 +506,27 @@ export class Lab {
     return pagePeer(opened, topic, { trackers: this.ws, ...options })
   }
 
-  /** After an outage of the tracker: the browser's reports of failed connections are no errors of a page, whichever step failed. */
-  forgetOutage () {
-    const isReport = text => /^socket:|^console: WebSocket connection to .* failed|ice\.json/.test(text)
-    for (const page of this.pages) page.errors = page.errors.filter(text => !isReport(text))
+  /**
+   * Errors of this kind do not fail the running test, even if the browser reports them after its last step.
+   * @param {RegExp} kind usually one of page-errors.mjs
+   */
+  allowErrors (kind) {
+    this.#allowed.push(kind)
+  }
+
+  /** The errors of these pages that fail the running test. */
+  errors (pages = this.pages) {
+    return unexpected(pages.flatMap(({ errors }) => errors), this.#allowed)
   }
 
   /** Ends one test: closes its pages, then fails if any of them met an error. */
   async clean () {
     const pages = this.pages.splice(0)
     await Promise.all(pages.map(peer => peer.close()))
+    const errors = this.errors(pages)
+    this.#allowed = []
+    assert.deepEqual(errors, [], 'errors in a page')
     for (const peer of pages) {
-      assert.deepEqual(peer.errors, [], 'errors in a page')
       for (const { url } of peer.sockets) {
         assert.equal(new URL(url).host, new URL(this.ws).host, 'a page spoke to another tracker')
       }

@@ -8,7 +8,8 @@ import { openSlowly, serveJsx } from './bundled.mjs'
 import { Lab, hex20, running, standIn, until } from './harness.mjs'
 import { snippet } from './manual.mjs'
 import { project } from './project.mjs'
-import { excuse, startProxy } from './store.mjs'
+import { startProxy } from './store.mjs'
+import { failedDownload, refusedRequest } from './page-errors.mjs'
 
 const skip = standIn || running ? 'needs a tracker of its own' : false
 const timeout = 180_000
@@ -276,7 +277,7 @@ test('the provider is imported only after the package, and a failed script says 
   await (await until('the provider is fetched', () => requests[0])).abort()
   await shows(page, 'unsupported')
   assert.match(await page.getAttribute('button', 'title'), /easypeers\/yjs: cannot load its script.*reload the page/)
-  opened.errors.splice(0, Infinity, ...opened.errors.filter(error => !/Failed to load resource.*yjs-/.test(error)))
+  lab.allowErrors(failedDownload('yjs-'))
 })
 
 test('a listener of the application keeps a failed download from the boundary', { skip, timeout }, async () => {
@@ -323,7 +324,7 @@ test('a document that is closed while the store is out of reach stays open until
   await until('it has ended', async () => !(await look())[0], 90_000)
   await ann.render({ name: 'first' })
   await until('the store has it', () => ann.page.evaluate(() => app.provider !== globalThis.first && String(app.provider.doc.getText()) === 'offline'))
-  excuse(lab, 502)
+  lab.allowErrors(refusedRequest(502))
 })
 
 test('an update that waits for its state is not saved', { skip, timeout }, async t => {
@@ -345,7 +346,7 @@ test('an update that waits for its state is not saved', { skip, timeout }, async
   isDown = false
   await ann.shows('Ann+Bob,true,true')
   assert.equal(await ann.page.evaluate(() => app.peer.saved), true)
-  excuse(lab, 502)
+  lab.allowErrors(refusedRequest(502))
 })
 
 test("the manual's recipe", { skip, timeout }, async () => {

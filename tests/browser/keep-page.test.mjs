@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { Lab, hex20, running, standIn, until } from './harness.mjs'
-import { excuse, startProxy } from './store.mjs'
+import { startProxy } from './store.mjs'
+import { refusedRequest } from './page-errors.mjs'
 
 const skip = standIn || running ? 'needs a tracker of its own' : false
 const timeout = 180_000
@@ -61,7 +62,7 @@ test('the Notes are erased for those who have them open and for later visitors',
   for (const page of [first, second, await notes(/have been erased/)]) {
     assert.deepEqual([await page.locator('#note').inputValue(), await page.locator('#note').isEditable()], ['', false])
   }
-  excuse(lab, 410)
+  lab.allowErrors(refusedRequest(410))
 })
 
 test('a page on another origin keeps a state, and Node reads it', { skip, timeout }, async () => {

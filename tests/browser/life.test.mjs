@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { networkInterfaces } from 'node:os'
 import { after, afterEach, before, test } from 'node:test'
 import { Lab, hex20, launch, pagePeer, standIn, startPeer, startTracker, until } from './harness.mjs'
+import { TRACKER_OUTAGE } from './page-errors.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : false
 const lab = new Lab()
@@ -197,7 +198,7 @@ test('a page that was offline looks for its tracker as soon as it is online', { 
   await until('the tracker is back', () => tab.page.evaluate(() => easypeers.status().trackers === 1))
   peer.say('still here')
   await tab.hears('still here')
-  lab.forgetOutage()
+  lab.allowErrors(TRACKER_OUTAGE)
 })
 
 /** Runs in a page before its scripts: its candidates name no address but `.local` names, as without a camera. */

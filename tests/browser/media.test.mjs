@@ -23,7 +23,7 @@ if (!skip) {
   afterEach(async () => {
     for (const one of [ann, bob, fox]) await one.leave()
     for (const one of [ann, bob, fox]) assert.deepEqual(await one.run(() => [call.errors.splice(0), call.shown.size]), [[], 0])
-    assert.deepEqual([...firefox.errors, ...lab.pages.flatMap(({ errors }) => errors)], [], 'errors in a page')
+    assert.deepEqual([...firefox.errors, ...lab.errors()], [], 'errors in a page')
   })
   after(async () => {
     await firefox?.stop()

@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { after, afterEach, before, test } from 'node:test'
 import { Lab, hex20, standIn, startPeer, startTracker, until } from './harness.mjs'
+import { TRACKER_OUTAGE } from './page-errors.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : false
 const lab = new Lab()
@@ -378,5 +379,5 @@ test('8 tabs and 3 native peers with 3 links each: everybody gets everything onc
   members.push(late)
   await whole('grown', members)
   await round('fourth', members)
-  lab.forgetOutage()
+  lab.allowErrors(TRACKER_OUTAGE)
 })

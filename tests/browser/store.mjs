@@ -39,11 +39,6 @@ export async function startStore (...args) {
   return store
 }
 
-/** A browser logs each refused request as an error, which would fail the test. This excuses those with this status in all pages of a lab. */
-export function excuse (lab, status) {
-  for (const page of lab.pages) page.errors = page.errors.filter(error => !error.includes(`status of ${status}`))
-}
-
 const ACTIONS = [, 'load', 'append', 'compact', 'erase'] // eslint-disable-line no-sparse-arrays
 
 /** Sends a request of docs/internals/protocol.md. `document` is the infohash, the name and the secret. */

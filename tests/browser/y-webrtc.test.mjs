@@ -39,7 +39,7 @@ describe('y-webrtc', { skip, timeout: 400_000 }, () => {
     await converge(pages, ['ann', 'bob'])
     assert.deepEqual(await stranger.page.evaluate(() => state()), { text: 'eve ', names: ['eve'], links: 0 })
     // y-webrtc does not catch its failure to decrypt the stranger's announce.
-    for (const page of pages) page.errors = page.errors.filter(error => !/OperationError/.test(error))
+    for (const lab of nodes.labs) lab.allowErrors(/OperationError/)
   })
 
   test('pages that joined while Redis was away meet when it returns', async () => {

@@ -48,5 +48,5 @@ test('the first application of the manual works', { timeout: 180_000 }, async t 
   await (await open()).shows(/^\w+ \w+: 3$/m)
   referee.kill()
   await once(referee, 'exit')
-  assert.deepEqual(lab.pages.flatMap(({ errors }) => errors), [])
+  assert.deepEqual(lab.errors(), [])
 })
