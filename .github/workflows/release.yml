@@ -200,6 +200,8 @@ jobs:
       - uses: actions/upload-pages-artifact@7b1f4a764d45c48632c6b24a0339c27f5614fb0b # v4.0.0
         with:
           path: site
+          # The first release waits for uploads to npm by hand, which can take longer than the default of one day.
+          retention-days: 30
 
   publish-manual:
     name: Publish the manual
