@@ -1,5 +1,5 @@
 # The same as on any machine: `bash tests/run.sh --ci`, and once a week with `--full`. On Windows and macOS, the README's first commands.
-# One more job runs real containers, which tests/run.sh does not.
+# Two more jobs run real containers and the oldest supported Rust, which tests/run.sh does not.
 name: CI
 on:
   push:
@@ -63,6 +63,24 @@ jobs:
         run: |
           git config --global --add safe.directory "$PWD"
           bash tests/run.sh --no-skip --ci ${FULL:+--full} "--part=$PART/4"
+
+  oldest-rust:
+    name: The oldest supported Rust
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - name: The README's commands and the addon for Node, with the rust-version of Cargo.toml
+        run: |
+          RUSTUP_TOOLCHAIN=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+          grep -F "$RUSTUP_TOOLCHAIN or newer" README.md
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+          bash tests/readme.sh
+          cargo check --locked -p easypeers-node
 
   containers:
     name: Containers

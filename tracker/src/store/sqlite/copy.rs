@@ -60,7 +60,7 @@ pub(in crate::store) fn backup(path: &Path, copy: &Path) -> Result<u64, String> 
     }
     place::check_log(path)?;
     let source = with_reserve(path, || inspect(path, false))?;
-    let (shown, is_stream) = (copy.display(), copy == "-");
+    let (shown, is_stream) = (copy.display(), copy == Path::new("-"));
     if is_stream && io::stdout().is_terminal() {
         let advice = "redirect it to a file, and with Docker use `exec -T` or leave out `-t`";
         return Err(format!("a terminal would damage the copy; {advice}"));
@@ -102,7 +102,7 @@ pub(in crate::store) fn restore(
     let path = &beside(path, "");
     let prepare = || -> Result<_, Box<dyn Error>> {
         let (draft, mut file) = Draft::create(path)?;
-        if copy == "-" {
+        if copy == Path::new("-") {
             io::copy(&mut io::stdin().lock(), &mut file)?;
         } else {
             place::check_log(copy)?;
