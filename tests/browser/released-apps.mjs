@@ -187,8 +187,14 @@ async function busyThen (peers, steps) {
   for (const { page, kind } of peers) assert.deepEqual(await page.evaluate(() => [app.lagged, app.left]), [0, []], kind)
 }
 
+/** Runs all of the steps above between every two peers. */
+export async function useApplications (peers) {
+  await members(peers)
+  await busyThen(peers, [channels, requests, files, documents])
+}
+
 /** The first peer leaves, and the others see that. */
-async function leave ([first, ...others]) {
+export async function leave ([first, ...others]) {
   await first.page.evaluate(async () => {
     await globalThis.shared?.destroy()
     await easypeers.close()
@@ -199,8 +205,7 @@ async function leave ([first, ...others]) {
 export function testChain (kinds) {
   test(`applications in a chain: ${kinds.join(', ')}`, options, async () => {
     const peers = await startChain(start, kinds)
-    await members(peers)
-    await busyThen(peers, [channels, requests, files, documents])
+    await useApplications(peers)
     for (const peer of peers) assert.deepEqual((await peer.log()).disconnected, [], `the ${peer.kind} has lost no link`)
     assert.deepEqual(await Promise.all(peers.map(peer => peer.links())), [1, 2, 1])
     await leave(peers)

@@ -1,24 +1,18 @@
 // Browser tabs of the fourth release with today's peers: the steps of released-apps.mjs, and what that release added.
 /* global easypeers, app, board, notes, yjs */
 import assert from 'node:assert/strict'
-import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { linked, sendFiles, warmUp } from './extra.mjs'
 import { hex20, until } from './harness.mjs'
 import { LONG, becomes, lab, options, pairs, released, start, testChain, useRelease } from './released-apps.mjs'
-import { FOURTH, addYjs, startKind } from './released.mjs'
+import { FOURTH, STORED_TEXT, addYjs, copyOfStore, startKind } from './released.mjs'
 
 /** @param {string} name */
 const fixture = name => new URL(`../released/43ee9ada/${name}`, import.meta.url)
 const [EDIT_KEY, VIEW_KEY] = readFileSync(fixture('keys.txt'), 'utf8').split('\n')
 
-const folder = mkdtempSync(path.join(tmpdir(), 'store-'))
-process.on('exit', () => rmSync(folder, { recursive: true }))
-const store = path.join(folder, 'documents.db')
-copyFileSync(fixture('documents.db'), store)
-useRelease(FOURTH, { args: ['--store', store] })
+useRelease(FOURTH, { args: ['--store', copyOfStore('43ee9ada')] })
 
 testChain(['old page', 'new page', 'old page'])
 
@@ -61,7 +55,7 @@ const close = ({ page }) => page.evaluate(async () => {
 
 test('the keys of the release open its store whole, and its edit key still writes', options, async () => {
   // As record-store.mjs wrote it.
-  const text = Array.from({ length: 12 }, (_, line) => `${line} Grüße\n`.repeat(1000)).reverse().join('').slice(10_000)
+  const text = STORED_TEXT
   const entries = [['scores', [3, 1]], ['winner', 'Anna']]
   /** Each peer is alone in the room, so all that it has comes from the store. */
   const visit = async (kind, key, [expectedEntries, expectedText], word) => {

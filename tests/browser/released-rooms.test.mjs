@@ -1,20 +1,13 @@
 // Pages of the third release with today's peers: what released-apps.mjs has, the host, shared state, kept documents and media.
 /* global easypeers, board, notes, yjs */
 import assert from 'node:assert/strict'
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import path from 'node:path'
 import { test } from 'node:test'
 import { CAMERA, caller, meet } from './calls.mjs'
 import { hex20, until } from './harness.mjs'
 import { LONG, becomes, lab, options, released, start, testChain, testRoom, useRelease } from './released-apps.mjs'
-import { THIRD, addYjs, startChain } from './released.mjs'
+import { THIRD, STORED_TEXT, addYjs, copyOfStore, startChain } from './released.mjs'
 
-const folder = mkdtempSync(path.join(tmpdir(), 'store-'))
-process.on('exit', () => rmSync(folder, { recursive: true }))
-const store = path.join(folder, 'documents.db')
-copyFileSync(new URL('../released/81061a3/documents.db', import.meta.url), store)
-useRelease(THIRD, { args: ['--store', store], flags: CAMERA })
+useRelease(THIRD, { args: ['--store', copyOfStore('81061a3')], flags: CAMERA })
 
 testChain(['old page', 'new page', 'old page'])
 testRoom(['new page', 'old page', 'new Node', 'old page', 'new page'], { maxPeers: 3 })
@@ -98,7 +91,7 @@ const write = ({ page }, word) => page.evaluate(word => {
 
 test('the store of the release opens whole, and takes changes', options, async () => {
   // As record-store.mjs wrote it.
-  const text = Array.from({ length: 12 }, (_, line) => `${line} Grüße\n`.repeat(1000)).reverse().join('').slice(10_000)
+  const text = STORED_TEXT
   const entries = [['scores', [3, 1]], ['winner', 'Anna']]
   const first = await startKeeper('new page', 'released')
   assert.deepEqual(await first.page.evaluate(sortedBoard), entries)

@@ -1,8 +1,9 @@
 // The browser packages of the releases, taken from git history and served on loopback. docs/compatibility.md says what is
 // promised to them.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { hex20, pagePeer } from './harness.mjs'
@@ -15,6 +16,8 @@ export const SECOND = '8ddc3df6d116c61d27df007c8478358ca810184d'
 export const THIRD = '81061a34cc17ec3fc6671945e2f88bbd845ef534'
 /** The release that added edit and view keys, datagrams for `latest`, and extra connections for large data. */
 export const FOURTH = '43ee9ada54d700cff2a7e2b241787939ea9191ef'
+/** The release that added the WebSocket fallback, and erasing and compacting of kept documents. */
+export const FIFTH = '60eee2471025272c996e0bdbc44c739698ab1847'
 
 const cwd = fileURLToPath(new URL('.', import.meta.url))
 const git = (...args) => execFileSync('git', args, { cwd, maxBuffer: 2 ** 24 })
@@ -25,6 +28,17 @@ export const missing = spawnSync('git', ['cat-file', '-e', FIRST], { cwd }).stat
 
 /** A file as it was released. */
 export const releasedFile = (path, release = FIRST) => git('show', `${release}:${path}`)
+
+/** The Yjs text that tests/released/record-store.mjs writes into each store. */
+export const STORED_TEXT = Array.from({ length: 12 }, (_, line) => `${line} Grüße\n`.repeat(1000)).reverse().join('').slice(10_000)
+
+/** Copies the store in this folder of tests/released, and returns the path of the copy, which lasts as long as the process. */
+export function copyOfStore (release) {
+  const folder = mkdtempSync(`${tmpdir()}/store-`)
+  process.on('exit', () => rmSync(folder, { recursive: true }))
+  copyFileSync(new URL(`../released/${release}/documents.db`, import.meta.url), `${folder}/documents.db`)
+  return `${folder}/documents.db`
+}
 
 /** Opens a link to the tracker's page, with the page and all of its files taken from the release. */
 export async function openReleasedPage (lab, link, release = FIRST) {

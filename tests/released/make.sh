@@ -55,17 +55,25 @@ if [ "$release" = . ]; then
   exit
 fi
 
+record_store() { # [FILE_FOR_KEYS]
+  TRACKER_BIN=$(command -v tracker) node ../record-store.mjs "$release" "$scratch/documents.db" "$@"
+  cp "$scratch/documents.db" .
+}
+
+if [ "$release" = 60eee247 ]; then
+  record_store
+  exit
+fi
+
 if [ "$release" = 43ee9ada ]; then
   tracker restore --help | names | sort -u >tracker-restore-names.txt
-  TRACKER_BIN=$(command -v tracker) node ../record-store.mjs "$scratch/documents.db" keys.txt
-  cp "$scratch/documents.db" .
+  record_store keys.txt
   exit
 fi
 
 if [ "$release" = 81061a3 ]; then
   tracker backup --help | names | sort -u >tracker-backup-names.txt
-  TRACKER_BIN=$(command -v tracker) node ../record-store.mjs "$scratch/documents.db"
-  cp "$scratch/documents.db" .
+  record_store
   tracker --listen 127.0.0.1:0 --admin-listen "unix:$scratch/admin" --site site --store "$scratch/documents.db" >"$scratch/site" &
   until url=$(grep -om1 'http://127[0-9.:]*' "$scratch/site"); do sleep 0.1; done
   routes "$url" "${paths[@]}" /index.html /rooms/kitchen /easypeers/ >site-routes.txt

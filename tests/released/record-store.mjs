@@ -1,18 +1,21 @@
 // Has a browser tab of a release keep a state and a Yjs document in a new store. make.sh runs it, with that release's tracker.
-// With a second argument, the release is the fourth: the room has an edit key, and both of its keys are written to that file.
+//
+//   node record-store.mjs COMMIT STORE [KEYS]
+//
+// With KEYS, the room has an edit key, and both of its keys are written to that file. A release that can compact and erase does that too.
 /* global easypeers, yjs */
 import { writeFileSync } from 'node:fs'
 import { Lab } from '../browser/harness.mjs'
-import { FOURTH, THIRD, addYjs } from '../browser/released.mjs'
+import { addYjs } from '../browser/released.mjs'
 
-const lab = await new Lab().start({ args: ['--store', process.argv[2]] })
+const [release, store, keysFile] = process.argv.slice(2)
+const lab = await new Lab().start({ args: ['--store', store] })
 try {
-  const keysFile = process.argv[3]
   const newKey = async () => (await lab.browserPeer('another room')).page.evaluate(() => easypeers.constructor.newKey())
   const access = keysFile ? { key: await newKey() } : { password: 'correct horse' }
   const peer = await lab.browserPeer('released', access)
   if (keysFile) writeFileSync(keysFile, `${access.key}\n${await peer.page.evaluate(() => easypeers.viewKey)}\n`)
-  await addYjs(peer, keysFile ? FOURTH : THIRD)
+  await addYjs(peer, release)
   await peer.page.evaluate(async () => {
     const [board, doc] = [easypeers.state('board', { keep: true }), new yjs.Doc()]
     const provider = new yjs.EasypeersProvider(easypeers, doc, { keep: true })
@@ -29,6 +32,15 @@ try {
     // Enough for a snapshot, with changes after it.
     for (let line = 0; line < 12; line++) await saved(provider, () => doc.getText('text').insert(0, `${line} Grüße\n`.repeat(1000)))
     await saved(provider, () => doc.getText('text').delete(0, 10_000))
+    if (provider.compact) {
+      await provider.compact()
+      await saved(provider, () => doc.getText('text').insert(0, 'compacted '))
+      const state = easypeers.state('erased board', { keep: true })
+      const notes = new yjs.EasypeersProvider(easypeers, new yjs.Doc(), { channel: 'erased notes', keep: true })
+      await saved(state, () => state.set('winner', 'Ben'))
+      await saved(notes, () => notes.doc.getText('text').insert(0, 'secret'))
+      for (const kept of [state, notes]) await kept.erase()
+    }
     await provider.destroy()
     await easypeers.close()
   })

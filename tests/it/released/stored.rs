@@ -9,7 +9,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::json;
 
-use super::{FIXTURES, RELEASES, fixture, installed};
+use super::{FIXTURES, fixture, installed};
 use crate::binary::process::{Tracker, command, run};
 use crate::mesh::process::Process;
 
@@ -49,7 +49,7 @@ async fn with_token(tracker: &Tracker, token: &str) -> Result<Client, Response> 
 #[test]
 fn settings_mean_the_same_in_a_file_as_flags_and_as_variables() {
     // The fourth release added no setting.
-    for (release, keys) in RELEASES.into_iter().zip([32, 15, 6]) {
+    for (release, keys) in [("", 32), ("8ddc3df/", 15), ("81061a3/", 6), ("60eee247/", 4)] {
         assert_settings_mean_the_same(release, keys);
     }
 }
@@ -99,6 +99,7 @@ async fn the_example_config_files_start_a_tracker() {
         "8ddc3df/example.toml",
         "81061a3/example.toml",
         "43ee9ada/example.toml",
+        "60eee247/example.toml",
     ] {
         folder.write("tracker.toml", fixture(name));
         let tracker = start(&folder, &["--config", "tracker.toml"]);
