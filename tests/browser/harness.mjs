@@ -233,6 +233,9 @@ export async function startSite () {
 const PUNCTUAL = ['--disable-background-timer-throttling', '--disable-backgrounding-occluded-windows',
   '--disable-renderer-backgrounding', '--disable-back-forward-cache']
 
+/** For each window, Chromium loads the popups of its address bar and a spare process. That costs as much CPU time as a test's page. */
+const PRELOADING = 'WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess'
+
 /** `throttled`: hidden pages are slowed down, and pages that were left are kept, as a user's are. `also`: another address of this machine that is reached. `flags`: more of the browser's own. */
 export function launch ({ throttled = false, also, flags = [], ...options } = {}) {
   return chromium.launch({
@@ -244,7 +247,7 @@ export function launch ({ throttled = false, also, flags = [], ...options } = {}
       '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run',
       '--disable-background-networking', '--disable-component-update', '--disable-sync',
       // WebRTC over loopback with plain addresses (no multicast DNS names).
-      '--allow-loopback-in-peer-connection', '--disable-features=WebRtcHideLocalIpsWithMdns',
+      '--allow-loopback-in-peer-connection', `--disable-features=WebRtcHideLocalIpsWithMdns,${PRELOADING}`,
       // Nothing but this machine is reached.
       '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' + (also ? `, EXCLUDE ${also}` : ''),
       ...flags
