@@ -12,6 +12,8 @@ const LONG = 120_000
 let tracker, folder, Easypeers, EasypeersProvider
 /** What a test has to end. */
 const endings = []
+/** The last provider of a room waits ten seconds for a member to take its document. The next test starts meanwhile. */
+const ended = []
 
 before(async () => {
   tracker = await startTracker()
@@ -20,8 +22,9 @@ before(async () => {
   await writeFile(entry, "export { Easypeers } from 'easypeers'\nexport * from 'easypeers/yjs'\n");
   ({ Easypeers, EasypeersProvider } = await import(entry))
 })
-afterEach(() => Promise.all(endings.splice(0).map(end => end())))
+afterEach(() => { ended.push(...endings.splice(0).map(end => end())) })
 after(async () => {
+  await Promise.all(ended)
   await tracker?.stop()
   if (folder) await rm(folder, { recursive: true })
 })

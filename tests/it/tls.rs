@@ -316,6 +316,8 @@ async fn clients_that_return_resume_their_tls_sessions() {
         let mut resumed = 0;
         for client in &clients {
             let stream = TcpStream::connect(server.address()).await.unwrap();
+            // With Nagle's algorithm, the request can wait 40 ms for a delayed acknowledgement.
+            stream.set_nodelay(true).unwrap();
             let mut stream = e2e::within("a handshake", client.wrap(stream))
                 .await
                 .unwrap();
