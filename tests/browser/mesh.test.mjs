@@ -143,30 +143,6 @@ ${example}</script>`)
   await says(`Peer disconnected! ${peer.address}`)
 })
 
-test('what a page sends in one go reaches 9 others once each', { skip, timeout: 280_000 }, async () => {
-  const topic = hex20()
-  const tabs = []
-  for (let count = 0; count < 10; count++) tabs.push(await lab.browserPeer(topic))
-  for (const tab of tabs) await until('two links', async () => await tab.links() >= 2)
-  for (const [count, length] of [[1, 5 << 20], [12, 40_000], [20, 100_000], [40, 17_000], [16, 1 << 20]]) {
-    const ids = await tabs[0].page.evaluate(async ([count, length]) => {
-      const sent = await Promise.all(Array.from({ length: count }, (_, seed) => easypeers.send(bytes(seed, length))))
-      await easypeers.flush()
-      return sent
-    }, [count, length])
-    for (const tab of tabs.slice(1)) {
-      const heard = async () => (await tab.log()).messages.map(({ id }) => id).filter(id => ids.includes(id))
-      await until(`${count} messages of ${length} bytes`, async () => (await heard()).length >= count, 120_000)
-      assert.deepEqual((await heard()).sort(), [...ids].sort())
-    }
-  }
-  // Cursors: only the latest of those that wait goes out.
-  const moves = await tabs[0].page.evaluate(() => Promise.all(Array.from({ length: 2000 }, (_, at) =>
-    easypeers.send(`cursor at ${at}`, { latest: 'cursor' }))))
-  assert.ok(new Set(moves).size < 1000, `${new Set(moves).size} went out`)
-  assert.equal((await tabs[1].hears('cursor at 1999')).id, moves.at(-1))
-})
-
 /** Chromium as it is now and then: on a channel of the other side all is lost until that side was heard. */
 function lossy () {
   globalThis.RTCPeerConnection = class RTCPeerConnection extends globalThis.RTCPeerConnection {
@@ -342,8 +318,6 @@ test('8 tabs and 3 native peers with 3 links each: everybody gets everything onc
   let members = [...tabs, ...peers]
   await whole('joined', members)
   await round('first', members)
-  // A tab keeps a link too many for a minute after its newest link, and then makes up to three tries of 17 s to exchange it.
-  for (const tab of tabs) await until('three links', async () => await tab.links() <= 3, 180_000)
 
   // A tab is closed by its user: it says goodbye.
   const [closed] = tabs.splice(2, 1)

@@ -133,3 +133,29 @@ async fn what_was_sent_before_leaving_arrives_and_nobody_is_rescued() {
     sleep(seconds(60)).await;
     assert_eq!(tracker.pairs(), 1);
 }
+
+/// A member keeps a surplus link for a minute after its newest link, and then makes up to three tries of 17 s to exchange it.
+#[tokio::test(start_paused = true)]
+async fn members_that_took_newcomers_in_return_to_their_number_of_links() {
+    let tracker = Tracker::start();
+    let mut members: Vec<Member> = Vec::new();
+    let has_surplus = |members: &[Member]| members.iter().any(|it| it.peer.peers().len() > 3);
+    let mut had_surplus = false;
+    for _ in 0..11 {
+        let three_links = |options: &mut Options| options.max_peers = 3;
+        members.push(Member::with(&tracker, Line::default(), Udp::Works, three_links).await);
+        until("everybody is listed", || {
+            had_surplus |= has_surplus(&members);
+            let others = members.len() - 1;
+            members.iter().all(|it| it.peer.members().len() == others)
+        })
+        .await;
+    }
+    assert!(had_surplus);
+    let took = until("no surplus link", || !has_surplus(&members)).await;
+    assert!(took < seconds(180), "{took:?}");
+    for member in &members {
+        assert!(!member.peer.peers().is_empty());
+        assert_eq!(member.peer.members().len(), 10);
+    }
+}
