@@ -246,7 +246,7 @@ fn mutated(rng: &mut StdRng) -> Vec<u8> {
 
 #[tokio::test]
 async fn random_messages_harm_neither_server_nor_others() {
-    let seed: u64 = rand::random();
+    let seed = e2e::seed();
     println!("seed {seed}");
     let mut rng = StdRng::seed_from_u64(seed);
     let server = TestServer::start().await;
@@ -277,7 +277,7 @@ async fn random_messages_harm_neither_server_nor_others() {
 #[tokio::test]
 async fn random_bytes_on_the_wire_harm_neither_server_nor_others() {
     use tokio::io::AsyncWriteExt as _;
-    let seed: u64 = rand::random();
+    let seed = e2e::seed();
     println!("seed {seed}");
     let mut rng = StdRng::seed_from_u64(seed);
     let server = TestServer::start().await;

@@ -25,3 +25,12 @@ pub use raw::RawClient;
 pub use server::{TestServer, proxy_header};
 pub use signal::signal;
 pub use wait::{until, within};
+
+/// The seed for a test's random choices, which `tests/run.sh` sets.
+///
+/// # Panics
+/// When `TEST_SEED` is not a number.
+#[must_use]
+pub fn seed() -> u64 {
+    std::env::var("TEST_SEED").map_or(1, |text| text.parse().expect("a number in TEST_SEED"))
+}

@@ -112,5 +112,6 @@ fn the_rules_hold_in_every_scenario() {
 
 #[test]
 fn the_rules_hold_in_every_scenario_with_another_seed() {
-    check_rules(6);
+    let seed: u64 = std::env::var("TEST_SEED").map_or(1, |text| text.parse().unwrap());
+    check_rules(5 + seed);
 }

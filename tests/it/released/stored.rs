@@ -49,7 +49,12 @@ async fn with_token(tracker: &Tracker, token: &str) -> Result<Client, Response> 
 #[test]
 fn settings_mean_the_same_in_a_file_as_flags_and_as_variables() {
     // The fourth release added no setting.
-    for (release, keys) in [("", 32), ("8ddc3df/", 15), ("81061a3/", 6), ("60eee247/", 4)] {
+    for (release, keys) in [
+        ("", 32),
+        ("8ddc3df/", 15),
+        ("81061a3/", 6),
+        ("60eee247/", 4),
+    ] {
         assert_settings_mean_the_same(release, keys);
     }
 }

@@ -130,7 +130,7 @@ async fn kill_the_tracker(times: usize) {
     let file = folder.path("documents.db");
     let mut tracker = start(text(&file));
     let mut clients = Clients::start(tracker.address());
-    let mut random = StdRng::seed_from_u64(1);
+    let mut random = StdRng::seed_from_u64(e2e::seed());
     for _ in 0..times {
         clients
             .assert_nothing_is_lost(random.random_range(1..20))

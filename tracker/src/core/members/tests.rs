@@ -2,6 +2,10 @@ use super::*;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
+fn seed() -> u64 {
+    std::env::var("TEST_SEED").map_or(1, |text| text.parse().unwrap())
+}
+
 /// A connection by its number.
 impl Handle for usize {
     fn has_ended(&self) -> bool {
@@ -88,7 +92,7 @@ fn choices_are_distinct_and_never_the_sender() {
 /// quantile for 48 degrees of freedom is 84.
 #[test]
 fn every_other_peer_is_equally_likely_at_every_place() {
-    let seed = rand::random();
+    let seed = seed();
     let mut rng = StdRng::seed_from_u64(seed);
     let swarm = swarm(30, 20);
     let mut hits = [[0_u32; 50]; 5];
@@ -120,7 +124,7 @@ fn every_other_peer_is_equally_likely_at_every_place() {
 /// Twenty clients with a peer each, and a site with 500. It gets four shares of 24.
 #[test]
 fn a_site_with_many_peers_gets_few_offers() {
-    let seed = rand::random();
+    let seed = seed();
     let mut rng = StdRng::seed_from_u64(seed);
     let mut swarm = swarm(20, 0);
     for number in 0..500 {
