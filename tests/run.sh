@@ -2,6 +2,7 @@
 # Every kind of test, from one build, on a Debian with Rust and Node. It installs what is missing.
 #
 #   bash tests/run.sh quick       what the last change concerns
+#   bash tests/run.sh repeat      the changed test files, 20 times under load
 #   bash tests/run.sh             the tracker and the peer in Rust, a terminal, Node and a page
 #   bash tests/run.sh --ci        also the slower steps, which every change must pass
 #   bash tests/run.sh --full      also those that need other builds or long runs
@@ -11,6 +12,8 @@
 #
 # A failed step does not stop the others. A table at the end has the time and the result of each. Without root, tests that need root or a
 # missing program are skipped and named there. With --no-skip that is a failure.
+#
+# TEST_SEED seeds the tests' random choices. It is 1 unless you set it, and --full draws a new one.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
@@ -28,19 +31,16 @@ fi
 
 default_steps=(build format javascript wasm rust browser readme)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(book crates semver wasm-build slow reach lossy simulator-1000 viewers-1000 large-room fuzz windows readme-release install static)
+full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow reach lossy simulator-1000 viewers-1000 large-room fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
-idle_steps=(clippy simulator)
+idle_steps=(clippy simulator simulator-hostile)
 
 # The Rust tests for the step `rust-rest`. All others are in `rust`.
 slow_rust_tests='package(simulate) | (package(e2e) & test(/^(cluster|mesh::(bulk|heal|order|rogue))::/))'
-# The files of tests/browser for the step `browser`. All others are in `browser-rest`.
-main_browser_tests=(api errors files node page room)
-# These fill the machine with pages. Beside another file, the clients' own handshakes time out.
-crowded_browser_tests=(rooms trystero yjs)
 
 declare -A about=(
   [quick]='format, lints and tests of the files that are not committed, or else of the last commit'
+  [repeat]='the changed test files, 20 times under load; tests/runner/repeat.sh has its variables'
   [build]='the workspace with all its tests; meanwhile, Debian and npm packages are installed'
   [format]='rustfmt and shellcheck'
   [clippy]='lints, and what each library may depend on'
@@ -48,20 +48,22 @@ declare -A about=(
   [wasm]='the committed browser package is up to date and small enough'
   [rust]='unit, property and integration tests, and the fuzz corpus'
   [rust-rest]='several trackers over Redis, large meshes, the tests of the simulator, and doctests'
-  [simulator]='meshes in virtual time, also with hostile members'
+  [simulator]='meshes in virtual time, and one whose hostile members use all floods at once'
   [deploy]='the files of deploy/ and the workflows, then real proxies, Prometheus and coturn'
   [browser]="peers in Chromium and Node, and the tracker's page"
-  [browser-rest]='all other tests/browser/*.test.mjs: Firefox, real clients, releases and crowds'
+  [browser-rest]='most other tests/browser/*.test.mjs: Firefox, real clients and releases'
   [packages]='the npm packages as their users get them'
   [network]='peers over slow and lossy links, and behind NATs'
   [readme]="the README's first commands, with the programs of this build"
+  [browser-slow]='crowds of tabs: busy rooms, large bursts, Trystero and the demo peers'
+  [simulator-hostile]='each attack of hostile members by itself, in virtual time'
   [book]='the manual as a site, and its links'
   [crates]='documentation and packages of the libraries, and their tests without the feature compat'
   [semver]='the public API of the three libraries has all that the last release had'
   [wasm-build]='compiles and lints the browser package'
   [slow]='100 kills of the store, and tests/browser/*.full.mjs, which need more programs'
   [reach]='every pair of NATs and firewalls, with the built-in relay and coturn'
-  [lossy]='latency and file rates of browsers on slow and lossy networks'
+  [lossy]='latency and file rates of browsers on slow and lossy networks, and the round trips of a join'
   [simulator-1000]='the same meshes with 1,000 peers'
   [viewers-1000]='1,000 viewers join one writer, in virtual time'
   [large-room]='40 real peers join, broadcast and write at once, and then three tenths are killed'
@@ -96,6 +98,7 @@ declare -A debian=(
   [redis-server]=redis-server
   [shellcheck]=shellcheck
   [systemd-analyze]=systemd
+  [tini]=tini
   [tmux]=tmux
   [turnserver]=coturn
   [unzip]=unzip
@@ -182,7 +185,8 @@ install_nextest() {
 # .config/nextest.toml says which tests run side by side.
 nextest() { # ARGUMENT...
   install_nextest || return
-  cargo nextest run --locked --workspace --test-threads "${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}" "$@"
+  cargo nextest run --locked --workspace --test-threads "${NEXTEST_TEST_THREADS:-$((3 * $(nproc)))}" \
+    --config "target.'cfg(unix)'.runner = ['$PWD/tests/runner/timed.sh', '--rust']" "$@"
 }
 
 # Runs those of the chosen tests that this machine can run.
@@ -195,31 +199,29 @@ rust_tests() { # FILTERSET OPTION...
 
 is_among() { [[ " ${*:2} " == *" $1 "* ]]; }
 
-browser_tests() { # FILE...
-  [ $# -gt 0 ] || return 0
-  node_modules tests/browser
-  (cd tests/browser && node --test --test-concurrency="${BROWSER_JOBS:-2}" --test-reporter=spec "${@#tests/browser/}")
-}
+# shellcheck source=tests/runner/node.sh
+. tests/runner/node.sh
 
-named_browser_tests() { # NAME...
-  local name together=() alone=()
-  for name in "$@"; do
-    if is_among "$name" "${crowded_browser_tests[@]}"; then alone+=("$name.test.mjs"); else together+=("$name.test.mjs"); fi
-  done
-  part browser_tests "${together[@]}"
-  BROWSER_JOBS=1 part browser_tests "${alone[@]}"
+browser_step() { # STEP PROGRAM...
+  local names
+  can_run all npm "${@:2}" || return 0
+  build --quiet
+  mapfile -t names < <(browser_tests_in "$1")
+  browser_tests "${names[@]}"
 }
 
 package_tests() { # TRACKER
   node_modules tests/browser tests/packages
   ADDON=$target/debug/libeasypeers_node.so TRACKER=$1 PROFILE=dev bash deploy/packages.sh "$target/packages"
-  (cd tests/packages && PACKAGES=$target/packages npm test)
+  PACKAGES=$target/packages node_tests 1 tests/packages/*.test.mjs
 }
 
 # ---------------------------------------------------------------- steps of every change
 
-# shellcheck source=tests/quick.sh
-. tests/quick.sh
+# shellcheck source=tests/runner/quick.sh
+. tests/runner/quick.sh
+# shellcheck source=tests/runner/repeat.sh
+. tests/runner/repeat.sh
 
 step_build() {
   {
@@ -236,7 +238,7 @@ step_format() {
   can_run 'shell scripts' shellcheck || return 0
   local scripts
   mapfile -t scripts < <(find deploy peer tests -name node_modules -prune -o -name target -prune -o -path tests/bench/load -prune -o -name '*.sh' -print)
-  part shellcheck -x "${scripts[@]}" deploy/debian/*
+  part shellcheck -x "${scripts[@]}" deploy/debian/* .ci/run
 }
 
 step_clippy() {
@@ -286,22 +288,9 @@ step_deploy() {
   fi
 }
 
-step_browser() {
-  can_run all npm "${browsers[0]}" || return 0
-  build --quiet
-  named_browser_tests "${main_browser_tests[@]}"
-}
+step_browser() { browser_step browser "${browsers[0]}"; }
 
-step_browser-rest() {
-  can_run all npm "${browsers[@]}" certutil redis-server turnserver || return 0
-  build --quiet
-  local file name names=()
-  for file in tests/browser/*.test.mjs; do
-    name=$(basename "$file" .test.mjs)
-    is_among "$name" "${main_browser_tests[@]}" || names+=("$name")
-  done
-  named_browser_tests "${names[@]}"
-}
+step_browser-rest() { browser_step browser-rest "${browsers[@]}" certutil redis-server turnserver; }
 
 step_packages() {
   can_run all npm "${browsers[0]}" || return 0
@@ -314,8 +303,8 @@ step_network() {
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
   can_run all npm "${browsers[0]}" ip nft openssl turnserver || return 0
   node_modules tests/browser tests/net
-  bash tests/net/run.sh --small || status=$?
-  [ "$status" -eq 77 ] || part bash tests/net/speed.sh --small
+  bash tests/net/run.sh --small --seed "$TEST_SEED" || status=$?
+  [ "$status" -eq 77 ] || part bash tests/net/speed.sh --small --seed "$TEST_SEED"
   [ "$status" -eq 77 ] || part bash tests/net/reach.sh --small
   [ "$status" -eq 77 ] || return "$status"
   skipped 'all, because this machine cannot make network namespaces with TAP devices'
@@ -329,6 +318,10 @@ step_readme() {
 }
 
 # ---------------------------------------------------------------- steps of --full
+
+step_browser-slow() { browser_step browser-slow "${browsers[0]}" redis-server; }
+
+step_simulator-hostile() { bash tests/simulate.sh --hostile; }
 
 step_book() {
   can_run all npm || return 0
@@ -363,7 +356,8 @@ step_slow() {
     export AQUATIC_WS=$target/aquatic/bin/aquatic_ws
   fi
   build --quiet
-  browser_tests tests/browser/*.full.mjs
+  node_modules tests/browser
+  node_tests "${BROWSER_JOBS:-2}" tests/browser/*.full.mjs
 }
 
 step_reach() {
@@ -379,9 +373,10 @@ step_reach() {
 step_lossy() {
   local status=0
   is_root || { skipped 'all, because only root may make network namespaces' && return; }
-  can_run all npm "${browsers[0]}" ip || return 0
+  can_run all npm "${browsers[0]}" ip nft turnserver || return 0
   node_modules tests/browser tests/net
-  bash tests/net/lines.sh --seed 1 || status=$?
+  bash tests/net/lines.sh --seed "$TEST_SEED" || status=$?
+  [ "$status" -eq 77 ] || part bash tests/net/run.sh --rtt 300 --mode join
   [ "$status" -eq 77 ] || return "$status"
   skipped 'all, because this machine cannot make network namespaces with TAP devices'
 }
@@ -404,7 +399,7 @@ step_large-room() {
 
 step_fuzz() {
   can_run all c++ || return 0
-  FUZZ_SEED=1 bash tests/fuzz.sh 15
+  FUZZ_SEED=$TEST_SEED bash tests/fuzz.sh 15
 }
 
 step_windows() {
@@ -421,7 +416,7 @@ step_install() {
   can_run all git npm "${browsers[0]}" || return 0
   node_modules tests/browser
   build --quiet
-  node --test --test-concurrency=1 --test-reporter=spec tests/install/{git,next}.test.mjs
+  node_tests 1 tests/install/{git,next}.test.mjs
 }
 
 step_static() {
@@ -437,19 +432,19 @@ step_static() {
 
 list() {
   local step
-  for step in "$@"; do printf '  %-16s%s\n' "$step" "${about[$step]}"; done
+  for step in "$@"; do printf '  %-19s%s\n' "$step" "${about[$step]}"; done
 }
 
-steps=() all=("${default_steps[@]}") may_skip=yes share=1 shares=1
+steps=() all=("${default_steps[@]}") may_skip=yes share=1 shares=1 seed=1
 for argument in "$@"; do
   case $argument in
     --ci) all=("${default_steps[@]}" "${ci_steps[@]}") ;;
-    --full) all=("${default_steps[@]}" "${ci_steps[@]}" "${full_steps[@]}") ;;
+    --full) all=("${default_steps[@]}" "${ci_steps[@]}" "${full_steps[@]}") seed=$((RANDOM + 2)) ;;
     --no-skip) may_skip= ;;
     --part=[1-9]/[1-9]) IFS=/ read -r share shares <<<"${argument#--part=}" ;;
     --list | --help | -h)
       echo 'usage: bash tests/run.sh [--ci|--full] [--no-skip] [--part=N/M] [STEP...]'
-      echo 'While you work:' && list quick
+      echo 'While you work:' && list quick repeat
       echo 'Default steps:' && list "${default_steps[@]}"
       echo 'With --ci also:' && list "${ci_steps[@]}"
       echo 'With --full also:' && list "${full_steps[@]}"
@@ -483,7 +478,16 @@ done
 for program in "${!debian[@]}"; do is_among "$program" "${for_slower_steps[@]}" || wanted+=("$program"); done
 has cargo || { echo 'tests/run.sh: cargo is missing; install Rust with rustup' >&2 && exit 2; }
 
+export TEST_SEED=${TEST_SEED:-$seed}
+if ! [[ $TEST_SEED =~ ^[1-9][0-9]{0,8}$ ]]; then
+  echo "tests/run.sh: TEST_SEED is \"$TEST_SEED\", but must be a number from 1 to 999999999" >&2
+  exit 2
+fi
+export PROPTEST_RNG_SEED=$TEST_SEED LIFE_SEEDS=${LIFE_SEEDS:-$((300 * (TEST_SEED - 1)))..$((300 * TEST_SEED))}
+echo "TEST_SEED=$TEST_SEED"
+
 scratch=$(mktemp -d)
+export TEST_TIMES=$scratch/times
 declare -A idle_jobs=()
 finish() {
   local job
@@ -498,20 +502,30 @@ trap 'exit 130' INT TERM
 
 clock() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 
+row() { printf '%-18s%7s%8s  %s\n' "$@"; }
+
+# The times of a Rust module are the sums of its tests, which may have run side by side.
+print_test_times() {
+  [ -s "$TEST_TIMES" ] || return 0
+  printf '\n%7s%8s  %s\n' 'wall s' 'CPU s' 'test file or module, if it took a second or more'
+  awk 'NF == 4 { wall[$4] += $1; cpu[$4] += $2 + $3 }
+    END { for (name in wall) if (wall[name] >= 1) printf "%7.0f%8.0f  %s\n", wall[name], cpu[name], name }' "$TEST_TIMES" | sort -n
+}
+
 # Leaves its row of the table in a file, and another file unless it has failed.
 run_step() { # STEP
-  local step=$1 began=$SECONDS result=ok status
+  local step=$1 began=$SECONDS result=ok status user system TIMEFORMAT='%0U %0S'
   printf '\n== %s: %s (after %s)\n' "$step" "${about[$step]}" "$(clock "$SECONDS")"
   notes=$scratch/$step.notes failures=$scratch/$step.failures
   : >"$notes"
   : >"$failures"
   # Not in a condition, where bash would ignore `set -e`.
-  (
+  { time { (
     set -e
     # In a terminal, the programs keep their colours and progress bars.
     [ -t 1 ] || exec > >(tee "$scratch/$step.output") 2>&1
     "step_$step"
-  )
+  ) 2>&3 3>&-; }; } 3>&2 2>"$scratch/$step.cpu"
   status=$?
   [ ! -s "$notes" ] || result="SKIPPED $(paste -sd ';' "$notes")"
   if [ "$status" -ne 0 ] || [ -s "$failures" ]; then
@@ -519,7 +533,8 @@ run_step() { # STEP
   elif [ ! -s "$notes" ] || [ -n "$may_skip" ]; then
     : >"$scratch/$step.passed"
   fi
-  printf '%-16s%6s  %s\n' "$step" "$(clock $((SECONDS - began)))" "$result" >"$scratch/$step.row"
+  read -r user system < <(tail -n 1 "$scratch/$step.cpu")
+  row "$step" "$(clock $((SECONDS - began)))" "$(clock $((user + system)))" "$result" >"$scratch/$step.row"
 }
 
 # A CI service may show only the end of a long log, so the reason for a failure is printed again there. Node and nextest list their
@@ -559,17 +574,20 @@ for step in "${!idle_jobs[@]}"; do
   cat "$scratch/$step.log"
 done
 
+print_test_times
 for step in "${steps[@]}"; do repeat_failure "$step"; done
 
 failed=()
-printf '\n%-16s%6s  %s\n' step time result
+echo
+row step wall CPU result
 for step in "${steps[@]}"; do
   cat "$scratch/$step.row"
   [ -e "$scratch/$step.passed" ] || failed+=("$step")
 done
-printf '%-16s%6s\n\n' total "$(clock "$SECONDS")"
+row total "$(clock "$SECONDS")" "$(clock "$(awk '{ sum += $1 + $2 } END { print sum }' "$scratch"/*.cpu)")" "with seed $TEST_SEED"
+echo
 if [ ${#failed[@]} -gt 0 ]; then
-  echo "Failed. To run these steps again: bash tests/run.sh ${failed[*]}"
+  echo "Failed. To run these steps again: TEST_SEED=$TEST_SEED bash tests/run.sh ${failed[*]}"
   exit 1
 fi
 echo 'Passed.'

@@ -1,26 +1,32 @@
 #!/usr/bin/env bash
-# Runs every scenario of the simulator. It fails if a figure misses its limit in peer/simulate/scenarios.
+# Runs the scenarios of the simulator. It fails if a figure misses its limit in peer/simulate/scenarios.
 #
-#   bash tests/simulate.sh            200 peers, with the build of the other tests, which checks the rules at every step
-#   bash tests/simulate.sh --full     1,000 peers, with a release build
+#   bash tests/simulate.sh              the honest scenarios with 200 peers, and all floods at once with 100
+#   bash tests/simulate.sh --hostile    every attack with 100 peers
+#   bash tests/simulate.sh --full       the honest scenarios with 1,000 peers, and every attack with 300
+#
+# --full uses a release build. The others use the build of the tests, which checks the rules at every step.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+profile=debug build=(--workspace --test it --bin simulate)
 case $* in
-  '') profile=debug build=(--workspace --test it --bin simulate) honest=200 hostile=100 ;;
-  --full) profile=release build=(--release -p simulate) honest=1000 hostile=300 ;;
-  *) echo 'usage: bash tests/simulate.sh [--full]' >&2 && exit 2 ;;
+  '') runs=(200 honest 100 hostile-everything) ;;
+  --hostile) runs=(100 hostile) ;;
+  --full) profile=release build=(--release -p simulate) runs=(1000 honest 300 hostile) ;;
+  *) echo 'usage: bash tests/simulate.sh [--hostile|--full]' >&2 && exit 2 ;;
 esac
 cargo build --locked "${build[@]}"
 
+# The limits are set for this seed.
 simulate() { # PEERS SCENARIO
-  "${CARGO_TARGET_DIR:-target}/$profile/simulate" --seed 1 --peers "$1" --scenario "$2"
+  [ $# -eq 0 ] || "${CARGO_TARGET_DIR:-target}/$profile/simulate" --seed 1 --peers "$1" --scenario "$2"
 }
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 status=0
-simulate "$hostile" hostile >"$output" 2>&1 &
-simulate "$honest" honest || status=1
+simulate "${runs[@]:2}" >"$output" 2>&1 &
+simulate "${runs[@]:0:2}" || status=1
 wait $! || status=1
 cat "$output"
 exit "$status"

@@ -11,7 +11,7 @@
 #   --event nothing,silence,move
 #
 # To all of them: --small, --from and --to native|chromium, --mbit N (default 1000, and 100 from 150 ms on), --seed N.
-# Fails if a message does not arrive, or joining takes too many round trips. 77: skipped, with the reason.
+# Fails if a message does not arrive, or if, without --small, joining takes too many round trips. 77: skipped, with the reason.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -210,7 +210,6 @@ everything() {
 a_little() {
   links 'Native peers' 1 0 50 join,direct,broadcast,small
   links 'Native peers' 50 1 50 direct,small
-  # Here the path takes most of the time, so table.mjs can count round trips.
   links 'Native peers' 300 0 50 join
   nats cone-cone stun
   nats symmetric-symmetric turn
@@ -233,4 +232,4 @@ case $what in
     fi
     ;;
 esac
-node tests/net/table.mjs "$results"
+node tests/net/table.mjs "$results" ${small:+--untimed}

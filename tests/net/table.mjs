@@ -1,9 +1,10 @@
 // Prints the results of run.sh as Markdown tables: table.mjs RESULTS. Results are JSON objects, one a line,
 // each with its table, row and column.
 // Fails if anything did not arrive, arrived twice or was damaged, or if joining took too many round trips.
+// With --untimed after RESULTS, the time of a join does not count.
 import { readFileSync } from 'node:fs'
 
-const [file] = process.argv.slice(2)
+const [file, option] = process.argv.slice(2)
 const results = readFileSync(file, 'utf8').trim().split('\n').map(line => JSON.parse(line))
 
 const unique = values => [...new Set(values)]
@@ -49,7 +50,7 @@ process.stdout.write(text)
 
 // Joining takes 10 round trips. On a path this long, the others are slack for what a busy machine adds.
 const [LONG, TRIPS] = [300, 12]
-const isSlow = ({ mode, row, joined }) => mode === 'join' && parseInt(row) >= LONG && joined?.join_ms > TRIPS * parseInt(row)
+const isSlow = ({ mode, row, joined }) => option !== '--untimed' && mode === 'join' && parseInt(row) >= LONG && joined?.join_ms > TRIPS * parseInt(row)
 for (const { row, joined } of results.filter(isSlow)) {
   process.stderr.write(`${row}: joining took ${joined.join_ms} ms, more than ${TRIPS} round trips\n`)
 }

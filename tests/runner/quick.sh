@@ -40,6 +40,13 @@ browser_tests_of() { # FILE
   case $1 in
     tests/browser/*.test.mjs) [ ! -e "$1" ] || basename "$1" .test.mjs ;;
     *.md) ;;
+    peer/js/*react*) echo hooks ;;
+    peer/js/yjs*) printf '%s\n' yjs documents ;;
+    peer/js/kept.js | peer/js/documents.js) printf '%s\n' keep documents ;;
+    peer/js/state.js) printf '%s\n' room keep ;;
+    peer/js/testing*) echo testing ;;
+    peer/js/node*) echo node ;;
+    peer/js/failures.js | peer/js/files.js | peer/js/media.js | peer/js/backlog.js) basename "$1" .js ;;
     peer/js/* | peer/node/*) printf '%s\n' api app ;;
     tracker/web/src/*) echo demo ;;
   esac
@@ -63,6 +70,6 @@ step_quick() {
   [ -z "$chosen" ] || part rust_tests "$chosen" --no-tests=warn
   if [ ${#names[@]} -gt 0 ] && can_run 'tests with pages' npm "${CHROMIUM:-/usr/bin/chromium}"; then
     build --quiet
-    named_browser_tests "${names[@]}"
+    browser_tests "${names[@]}"
   fi
 }
