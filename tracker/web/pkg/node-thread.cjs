@@ -51,9 +51,9 @@ var __toESM = (mod, isNodeMode, target) => (target = mod != null ? __create(__ge
   mod
 ));
 
-// tests/js/node_modules/ws/lib/constants.js
+// deploy/js/node_modules/ws/lib/constants.js
 var require_constants = __commonJS({
-  "tests/js/node_modules/ws/lib/constants.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/constants.js"(exports2, module2) {
     "use strict";
     var BINARY_TYPES = ["nodebuffer", "arraybuffer", "fragments"];
     var hasBlob = typeof Blob !== "undefined";
@@ -74,9 +74,9 @@ var require_constants = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/buffer-util.js
+// deploy/js/node_modules/ws/lib/buffer-util.js
 var require_buffer_util = __commonJS({
-  "tests/js/node_modules/ws/lib/buffer-util.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/buffer-util.js"(exports2, module2) {
     "use strict";
     var { websocketMask, websocketUnmask } = require("http");
     var { EMPTY_BUFFER } = require_constants();
@@ -159,9 +159,9 @@ var require_buffer_util = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/limiter.js
+// deploy/js/node_modules/ws/lib/limiter.js
 var require_limiter = __commonJS({
-  "tests/js/node_modules/ws/lib/limiter.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/limiter.js"(exports2, module2) {
     "use strict";
     var kDone = /* @__PURE__ */ Symbol("kDone");
     var kRun = /* @__PURE__ */ Symbol("kRun");
@@ -209,9 +209,9 @@ var require_limiter = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/permessage-deflate.js
+// deploy/js/node_modules/ws/lib/permessage-deflate.js
 var require_permessage_deflate = __commonJS({
-  "tests/js/node_modules/ws/lib/permessage-deflate.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/permessage-deflate.js"(exports2, module2) {
     "use strict";
     var zlib = require("zlib");
     var bufferUtil = require_buffer_util();
@@ -592,9 +592,9 @@ var require_permessage_deflate = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/validation.js
+// deploy/js/node_modules/ws/lib/validation.js
 var require_validation = __commonJS({
-  "tests/js/node_modules/ws/lib/validation.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/validation.js"(exports2, module2) {
     "use strict";
     var { isUtf8 } = require("buffer");
     var { hasBlob } = require_constants();
@@ -793,9 +793,9 @@ var require_validation = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/receiver.js
+// deploy/js/node_modules/ws/lib/receiver.js
 var require_receiver = __commonJS({
-  "tests/js/node_modules/ws/lib/receiver.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/receiver.js"(exports2, module2) {
     "use strict";
     var { Writable } = require("stream");
     var PerMessageDeflate2 = require_permessage_deflate();
@@ -1417,9 +1417,9 @@ var require_receiver = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/sender.js
+// deploy/js/node_modules/ws/lib/sender.js
 var require_sender = __commonJS({
-  "tests/js/node_modules/ws/lib/sender.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/sender.js"(exports2, module2) {
     "use strict";
     var { Duplex } = require("stream");
     var { randomFillSync } = require("crypto");
@@ -1913,9 +1913,9 @@ var require_sender = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/event-target.js
+// deploy/js/node_modules/ws/lib/event-target.js
 var require_event_target = __commonJS({
-  "tests/js/node_modules/ws/lib/event-target.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/event-target.js"(exports2, module2) {
     "use strict";
     var { kForOnEventAttribute, kListener } = require_constants();
     var kCode = /* @__PURE__ */ Symbol("kCode");
@@ -2142,9 +2142,9 @@ var require_event_target = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/extension.js
+// deploy/js/node_modules/ws/lib/extension.js
 var require_extension = __commonJS({
-  "tests/js/node_modules/ws/lib/extension.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/extension.js"(exports2, module2) {
     "use strict";
     var { tokenChars } = require_validation();
     function push(dest, name, elem) {
@@ -2295,9 +2295,9 @@ var require_extension = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/websocket.js
+// deploy/js/node_modules/ws/lib/websocket.js
 var require_websocket = __commonJS({
-  "tests/js/node_modules/ws/lib/websocket.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/websocket.js"(exports2, module2) {
     "use strict";
     var EventEmitter = require("events");
     var https = require("https");
@@ -3231,9 +3231,9 @@ var require_websocket = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/stream.js
+// deploy/js/node_modules/ws/lib/stream.js
 var require_stream = __commonJS({
-  "tests/js/node_modules/ws/lib/stream.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/stream.js"(exports2, module2) {
     "use strict";
     var WebSocket3 = require_websocket();
     var { Duplex } = require("stream");
@@ -3329,9 +3329,9 @@ var require_stream = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/subprotocol.js
+// deploy/js/node_modules/ws/lib/subprotocol.js
 var require_subprotocol = __commonJS({
-  "tests/js/node_modules/ws/lib/subprotocol.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/subprotocol.js"(exports2, module2) {
     "use strict";
     var { tokenChars } = require_validation();
     function parse(header) {
@@ -3374,9 +3374,9 @@ var require_subprotocol = __commonJS({
   }
 });
 
-// tests/js/node_modules/ws/lib/websocket-server.js
+// deploy/js/node_modules/ws/lib/websocket-server.js
 var require_websocket_server = __commonJS({
-  "tests/js/node_modules/ws/lib/websocket-server.js"(exports2, module2) {
+  "deploy/js/node_modules/ws/lib/websocket-server.js"(exports2, module2) {
     "use strict";
     var EventEmitter = require("events");
     var http = require("http");
@@ -4026,7 +4026,7 @@ function __wbg_get_imports() {
       const ret = arg0.channel;
       return ret;
     },
-    __wbg_clearTimeout_94fb000000000000: function(arg0) {
+    __wbg_clearTimeout_3f16000000000000: function(arg0) {
       clearTimeout(arg0);
     },
     __wbg_close_5ee9000000000000: function() {
@@ -4045,15 +4045,15 @@ function __wbg_get_imports() {
       const ret = arg0.createAnswer();
       return ret;
     },
-    __wbg_createDataChannel_0835000000000000: function() {
+    __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
+      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+      return ret;
+    },
+    __wbg_createDataChannel_7f4a000000000000: function() {
       return handleError(function(arg0, arg1, arg2, arg3) {
         const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
         return ret;
       }, arguments);
-    },
-    __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
-      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
-      return ret;
     },
     __wbg_createOffer_179e000000000000: function(arg0) {
       const ret = arg0.createOffer();
@@ -4067,10 +4067,10 @@ function __wbg_get_imports() {
       const ret = arg0.done;
       return ret;
     },
-    __wbg_error_7288000000000000: function(arg0) {
+    __wbg_error_3fd9000000000000: function(arg0) {
       console.error(arg0);
     },
-    __wbg_fetch_6fa6000000000000: function() {
+    __wbg_fetch_4f18000000000000: function() {
       return handleError(function(arg0, arg1, arg2) {
         const ret = fetch(getStringFromWasm0(arg0, arg1), arg2);
         return ret;
@@ -4095,7 +4095,7 @@ function __wbg_get_imports() {
       const ret = arg0.get(arg1);
       return ret;
     },
-    __wbg_hidden_b68e000000000000: function(arg0) {
+    __wbg_hidden_e145000000000000: function(arg0) {
       const ret = arg0.hidden;
       return ret;
     },
@@ -4184,6 +4184,10 @@ function __wbg_get_imports() {
       const ret = new Array();
       return ret;
     },
+    __wbg_new_4402000000000000: function() {
+      const ret = new MessageChannel();
+      return ret;
+    },
     __wbg_new_787b000000000000: function(arg0, arg1) {
       const ret = new Error(getStringFromWasm0(arg0, arg1));
       return ret;
@@ -4193,10 +4197,6 @@ function __wbg_get_imports() {
         const ret = new URL(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
-    },
-    __wbg_new_c795000000000000: function() {
-      const ret = new MessageChannel();
-      return ret;
     },
     __wbg_new_cd43000000000000: function() {
       const ret = new Object();
@@ -4246,27 +4246,27 @@ function __wbg_get_imports() {
         return ret;
       }, arguments);
     },
-    __wbg_now_0cea000000000000: function() {
-      const ret = performance.now();
-      return ret;
-    },
     __wbg_now_463a000000000000: function() {
       const ret = Date.now();
+      return ret;
+    },
+    __wbg_now_fe30000000000000: function() {
+      const ret = performance.now();
       return ret;
     },
     __wbg_of_e7ea000000000000: function(arg0, arg1) {
       const ret = Array.of(arg0, arg1);
       return ret;
     },
-    __wbg_port1_7c7e000000000000: function(arg0) {
+    __wbg_port1_8f09000000000000: function(arg0) {
       const ret = arg0.port1;
       return ret;
     },
-    __wbg_port2_33eb000000000000: function(arg0) {
+    __wbg_port2_aec7000000000000: function(arg0) {
       const ret = arg0.port2;
       return ret;
     },
-    __wbg_postMessage_dc37000000000000: function(arg0, arg1) {
+    __wbg_postMessage_8a7a000000000000: function(arg0, arg1) {
       arg0.postMessage(arg1);
     },
     __wbg_prototypesetcall_1316000000000000: function(arg0, arg1, arg2) {
@@ -4328,7 +4328,7 @@ function __wbg_get_imports() {
       const ret = arg0.setRemoteDescription(arg1);
       return ret;
     },
-    __wbg_setTimeout_16d5000000000000: function(arg0, arg1) {
+    __wbg_setTimeout_d6b3000000000000: function(arg0, arg1) {
       const ret = setTimeout(arg0, arg1);
       return ret;
     },
@@ -4398,10 +4398,10 @@ function __wbg_get_imports() {
     __wbg_set_onmessage_26ab000000000000: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
+    __wbg_set_onmessage_9426000000000000: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    __wbg_set_onmessage_ff48000000000000: function(arg0, arg1) {
+    __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
     __wbg_set_onopen_5d4b000000000000: function(arg0, arg1) {
@@ -4425,7 +4425,7 @@ function __wbg_get_imports() {
     __wbg_set_username_2426000000000000: function(arg0, arg1, arg2) {
       arg0.username = getStringFromWasm0(arg1, arg2);
     },
-    __wbg_static_accessor_DOCUMENT_e8ff000000000000: function() {
+    __wbg_static_accessor_DOCUMENT_8d67000000000000: function() {
       const ret = typeof document === "undefined" ? void 0 : document;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
@@ -4480,19 +4480,19 @@ function __wbg_get_imports() {
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -4517,17 +4517,17 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1) {
-  wasm.wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1);
 }
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2);
 }
 function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
   const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);
@@ -4706,7 +4706,7 @@ function initSync(module2) {
   return __wbg_finalize_init(instance, module2);
 }
 
-// tests/js/node_modules/ws/wrapper.mjs
+// deploy/js/node_modules/ws/wrapper.mjs
 var import_stream = __toESM(require_stream(), 1);
 var import_extension = __toESM(require_extension(), 1);
 var import_permessage_deflate = __toESM(require_permessage_deflate(), 1);

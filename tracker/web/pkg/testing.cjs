@@ -356,7 +356,7 @@ function __wbg_get_imports() {
       const ret = arg0.channel;
       return ret;
     },
-    __wbg_clearTimeout_94fb000000000000: function(arg0) {
+    __wbg_clearTimeout_3f16000000000000: function(arg0) {
       clearTimeout(arg0);
     },
     __wbg_close_5ee9000000000000: function() {
@@ -375,15 +375,15 @@ function __wbg_get_imports() {
       const ret = arg0.createAnswer();
       return ret;
     },
-    __wbg_createDataChannel_0835000000000000: function() {
+    __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
+      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+      return ret;
+    },
+    __wbg_createDataChannel_7f4a000000000000: function() {
       return handleError(function(arg0, arg1, arg2, arg3) {
         const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
         return ret;
       }, arguments);
-    },
-    __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
-      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
-      return ret;
     },
     __wbg_createOffer_179e000000000000: function(arg0) {
       const ret = arg0.createOffer();
@@ -397,10 +397,10 @@ function __wbg_get_imports() {
       const ret = arg0.done;
       return ret;
     },
-    __wbg_error_7288000000000000: function(arg0) {
+    __wbg_error_3fd9000000000000: function(arg0) {
       console.error(arg0);
     },
-    __wbg_fetch_6fa6000000000000: function() {
+    __wbg_fetch_4f18000000000000: function() {
       return handleError(function(arg0, arg1, arg2) {
         const ret = fetch(getStringFromWasm0(arg0, arg1), arg2);
         return ret;
@@ -425,7 +425,7 @@ function __wbg_get_imports() {
       const ret = arg0.get(arg1);
       return ret;
     },
-    __wbg_hidden_b68e000000000000: function(arg0) {
+    __wbg_hidden_e145000000000000: function(arg0) {
       const ret = arg0.hidden;
       return ret;
     },
@@ -514,6 +514,10 @@ function __wbg_get_imports() {
       const ret = new Array();
       return ret;
     },
+    __wbg_new_4402000000000000: function() {
+      const ret = new MessageChannel();
+      return ret;
+    },
     __wbg_new_787b000000000000: function(arg0, arg1) {
       const ret = new Error(getStringFromWasm0(arg0, arg1));
       return ret;
@@ -523,10 +527,6 @@ function __wbg_get_imports() {
         const ret = new URL(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
-    },
-    __wbg_new_c795000000000000: function() {
-      const ret = new MessageChannel();
-      return ret;
     },
     __wbg_new_cd43000000000000: function() {
       const ret = new Object();
@@ -576,27 +576,27 @@ function __wbg_get_imports() {
         return ret;
       }, arguments);
     },
-    __wbg_now_0cea000000000000: function() {
-      const ret = performance.now();
-      return ret;
-    },
     __wbg_now_463a000000000000: function() {
       const ret = Date.now();
+      return ret;
+    },
+    __wbg_now_fe30000000000000: function() {
+      const ret = performance.now();
       return ret;
     },
     __wbg_of_e7ea000000000000: function(arg0, arg1) {
       const ret = Array.of(arg0, arg1);
       return ret;
     },
-    __wbg_port1_7c7e000000000000: function(arg0) {
+    __wbg_port1_8f09000000000000: function(arg0) {
       const ret = arg0.port1;
       return ret;
     },
-    __wbg_port2_33eb000000000000: function(arg0) {
+    __wbg_port2_aec7000000000000: function(arg0) {
       const ret = arg0.port2;
       return ret;
     },
-    __wbg_postMessage_dc37000000000000: function(arg0, arg1) {
+    __wbg_postMessage_8a7a000000000000: function(arg0, arg1) {
       arg0.postMessage(arg1);
     },
     __wbg_prototypesetcall_1316000000000000: function(arg0, arg1, arg2) {
@@ -658,7 +658,7 @@ function __wbg_get_imports() {
       const ret = arg0.setRemoteDescription(arg1);
       return ret;
     },
-    __wbg_setTimeout_16d5000000000000: function(arg0, arg1) {
+    __wbg_setTimeout_d6b3000000000000: function(arg0, arg1) {
       const ret = setTimeout(arg0, arg1);
       return ret;
     },
@@ -728,10 +728,10 @@ function __wbg_get_imports() {
     __wbg_set_onmessage_26ab000000000000: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
+    __wbg_set_onmessage_9426000000000000: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    __wbg_set_onmessage_ff48000000000000: function(arg0, arg1) {
+    __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
     __wbg_set_onopen_5d4b000000000000: function(arg0, arg1) {
@@ -755,7 +755,7 @@ function __wbg_get_imports() {
     __wbg_set_username_2426000000000000: function(arg0, arg1, arg2) {
       arg0.username = getStringFromWasm0(arg1, arg2);
     },
-    __wbg_static_accessor_DOCUMENT_e8ff000000000000: function() {
+    __wbg_static_accessor_DOCUMENT_8d67000000000000: function() {
       const ret = typeof document === "undefined" ? void 0 : document;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
@@ -810,19 +810,19 @@ function __wbg_get_imports() {
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -847,17 +847,17 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1) {
-  wasm.wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1);
 }
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2);
 }
 function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
   const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);

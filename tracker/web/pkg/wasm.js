@@ -228,7 +228,7 @@ function __wbg_get_imports() {
             const ret = arg0.channel;
             return ret;
         },
-        __wbg_clearTimeout_94fb000000000000: function(arg0) {
+        __wbg_clearTimeout_3f16000000000000: function(arg0) {
             clearTimeout(arg0);
         },
         __wbg_close_5ee9000000000000: function() { return handleError(function (arg0) {
@@ -245,14 +245,14 @@ function __wbg_get_imports() {
             const ret = arg0.createAnswer();
             return ret;
         },
-        __wbg_createDataChannel_0835000000000000: function() { return handleError(function (arg0, arg1, arg2, arg3) {
-            const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
-            return ret;
-        }, arguments); },
         __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
             const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
             return ret;
         },
+        __wbg_createDataChannel_7f4a000000000000: function() { return handleError(function (arg0, arg1, arg2, arg3) {
+            const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+            return ret;
+        }, arguments); },
         __wbg_createOffer_179e000000000000: function(arg0) {
             const ret = arg0.createOffer();
             return ret;
@@ -265,10 +265,10 @@ function __wbg_get_imports() {
             const ret = arg0.done;
             return ret;
         },
-        __wbg_error_7288000000000000: function(arg0) {
+        __wbg_error_3fd9000000000000: function(arg0) {
             console.error(arg0);
         },
-        __wbg_fetch_6fa6000000000000: function() { return handleError(function (arg0, arg1, arg2) {
+        __wbg_fetch_4f18000000000000: function() { return handleError(function (arg0, arg1, arg2) {
             const ret = fetch(getStringFromWasm0(arg0, arg1), arg2);
             return ret;
         }, arguments); },
@@ -287,7 +287,7 @@ function __wbg_get_imports() {
             const ret = arg0.get(arg1);
             return ret;
         },
-        __wbg_hidden_b68e000000000000: function(arg0) {
+        __wbg_hidden_e145000000000000: function(arg0) {
             const ret = arg0.hidden;
             return ret;
         },
@@ -376,6 +376,10 @@ function __wbg_get_imports() {
             const ret = new Array();
             return ret;
         },
+        __wbg_new_4402000000000000: function() {
+            const ret = new MessageChannel();
+            return ret;
+        },
         __wbg_new_787b000000000000: function(arg0, arg1) {
             const ret = new Error(getStringFromWasm0(arg0, arg1));
             return ret;
@@ -384,10 +388,6 @@ function __wbg_get_imports() {
             const ret = new URL(getStringFromWasm0(arg0, arg1));
             return ret;
         }, arguments); },
-        __wbg_new_c795000000000000: function() {
-            const ret = new MessageChannel();
-            return ret;
-        },
         __wbg_new_cd43000000000000: function() {
             const ret = new Object();
             return ret;
@@ -430,27 +430,27 @@ function __wbg_get_imports() {
             const ret = arg0.next();
             return ret;
         }, arguments); },
-        __wbg_now_0cea000000000000: function() {
-            const ret = performance.now();
-            return ret;
-        },
         __wbg_now_463a000000000000: function() {
             const ret = Date.now();
+            return ret;
+        },
+        __wbg_now_fe30000000000000: function() {
+            const ret = performance.now();
             return ret;
         },
         __wbg_of_e7ea000000000000: function(arg0, arg1) {
             const ret = Array.of(arg0, arg1);
             return ret;
         },
-        __wbg_port1_7c7e000000000000: function(arg0) {
+        __wbg_port1_8f09000000000000: function(arg0) {
             const ret = arg0.port1;
             return ret;
         },
-        __wbg_port2_33eb000000000000: function(arg0) {
+        __wbg_port2_aec7000000000000: function(arg0) {
             const ret = arg0.port2;
             return ret;
         },
-        __wbg_postMessage_dc37000000000000: function(arg0, arg1) {
+        __wbg_postMessage_8a7a000000000000: function(arg0, arg1) {
             arg0.postMessage(arg1);
         },
         __wbg_prototypesetcall_1316000000000000: function(arg0, arg1, arg2) {
@@ -506,7 +506,7 @@ function __wbg_get_imports() {
             const ret = arg0.setRemoteDescription(arg1);
             return ret;
         },
-        __wbg_setTimeout_16d5000000000000: function(arg0, arg1) {
+        __wbg_setTimeout_d6b3000000000000: function(arg0, arg1) {
             const ret = setTimeout(arg0, arg1);
             return ret;
         },
@@ -574,10 +574,10 @@ function __wbg_get_imports() {
         __wbg_set_onmessage_26ab000000000000: function(arg0, arg1) {
             arg0.onmessage = arg1;
         },
-        __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
+        __wbg_set_onmessage_9426000000000000: function(arg0, arg1) {
             arg0.onmessage = arg1;
         },
-        __wbg_set_onmessage_ff48000000000000: function(arg0, arg1) {
+        __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
             arg0.onmessage = arg1;
         },
         __wbg_set_onopen_5d4b000000000000: function(arg0, arg1) {
@@ -601,7 +601,7 @@ function __wbg_get_imports() {
         __wbg_set_username_2426000000000000: function(arg0, arg1, arg2) {
             arg0.username = getStringFromWasm0(arg1, arg2);
         },
-        __wbg_static_accessor_DOCUMENT_e8ff000000000000: function() {
+        __wbg_static_accessor_DOCUMENT_8d67000000000000: function() {
             const ret = typeof document === 'undefined' ? undefined : document;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
@@ -655,23 +655,23 @@ function __wbg_get_imports() {
             return ret;
         },
         __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 16, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56);
             return ret;
         },
         __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 16, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7);
             return ret;
         },
         __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 16, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8);
             return ret;
         },
         __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 14, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 17, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114);
             return ret;
         },
         __wbindgen_generic_0000000000000006: function(arg0) {
@@ -699,20 +699,20 @@ function __wbg_get_imports() {
     };
 }
 
-function wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1) {
-    wasm.wasm_bindgen__convert__closures_____invoke__hbe177cb576af9866(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h1581b0a0fb38a52e_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2);
 }
 
 function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
