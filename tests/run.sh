@@ -520,12 +520,13 @@ run_step() { # STEP
   : >"$notes"
   : >"$failures"
   # Not in a condition, where bash would ignore `set -e`.
-  { time { (
+  # The outer subshell keeps an idle step that ends meanwhile out of this step's CPU time.
+  (time { (
     set -e
     # In a terminal, the programs keep their colours and progress bars.
     [ -t 1 ] || exec > >(tee "$scratch/$step.output") 2>&1
     "step_$step"
-  ) 2>&3 3>&-; }; } 3>&2 2>"$scratch/$step.cpu"
+  ) 2>&3 3>&-; }) 3>&2 2>"$scratch/$step.cpu"
   status=$?
   [ ! -s "$notes" ] || result="SKIPPED $(paste -sd ';' "$notes")"
   if [ "$status" -ne 0 ] || [ -s "$failures" ]; then
