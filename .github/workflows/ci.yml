@@ -65,7 +65,11 @@ jobs:
           bash tests/run.sh --no-skip --ci ${FULL:+--full} "--part=$PART/4"
 
   oldest-rust:
-    name: The oldest supported Rust
+    name: ${{ matrix.folder }} with its oldest supported Rust
+    strategy:
+      fail-fast: false
+      matrix:
+        folder: [tracker, peer, peer/node]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -74,13 +78,14 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-      - name: The README's commands and the addon for Node, with the rust-version of Cargo.toml
+      - name: Build with the rust-version of the package, or else of the workspace
+        env:
+          FOLDER: ${{ matrix.folder }}
         run: |
-          RUSTUP_TOOLCHAIN=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-          grep -F "$RUSTUP_TOOLCHAIN or newer" README.md
+          RUSTUP_TOOLCHAIN=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' "$FOLDER/Cargo.toml" Cargo.toml | head -n 1)
+          grep -F "$RUSTUP_TOOLCHAIN" docs/install.md
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-          bash tests/readme.sh
-          cargo check --locked -p easypeers-node
+          cargo build --release --locked --manifest-path "$FOLDER/Cargo.toml"
 
   containers:
     name: Containers
