@@ -35,6 +35,7 @@ step_repeat() {
     case $file in
       tests/browser/*.test.mjs | tests/browser/*.full.mjs) scripts+=("$file") ;;
       *.test.mjs | tests/it/deploy/*) skipped "$file, which only its own step can run" ;;
+      tests/fuzz/replay.rs) filters+=('binary(fuzz-replay)') ;;
       *.rs) ! grep -qE '#\[(tokio::)?test' "$file" || filters+=("$(tests_in "$file")") ;;
     esac
   done
