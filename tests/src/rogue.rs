@@ -276,7 +276,8 @@ impl Rogue {
     /// broadcast of honest members first.
     ///
     /// # Panics
-    /// When the neighbour does not do what each frame should make it do.
+    /// When the neighbour does not do what each frame should make it do, or says goodbye for another reason than
+    /// the broken rules.
     pub async fn attack(mut self) -> u64 {
         within("a small and a large broadcast", async {
             while !self.wire.heard.is_complete() {

@@ -46,7 +46,7 @@ async fn a_hostile_member_is_cut_off_and_disturbs_nobody() {
     let node_address = node.address().await;
     let first = first.await.unwrap();
     assert_eq!(first.neighbor().to_string(), node_address);
-    let friend = Process::start(&server, "rogues", &["--json"]);
+    let friend = Process::start(&server, "rogues", &options);
     let friend_address = friend.address().await;
     node.event(json!({"event": "connect", "peer": friend_address}))
         .await;
@@ -66,6 +66,7 @@ async fn a_hostile_member_is_cut_off_and_disturbs_nobody() {
         neighbor
             .event(json!({"event": "connect", "peer": address}))
             .await;
+        let rejected = neighbor.metric("rejected_total").await;
         // What it repeats and asks for.
         neighbor.say("small");
         neighbor.say(&"large ".repeat(8000));
@@ -83,8 +84,11 @@ async fn a_hostile_member_is_cut_off_and_disturbs_nobody() {
             assert!(open <= DESCRIPTORS, "{open} descriptors");
         }
         let attack = tokio::time::timeout(PATIENCE, attack).await;
-        let sent = attack.expect("it is cut off").unwrap();
-        assert!(sent > 100, "{sent} frames");
+        attack.expect("it is cut off").unwrap();
+        e2e::until("its frames are counted as rejected", || async {
+            neighbor.metric("rejected_total").await > rejected
+        })
+        .await;
         neighbor
             .event(json!({"event": "disconnect", "peer": address}))
             .await;

@@ -8,7 +8,7 @@ use easypeers::link::{LinkEvent, LinkReceiver};
 use easypeers_core::session::{Session, SessionEvent};
 use easypeers_proto::crypto::envelope::{Envelope, Kind};
 use easypeers_proto::wire::frame::{
-    Digest, Frame, Gossip, MAX_DIGEST, Pong, Pull, Pushed, SignalKind,
+    Digest, Frame, GoodbyeReason, Gossip, MAX_DIGEST, Pong, Pull, Pushed, SignalKind,
 };
 use easypeers_proto::{MessageId, PeerId};
 
@@ -201,7 +201,14 @@ impl Wire {
             match event {
                 SessionEvent::Admitted { .. } => self.is_admitted = true,
                 SessionEvent::Frame(frame) => match Frame::decode(&frame) {
-                    Ok(Frame::Goodbye(_)) => return None,
+                    Ok(Frame::Goodbye(goodbye)) => {
+                        assert_eq!(
+                            goodbye.reason,
+                            GoodbyeReason::Protocol,
+                            "why it was cut off"
+                        );
+                        return None;
+                    }
                     Ok(frame) => {
                         let replies = self.heard.on_frame(self.me, frame);
                         replies.iter().for_each(|reply| self.reply(reply));
