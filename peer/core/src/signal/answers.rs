@@ -34,8 +34,8 @@ const FAILURES: u32 = 1024;
 /// How long they are remembered.
 const FAILURE_AGE: Duration = Duration::from_secs(600);
 
-/// How many answered offers are remembered. An offer that arrives twice is answered once. One that was
-/// not answered may be answered the next time.
+/// How many answered offers are remembered. An offer that arrives twice is answered once, unless that attempt
+/// has stalled. One that was not answered may be answered the next time.
 const ANSWERED_OFFERS: u32 = 1024;
 
 #[derive(Debug)]
@@ -65,13 +65,16 @@ impl Answers {
         self.failures.check("failures");
     }
 
-    /// Whether this offer may be answered.
-    pub(super) fn allow(&mut self, now: Mono, via: Via, peer: PeerId, offer_id: OfferId) -> bool {
+    pub(super) fn has_answered(&self, peer: PeerId, offer_id: OfferId) -> bool {
+        self.answered_offers.contains(&(peer, offer_id))
+    }
+
+    /// Whether an offer of this peer may be answered now.
+    pub(super) fn allow(&mut self, now: Mono, via: Via, peer: PeerId) -> bool {
         self.forget_recent(now);
-        let is_answered = self.answered_offers.contains(&(peer, offer_id));
         // Strangers can fail under the name of any member.
         let is_shunned = via != Via::Mesh && self.is_shunned(now, peer);
-        !is_answered && !is_shunned && self.rate_allows(via, peer)
+        !is_shunned && self.rate_allows(via, peer)
     }
 
     fn forget_recent(&mut self, now: Mono) {
@@ -145,7 +148,8 @@ mod tests {
     }
 
     fn answer(answers: &mut Answers, now: Mono, via: Via, by: u8, number: u8) -> bool {
-        let allowed = answers.allow(now, via, peer(by), offer(number));
+        let allowed =
+            !answers.has_answered(peer(by), offer(number)) && answers.allow(now, via, peer(by));
         if allowed {
             answers.note_answered(now, via, peer(by), offer(number));
         }

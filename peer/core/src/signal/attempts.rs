@@ -3,8 +3,8 @@
 //! An attempt begins with an offer to one peer over the mesh, with an answer to an offer of another
 //! peer, or when another peer answers one of our public offers (see `offers`).
 //!
-//! Invariants: an id is used once. At most one attempt to answer a peer at a time, and no more than links
-//! are acceptable. Every attempt has a deadline, and the driver or the deadline ends it.
+//! Invariants: an id is used once. A peer is answered only if there is no attempt with it, or just one that
+//! has stalled, and only while more links are acceptable. Every attempt has a deadline, and the driver or the deadline ends it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +18,10 @@ use crate::time::Mono;
 
 /// Time to connect once both descriptions are exchanged, the handshakes included.
 pub(super) const OPENING_TIMEOUT: Duration = Duration::from_secs(70);
+
+/// If a peer still publishes offers this long after we exchanged descriptions, our answer may have been lost or
+/// ignored. Connecting takes less time even on slow networks and through the fallback.
+const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// Age at which an offer to one peer over the mesh is dropped.
 const INVITATION_AGE: Duration = Duration::from_secs(15);
@@ -82,12 +86,31 @@ impl Attempts {
     /// The attempts under way may take up all of them. Invitations that wait for an answer are taken off already.
     ///
     /// Strangers that trackers introduce take no place of a member that the mesh has found.
-    pub(super) fn allow_answer(&self, via: Via, peer: PeerId, acceptable_links: usize) -> bool {
+    pub(super) fn allow_answer(
+        &self,
+        now: Mono,
+        via: Via,
+        peer: PeerId,
+        acceptable_links: usize,
+    ) -> bool {
         let counts = |it: &&Attempt| via != Via::Mesh || it.exchange.is_some();
         let others = || self.attempts.values().filter(counts);
         let invites = |stage: &Stage| matches!(stage, Stage::MakingOffer | Stage::Offered);
         let connecting = others().filter(|it| !invites(&it.stage));
-        connecting.count() < acceptable_links && others().all(|it| it.peer != peer)
+        let is_first = others().all(|it| it.peer != peer);
+        connecting.count() < acceptable_links && (is_first || self.has_stalled(now, peer))
+    }
+
+    /// Whether the only attempt with this peer came through a tracker and is taking too long. It goes on, because it may
+    /// just be slow, and because a stranger can send an offer under the peer's address.
+    pub(super) fn has_stalled(&self, now: Mono, peer: PeerId) -> bool {
+        let mut attempts = self.attempts.values().filter(|it| it.peer == peer);
+        let (Some(attempt), None) = (attempts.next(), attempts.next()) else {
+            return false;
+        };
+        matches!(attempt.stage, Stage::Opening)
+            && attempt.exchange.is_none()
+            && now + OPENING_TIMEOUT >= attempt.deadline + STALLED_AFTER
     }
 
     /// Whether this peer may be invited over the mesh.
@@ -310,15 +333,15 @@ mod tests {
     #[test]
     fn no_more_offers_are_answered_than_links_are_acceptable() {
         let mut attempts = Attempts::default();
-        assert!(!attempts.allow_answer(Via::Mesh, PEER, 0));
+        assert!(!attempts.allow_answer(Mono::ZERO, Via::Mesh, PEER, 0));
         attempts.answer(Mono::ZERO, Via::Mesh, PEER, EXCHANGE);
         assert!(
-            !attempts.allow_answer(Via::Mesh, PEER, 2),
+            !attempts.allow_answer(Mono::ZERO, Via::Mesh, PEER, 2),
             "one is under way"
         );
         assert!(
-            attempts.allow_answer(Via::Mesh, OTHER, 2)
-                && !attempts.allow_answer(Via::Mesh, OTHER, 1)
+            attempts.allow_answer(Mono::ZERO, Via::Mesh, OTHER, 2)
+                && !attempts.allow_answer(Mono::ZERO, Via::Mesh, OTHER, 1)
         );
     }
 
@@ -330,19 +353,22 @@ mod tests {
         for peer in [PEER, OTHER] {
             attempts.answer(Mono::ZERO, tracker, peer, EXCHANGE);
         }
-        assert!(!attempts.allow_answer(tracker, PeerId::new([9; 20]), 2));
-        assert!(attempts.allow_answer(Via::Mesh, PEER, 2));
+        assert!(!attempts.allow_answer(Mono::ZERO, tracker, PeerId::new([9; 20]), 2));
+        assert!(attempts.allow_answer(Mono::ZERO, Via::Mesh, PEER, 2));
     }
 
     #[test]
     fn invitations_that_wait_leave_room_for_answers() {
         let mut attempts = Attempts::default();
         let id = invited(&mut attempts, Mono::ZERO);
-        assert!(attempts.allow_answer(Via::Mesh, OTHER, 1));
+        assert!(attempts.allow_answer(Mono::ZERO, Via::Mesh, OTHER, 1));
         attempts.on_offer_made(Mono::ZERO, id, "sdp".into());
-        assert!(attempts.allow_answer(Via::Mesh, OTHER, 1));
+        assert!(attempts.allow_answer(Mono::ZERO, Via::Mesh, OTHER, 1));
         attempts.accept(Mono::ZERO, PEER, EXCHANGE);
-        assert!(!attempts.allow_answer(Via::Mesh, OTHER, 1), "it connects");
+        assert!(
+            !attempts.allow_answer(Mono::ZERO, Via::Mesh, OTHER, 1),
+            "it connects"
+        );
     }
 
     #[test]

@@ -13,7 +13,7 @@
 //! [`Signal`] owns these states, hands each input to them, and carries what one of them returns to the
 //! next.
 //!
-//! Invariants: at most one attempt to answer a peer at a time. No more attempts than acceptable links,
+//! Invariants: a peer is answered a second time only if the first attempt has stalled. No more attempts than acceptable links,
 //! except for those that the mesh asks for, which are limited as well. The driver or a deadline ends every attempt. Every map is
 //! bounded.
 
@@ -148,10 +148,12 @@ impl Signal {
                 acceptable_links,
             } => {
                 let acceptable = peer != self.me
+                    && (!self.answers.has_answered(peer, offer_id)
+                        || self.attempts.has_stalled(now, peer))
                     && !is_neighbor(&peer)
-                    && self.attempts.allow_answer(via, peer, acceptable_links)
+                    && self.attempts.allow_answer(now, via, peer, acceptable_links)
                     && (via == Via::Mesh || self.allows_guess(now, peer));
-                if acceptable && self.answers.allow(now, via, peer, offer_id) {
+                if acceptable && self.answers.allow(now, via, peer) {
                     self.answers.note_answered(now, via, peer, offer_id);
                     let attempt = self.attempts.answer(now, via, peer, offer_id);
                     let answer = Output::MakeAnswer { attempt, peer, sdp };

@@ -204,6 +204,21 @@ fn one_attempt_a_peer_and_four_answers_a_minute() {
 }
 
 #[test]
+fn a_peer_whose_attempt_has_stalled_gets_one_more_answer() {
+    // A peer that missed the answer repeats its offer. One that has restarted sends another.
+    for next_offer in [1, 2] {
+        let mut signal = signal();
+        for (at, offer) in [(0, 1), (5, next_offer)] {
+            let attempt = answering(&signal.offer(s(at), peer(1), offer));
+            let sdp = "ours".to_owned();
+            signal.give(s(at), Input::AnswerMade { attempt, sdp });
+            assert!(signal.offer(s(at + 4), peer(1), next_offer).is_empty());
+        }
+        assert!(signal.offer(s(20), peer(1), 3).is_empty(), "two at most");
+    }
+}
+
+#[test]
 fn a_peer_that_failed_is_answered_later_each_time() {
     let mut signal = signal();
     let mut offer = 1;

@@ -36,6 +36,23 @@ async fn peers_with_nothing_but_the_trackers_port_link_within_four_seconds() {
     }
 }
 
+/// The member has answered an offer during the block, and that answer was ignored.
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_unblocks_the_room_is_soon_linked_again() {
+    let tracker = Tracker::start();
+    let [first, second] = pair(&tracker, Line::default(), Transport::WebRtc).await;
+    let picky = Member::join(&tracker, Udp::Works).await;
+    for member in [&first, &second] {
+        picky.peer.block(member.peer.address());
+    }
+    sleep(seconds(1)).await;
+    for member in [&first, &second] {
+        picky.peer.unblock(member.peer.address());
+    }
+    let took = until("a link", || !picky.peer.peers().is_empty()).await;
+    assert!(took < seconds(8), "{took:?}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_room_of_peers_without_webrtc_grows_beyond_their_links() {
     let tracker = Tracker::start();
