@@ -33,7 +33,12 @@ export async function until (what, probe, ms = DEADLINE) {
   const end = Date.now() + ms
   for (;;) {
     const value = await probe()
-    if (value) return value
+    if (value) {
+      // Such a wait may fail on another day, so it deserves a look before it does.
+      const left = end - Date.now()
+      if (left < ms / 2) console.error(`near the deadline: ${ms - left} of ${ms} ms for: ${what}`)
+      return value
+    }
     if (Date.now() > end) assert.fail(`not within ${ms} ms: ${what}`)
     await delay(50)
   }
