@@ -19,7 +19,8 @@ import { unexpected } from './page-errors.mjs'
 
 const here = path.dirname(fileURLToPath(import.meta.url))
 const modules = path.join(here, 'node_modules')
-export const DEADLINE = 30_000
+/** Only a hang should meet this. It is twice the announce interval, because a peer may need its next announce to find a link. */
+export const DEADLINE = 60_000
 export const standIn = process.env.TRACKER_BIN === 'standin'
 export const running = process.env.TRACKER_URL || ''
 
@@ -36,7 +37,7 @@ export async function until (what, probe, ms = DEADLINE) {
     if (value) {
       // Such a wait may fail on another day, so it deserves a look before it does.
       const left = end - Date.now()
-      if (left < ms / 2) console.error(`near the deadline: ${ms - left} of ${ms} ms for: ${what}`)
+      if (left < ms * 2 / 3) console.error(`near the deadline: ${ms - left} of ${ms} ms for: ${what}`)
       return value
     }
     if (Date.now() > end) assert.fail(`not within ${ms} ms: ${what}`)
