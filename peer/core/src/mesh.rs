@@ -94,15 +94,15 @@ impl Mesh {
 
     /// Takes an input. Follow with [`poll_output`](Self::poll_output).
     pub fn handle(&mut self, now: Now, input: Input) {
-        // Signs of life are most of what comes to a mesh at rest. They change nothing but the time to probe again,
-        // unless they are too many and the link is closed.
+        // A PING changes nothing but the time to probe again, unless there are too many and the link is closed. A PONG can change
+        // more, because its round trip may move the broadcast tree.
         let sign_of_life = matches!(
             input,
             Input::Frame {
-                frame: Frame::Ping(_) | Frame::Pong(_),
+                frame: Frame::Ping(_),
                 ..
             }
-        ) && !self.broadcast.awaits_answer();
+        );
         self.turn(now, sign_of_life, |mesh| mesh.dispatch(now, input));
     }
 
@@ -116,9 +116,7 @@ impl Mesh {
         }
         let links = self.neighbors.count();
         act(self);
-        // An answer may have made us offer a stranded broadcast.
-        let is_quiet = sign_of_life && !self.broadcast.awaits_answer();
-        if !is_quiet || jumped || self.neighbors.count() != links {
+        if !sign_of_life || jumped || self.neighbors.count() != links {
             self.due = self.deadline();
         }
         if self.next_due() <= now.mono {

@@ -414,11 +414,6 @@ impl Broadcast {
         self.large.has_room_for_ours(now, size)
     }
 
-    /// Whether an answer to a PING means more than that the neighbour lives.
-    pub(crate) fn awaits_answer(&self) -> bool {
-        self.handover.awaits_answer()
-    }
-
     /// The manifest of a large message that is under way, to check its pieces with.
     #[must_use]
     pub fn manifest(&self, id: &MessageId) -> Option<&Arc<Signed>> {
