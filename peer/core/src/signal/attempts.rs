@@ -20,7 +20,7 @@ use crate::time::Mono;
 pub(super) const OPENING_TIMEOUT: Duration = Duration::from_secs(70);
 
 /// If a peer still publishes offers this long after we exchanged descriptions, our answer may have been lost or
-/// ignored. Connecting takes less time even on slow networks and through the fallback.
+/// ignored. If connecting is only slow, the first attempt goes on, and the cost is one needless connection.
 const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// Age at which an offer to one peer over the mesh is dropped.
