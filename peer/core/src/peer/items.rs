@@ -141,8 +141,12 @@ impl Peer {
                 };
                 self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
             }
-            members::Output::Join(record) | members::Output::Update(record) => {
+            members::Output::Join(record) => {
+                self.signal.on_listed(record.address());
                 self.sender.is_deserted = false;
+                self.show(record, around);
+            }
+            members::Output::Update(record) => {
                 self.show(record, around);
             }
             members::Output::Leave(record) => {
@@ -152,6 +156,8 @@ impl Peer {
                 self.hidden.retain(|it| *it != record.address());
                 if self.members.is_lost(record.address()) {
                     self.room.on_vanished();
+                } else {
+                    self.signal.on_goodbye(record.address());
                 }
                 self.hide(record.address());
             }

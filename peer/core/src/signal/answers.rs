@@ -13,10 +13,11 @@ use crate::back_off::BackOff;
 use crate::expiring_map::ExpiringMap;
 use crate::time::Mono;
 
-/// Answers a minute to offers that arrive through trackers, to all peers together.
+/// Answers a minute to offers that arrive through trackers, to all peers together. An answer stops counting when its peer is
+/// admitted, so only answers that fail or are still under way use this up.
 const ANSWERS: usize = 10;
 
-/// Answers a minute to one peer.
+/// The same for one peer.
 const ANSWERS_TO_ONE: usize = 4;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -40,7 +41,7 @@ const ANSWERED_OFFERS: u32 = 1024;
 
 #[derive(Debug)]
 pub(super) struct Answers {
-    /// Answers of the last minute, oldest first. At most [`ANSWERS`].
+    /// Answers of the last minute whose peers have not been admitted since, oldest first. At most [`ANSWERS`].
     recent: VecDeque<(Mono, PeerId)>,
     answered_offers: ExpiringMap<(PeerId, OfferId), ()>,
     failures: ExpiringMap<PeerId, BackOff>,
@@ -116,8 +117,9 @@ impl Answers {
         self.failures.insert(now, peer, failures);
     }
 
-    /// A link with this peer is up: its failures are forgiven.
+    /// This peer has passed admission, so its answers no longer count and its failures are forgiven.
     pub(super) fn note_success(&mut self, peer: PeerId) {
+        self.recent.retain(|(_, other)| *other != peer);
         if let Some(failures) = self.failures.get_mut(&peer) {
             *failures = BackOff::default();
         }

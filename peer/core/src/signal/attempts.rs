@@ -131,6 +131,13 @@ impl Attempts {
         overdue.map(|(id, _)| *id).collect()
     }
 
+    /// The attempts with this peer for which a tracker carries the descriptions.
+    pub(super) fn through_trackers(&self, peer: PeerId) -> Vec<AttemptId> {
+        let all = self.attempts.iter();
+        let found = all.filter(|(_, it)| it.peer == peer && it.exchange.is_none());
+        found.map(|(id, _)| *id).collect()
+    }
+
     /// Ends an attempt.
     pub(super) fn remove(&mut self, id: AttemptId) -> Option<Ended> {
         let Attempt { peer, exchange, .. } = self.attempts.remove(&id)?;

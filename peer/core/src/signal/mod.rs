@@ -95,6 +95,20 @@ impl Signal {
         self.due = self.next_due();
     }
 
+    /// This peer is on the member list, so another member has admitted it. A visitor often leaves before its other attempts end.
+    pub(crate) fn on_listed(&mut self, peer: PeerId) {
+        self.answers.note_success(peer);
+    }
+
+    /// This member has said goodbye. Its attempts would otherwise keep newcomers waiting until their deadlines.
+    pub(crate) fn on_goodbye(&mut self, peer: PeerId) {
+        self.answers.note_success(peer);
+        for attempt in self.attempts.through_trackers(peer) {
+            self.attempts.remove(attempt);
+            self.out.push_back(Output::Drop { attempt });
+        }
+    }
+
     /// Asserts the caps of its tables. `most` is the largest number of links that was ever acceptable.
     #[cfg(any(test, fuzzing))]
     pub(crate) fn check(&self, most: usize) {

@@ -179,7 +179,7 @@ fn an_announce_does_not_wait_for_a_slow_offer() {
 }
 
 #[test]
-fn one_attempt_a_peer_and_four_answers_a_minute() {
+fn a_peer_has_one_attempt_at_a_time() {
     let mut signal = signal();
     let attempt = answering(&signal.offer(s(0), peer(1), 1));
     assert!(
@@ -190,17 +190,31 @@ fn one_attempt_a_peer_and_four_answers_a_minute() {
     let out = signal.give(s(1), Input::AnswerMade { attempt, sdp });
     assert!(matches!(out[..], [Output::SendAnswer { .. }]));
     assert!(signal.offer(s(1), peer(1), 1).is_empty(), "known");
-    for (at, offer) in [(2, 3), (3, 4), (4, 5)] {
-        let peer = peer(1);
-        signal.give(s(at), Input::AttemptOpened { attempt, peer });
-        let attempt = answering(&signal.offer(s(at), peer, offer));
-        signal.give(s(at), Input::AttemptOpened { attempt, peer });
+}
+
+#[test]
+fn peers_that_are_admitted_never_use_the_answers_up() {
+    // A developer reloads with a kept identity, or with a new one each time.
+    for peers in [1, 200] {
+        let mut signal = signal();
+        for number in 0..200 {
+            let (now, peer) = (s(1) * number.into() / 20, peer(1 + number % peers));
+            let attempt = answering(&signal.offer(now, peer, number));
+            signal.give(now, Input::AttemptOpened { attempt, peer });
+        }
     }
-    assert!(
-        signal.offer(s(59), peer(1), 6).is_empty(),
-        "four in this minute"
-    );
-    answering(&signal.offer(s(60), peer(1), 7));
+}
+
+#[test]
+fn visitors_that_leave_before_their_second_link_is_up_cost_nothing() {
+    let mut signal = signal();
+    for number in 1..200 {
+        let (now, peer) = (s(1) * number.into() / 20, peer(number));
+        let attempt = answering(&signal.offer(now, peer, number));
+        signal.on_listed(peer);
+        signal.on_goodbye(peer);
+        assert_eq!(signal.poll_output(), Some(Output::Drop { attempt }));
+    }
 }
 
 #[test]
