@@ -46,7 +46,7 @@ function listen () {
 
 const OPTIONS = ['trackers', 'tracker', 'maxPeers', 'timeout', 'history', 'rate', 'identifier', 'identity', 'address', 'password', 'key',
   'transports', 'iceServers', 'relayOnly', 'quic', 'acceptBridged', 'compat', 'name', 'profile', 'allow', 'token']
-const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', 'update', 'leave', 'file', 'host', 'saved', 'error']
+const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', 'update', 'leave', 'file', 'host', 'role', 'saved', 'error']
 
 /** Senders that are remembered, to notice an address where a text should be. */
 const SEEN = 1024

@@ -277,7 +277,8 @@ export interface SharedState<T = Record<string, any>> {
    */
   get<Key extends keyof T & string> (key: Key): T[Key] | undefined
   /**
-   * Writes a value. This peer sees it at once, and the other members soon after.
+   * Writes a value. This peer sees it at once, and the other members soon after. The last write wins, so use `update` if the value depends on the
+   * previous one.
    * @param key The map key, of at most 255 bytes.
    * @param value Any JSON value.
    * @throws `bad_value`, `too_long`, `read_only` or `closed`. Nothing is changed then.
@@ -287,6 +288,20 @@ export interface SharedState<T = Record<string, any>> {
    * ```
    */
   set<Key extends keyof T & string> (key: Key, value: T[Key]): void
+  /**
+   * Computes a key's new value from its present one, writes it and returns it. Use it for counters and defaults. If this peer has missed
+   * newer writes, for example during an outage, its update loses against them. It is no transaction: of two members' updates from the same value,
+   * one is lost.
+   * @param key The map key, of at most 255 bytes.
+   * @param change Called once, at once, with a copy of the value or `undefined`. If it returns the same JSON, nothing is written.
+   * @throws What `change` throws. `bad_value` if it returns a promise, `undefined` or anything else that is not JSON. `too_long`, `read_only` or
+   * `closed`. Nothing is changed then.
+   * @example
+   * ```js
+   * const round = peer.state('game').update('round', round => (round ?? 0) + 1)
+   * ```
+   */
+  update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key]): T[Key]
   /**
    * Removes a key for all members.
    * @param key The map key.
@@ -572,6 +587,8 @@ export interface Events {
   leave: Member
   /** The member with this address is now the host. It may be this peer. */
   host: string
+  /** The property `isHost` has changed. Unlike `host`, this also fires when this peer loses the role and has no successor yet. */
+  role: { isHost: boolean }
   /** The property `saved` has become true. */
   saved: { saved: true }
   /** A member offers a file. Without a listener, offers are rejected. */
@@ -709,7 +726,7 @@ export class Easypeers {
    * while only viewers are here. If a room splits, each part has its own host.
    */
   readonly host: string | null
-  /** Whether this peer is the host. */
+  /** Whether this peer is the host. The event `role` reports each change. */
   readonly isHost: boolean
   /**
    * `false` while any kept state or Yjs document of this peer has changes that are not on the tracker's disk.

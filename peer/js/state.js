@@ -1,6 +1,6 @@
 // A map that all members share. Its data is in Rust. This side asks what has changed, so it misses nothing however slowly it reads.
 // It is a plain object, so it works behind a Proxy.
-import { text } from './checks.js'
+import { callable, text } from './checks.js'
 import { failure, invalid } from './errors.js'
 import { Listeners } from './listeners.js'
 import { jsonOf } from './values.js'
@@ -30,7 +30,7 @@ export function openState (name, peer, onOpen) {
   /** @type {import('./kept.js').Kept | undefined} */
   let kept
 
-  /** @param {'open' | 'get' | 'write' | 'changes' | 'status' | 'loaded' | 'save' | 'merge'} verb @param {string} key @param {number} after @param {string | Uint8Array} [body] */
+  /** @param {'open' | 'get' | 'write' | 'read' | { update: string } | 'changes' | 'status' | 'loaded' | 'save' | 'merge'} verb @param {string} key @param {number} after @param {string | Uint8Array} [body] */
   const call = (verb, key = '', after = 0, body) => peer().call('state', [verb, name, key, after], body)
 
   /** Reports what has changed. What a listener writes is reported after the changes before it. */
@@ -52,12 +52,32 @@ export function openState (name, peer, onOpen) {
     return isLoaded ? loaded?.catch(() => {}) : undefined
   }
 
-  /** @param {string} key @param {string} [json] */
-  function write (key, json) {
-    if (!call('write', text('a key', key), 0, json)) throw failure('closed', 'the peer is closed')
+  /** @param {'write' | { update: string }} verb @param {string} key @param {string} [json] */
+  function write (verb, key, json) {
+    if (!call(verb, text('a key', key), 0, json)) throw failure('closed', 'the peer is closed')
     hasWritten = true
     kept?.changed()
     look()
+  }
+
+  /** @param {string} key @param {(value: any) => any} change */
+  function update (key, change) {
+    callable('the second argument of update', change)
+    const read = call('read', text('a key', key))
+    if (!read) throw failure('closed', 'the peer is closed')
+    const old = parsed(read[0])
+    // The function may change its argument in place.
+    const oldJson = JSON.stringify(old)
+    const value = change(old)
+    if (typeof value?.then === 'function') {
+      // The caller gets our error, so a later failure of the function must not end the process as well.
+      value.then(undefined, () => {})
+      throw failure('bad_value', 'the function of update has returned a promise. It must not be async: await what it needs first')
+    }
+    if (value === undefined) throw failure('bad_value', 'the function of update has returned undefined. Return the new value, or call delete to remove the key')
+    const json = jsonOf('the value', value)
+    if (json !== oldJson) write({ update: read[1] }, key, json)
+    return value
   }
 
   const state = {
@@ -65,9 +85,10 @@ export function openState (name, peer, onOpen) {
     /** @param {string} key */
     get: key => parsed(call('get', text('a key', key))),
     /** @param {string} key @param {unknown} value */
-    set: (key, value) => write(key, jsonOf('the value', value)),
+    set: (key, value) => write('write', key, jsonOf('the value', value)),
+    update,
     /** @param {string} key */
-    delete: key => write(key),
+    delete: key => write('write', key),
     async erase () {
       if (!kept) throw invalid('erase() works on the tracker\'s copy, so it needs the option "keep"')
       await kept.erase()

@@ -113,10 +113,30 @@ impl Documents {
     /// [`Full`], and nothing has changed.
     pub fn set(&mut self, name: &str, write: Write<'_>) -> Result<(), Full> {
         self.tables.set(name, write)?;
+        self.on_written(name);
+        Ok(())
+    }
+
+    /// The JSON of a key, and the time to pass to [`update`](Self::update).
+    #[must_use]
+    pub fn read(&self, name: &str, key: &str) -> (Option<Arc<str>>, u64) {
+        (self.tables.get(name, key), self.tables.time(name, key))
+    }
+
+    /// Makes a write that was computed from the value with this `time`. It loses against every later write.
+    ///
+    /// # Errors
+    /// [`Full`], and nothing has changed.
+    pub fn update(&mut self, name: &str, write: Write<'_>) -> Result<(), Full> {
+        self.tables.update(name, write)?;
+        self.on_written(name);
+        Ok(())
+    }
+
+    fn on_written(&mut self, name: &str) {
         if let Some(keeper) = self.keepers.iter_mut().find(|it| it.keeps_state(name)) {
             keeper.changed();
         }
-        Ok(())
     }
 
     /// The application chooses a swarm. Returns the generation of the membership that will join it.

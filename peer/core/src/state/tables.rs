@@ -1,8 +1,9 @@
 //! The states of one peer, with their limits.
 //!
 //! Of two writes to a key, the one with the higher time wins, then the higher author, then the higher fingerprint. A write is
-//! dated by the wall clock, but after the one that it replaces. Own writes have tighter limits than those of others, so two
-//! full halves of a room still merge.
+//! dated by the wall clock, but after the one that it replaces. An *update* is dated one millisecond after the value from which it
+//! was computed, so it loses against everything that its author has missed. Own writes have tighter limits than those of others,
+//! so two full halves of a room still merge.
 
 use std::sync::Arc;
 
@@ -173,6 +174,12 @@ impl Tables {
         self.table(name)?.get(key)?.now.value.clone()
     }
 
+    /// The time of the last write to a key, or 0 if there is none.
+    pub(crate) fn time(&self, name: &str, key: &str) -> u64 {
+        let entry = self.table(name).and_then(|it| it.get(key));
+        entry.map_or(0, |it| it.time)
+    }
+
     /// The keys that have changed after a version, in the order of their last changes. After 0, those that are there.
     #[must_use]
     pub fn changes(&self, name: &str, after: u64) -> Vec<Change> {
@@ -196,6 +203,19 @@ impl Tables {
     /// # Errors
     /// [`Full`], and nothing has changed. A write that makes a state smaller always fits.
     pub fn set(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
+        let earliest = self.time(name, write.key).saturating_add(1);
+        write.time = write.time.min(HORIZON / 2).max(earliest);
+        self.put_own(name, write)
+    }
+
+    /// Makes a write of this peer, whose `time` is that of the value from which it was computed. It has no effect if a later
+    /// write has arrived since that value was read.
+    pub(crate) fn update(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
+        write.time = write.time.saturating_add(1);
+        self.put_own(name, write)
+    }
+
+    fn put_own(&mut self, name: &str, write: Write<'_>) -> Result<(), Full> {
         let table = self.table(name);
         let old = table.and_then(|it| it.get(write.key));
         let (keys, bytes) = table.map_or((0, 0), |it| (it.keys, it.bytes));
@@ -210,8 +230,6 @@ impl Tables {
                 return Err(Full("the keys and values of a state have 1.1 MB at most"));
             }
         }
-        let earliest = old.map_or(0, |it| it.time).saturating_add(1);
-        write.time = write.time.min(HORIZON / 2).max(earliest);
         self.put(name, write, true)
     }
 

@@ -101,7 +101,7 @@ impl Easypeers {
         (self.ask(|reply| Command::App(AppCommand::Resign(reply)))).await?
     }
 
-    /// Whether this peer is the [`host`](Self::host).
+    /// Whether this peer is the [`host`](Self::host). [`Event::Role`] reports changes.
     #[must_use]
     pub fn is_host(&self) -> bool {
         self.host() == Some(self.address())

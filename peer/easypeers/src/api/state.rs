@@ -1,12 +1,14 @@
 //! Shared states: maps of JSON that all members hold.
 
+use std::cell::Cell;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 
-use easypeers_core::state::{Change, RESERVED_KEY};
+use easypeers_core::peer::Documents;
+use easypeers_core::state::{Change, Full, RESERVED_KEY};
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::kept::Kind;
 use easypeers_proto::wire::item::MAX_NAME;
@@ -26,8 +28,7 @@ impl Easypeers {
     /// # async fn run(peer: easypeers::Easypeers) -> Result<(), easypeers::AppError> {
     /// let scores = peer.state("scores")?;
     /// scores.loaded().await?;
-    /// let mine = scores.get::<u32>("anna")?.unwrap_or(0);
-    /// scores.set("anna", &(mine + 1))?;
+    /// scores.update("anna", |score: Option<u32>| score.unwrap_or(0) + 1)?;
     /// let mut changes = scores.changes();
     /// while let Some(change) = changes.next().await {
     ///     println!("{:?} is {:?}", change.key, change.value);
@@ -89,10 +90,61 @@ impl SharedState {
     /// [`AppError::BadValue`] for bytes and for the key `__proto__`, [`AppError::TooLong`] for a key above 255 bytes,
     /// [`AppError::StateFull`], [`AppError::ReadOnly`], and if the peer is closed. Then nothing has changed.
     pub fn set<T: Payload>(&self, key: &str, value: &T) -> Result<(), AppError> {
-        match value.to_value()? {
-            Value::Json(text) => self.write(key, checked_json(&text)?),
-            _ => Err(AppError::bad_value("a state holds JSON, not bytes")),
+        let (time, json) = (Clock::start().wall_ms(), json_of(value)?);
+        self.write(key, time, checked_json(&json)?, Documents::set)
+    }
+
+    /// Computes a key's new value from its present one, writes it and returns it. Use it for counters, for defaults, and wherever
+    /// else a value depends on the previous one.
+    ///
+    /// If this peer has missed newer writes, for example during an outage, its update loses against them. With [`set`](Self::set) it
+    /// would overwrite them. It is no transaction: of two members' updates from the same value, one is lost.
+    ///
+    /// `change` is called once, at once. If its result equals the value, nothing is written. The updates of one peer run one after
+    /// the other, also on several threads, so `change` should be quick.
+    ///
+    /// ```no_run
+    /// # fn run(game: easypeers::SharedState) -> Result<(), easypeers::AppError> {
+    /// game.update("rounds", |rounds: Option<u32>| rounds.unwrap_or(5))?;
+    /// let round = game.update("round", |round: Option<u32>| round.unwrap_or(0) + 1)?;
+    /// println!("Round {round} begins");
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Those of [`set`](Self::set), and [`AppError::BadValue`] if the present value is not a `T`. Then nothing has changed.
+    pub fn update<T: Payload>(
+        &self,
+        key: &str,
+        change: impl FnOnce(Option<T>) -> T,
+    ) -> Result<T, AppError> {
+        let _turn = UpdateTurn::wait(&self.peer.states().updates);
+        let (old, time) = self.read_for_update(key)?;
+        let value = old.clone().map(|it| T::from_value(Value::Json(it)));
+        let value = change(value.transpose()?);
+        let new = json_of(&value)?;
+        // Another member may have written the same value with its fields in another order.
+        let parsed = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
+        if !old.is_some_and(|old| parsed(&old).is_some_and(|old| Some(old) == parsed(&new))) {
+            self.write_after(key, time, &new)?;
         }
+        Ok(value)
+    }
+
+    /// The first half of an update: the JSON of a key that this peer may write, and the time of that value.
+    pub(crate) fn read_for_update(&self, key: &str) -> Result<(Option<Arc<str>>, u64), AppError> {
+        self.check_key(key)?;
+        let documents = self.peer.states().lock();
+        match documents.is_closed {
+            true => Err(SendError::Closed.into()),
+            false => Ok(documents.read(&self.name, key)),
+        }
+    }
+
+    /// The second half: writes JSON that was computed from the value with this time.
+    pub(crate) fn write_after(&self, key: &str, time: u64, json: &str) -> Result<(), AppError> {
+        self.write(key, time, checked_json(json)?, Documents::update)
     }
 
     /// Deletes a key, also one that has not arrived here yet.
@@ -100,10 +152,10 @@ impl SharedState {
     /// # Errors
     /// Those of [`set`](Self::set).
     pub fn delete(&self, key: &str) -> Result<(), AppError> {
-        self.write(key, "")
+        self.write(key, Clock::start().wall_ms(), "", Documents::set)
     }
 
-    fn write(&self, key: &str, value: &str) -> Result<(), AppError> {
+    fn check_key(&self, key: &str) -> Result<(), AppError> {
         if !self.peer.can_write() {
             return Err(AppError::ReadOnly);
         }
@@ -113,9 +165,20 @@ impl SharedState {
                 "\"__proto__\" cannot be a key, because it is special in JavaScript. Give your keys a prefix",
             ));
         }
+        Ok(())
+    }
+
+    fn write(
+        &self,
+        key: &str,
+        time: u64,
+        value: &str,
+        put: fn(&mut Documents, &str, Write<'_>) -> Result<(), Full>,
+    ) -> Result<(), AppError> {
+        self.check_key(key)?;
         let write = Write {
             key,
-            time: Clock::start().wall_ms(),
+            time,
             author: self.peer.address(),
             value,
         };
@@ -123,7 +186,7 @@ impl SharedState {
         if replica.is_closed {
             return Err(SendError::Closed.into());
         }
-        (replica.set(&self.name, write)).map_err(|full| AppError::StateFull(full.0))?;
+        put(&mut replica, &self.name, write).map_err(|full| AppError::StateFull(full.0))?;
         drop(replica);
         self.peer.announce();
         Ok(())
@@ -137,7 +200,7 @@ impl SharedState {
     /// let board = peer.state("board")?;
     /// let kept = board.keep()?;
     /// kept.loaded().await?;
-    /// board.set("round", &(board.get::<u32>("round")?.unwrap_or(0) + 1))?;
+    /// board.update("round", |round: Option<u32>| round.unwrap_or(0) + 1)?;
     /// kept.saved().await?;
     /// # Ok(())
     /// # }
@@ -232,6 +295,32 @@ impl SharedState {
     #[must_use]
     pub fn changes(&self) -> StateChanges {
         StateChanges::new(Arc::clone(self.peer.states()), Arc::clone(&self.name))
+    }
+}
+
+fn json_of<T: Payload>(value: &T) -> Result<Arc<str>, AppError> {
+    match value.to_value()? {
+        Value::Json(text) => Ok(text),
+        _ => Err(AppError::bad_value("a state holds JSON, not bytes")),
+    }
+}
+
+thread_local! {
+    static IS_UPDATING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Keeps other threads from updating a peer's states. An update inside another one does not wait, which would deadlock.
+struct UpdateTurn<'a>(Option<MutexGuard<'a, ()>>);
+
+impl<'a> UpdateTurn<'a> {
+    fn wait(updates: &'a Mutex<()>) -> Self {
+        Self((!IS_UPDATING.replace(true)).then(|| lock(updates)))
+    }
+}
+
+impl Drop for UpdateTurn<'_> {
+    fn drop(&mut self) {
+        IS_UPDATING.set(self.0.is_none());
     }
 }
 

@@ -75,6 +75,7 @@ impl Entries {
             Event::Update(who) => Entry::new("update", member(&who)),
             Event::Leave(who) => Entry::new("leave", member(&who)),
             Event::Host(host) => Entry::new("host", host.to_string()),
+            Event::Role { is_host } => Entry::new("role", json!({"isHost": is_host})),
             Event::File(offer) => self.transfers.on_offer(offer),
             Event::Channel(batch) => {
                 for (at, message) in batch.messages.iter().enumerate() {

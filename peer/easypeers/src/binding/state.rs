@@ -15,6 +15,9 @@ pub(super) enum Verb {
     Get,
     /// The body is the value. Without one, the key is deleted.
     Write,
+    /// The two halves of an update. The value's time crosses as text, because it may be too large for a number in JavaScript.
+    Read,
+    Update(String),
     Changes,
     /// Whether it is current, whether it is loaded, and how often the states have become current.
     Status,
@@ -37,16 +40,18 @@ pub(super) fn call(
     let replica = || peer.states().lock();
     Ok(Outcome::Now(match verb {
         Verb::Get => replica().tables.get(&name, &key).as_deref().into(),
-        Verb::Write => {
-            let written = match body {
-                Some(Data::Text(text)) => state.set(&key, &Value::Json(text)),
-                _ => state.delete(&key),
-            };
-            match written {
-                // Node would turn this error into a promise.
-                Err(AppError::Send(SendError::Closed)) => false.into(),
-                written => written.map(|()| true)?.into(),
-            }
+        Verb::Write => unless_closed(match body {
+            Some(Data::Text(text)) => state.set(&key, &Value::Json(text)).map(|()| true),
+            _ => state.delete(&key).map(|()| true),
+        })?,
+        Verb::Read => {
+            let read = state.read_for_update(&key);
+            unless_closed(read.map(|(json, time)| json!([json.as_deref(), time.to_string()])))?
+        }
+        Verb::Update(time) => {
+            let (time, body) = (time.parse().map_err(Failure::argument)?, required(body)?);
+            let json = body.as_text().unwrap_or_default();
+            unless_closed(state.write_after(&key, time, json).map(|()| true))?
         }
         Verb::Changes => {
             let tables = &replica().tables;
@@ -81,6 +86,14 @@ pub(super) fn call(
             Json::Null
         }
     }))
+}
+
+/// `false` if the peer is closed, because Node would turn that error into a promise.
+fn unless_closed(result: Result<impl Into<Json>, AppError>) -> Result<Json, AppError> {
+    match result {
+        Err(AppError::Send(SendError::Closed)) => Ok(false.into()),
+        result => result.map(Into::into),
+    }
 }
 
 /// What a Yjs document follows: `Standing` of `peer/js/documents.js`.

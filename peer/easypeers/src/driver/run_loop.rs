@@ -176,6 +176,8 @@ pub(super) struct Membership {
     accepts_bridged: bool,
     /// When the option `allow` is next asked about all members, if it is set.
     recheck_at: Option<Mono>,
+    /// What the last [`Event::Role`] has said.
+    is_host: bool,
     inbox: Inbox,
 }
 
@@ -253,6 +255,7 @@ impl Membership {
             v1: V1Bridge::start(&credentials, clock),
             accepts_bridged: options.accept_bridged,
             recheck_at: options.allow.is_some().then(|| clock.now() + RECHECK),
+            is_host: false,
             credentials,
             inbox: Inbox {
                 links: link_events,
@@ -578,6 +581,7 @@ impl Membership {
             state.host = None;
             std::mem::take(&mut state.members)
         };
+        self.tell_role(false);
         for member in members.values() {
             self.io.report.tell(Event::Leave(member.clone()));
         }

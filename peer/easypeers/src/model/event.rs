@@ -185,6 +185,12 @@ pub enum Event {
     /// Only streams of channels get these.
     #[doc(hidden)]
     Channel(ChannelBatch),
+    /// [`Easypeers::is_host`](crate::Easypeers::is_host) has changed. Unlike [`Host`](Self::Host), this also reports that this
+    /// peer has lost the role while it knows no successor, for example after a sleep.
+    Role {
+        /// Whether this peer is the host now.
+        is_host: bool,
+    },
 }
 
 /// What became of a direct message.

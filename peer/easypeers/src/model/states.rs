@@ -1,7 +1,7 @@
 //! The documents of a peer, and those who wait for a change in them.
 
-use std::sync::MutexGuard;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
 
 use easypeers_core::peer::{Documents, SharedDocuments};
 use easypeers_proto::InfoHash;
@@ -12,6 +12,8 @@ use super::app::checked_json;
 #[derive(Debug)]
 pub(crate) struct States {
     pub(crate) documents: SharedDocuments,
+    /// It is held while the application computes an update, when the documents must not be locked.
+    pub(crate) updates: Mutex<()>,
     changed: Notify,
     revision: AtomicU64,
 }
@@ -21,6 +23,7 @@ impl States {
     pub(crate) fn new(home: InfoHash, swarm: InfoHash) -> Self {
         Self {
             documents: SharedDocuments::new(home, swarm, |text| checked_json(text).is_ok()),
+            updates: Mutex::default(),
             changed: Notify::new(),
             revision: AtomicU64::new(0),
         }

@@ -129,3 +129,53 @@ fn the_same_value_again_is_a_change_at_any_time() {
         }
     }
 }
+
+/// Raises the counter `n` by one, this many times.
+fn raise(tables: &mut Tables, times: usize) {
+    for _ in 0..times {
+        let count = tables.get("s", "n").map_or(0, |it| it.parse().unwrap());
+        let (time, value) = (tables.time("s", "n"), (count + 1u32).to_string());
+        tables.update("s", write("n", time, &value)).unwrap();
+    }
+}
+
+/// Merges two copies in both directions, and returns the value on which they agree.
+fn merged(mut one: Tables, mut other: Tables) -> Option<String> {
+    let writes = [&one, &other].map(|it| it.encode("s", 0));
+    assert_eq!(one.merge("s", &writes[1], 0), Ok(0));
+    assert_eq!(other.merge("s", &writes[0], 0), Ok(0));
+    assert_eq!(one.get("s", "n"), other.get("s", "n"));
+    one.get("s", "n").map(|it| it.to_string())
+}
+
+#[test]
+fn an_update_loses_against_whatever_its_author_has_missed() {
+    let mut room = tables();
+    room.set("s", write("n", 1000, "10")).unwrap();
+    let (mut stale, mut empty) = (room.clone(), tables());
+    raise(&mut stale, 2);
+    raise(&mut empty, 50);
+    assert_eq!(merged(room.clone(), empty).as_deref(), Some("10"));
+    assert_eq!(merged(room.clone(), stale.clone()).as_deref(), Some("12"));
+
+    let (mut longer, mut reset, mut deleted) = (room.clone(), room.clone(), room);
+    raise(&mut longer, 3);
+    reset.set("s", write("n", 2000, "0")).unwrap();
+    deleted.set("s", write("n", 2000, "")).unwrap();
+    assert_eq!(merged(longer, stale.clone()).as_deref(), Some("13"));
+    assert_eq!(merged(reset, stale.clone()).as_deref(), Some("0"));
+    assert_eq!(merged(deleted.clone(), stale), None);
+    let mut revived = deleted.clone();
+    raise(&mut revived, 1);
+    assert_eq!(merged(deleted, revived).as_deref(), Some("1"));
+}
+
+#[test]
+fn an_update_loses_against_a_write_that_arrives_while_it_is_computed() {
+    let mut tables = tables();
+    let time = tables.time("s", "n");
+    let arrived = encode(&[write("n", 100, "100")]);
+    assert_eq!(tables.merge("s", &arrived, 0), Ok(0));
+    tables.update("s", write("n", time, "1")).unwrap();
+    assert_eq!(tables.get("s", "n").as_deref(), Some("100"));
+}

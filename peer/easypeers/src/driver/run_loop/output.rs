@@ -103,6 +103,7 @@ impl Membership {
                 if let Some(host) = self.peer.host() {
                     self.io.report.tell(Event::Host(host));
                 }
+                self.tell_role(self.peer.host() == Some(self.credentials.address));
             }
             Output::Unreached => {
                 let reason = crate::visible(self.io.report.reason());
@@ -122,6 +123,12 @@ impl Membership {
                     self.send_direct(peer, data, false, reply);
                 }
             }
+        }
+    }
+
+    pub(super) fn tell_role(&mut self, is_host: bool) {
+        if std::mem::replace(&mut self.is_host, is_host) != is_host {
+            self.io.report.tell(Event::Role { is_host });
         }
     }
 
