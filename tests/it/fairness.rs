@@ -113,14 +113,14 @@ async fn of_two_that_claim_a_dead_clients_id_one_gets_it_and_keeps_it() {
 }
 
 #[tokio::test]
-async fn a_connection_may_have_four_ids_in_a_swarm() {
+async fn a_connection_may_have_256_ids_in_a_swarm() {
     let server = TestServer::start().await;
     let mut client = server.client().await;
-    for number in 0..4 {
+    for number in 0..256 {
         let counts = client.announce(&Announce::new(hash(1), peer(number))).await;
         assert_eq!(counts, (0, number + 1));
     }
-    client.send(Announce::new(hash(1), peer(4)).text()).await;
+    client.send(Announce::new(hash(1), peer(256)).text()).await;
     let reason = client.failure().await;
     assert!(
         reason.contains("too many peer ids of one connection"),
@@ -130,11 +130,11 @@ async fn a_connection_may_have_four_ids_in_a_swarm() {
     assert_eq!(server.metric(series).await, 1.0);
     // Those it has go on, one that stops makes room, and other swarms are not affected.
     client.announce(&Announce::new(hash(1), peer(3))).await;
-    client.announce(&Announce::new(hash(2), peer(4))).await;
+    client.announce(&Announce::new(hash(2), peer(256))).await;
     client
         .announce(&Announce::new(hash(1), peer(0)).event("stopped"))
         .await;
-    client.announce(&Announce::new(hash(1), peer(4))).await;
+    client.announce(&Announce::new(hash(1), peer(256))).await;
 }
 
 /// One address has 160 peers in a swarm, and twenty others have one each.
@@ -275,7 +275,7 @@ async fn newcomers_find_room_while_others_fill_the_tracker() {
 #[tokio::test]
 async fn a_flood_of_offers_does_not_push_out_those_of_others() {
     let server = TestServer::start().await;
-    // Offers of seeders go to leechers, of which there is one.
+    // Offers of seeders go to leechers first, of which there is one.
     let mut answerer = server.client().await;
     answerer.announce(&Announce::new(hash(1), peer(0))).await;
     let mut honest = Vec::new();

@@ -27,7 +27,7 @@ pub(crate) async fn from(server: &TestServer, address: &str) -> Result<Client, e
 
 #[tokio::test]
 async fn one_connection_may_be_in_so_many_swarms() {
-    let server = TestServer::start().await;
+    let server = TestServer::with(|s| s.max_swarms_per_connection = 500).await;
     let mut client = server.client().await;
     for number in 0..1000 {
         client

@@ -311,7 +311,7 @@ async fn the_same_offer_may_come_again_and_be_answered_again() {
 }
 
 #[tokio::test]
-async fn a_seeders_offers_go_to_leechers_only() {
+async fn a_seeders_offers_go_to_leechers_first() {
     let server = TestServer::start().await;
     let (mut seeder, mut leecher) = (server.client().await, server.client().await);
     seeder
@@ -321,7 +321,7 @@ async fn a_seeders_offers_go_to_leechers_only() {
     let mut sender = server.client().await;
     for _ in 0..10 {
         sender
-            .announce(&Announce::new(hash(1), peer(3)).seeding().offers(2))
+            .announce(&Announce::new(hash(1), peer(3)).seeding().offers(1))
             .await;
         sender.fence().await;
         assert!(matches!(leecher.next().await, Received::Offer { .. }));
@@ -334,6 +334,33 @@ async fn a_seeders_offers_go_to_leechers_only() {
     leecher.fence().await;
     assert!(matches!(seeder.next().await, Received::Offer { .. }));
     assert!(matches!(sender.next().await, Received::Offer { .. }));
+}
+
+/// Bugout uses a torrent as a room, in which everybody is a seeder.
+#[tokio::test]
+async fn seeders_get_the_offers_that_no_leecher_needs() {
+    for (leechers, seeders) in [(0, 1), (0, 2), (1, 2), (3, 30)] {
+        let server = TestServer::start().await;
+        let mut others = Vec::new();
+        for number in 0..leechers + seeders {
+            let (mut client, announce) =
+                (server.client().await, Announce::new(hash(1), peer(number)));
+            let left = u32::from(number < leechers);
+            client.announce(&announce.with("left", left)).await;
+            others.push(client);
+        }
+        let announce = Announce::new(hash(1), peer(99)).seeding().offers(5);
+        let mut sender = server.client().await;
+        sender.announce(&announce).await;
+        sender.fence().await;
+        let mut got = Vec::new();
+        for client in &mut others {
+            got.push(client.offers().await.len() as u32);
+        }
+        assert!(got[..leechers as usize].iter().all(|count| *count == 1));
+        assert!(got.iter().all(|count| *count <= 1));
+        assert_eq!(got.iter().sum::<u32>(), (leechers + seeders).min(5));
+    }
 }
 
 #[tokio::test]

@@ -215,7 +215,7 @@ async fn a_peer_that_moves_keeps_its_id_and_gets_its_answers() {
 }
 
 #[tokio::test]
-async fn seeders_get_no_offers_of_seeders_elsewhere() {
+async fn seeders_elsewhere_get_only_the_offers_that_no_leecher_needs() {
     let servers = nodes("seeders", 2).await;
     let mut seeder = servers[0].client().await;
     seeder
@@ -225,9 +225,16 @@ async fn seeders_get_no_offers_of_seeders_elsewhere() {
     servers[1].counts_become(hash(1), 1, 1).await;
     let mut other = servers[1].client().await;
     other
+        .announce(&Announce::new(hash(1), peer(3)).seeding().offers(1))
+        .await;
+    next_offer(&mut leecher).await;
+    leecher.fence().await;
+    seeder.fence().await;
+    other
         .announce(&Announce::new(hash(1), peer(3)).seeding().offers(5))
         .await;
     next_offer(&mut leecher).await;
+    next_offer(&mut seeder).await;
     leecher.fence().await;
     seeder.fence().await;
 }

@@ -1,6 +1,8 @@
 //! The peers that one client announced, and its announces that wait because another connection holds
 //! their peer id.
 
+use std::ops::Range;
+
 use easypeers_proto::{InfoHash, PeerId};
 
 /// How long the holder of a peer id has to answer a ping before a newcomer gets the id. A client
@@ -11,9 +13,13 @@ pub(crate) const CLAIM_AFTER_US: u64 = 2_000_000;
 /// with hundreds gets a failure for the rest and brings them again with the next interval.
 pub(crate) const MAX_HELD_BYTES: usize = 256 * 1024;
 
-/// Most peers of one connection in one swarm. Clients have one. A page that joins a swarm several
-/// times may share a socket among them.
-pub(crate) const MAX_IDS_PER_SWARM: usize = 4;
+/// Most peers of one connection in one swarm. All clients in a browser tab share a socket, and some
+/// libraries take a new id each time they open a room, without stopping the old one.
+pub(crate) const MAX_IDS_PER_SWARM: usize = 256;
+
+/// How many of them are drawn as receivers of offers, so that more ids bring no more offers. These are
+/// the ones that announced last. The others are spare.
+const RECEIVING_IDS: usize = 4;
 
 /// An announce that waits for its peer id.
 #[derive(Debug)]
@@ -28,6 +34,7 @@ pub(crate) struct PendingClaim<H> {
 /// See the module. `H` is a connection's handle.
 #[derive(Debug)]
 pub(crate) struct Client<H> {
+    /// Sorted by infohash, and within a swarm by the time of the last announce.
     peers: Vec<(InfoHash, PeerId)>,
     held: Vec<PendingClaim<H>>,
     /// Bytes of their texts. Thousands may wait, and each of them asks for this at every look.
@@ -48,32 +55,73 @@ impl<H> Client<H> {
         self.peers.len()
     }
 
+    /// Where the peers of a swarm are in the list.
+    fn places(&self, info_hash: &InfoHash) -> Range<usize> {
+        let start = self.peers.partition_point(|(swarm, _)| swarm < info_hash);
+        let count = self.peers[start..].partition_point(|(swarm, _)| swarm == info_hash);
+        start..start + count
+    }
+
+    fn place(&self, places: Range<usize>, peer_id: PeerId) -> Option<usize> {
+        places.rev().find(|at| self.peers[*at].1 == peer_id)
+    }
+
     /// How many of them are in a swarm.
     pub(crate) fn ids_in(&self, info_hash: &InfoHash) -> usize {
-        let peers = self.peers.iter();
-        peers.filter(|(swarm, _)| swarm == info_hash).count()
+        self.places(info_hash).len()
     }
 
     /// Whether this connection announced the peer and did not stop it.
     pub(crate) fn has_peer(&self, info_hash: InfoHash, peer_id: PeerId) -> bool {
-        self.peers.contains(&(info_hash, peer_id))
+        self.place(self.places(&info_hash), peer_id).is_some()
     }
 
-    pub(crate) fn add_peer(&mut self, info_hash: InfoHash, peer_id: PeerId) {
-        // It may still be in the list after it expired from its swarm.
-        if !self.peers.contains(&(info_hash, peer_id)) {
-            self.peers.push((info_hash, peer_id));
+    /// Notes an announce that was accepted. Returns the id that becomes spare because of it.
+    pub(crate) fn add_peer(&mut self, info_hash: InfoHash, peer_id: PeerId) -> Option<PeerId> {
+        let mut places = self.places(&info_hash);
+        match self.place(places.clone(), peer_id) {
+            Some(at) => self.peers[at..places.end].rotate_left(1),
+            None => {
+                self.peers.insert(places.end, (info_hash, peer_id));
+                places.end += 1;
+            }
         }
+        places.nth_back(RECEIVING_IDS).map(|at| self.peers[at].1)
     }
 
-    pub(crate) fn remove_peer(&mut self, info_hash: InfoHash, peer_id: PeerId) {
-        if let Some(at) = self
-            .peers
-            .iter()
-            .position(|peer| *peer == (info_hash, peer_id))
-        {
-            self.peers.swap_remove(at);
-        }
+    /// Returns the id that receives offers in place of the removed one.
+    pub(crate) fn remove_peer(&mut self, info_hash: InfoHash, peer_id: PeerId) -> Option<PeerId> {
+        let places = self.places(&info_hash);
+        let removed = self.place(places.clone(), peer_id)?;
+        let latest_spare = places.rev().nth(RECEIVING_IDS).filter(|at| *at < removed);
+        let successor = latest_spare.map(|at| self.peers[at].1);
+        self.peers.remove(removed);
+        successor
+    }
+
+    /// The other ids whose offers `peer_id` may answer.
+    ///
+    /// A relayed offer does not name its receiver, so all clients that share a socket answer it. The id that
+    /// was drawn may have left without a word, so an id that has announced since may take its place. So may
+    /// a spare id, which is never drawn itself. If any id could, the fastest client would take all offers.
+    pub(crate) fn stands_in_for(
+        &self,
+        info_hash: InfoHash,
+        peer_id: PeerId,
+    ) -> impl Iterator<Item = PeerId> {
+        let places = self.places(&info_hash);
+        let first_receiving = places.end.saturating_sub(RECEIVING_IDS).max(places.start);
+        let end = match self.place(places.clone(), peer_id) {
+            Some(own) if own < first_receiving => places.end,
+            Some(own) => own,
+            None => first_receiving,
+        };
+        self.peers[first_receiving..end].iter().map(|(_, id)| *id)
+    }
+
+    /// The peers that this connection announced and did not stop.
+    pub(crate) fn peers(&self) -> &[(InfoHash, PeerId)] {
+        &self.peers
     }
 
     pub(crate) fn take_peers(&mut self) -> Vec<(InfoHash, PeerId)> {
@@ -152,6 +200,26 @@ mod tests {
         assert_eq!(client.ids_in(&hash), 1);
         client.remove_peer(hash, peer);
         assert_eq!(client.peer_count(), 0);
+    }
+
+    #[test]
+    fn the_four_ids_that_announced_last_receive_offers() {
+        let mut client = Client::<u8>::new();
+        let (hash, id) = (InfoHash::new([1; 20]), |n| PeerId::new([n; 20]));
+        for other in [0, 2] {
+            client.add_peer(InfoHash::new([other; 20]), id(9));
+        }
+        let spare = [1, 2, 3, 4, 5, 6].map(|n| client.add_peer(hash, id(n)));
+        assert_eq!(spare, [None, None, None, None, Some(id(1)), Some(id(2))]);
+        let stands_in = |n| client.stands_in_for(hash, id(n)).collect::<Vec<_>>();
+        assert_eq!(stands_in(1), [3, 4, 5, 6].map(id));
+        assert_eq!(stands_in(5), [3, 4].map(id));
+        assert!(stands_in(3).is_empty() && stands_in(9).is_empty());
+        assert_eq!(client.add_peer(hash, id(1)), Some(id(3)));
+        assert_eq!(client.remove_peer(hash, id(5)), Some(id(3)));
+        assert_eq!(client.remove_peer(hash, id(2)), None, "it was spare");
+        assert_eq!(client.remove_peer(hash, id(6)), None, "none is spare");
+        assert_eq!((client.ids_in(&hash), client.peer_count()), (3, 5));
     }
 
     #[test]

@@ -249,8 +249,8 @@ mod tests {
             *self == '0'
         }
 
-        fn heard_ms(&self) -> u64 {
-            0
+        fn keeps_peer(&self) -> bool {
+            false
         }
 
         fn site(&self) -> Site {

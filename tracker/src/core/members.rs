@@ -5,12 +5,17 @@
 //!
 //! In a big swarm, a client could announce hundreds of peers to get most offers. There, a [`Site`] is
 //! drawn first, and then one of its peers.
+//!
+//! One connection may have many peer ids in a swarm, but only a few of them are drawn. The others are
+//! *spare*: they count and can make offers, and their socket gets offers through the ids that are drawn.
+
+use std::ops::Range;
 
 use easypeers_proto::PeerId;
 use indexmap::IndexMap;
 use rand::{Rng, RngExt};
 
-use super::role::{Presence, Role};
+use super::role::{Among, Presence, Role};
 use super::site::{PeersBySite, Site};
 
 /// What swarms must know of the connection that a peer is reached by. Two handles are equal when they
@@ -19,8 +24,8 @@ pub(crate) trait Handle: Clone + PartialEq {
     /// Nothing reaches its peers any more, so another connection may have their ids.
     fn has_ended(&self) -> bool;
 
-    /// When it was last heard, in milliseconds.
-    fn heard_ms(&self) -> u64;
+    /// Whether its peer stays in the swarm for as long as it is open, even without announces.
+    fn keeps_peer(&self) -> bool;
 
     /// Who is behind it.
     fn site(&self) -> Site;
@@ -36,13 +41,18 @@ pub(crate) struct Peer<C> {
     pub(crate) announced_ms: u64,
 }
 
-/// See the module. A peer id is in at most one of the two maps.
+/// The spare peers of a swarm, by [`Role`].
+type Spare<C> = [IndexMap<PeerId, Peer<C>>; 2];
+
+/// See the module. A peer id is in at most one of the maps.
 #[derive(Debug)]
 pub(crate) struct Swarm<C> {
     complete: IndexMap<PeerId, Peer<C>>,
     incomplete: IndexMap<PeerId, Peer<C>>,
     /// The same peers, in a big swarm.
     by_site: Option<Box<PeersBySite>>,
+    /// Few swarms have any.
+    spare: Option<Box<Spare<C>>>,
     downloaded: u32,
     /// Who announced it first.
     founder: Site,
@@ -57,11 +67,12 @@ pub(crate) struct Shares {
 }
 
 impl Shares {
-    /// Those of the peers that an offer may go to.
-    pub(crate) fn among(self, incomplete_only: bool) -> u32 {
-        match incomplete_only {
-            true => self.incomplete,
-            false => self.incomplete.saturating_add(self.complete),
+    /// Those of one group of receivers.
+    pub(crate) fn among(self, among: Among) -> u32 {
+        match among {
+            Among::All => self.incomplete.saturating_add(self.complete),
+            Among::Leechers => self.incomplete,
+            Among::Seeders => self.complete,
         }
     }
 }
@@ -80,6 +91,7 @@ impl<C: Handle> Swarm<C> {
             complete: IndexMap::new(),
             incomplete: IndexMap::new(),
             by_site: None,
+            spare: None,
             downloaded: 0,
             founder,
         }
@@ -90,16 +102,36 @@ impl<C: Handle> Swarm<C> {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.complete.is_empty() && self.incomplete.is_empty()
+        self.len() == 0
     }
 
     pub(crate) fn len(&self) -> usize {
+        let (complete, incomplete) = self.counts();
+        complete as usize + incomplete as usize
+    }
+
+    /// How many peers can be drawn, which are all but the spare ones.
+    fn receivers(&self) -> usize {
         self.complete.len() + self.incomplete.len()
     }
 
     /// Peers that have everything, and the others.
     pub(crate) fn counts(&self) -> (u32, u32) {
-        (self.complete.len() as u32, self.incomplete.len() as u32)
+        let spare = |role: Role| (self.spare.as_ref()).map_or(0, |it| it[role as usize].len());
+        (
+            (self.complete.len() + spare(Role::Complete)) as u32,
+            (self.incomplete.len() + spare(Role::Incomplete)) as u32,
+        )
+    }
+
+    /// Every peer, with its role and its connection.
+    pub(crate) fn peers(&self) -> impl Iterator<Item = (&PeerId, Role, &C)> {
+        let spare = self.spare.as_deref().into_iter().flatten();
+        let maps = [&self.complete, &self.incomplete].into_iter().chain(spare);
+        let maps = maps.zip(Role::BOTH.into_iter().cycle());
+        maps.flat_map(|(peers, role)| {
+            (peers.iter()).map(move |(peer_id, peer)| (peer_id, role, &peer.connection))
+        })
     }
 
     pub(crate) fn downloaded(&self) -> u32 {
@@ -111,11 +143,12 @@ impl<C: Handle> Swarm<C> {
         let peer = self
             .incomplete
             .get(peer_id)
-            .or_else(|| self.complete.get(peer_id));
+            .or_else(|| self.complete.get(peer_id))
+            .or_else(|| self.spare.as_ref()?.iter().find_map(|it| it.get(peer_id)));
         peer.map(|peer| &peer.connection)
     }
 
-    /// Adds or refreshes a peer. The caller has checked the [`owner`](Self::owner).
+    /// Adds or refreshes a peer, which can then be drawn. The caller has checked the [`owner`](Self::owner).
     pub(crate) fn announce(
         &mut self,
         peer_id: PeerId,
@@ -130,22 +163,41 @@ impl<C: Handle> Swarm<C> {
             peer.announced_ms = now_ms;
             return Change { from: Some(to), to };
         }
-        let from = self.take(&peer_id);
-        if let Some(by_site) = &mut self.by_site {
-            by_site.add(to, connection.site(), peer_id);
-        }
+        let from = self.take(&peer_id).map(|(role, _)| role);
         let peer = Peer {
             connection: connection.clone(),
             announced_ms: now_ms,
         };
-        self.peers_mut(to).insert(peer_id, peer);
-        if self.by_site.is_none() && self.len() > BIG {
-            self.by_site = Some(self.sort_by_site());
-        }
+        self.add_receiver(peer_id, to, peer);
         if presence.just_completed && from != Some(Role::Complete) {
             self.downloaded = self.downloaded.saturating_add(1);
         }
         Change { from, to }
+    }
+
+    fn add_receiver(&mut self, peer_id: PeerId, role: Role, peer: Peer<C>) {
+        if let Some(by_site) = &mut self.by_site {
+            by_site.add(role, peer.connection.site(), peer_id);
+        }
+        self.peers_mut(role).insert(peer_id, peer);
+        if self.by_site.is_none() && self.receivers() > BIG {
+            self.by_site = Some(self.sort_by_site());
+        }
+    }
+
+    /// Makes a peer spare, or lets it be drawn again, if it belongs to `connection`.
+    pub(crate) fn set_spare(&mut self, peer_id: &PeerId, connection: &C, is_spare: bool) {
+        if self.owner(peer_id) != Some(connection) {
+            return;
+        }
+        match self.take(peer_id) {
+            Some((role, peer)) if is_spare => {
+                self.spare.get_or_insert_default()[role as usize].insert(*peer_id, peer);
+            }
+            Some((role, peer)) => self.add_receiver(*peer_id, role, peer),
+            None => {}
+        }
+        self.shrink();
     }
 
     fn peers_mut(&mut self, role: Role) -> &mut IndexMap<PeerId, Peer<C>> {
@@ -168,16 +220,18 @@ impl<C: Handle> Swarm<C> {
         by_site
     }
 
-    /// Removes a peer and returns its role.
-    fn take(&mut self, peer_id: &PeerId) -> Option<Role> {
-        let (role, peer) = match self.incomplete.swap_remove(peer_id) {
-            Some(peer) => (Role::Incomplete, peer),
-            None => (Role::Complete, self.complete.swap_remove(peer_id)?),
-        };
-        if let Some(by_site) = &mut self.by_site {
-            by_site.remove(role, peer.connection.site(), peer_id);
-        }
-        Some(role)
+    /// Removes a peer and returns it with its role.
+    fn take(&mut self, peer_id: &PeerId) -> Option<(Role, Peer<C>)> {
+        Role::BOTH.into_iter().find_map(|role| {
+            let Some(peer) = self.peers_mut(role).swap_remove(peer_id) else {
+                let peer = self.spare.as_mut()?[role as usize].swap_remove(peer_id)?;
+                return Some((role, peer));
+            };
+            if let Some(by_site) = &mut self.by_site {
+                by_site.remove(role, peer.connection.site(), peer_id);
+            }
+            Some((role, peer))
+        })
     }
 
     /// Removes a peer, if it belongs to `connection`. Returns its role.
@@ -185,13 +239,13 @@ impl<C: Handle> Swarm<C> {
         if self.owner(peer_id)? != connection {
             return None;
         }
-        let removed = self.take(peer_id);
+        let removed = self.take(peer_id).map(|(role, _)| role);
         self.shrink();
         removed
     }
 
     /// Removes the peers that `dead` says are; returns how many of each role.
-    pub(crate) fn expire(&mut self, dead: impl Fn(&Peer<C>) -> bool) -> (usize, usize) {
+    pub(crate) fn expire(&mut self, mut dead: impl FnMut(&Peer<C>) -> bool) -> (usize, usize) {
         let before = self.counts();
         let by_site = &mut self.by_site;
         for (role, peers) in [
@@ -206,6 +260,9 @@ impl<C: Handle> Swarm<C> {
                 !dead
             });
         }
+        for peers in self.spare.as_deref_mut().into_iter().flatten() {
+            peers.retain(|_, peer| !dead(peer));
+        }
         let after = self.counts();
         if before != after {
             self.shrink();
@@ -215,10 +272,12 @@ impl<C: Handle> Swarm<C> {
 
     /// Frees memory after many peers have left.
     fn shrink(&mut self) {
-        if self.len() <= BIG {
+        if self.receivers() <= BIG {
             self.by_site = None;
         }
-        for map in [&mut self.complete, &mut self.incomplete] {
+        (self.spare).take_if(|spare| spare.iter().all(IndexMap::is_empty));
+        let spare = self.spare.as_deref_mut().into_iter().flatten();
+        for map in spare.chain([&mut self.complete, &mut self.incomplete]) {
             if map.capacity() > 32 && map.len() < map.capacity() / 4 {
                 map.shrink_to(map.len() * 2);
             }
@@ -237,39 +296,54 @@ impl<C: Handle> Swarm<C> {
         }
     }
 
-    /// The same for the peers that [`choose`](Self::choose) has to choose from.
-    pub(crate) fn eligible(&self, except: &PeerId, incomplete_only: bool) -> usize {
-        let is_among = self.incomplete.contains_key(except)
-            || (!incomplete_only && self.complete.contains_key(except));
-        self.shares().among(incomplete_only) as usize - usize::from(is_among)
+    /// The same for one group of receivers, without `except`.
+    pub(crate) fn eligible(&self, except: &PeerId, among: Among) -> usize {
+        let is_among = self.place(except, among).is_some();
+        self.shares().among(among) as usize - usize::from(is_among)
     }
 
     /// Puts up to `count` distinct random peers other than `except` into `chosen`, every one of
-    /// them equally likely at every place, or in a big swarm every site. With `incomplete_only`,
-    /// seeders are passed over. Takes time in the order of `count`, whatever the size of the swarm.
+    /// them equally likely at every place, or in a big swarm every site. With `leechers_first`, seeders
+    /// get only the places that are left after all leechers. Takes time in the order of `count`,
+    /// whatever the size of the swarm.
     pub(crate) fn choose(
         &self,
         except: &PeerId,
-        incomplete_only: bool,
+        leechers_first: bool,
         count: usize,
         rng: &mut impl Rng,
         chosen: &mut Vec<(PeerId, C)>,
     ) {
-        let total = match incomplete_only {
-            true => self.incomplete.len(),
-            false => self.len(),
-        };
+        let end = chosen.len() + count.min(MAX_CHOICE);
+        for &among in Among::in_order(leechers_first) {
+            self.choose_among(except, among, end - chosen.len(), rng, chosen);
+        }
+    }
+
+    fn choose_among(
+        &self,
+        except: &PeerId,
+        among: Among,
+        count: usize,
+        rng: &mut impl Rng,
+        chosen: &mut Vec<(PeerId, C)>,
+    ) {
+        let (group, own_place) = (self.places(among), self.place(except, among));
+        let others = group.len() - usize::from(own_place.is_some());
+        let count = count.min(others);
+        if count == 0 {
+            return;
+        }
         let start = chosen.len();
         if let Some(by_site) = &self.by_site {
             let is_new = |chosen: &[(PeerId, C)], peer_id: &PeerId| {
                 peer_id != except && chosen[start..].iter().all(|(known, _)| known != peer_id)
             };
-            let count = count.min(MAX_CHOICE);
             for _ in 0..DRAWS * count {
                 if chosen.len() == start + count {
                     return;
                 }
-                if let Some(peer_id) = by_site.draw(incomplete_only, rng)
+                if let Some(peer_id) = by_site.draw(among, rng)
                     && is_new(chosen, &peer_id)
                     && let Some(owner) = self.owner(&peer_id)
                 {
@@ -277,12 +351,12 @@ impl<C: Handle> Swarm<C> {
                 }
             }
             // Only few are left. They are taken in order, from a random place on.
-            let first = rng.random_range(0..total.max(1));
-            for place in 0..total {
+            let first = rng.random_range(group.clone());
+            for place in (first..group.end).chain(group.start..first) {
                 if chosen.len() == start + count {
                     return;
                 }
-                if let Some((peer_id, peer)) = self.at((first + place) % total)
+                if let Some((peer_id, peer)) = self.at(place)
                     && is_new(chosen, peer_id)
                 {
                     chosen.push((*peer_id, peer.connection.clone()));
@@ -290,18 +364,8 @@ impl<C: Handle> Swarm<C> {
             }
             return;
         }
-        let except = match self.incomplete.get_index_of(except) {
-            Some(index) => Some(index),
-            None if incomplete_only => None,
-            None => self
-                .complete
-                .get_index_of(except)
-                .map(|index| self.incomplete.len() + index),
-        };
-        let others = total - usize::from(except.is_some());
-        let count = count.min(others);
         let mut places = [0_usize; MAX_CHOICE];
-        let places = &mut places[..count.min(MAX_CHOICE)];
+        let places = &mut places[..count];
         // Floyd's sampling: `count` distinct numbers below `others`.
         for (taken, top) in (others - places.len()..others).enumerate() {
             let place = rng.random_range(0..=top);
@@ -309,7 +373,8 @@ impl<C: Handle> Swarm<C> {
             places[taken] = if fresh { place } else { top };
         }
         for &place in &*places {
-            let place = place + usize::from(except.is_some_and(|except| place >= except));
+            let place = group.start + place;
+            let place = place + usize::from(own_place.is_some_and(|own| place >= own));
             if let Some((peer_id, peer)) = self.at(place) {
                 chosen.push((*peer_id, peer.connection.clone()));
             }
@@ -319,6 +384,18 @@ impl<C: Handle> Swarm<C> {
         for index in (1..chosen.len()).rev() {
             chosen.swap(index, rng.random_range(0..=index));
         }
+    }
+
+    /// The places of a group of receivers, for [`at`](Self::at).
+    fn places(&self, among: Among) -> Range<usize> {
+        among.places(self.incomplete.len(), self.complete.len())
+    }
+
+    /// The place of a peer, if it is in this group of receivers.
+    fn place(&self, peer_id: &PeerId, among: Among) -> Option<usize> {
+        let as_seeder = || Some(self.incomplete.len() + self.complete.get_index_of(peer_id)?);
+        let place = self.incomplete.get_index_of(peer_id).or_else(as_seeder);
+        place.filter(|place| self.places(among).contains(place))
     }
 
     /// The peer at a place of all, leechers first.

@@ -39,7 +39,7 @@ fn site(connection: usize) -> Site {
 struct Connection {
     number: usize,
     ended: Rc<Cell<bool>>,
-    heard_ms: Rc<Cell<u64>>,
+    keeps: Rc<Cell<bool>>,
 }
 
 impl PartialEq for Connection {
@@ -53,8 +53,8 @@ impl Handle for Connection {
         self.ended.get()
     }
 
-    fn heard_ms(&self) -> u64 {
-        self.heard_ms.get()
+    fn keeps_peer(&self) -> bool {
+        self.keeps.get()
     }
 
     fn site(&self) -> Site {
@@ -81,13 +81,12 @@ enum Step {
         which: Index,
         other: Option<usize>,
     },
-    /// Something was heard from the connection.
-    Hear(usize),
+    /// Whether the connection keeps its peers without announces from now on.
+    Keep(usize, bool),
     /// The connection ends. Its peers stay until somebody removes or replaces them.
     End(usize),
     Expire {
         announce_ms: u64,
-        silence_ms: u64,
     },
     Wait(u64),
 }
@@ -122,11 +121,9 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (by.clone(), peer).prop_map(|(by, peer)| Step::Stop { by, peer }),
         8 => (any::<Index>(), prop::option::weighted(0.1, by.clone()))
             .prop_map(|(which, other)| Step::Answer { which, other }),
-        2 => by.clone().prop_map(Step::Hear),
+        2 => (by.clone(), any::<bool>()).prop_map(|(by, keeps)| Step::Keep(by, keeps)),
         1 => by.prop_map(Step::End),
-        1 => (0..100_000_u64, 0..100_000_u64).prop_map(|(announce_ms, silence_ms)| {
-            Step::Expire { announce_ms, silence_ms }
-        }),
+        1 => (0..100_000_u64).prop_map(|announce_ms| Step::Expire { announce_ms }),
         2 => (0..ANSWER_WITHIN_MS).prop_map(Step::Wait),
     ]
 }
@@ -154,7 +151,7 @@ struct Model {
     /// Who founded each swarm that there is.
     founders: BTreeMap<u8, Site>,
     ended: [bool; CONNECTIONS],
-    heard_ms: [u64; CONNECTIONS],
+    keeps: [bool; CONNECTIONS],
     /// Who may answer what, since when, and to which connection.
     offers: Vec<(usize, Offer, u64, usize)>,
     /// All that were ever made.
@@ -227,12 +224,11 @@ impl Model {
         Expected::Accepted { joined, changed }
     }
 
-    fn expire(&mut self, oldest_ms: u64, silent_ms: u64) -> usize {
+    fn expire(&mut self, oldest_ms: u64) -> usize {
         let before = self.peers.len();
-        let (ended, heard_ms) = (self.ended, self.heard_ms);
+        let (ended, keeps) = (self.ended, self.keeps);
         self.peers.retain(|_, peer| {
-            let is_silent = heard_ms[peer.owner] < silent_ms || ended[peer.owner];
-            peer.announced_ms >= oldest_ms || !is_silent
+            peer.announced_ms >= oldest_ms || (keeps[peer.owner] && !ended[peer.owner])
         });
         self.forget_empty_swarms();
         before - self.peers.len()
@@ -271,7 +267,7 @@ impl Real {
         let connection = |number| Connection {
             number,
             ended: Rc::default(),
-            heard_ms: Rc::default(),
+            keeps: Rc::default(),
         };
         Self {
             swarms: Swarms::new(MAX_SWARMS),
@@ -352,11 +348,9 @@ fn run(steps: Vec<Step>, seed: u64) {
                     model.announce(by, (swarm, peer), presence, dead, known_only, now_ms);
                 assert_eq!(outcome, expected);
                 let accepted = matches!(expected, Expected::Accepted { .. });
-                // Seeders get no offers of seeders, and nobody gets their own.
+                // Seeders get the offers of seeders after all leechers, and nobody gets their own.
                 let seeds = presence.0 || presence.1;
-                let eligible = |(id, other): &(u8, ModelPeer)| {
-                    accepted && *id != peer && !(seeds && other.complete)
-                };
+                let eligible = |(id, _): &(u8, ModelPeer)| accepted && *id != peer;
                 let mut eligible: BTreeMap<u8, ModelPeer> =
                     model.swarm(swarm).filter(eligible).collect();
                 assert_eq!(chosen.len(), offers.min(eligible.len()));
@@ -364,6 +358,9 @@ fn run(steps: Vec<Step>, seed: u64) {
                     let to = receiver.as_bytes()[0];
                     let receiver = eligible.remove(&to).expect("an eligible peer, chosen once");
                     assert_eq!(connection.number, receiver.owner);
+                    if seeds && receiver.complete {
+                        assert!(eligible.values().all(|other| other.complete));
+                    }
                     let number = number as u8;
                     let offer = Offer {
                         swarm,
@@ -408,23 +405,19 @@ fn run(steps: Vec<Step>, seed: u64) {
                 let waits = model.offers.iter().any(|&(receiver, ..)| receiver == by);
                 assert_eq!(real.solicited[by].is_empty(), !waits);
             }
-            Step::Hear(by) => {
-                real.connections[by].heard_ms.set(now_ms);
-                model.heard_ms[by] = now_ms;
+            Step::Keep(by, keeps) => {
+                real.connections[by].keeps.set(keeps);
+                model.keeps[by] = keeps;
             }
             Step::End(by) => {
                 real.connections[by].ended.set(true);
                 model.ended[by] = true;
             }
-            Step::Expire {
-                announce_ms,
-                silence_ms,
-            } => {
+            Step::Expire { announce_ms } => {
                 let oldest_ms = now_ms.saturating_sub(announce_ms);
-                let silent_ms = now_ms.saturating_sub(silence_ms);
                 let mut visited = 0;
-                let expired = (real.swarms).expire(oldest_ms, silent_ms, |peers| visited += peers);
-                assert_eq!(expired.peers, model.expire(oldest_ms, silent_ms));
+                let expired = (real.swarms).expire(oldest_ms, |peers| visited += peers);
+                assert_eq!(expired.peers.len(), model.expire(oldest_ms));
                 assert_eq!(visited, model.peers.len());
             }
             Step::Wait(ms) => now_ms += ms,

@@ -41,7 +41,7 @@ impl WeightedDraw {
 }
 
 /// For each offer of an announce, whether it is for a peer here or elsewhere.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct OfferAllocation {
     local: u128,
     used: usize,
@@ -50,19 +50,23 @@ pub(crate) struct OfferAllocation {
 impl OfferAllocation {
     /// Draws `wanted` peers out of `here` and `elsewhere`.
     pub(crate) fn draw(here: usize, elsewhere: u64, wanted: usize, rng: &mut impl Rng) -> Self {
-        let mut local = 0;
+        let mut allocation = Self::default();
+        allocation.fill(here, elsewhere, wanted, rng);
+        allocation
+    }
+
+    /// Draws from a further group of peers, until `wanted` offers have a receiver or the group is used up.
+    pub(crate) fn fill(&mut self, here: usize, elsewhere: u64, wanted: usize, rng: &mut impl Rng) {
         let (mut here, mut elsewhere) = (here as u64, elsewhere);
-        let mut used = 0;
-        while used < wanted.min(128) && here + elsewhere > 0 {
+        while self.used < wanted.min(128) && here + elsewhere > 0 {
             if rng.random_range(0..here + elsewhere) < here {
-                local |= 1 << used;
+                self.local |= 1 << self.used;
                 here -= 1;
             } else {
                 elsewhere -= 1;
             }
-            used += 1;
+            self.used += 1;
         }
-        Self { local, used }
     }
 
     pub(crate) fn local(&self) -> usize {

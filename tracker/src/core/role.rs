@@ -1,10 +1,46 @@
-//! Whether a peer has everything, as its announces say.
+//! Whether a peer has everything, as its announces say, and who gets its offers because of that.
+
+use std::ops::Range;
 
 /// Whether a peer has everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
     Complete,
     Incomplete,
+}
+
+impl Role {
+    /// In the order of their numbers, by which arrays are indexed.
+    pub(crate) const BOTH: [Self; 2] = [Self::Complete, Self::Incomplete];
+}
+
+/// A group of peers from which the receivers of offers are drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Among {
+    All,
+    Leechers,
+    Seeders,
+}
+
+impl Among {
+    /// The groups that get the offers of one announce. A group gets only those that the groups before it
+    /// cannot take. A seeder serves leechers first, but seeders must meet too, because libraries such as
+    /// Bugout use a torrent as a room in which everybody is a seeder.
+    pub(crate) const fn in_order(leechers_first: bool) -> &'static [Self] {
+        match leechers_first {
+            true => &[Self::Leechers, Self::Seeders],
+            false => &[Self::All],
+        }
+    }
+
+    /// The part that this group has of a list in which all leechers come before all seeders.
+    pub(super) const fn places(self, leechers: usize, seeders: usize) -> Range<usize> {
+        match self {
+            Self::All => 0..leechers + seeders,
+            Self::Leechers => 0..leechers,
+            Self::Seeders => leechers..leechers + seeders,
+        }
+    }
 }
 
 /// What an announce says about its peer.

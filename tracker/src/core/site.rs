@@ -8,7 +8,7 @@ use indexmap::{IndexMap, IndexSet};
 use rand::{Rng, RngExt};
 
 use super::address_limits::Client;
-use super::role::Role;
+use super::role::{Among, Role};
 
 /// What is shared out evenly is shared out among sites. One client can have any number of connections
 /// and peer ids, and with IPv6 65,536 networks, but few sites.
@@ -123,15 +123,15 @@ impl PeersBySite {
 
     /// Draws a site, and then one of its peers. Takes four attempts on average where each site has one
     /// peer, and fewer elsewhere.
-    pub(super) fn draw(&self, incomplete_only: bool, rng: &mut impl Rng) -> Option<PeerId> {
+    pub(super) fn draw(&self, among: Among, rng: &mut impl Rng) -> Option<PeerId> {
         let [complete, incomplete] = &self.sites;
         let first = incomplete.len();
-        let sites = first + if incomplete_only { 0 } else { complete.len() };
-        if sites == 0 {
+        let sites = among.places(first, complete.len());
+        if sites.is_empty() {
             return None;
         }
         loop {
-            let place = rng.random_range(0..sites);
+            let place = rng.random_range(sites.clone());
             let (_, peers) = match place.checked_sub(first) {
                 None => incomplete.get_index(place),
                 Some(place) => complete.get_index(place),
@@ -158,7 +158,7 @@ mod tests {
         for (left, peer_id) in (0..ids.len()).rev().zip(&ids) {
             assert_eq!(by_site.counted(role), MOST_COUNTED.min(left + 1));
             by_site.remove(role, site, peer_id);
-            let drawn = by_site.draw(true, &mut rand::rng());
+            let drawn = by_site.draw(Among::Leechers, &mut rand::rng());
             assert_eq!(drawn.is_some(), left > 0);
             assert!(drawn.is_none_or(|drawn| ids[ids.len() - left..].contains(&drawn)));
         }

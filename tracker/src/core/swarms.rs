@@ -14,7 +14,7 @@ use rand::Rng;
 use super::founders::{Founders, Full};
 use super::members::{Change, Handle, Shares, Swarm};
 use super::offer_allocation::OfferAllocation;
-use super::role::{Presence, Role};
+use super::role::{Among, Presence, Role};
 
 /// Locks among which swarms are spread. More than cores, so that a sweep over one shard delays
 /// few announces even with a million swarms.
@@ -53,6 +53,16 @@ pub(crate) struct Request<'a, H> {
 pub(crate) struct Elsewhere {
     pub(crate) all: u64,
     pub(crate) incomplete: u64,
+}
+
+impl Elsewhere {
+    const fn among(self, among: Among) -> u64 {
+        match among {
+            Among::All => self.all,
+            Among::Leechers => self.incomplete,
+            Among::Seeders => self.all - self.incomplete,
+        }
+    }
 }
 
 /// What came of it.
@@ -95,9 +105,10 @@ pub(crate) struct Totals {
 }
 
 /// What a look for silent peers removed.
-#[derive(Debug, Default)]
-pub(crate) struct Expired {
-    pub(crate) peers: usize,
+#[derive(Debug)]
+pub(crate) struct Expired<H> {
+    /// The connection of each peer that has expired.
+    pub(crate) peers: Vec<H>,
     /// Swarms that gave way because the tracker is nearly full.
     pub(crate) gave_way: usize,
     /// Swarms whose counts changed.
@@ -153,19 +164,18 @@ impl<H: Handle> Swarms<H> {
         } = *request;
         let change = swarm.announce(peer_id, connection, presence, now_ms);
         self.count(change);
-        // Seeders have nothing for each other.
-        let incomplete_only = change.to == Role::Complete;
+        let leechers_first = change.to == Role::Complete;
         let allocation = request.elsewhere.map(|elsewhere| {
-            let here = swarm.eligible(&peer_id, incomplete_only);
-            let there = match incomplete_only {
-                true => elsewhere.incomplete,
-                false => elsewhere.all,
-            };
-            OfferAllocation::draw(here, there, request.receivers, rng)
+            let mut allocation = OfferAllocation::default();
+            for &among in Among::in_order(leechers_first) {
+                let here = swarm.eligible(&peer_id, among);
+                allocation.fill(here, elsewhere.among(among), request.receivers, rng);
+            }
+            allocation
         });
         let receivers = allocation.map_or(request.receivers, |allocation| allocation.local());
         if receivers > 0 {
-            swarm.choose(&peer_id, incomplete_only, receivers, rng, chosen);
+            swarm.choose(&peer_id, leechers_first, receivers, rng, chosen);
         }
         let (complete, incomplete) = swarm.counts();
         Outcome::Accepted {
@@ -216,6 +226,19 @@ impl<H: Handle> Swarms<H> {
         })
     }
 
+    /// See [`Swarm::set_spare`].
+    pub(crate) fn set_spare(
+        &self,
+        info_hash: &InfoHash,
+        peer_id: &PeerId,
+        connection: &H,
+        is_spare: bool,
+    ) {
+        if let Some(mut swarm) = self.map.get_mut(info_hash) {
+            swarm.set_spare(peer_id, connection, is_spare);
+        }
+    }
+
     /// The connection that a peer is reached by.
     pub(crate) fn owner(&self, info_hash: &InfoHash, peer_id: &PeerId) -> Option<H> {
         self.map.get(info_hash)?.owner(peer_id).cloned()
@@ -256,17 +279,20 @@ impl<H: Handle> Swarms<H> {
             .collect()
     }
 
-    /// Removes peers that did not announce since `oldest_announce_ms` and whose connection has
-    /// been silent since `silent_ms`, and swarms that are empty then. If the tracker is nearly full,
+    /// Removes peers that did not announce since `oldest_announce_ms`, unless their connection
+    /// [keeps them](Handle::keeps_peer), and swarms that are empty then. If the tracker is nearly full,
     /// the largest [`Founders`] lose swarms of one peer. Calls `visit` with the size of each swarm
     /// that stays, under a lock.
     pub(crate) fn expire(
         &self,
         oldest_announce_ms: u64,
-        silent_ms: u64,
         mut visit: impl FnMut(usize),
-    ) -> Expired {
-        let mut expired = Expired::default();
+    ) -> Expired<H> {
+        let mut expired = Expired {
+            peers: Vec::new(),
+            gave_way: 0,
+            changed: Vec::new(),
+        };
         let mut surplus = self.founders().surplus();
         self.map.retain(|info_hash, swarm| {
             let founder = swarm.founder();
@@ -279,15 +305,15 @@ impl<H: Handle> Swarms<H> {
                 expired.gave_way += 1;
             }
             let (complete, incomplete) = swarm.expire(|peer| {
-                let is_silent =
-                    || peer.connection.heard_ms() < silent_ms || peer.connection.has_ended();
-                gives_way || (peer.announced_ms < oldest_announce_ms && is_silent())
+                let is_kept = || peer.connection.keeps_peer() && !peer.connection.has_ended();
+                let is_stale = peer.announced_ms < oldest_announce_ms && !is_kept();
+                if is_stale {
+                    expired.peers.push(peer.connection.clone());
+                }
+                gives_way || is_stale
             });
             self.lose(Role::Complete, complete);
             self.lose(Role::Incomplete, incomplete);
-            if !gives_way {
-                expired.peers += complete + incomplete;
-            }
             if complete + incomplete > 0 {
                 expired.changed.push(*info_hash);
             }
@@ -312,19 +338,28 @@ impl<H: Handle> Swarms<H> {
         &self,
         info_hash: &InfoHash,
         except: &PeerId,
-        incomplete_only: bool,
+        leechers_first: bool,
         count: usize,
         rng: &mut impl Rng,
         chosen: &mut Vec<(PeerId, H)>,
     ) {
         if let Some(swarm) = self.map.get(info_hash) {
-            swarm.choose(except, incomplete_only, count, rng, chosen);
+            swarm.choose(except, leechers_first, count, rng, chosen);
         }
     }
 
     /// Calls `visit` with every swarm, under a lock: it must not look at swarms.
     pub(crate) fn each(&self, mut visit: impl FnMut(InfoHash)) {
         self.map.iter().for_each(|swarm| visit(*swarm.key()));
+    }
+
+    /// Calls `visit` with every peer of every swarm, under a lock: it must not look at swarms.
+    pub(crate) fn each_peer(&self, mut visit: impl FnMut(&PeerId, Role, &H)) {
+        for swarm in &self.map {
+            for (peer_id, role, connection) in swarm.peers() {
+                visit(peer_id, role, connection);
+            }
+        }
     }
 
     pub(crate) fn totals(&self) -> Totals {
@@ -379,8 +414,8 @@ mod tests {
             self.1.get()
         }
 
-        fn heard_ms(&self) -> u64 {
-            u64::from(self.0)
+        fn keeps_peer(&self) -> bool {
+            self.0 == 9
         }
 
         fn site(&self) -> Site {
@@ -488,8 +523,11 @@ mod tests {
         assert_eq!(swarms.totals(), totals(2, 1, 2));
 
         let mut sizes = Vec::new();
-        let expired = swarms.expire(50, 5, |size| sizes.push(size));
-        assert_eq!((expired.peers, expired.changed.len()), (1, 1));
+        let expired = swarms.expire(50, |size| sizes.push(size));
+        assert_eq!(
+            (expired.peers, expired.changed.len()),
+            (vec![old.clone()], 1)
+        );
         assert_eq!(sizes, [1, 1]);
         assert_eq!(swarms.totals(), totals(2, 0, 2));
 

@@ -26,6 +26,10 @@ const MESSAGE_PINGS: u64 = 2;
 /// Time between two passes over the swarms. Peers expire at most this much late.
 const SWARM_SWEEP_MS: u64 = 30_000;
 
+/// How late the announce of a hidden browser tab can be. Chromium runs its timers once a minute, and an
+/// announce may wait for two of them: for the interval, and for the end of ICE gathering.
+const HIDDEN_TAB_MS: u64 = 120_000;
+
 /// Sweeps until cancelled.
 pub(crate) async fn run(state: Arc<TrackerState>, stop: CancellationToken) {
     let ping_ms = state.settings.ping_interval.as_millis() as u64;
@@ -45,15 +49,17 @@ pub(crate) async fn run(state: Arc<TrackerState>, stop: CancellationToken) {
         if now_ms - swept_ms >= SWARM_SWEEP_MS.min(ping_ms) || state.swarms.is_crowded() {
             swept_ms = now_ms;
             let patience_ms = patience_ms(&state.settings);
-            let silence_ms = ping_ms * (1 + MISSED_PINGS);
             let mut sizes = SwarmSizes::default();
-            let expired = state.swarms.expire(
-                now_ms.saturating_sub(patience_ms),
-                now_ms.saturating_sub(silence_ms),
-                |peers| sizes.add(peers),
-            );
+            let oldest_ms = now_ms.saturating_sub(patience_ms);
+            let expired = state.swarms.expire(oldest_ms, |peers| sizes.add(peers));
             state.metrics.swarm_peers.set(sizes);
-            state.metrics.peers_expired.inc_by(expired.peers as u64);
+            state
+                .metrics
+                .peers_expired
+                .inc_by(expired.peers.len() as u64);
+            for connection in expired.peers {
+                connection.on_peer_expired();
+            }
             let gave_way = expired.gave_way as u64;
             state.metrics.swarms_gave_way.inc_by(gave_way);
             let changed = expired.changed.into_iter();
@@ -101,11 +107,11 @@ impl Jumps {
     }
 }
 
-/// How long a peer may go without an announce: two intervals and a little more, because one announce
-/// may be late. Of a range of intervals, clients may have got the longest.
+/// How long a peer may go without an announce. It may miss one, or be as late as a hidden tab. Of a
+/// range of intervals, clients may have got the longest.
 fn patience_ms(settings: &Settings) -> u64 {
-    let longest = settings.announce_interval.end();
-    2 * longest.as_millis() as u64 + 30_000
+    let longest_ms = settings.announce_interval.end().as_millis() as u64;
+    longest_ms + longest_ms.max(HIDDEN_TAB_MS) + 30_000
 }
 
 fn sweep_connections(state: &TrackerState, ping_ms: u64) {
@@ -174,6 +180,18 @@ mod tests {
             ..Settings::default()
         };
         assert_eq!(patience_ms(&settings), 1_230_000);
+    }
+
+    #[test]
+    fn a_short_interval_leaves_time_for_the_timers_of_a_hidden_tab() {
+        for (interval_s, patience_s) in [(1, 151), (30, 180), (120, 270)] {
+            let interval = Duration::from_secs(interval_s);
+            let settings = Settings {
+                announce_interval: interval..=interval,
+                ..Settings::default()
+            };
+            assert_eq!(patience_ms(&settings), patience_s * 1000);
+        }
     }
 
     #[test]

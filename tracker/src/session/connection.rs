@@ -3,7 +3,7 @@
 
 use std::fmt;
 use std::io;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll};
 
@@ -45,6 +45,10 @@ pub struct Connection {
     claimed_us: AtomicU64,
     /// The [`ClosedBy`] that another task asked for, or [`NO_REQUEST`].
     close_request: AtomicU8,
+    /// See [`Handle::keeps_peer`].
+    keeps_peer: AtomicBool,
+    /// Some of its peers have expired, and its own task has not noticed yet.
+    has_expired_peers: AtomicBool,
     /// Only for clients that make one offer at a time.
     introductions: OnceLock<Box<Mutex<Introductions>>>,
 }
@@ -94,8 +98,8 @@ impl Handle for Arc<Connection> {
         Connection::has_ended(self)
     }
 
-    fn heard_ms(&self) -> u64 {
-        Connection::heard_ms(self)
+    fn keeps_peer(&self) -> bool {
+        self.keeps_peer.load(Ordering::Relaxed)
     }
 
     fn site(&self) -> Site {
@@ -125,6 +129,8 @@ impl Connection {
             unfinished_ms: AtomicU64::new(NOTHING),
             claimed_us: AtomicU64::new(0),
             close_request: AtomicU8::new(NO_REQUEST),
+            keeps_peer: AtomicBool::new(false),
+            has_expired_peers: AtomicBool::new(false),
             introductions: OnceLock::new(),
         }
     }
@@ -199,6 +205,23 @@ impl Connection {
         if let Some(slot) = &self.identity.slot {
             slot.count_peers(before, after);
         }
+    }
+
+    /// See [`Handle::keeps_peer`].
+    pub(super) fn set_keeps_peer(&self, keeps: bool) {
+        self.keeps_peer.store(keeps, Ordering::Relaxed);
+    }
+
+    /// Tells the connection's task that one of its peers has expired, which makes room under its limits.
+    pub(crate) fn on_peer_expired(&self) {
+        self.has_expired_peers.store(true, Ordering::Release);
+        self.wake_owner();
+    }
+
+    /// Whether a peer has expired since the last call.
+    pub(super) fn take_expired_peers(&self) -> bool {
+        let flag = &self.has_expired_peers;
+        flag.load(Ordering::Relaxed) && flag.swap(false, Ordering::Acquire)
     }
 
     pub(super) fn metrics(&self) -> &Metrics {

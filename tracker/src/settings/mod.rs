@@ -334,7 +334,7 @@ pub struct Settings {
 
     /// Maximum number of swarms of one connection
     #[arg(long, env = "EASYPEERS_MAX_SWARMS_PER_CONNECTION", value_name = "N",
-          default_value = "500", value_parser = count, global = true)]
+          default_value = "5000", value_parser = count, global = true)]
     pub max_swarms_per_connection: usize,
 
     /// Maximum number of swarms

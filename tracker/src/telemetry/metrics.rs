@@ -311,7 +311,7 @@ impl Metrics {
             signals_dropped: b.counters("signals_dropped_total", "reason", "Messages of y-webrtc, PeerJS and Trystero that did not reach a client."),
             topics: b.gauge("topics", "Topics of y-webrtc and Trystero with a subscriber."),
             short_of_cpu: b.gauge("short_of_cpu", "1 while the tracker is so busy that new clients get no compression."),
-            peers_expired: b.counter("peers_expired_total", "Peers removed for silence."),
+            peers_expired: b.counter("peers_expired_total", "Peers removed because they stopped announcing."),
             swarms_gave_way: b.counter(
                 "swarms_gave_way_total",
                 "Swarms of one peer removed because the tracker was over 90 % full.",

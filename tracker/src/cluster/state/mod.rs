@@ -36,6 +36,7 @@ use crate::cluster::state::views::{Part, View, Views};
 use crate::cluster::state::wanted::{WaitingOffers, Wanted};
 use crate::core::members::Handle;
 use crate::core::offer_allocation::{OfferAllocation, WeightedDraw};
+use crate::core::role::Among;
 use crate::core::swarms::Swarms;
 use crate::settings::Settings;
 use crate::telemetry::metrics::{ClusterAnswerDropped, ClusterMetrics, ClusterOfferDropped, Kind};
@@ -257,7 +258,7 @@ impl Node {
             self.look_at(announce.info_hash, others);
             return left_over;
         }
-        // Seeders have nothing for each other.
+        // The other node gives a seeder's offers to its leechers first.
         let incomplete_only = announce.complete || announce.event == Event::Completed;
         let offers = Offers {
             info_hash: announce.info_hash,
@@ -299,15 +300,15 @@ impl Node {
         tries: u8,
         now_ms: u64,
     ) -> usize {
-        let weights = parts
-            .iter()
-            .map(|part| part.shares.among(offers.incomplete_only));
-        let mut draw = WeightedDraw::new(weights);
+        let groups = Among::in_order(offers.incomplete_only).iter();
+        let mut draws: Vec<_> = groups
+            .map(|&among| WeightedDraw::new(parts.iter().map(|part| part.shares.among(among))))
+            .collect();
         let mut batches = vec![Vec::new(); parts.len()];
         let mut left_over = 0;
         let mut rng = rand::rng();
         for offer in &offers.offers {
-            match draw.draw(&mut rng) {
+            match draws.iter_mut().find_map(|draw| draw.draw(&mut rng)) {
                 Some(place) => batches[place].push(*offer),
                 None => left_over += 1,
             }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::cluster::state::views::Part;
+use crate::core::role::Among;
 use crate::core::swarms::Elsewhere;
 
 /// What other nodes have of a swarm, at the moment of an announce.
@@ -39,11 +40,9 @@ impl Others {
 
     /// Peers elsewhere that offers may go to, as they count for that.
     pub(crate) fn elsewhere(&self) -> Elsewhere {
-        let sum = |incomplete_only| {
+        let sum = |among| {
             let parts = self.parts.iter();
-            parts
-                .map(|part| u64::from(part.shares.among(incomplete_only)))
-                .sum()
+            parts.map(|part| u64::from(part.shares.among(among))).sum()
         };
         match self.freshness {
             ViewFreshness::Away => Elsewhere {
@@ -51,8 +50,8 @@ impl Others {
                 incomplete: 0,
             },
             _ => Elsewhere {
-                all: sum(false),
-                incomplete: sum(true),
+                all: sum(Among::All),
+                incomplete: sum(Among::Leechers),
             },
         }
     }

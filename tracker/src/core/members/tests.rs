@@ -12,8 +12,8 @@ impl Handle for usize {
         false
     }
 
-    fn heard_ms(&self) -> u64 {
-        0
+    fn keeps_peer(&self) -> bool {
+        false
     }
 
     fn site(&self) -> Site {
@@ -79,11 +79,13 @@ fn choices_are_distinct_and_never_the_sender() {
                 (leechers + seeders - usize::from(is_member)).min(10)
             );
             let chosen = choose(&swarm, me, true, 10, &mut rng);
-            assert!(chosen.iter().all(|&peer| peer < leechers && peer != me));
-            assert_eq!(
-                chosen.len(),
-                (leechers - usize::from(me < leechers)).min(10)
-            );
+            assert_eq!(chosen.len(), sorted.len());
+            assert!(!chosen.contains(&me));
+            let (first, rest) = chosen.split_at((leechers - usize::from(me < leechers)).min(10));
+            assert!(first.iter().all(|&peer| peer < leechers));
+            assert!(rest.iter().all(|&peer| peer >= leechers));
+            let distinct: std::collections::BTreeSet<_> = chosen.iter().collect();
+            assert_eq!(distinct.len(), chosen.len());
         }
     }
 }
@@ -175,6 +177,33 @@ fn a_swarm_of_one_site_is_chosen_from_evenly() {
 }
 
 #[test]
+fn a_spare_peer_counts_but_is_not_drawn() {
+    let mut rng = StdRng::seed_from_u64(seed());
+    for (leechers, seeders) in [(1, 1), (2, 1), (10, 7), (30, 30)] {
+        let mut swarm = swarm(leechers, seeders);
+        let last = leechers + seeders - 1;
+        let mut drawn = |swarm: &Swarm<usize>| choose(swarm, 99, false, 99, &mut rng);
+        swarm.set_spare(&id(0), &last, true);
+        assert!(drawn(&swarm).contains(&0), "only its owner may do that");
+        swarm.set_spare(&id(0), &0, true);
+        swarm.set_spare(&id(last), &last, true);
+        assert_eq!(swarm.counts(), (seeders as u32, leechers as u32));
+        assert_eq!(swarm.peers().count(), last + 1);
+        assert_eq!(swarm.owner(&id(last)), Some(&last));
+        let mut others = drawn(&swarm);
+        others.sort_unstable();
+        assert_eq!(others, Vec::from_iter(1..last));
+
+        let change = swarm.announce(id(0), &0, LEECH, 50);
+        assert_eq!(change.from, Some(Role::Incomplete));
+        assert!(drawn(&swarm).contains(&0));
+        let expired = swarm.expire(|peer| peer.announced_ms < 10);
+        assert_eq!(expired, (seeders, leechers - 1));
+        assert!(swarm.spare.is_none());
+    }
+}
+
+#[test]
 fn roles_change_and_counts_follow() {
     let mut swarm = Swarm::new(Site::Single(0));
     let change = swarm.announce(id(1), &1, LEECH, 0);
@@ -252,8 +281,9 @@ fn a_site_has_four_shares_of_a_big_swarm() {
         swarm.announce(id(connection), &connection, LEECH, 0);
     }
     assert_eq!(swarm.shares(), shares(20, 34));
-    assert_eq!(swarm.eligible(&id(0), false), 53);
-    assert_eq!(swarm.eligible(&id(0), true), 33);
+    assert_eq!(swarm.eligible(&id(0), Among::All), 53);
+    assert_eq!(swarm.eligible(&id(0), Among::Leechers), 33);
+    assert_eq!(swarm.eligible(&id(0), Among::Seeders), 20);
     for number in 0..498 {
         let connection = CAMPUS + number;
         swarm.remove(&id(connection), &connection);

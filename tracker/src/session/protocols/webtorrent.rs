@@ -97,6 +97,9 @@ impl Handler for Session {
     }
 
     fn poll(&mut self, connection: &Arc<Connection>, cx: &mut Context<'_>) {
+        if connection.take_expired_peers() {
+            self.forget_expired(connection);
+        }
         self.poll_claims(connection, cx);
     }
 
@@ -151,9 +154,7 @@ impl Session {
         match self.state.leave(&info_hash, &peer_id, connection) {
             Ok(left) => {
                 let (mut complete, mut incomplete) = (left.complete, left.incomplete);
-                let before = self.client.peer_count();
-                self.client.remove_peer(info_hash, peer_id);
-                connection.count_peers(before, self.client.peer_count());
+                self.forget(connection, info_hash, peer_id);
                 if let Some(node) = self.state.node() {
                     let elsewhere = node.counts(&info_hash, self.state.clock.now_ms());
                     complete = complete.saturating_add(elsewhere.0);
@@ -178,6 +179,30 @@ impl Session {
         }
     }
 
+    /// Removes a peer that has left its swarm from the client's own list.
+    fn forget(&mut self, connection: &Arc<Connection>, info_hash: InfoHash, peer_id: PeerId) {
+        let before = self.client.peer_count();
+        if let Some(successor) = self.client.remove_peer(info_hash, peer_id) {
+            (self.state.swarms).set_spare(&info_hash, &successor, connection, false);
+            self.state.counts_changed(info_hash);
+        }
+        connection.count_peers(before, self.client.peer_count());
+    }
+
+    /// Forgets the peers that the sweep has removed from their swarms.
+    fn forget_expired(&mut self, connection: &Arc<Connection>) {
+        let swarms = &self.state.swarms;
+        let mut peers = self.client.peers().to_vec();
+        peers.retain(|(swarm, peer_id)| swarms.owner(swarm, peer_id).as_ref() != Some(connection));
+        // From the end, so that little of the list has to move.
+        for (info_hash, peer_id) in peers.into_iter().rev() {
+            self.forget(connection, info_hash, peer_id);
+            if self.client.ids_in(&info_hash) == 0 {
+                self.state.followers.remove(&info_hash, connection);
+            }
+        }
+    }
+
     /// Relays an answer to the connection that made the offer, if it was relayed to this client.
     /// An answer gets no response.
     fn answer(&self, connection: &Arc<Connection>, answer: &Answer<'_>, now_ms: u64) {
@@ -189,11 +214,18 @@ impl Session {
             answer,
         } = *answer;
         let metrics = &self.state.metrics;
-        let key = self
-            .state
-            .offer_key(&info_hash, &peer_id, &to_peer_id, &offer_id);
-        let Some(offerer) = connection.take_solicited(key, now_ms) else {
+        let take = |receiver: PeerId| {
+            let key = (self.state).offer_key(&info_hash, &receiver, &to_peer_id, &offer_id);
+            Some((key, connection.take_solicited(key, now_ms)?))
+        };
+        let taken =
+            take(peer_id).or_else(|| self.client.stands_in_for(info_hash, peer_id).find_map(take));
+        let Some((key, offerer)) = taken else {
             metrics.answers_dropped.inc(AnswerDropped::Unsolicited);
+            // All clients that share a socket answer each of its offers, and that is no fault of theirs.
+            if self.client.ids_in(&info_hash) > 1 && self.client.has_peer(info_hash, peer_id) {
+                return;
+            }
             let text = "no such offer was relayed to this peer, or it was answered already";
             let target = Target::announce(info_hash);
             self.state

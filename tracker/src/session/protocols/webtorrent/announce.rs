@@ -50,6 +50,15 @@ struct Accepted {
     allocation: Option<OfferAllocation>,
 }
 
+/// Whether an announce begins as those of Easypeers do. Release 0.1.0 announces only as often as its option
+/// `timeout` says, whatever the interval is, so it must not expire. It has a socket for each swarm, and
+/// closes that socket when it leaves.
+fn is_from_easypeers(text: &str) -> bool {
+    let rest = text.strip_prefix(r#"{"numwant":"#).unwrap_or_default();
+    let rest = rest.trim_start_matches(|c: char| c.is_ascii_digit());
+    rest.starts_with(r#","uploaded":0,"downloaded":0,"left":null,"#)
+}
+
 impl Session {
     /// Handles the announce in `text`. `claim` is what it has waited with, if another connection had
     /// its peer id.
@@ -248,10 +257,14 @@ impl Session {
                 changed,
                 allocation,
             } => {
+                let before = self.client.peer_count();
+                if let Some(spare) = self.client.add_peer(info_hash, peer_id) {
+                    (self.state.swarms).set_spare(&info_hash, &spare, connection, true);
+                }
+                let after = self.client.peer_count();
                 if joined {
-                    let before = self.client.peer_count();
-                    self.client.add_peer(info_hash, peer_id);
-                    connection.count_peers(before, self.client.peer_count());
+                    connection.count_peers(before, after);
+                    connection.set_keeps_peer(after == 1 && is_from_easypeers(text));
                 }
                 if changed {
                     self.state.counts_changed(info_hash);
