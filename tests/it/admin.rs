@@ -7,6 +7,10 @@ use serde_json::{Value, json};
 use tracker::Settings;
 use tracker::settings::Listen;
 
+use crate::binary::process::{command, run};
+use crate::fallback::end::{End, exchange, paired, path};
+use crate::limits::{behind_proxy, from};
+
 pub(crate) fn with_admin(settings: &mut Settings) {
     settings.admin_listen = Some(Listen::Tcp((Ipv4Addr::LOCALHOST, 0).into()));
 }
@@ -59,7 +63,15 @@ async fn a_wrong_number_of_swarms_is_refused() {
 #[tokio::test]
 async fn nobody_else_sees_them() {
     let server = TestServer::with(with_admin).await;
-    assert_eq!(server.get("/swarms").await.status, 404);
+    for path in [
+        "/swarms",
+        "/addresses",
+        "/origins",
+        "/refusals",
+        "/admin.js",
+    ] {
+        assert_eq!(server.get(path).await.status, 404, "{path}");
+    }
     // And the operator's address is no way around the rules of the other.
     assert_eq!(server.get_admin("/healthz").await.status, 200);
     assert_eq!(server.get_admin("/stats").await.status, 404);
@@ -76,4 +88,135 @@ async fn the_operator_is_served_by_a_full_tracker_and_without_a_proxy() {
     let mut client = server.through_proxy(&header).await.unwrap();
     client.announce(&Announce::new(hash(1), peer(1))).await;
     assert_eq!(top(&server, "/swarms").await.len(), 1);
+}
+
+/// These columns of a list.
+async fn columns(server: &TestServer, path: &str, names: &[&str]) -> Value {
+    let rows = top(server, path).await;
+    let row = |row: &Value| Value::from_iter(names.iter().map(|name| row[name].clone()));
+    rows.iter().map(row).collect()
+}
+
+#[tokio::test]
+async fn addresses_and_origins_show_connections_refusals_and_bytes() {
+    let server = behind_proxy(|settings| {
+        with_admin(settings);
+        settings.max_swarms_per_connection = 1;
+    })
+    .await;
+    let origin = "https://app.example";
+    let page = [("x-forwarded-for", "192.0.2.1"), ("origin", origin)];
+    let mut tab = server.try_client("/", &page).await.unwrap();
+    let dial = async || End::try_dial(&server, &path(1), &page).await.unwrap();
+    let mut link = paired(dial().await, dial().await).await;
+    exchange(&mut link, 1).await;
+    tab.announce(&Announce::new(hash(1), peer(1))).await;
+    let mut program = from(&server, "2001:db8::7").await.unwrap();
+    program.announce(&Announce::new(hash(1), peer(2))).await;
+    for _ in 0..2 {
+        program.send(Announce::new(hash(2), peer(2)).text()).await;
+        program.failure().await;
+    }
+
+    let counts = ["address", "connections", "refusals"];
+    let (busy, refused) = (json!(["192.0.2.1", 3, 0]), json!(["2001:db8::/64", 1, 2]));
+    let by_connections = columns(&server, "/addresses", &counts).await;
+    assert_eq!(by_connections, json!([busy, refused]));
+    let by_refusals = columns(&server, "/addresses?by=refusals&top=1", &counts).await;
+    assert_eq!(by_refusals, json!([refused]));
+    let origins = columns(&server, "/origins", &["origin", "connections", "refusals"]).await;
+    assert_eq!(origins, json!([[origin, 3, 0], [null, 1, 2]]));
+    for list in ["/addresses", "/origins"] {
+        let rows = top(&server, &format!("{list}?by=relayed_bytes")).await;
+        let bytes = |row: usize, name: &str| rows[row][name].as_u64().unwrap();
+        // Each end has sent one record of 16,400 bytes, in a frame with a header of 8.
+        assert_eq!(
+            (bytes(0, "relayed_bytes"), bytes(1, "relayed_bytes")),
+            (32_816, 0)
+        );
+        assert!(bytes(0, "signalling_bytes") > 0);
+        assert!(bytes(1, "signalling_bytes") > bytes(0, "signalling_bytes"));
+    }
+    let names = [
+        "address", "origin", "infohash", "reason", "setting", "count",
+    ];
+    let expected = json!([[
+        "2001:db8::7",
+        null,
+        hash(2).to_string(),
+        "connection_swarm_limit",
+        "--max-swarms-per-connection",
+        2,
+    ]]);
+    assert_eq!(columns(&server, "/refusals", &names).await, expected);
+    assert_eq!(server.get_admin("/origins?by=size").await.status, 400);
+
+    drop((tab, link, program));
+    let left = json!([["2001:db8::/64", 0, 2], ["192.0.2.1", 0, 0]]);
+    let have_left = || async { columns(&server, "/addresses", &counts).await == left };
+    e2e::until("they are listed without connections", have_left).await;
+}
+
+#[tokio::test]
+async fn refusals_of_every_route_are_listed_with_a_bounded_origin() {
+    let server = TestServer::with(|settings| {
+        with_admin(settings);
+        settings.allow_origin = vec!["https://app.example".parse().unwrap()];
+    })
+    .await;
+    let origin = format!("<b>\t\u{202e}{}", "x".repeat(5_000));
+    for path in ["/", &path(1)] {
+        assert!(
+            server
+                .try_client(path, &[("origin", "null")])
+                .await
+                .is_err()
+        );
+    }
+    let head = format!("GET /ice.json HTTP/1.1\r\nHost: localhost\r\nOrigin: {origin}");
+    assert_eq!(server.request(&head).await.status, 403);
+    let mut client = server.client().await;
+    client.send("{").await;
+    client.failure().await;
+    let shown = format!("<b>????{}", "x".repeat(293));
+    let expected = json!([
+        ["not_json", null, null],
+        ["origin", shown, null],
+        ["origin", "null", hash(1).to_string()],
+        ["origin", "null", null],
+    ]);
+    let listed = columns(&server, "/refusals", &["reason", "origin", "infohash"]).await;
+    assert_eq!(listed, expected);
+}
+
+#[tokio::test]
+async fn private_metrics_move_to_the_admin_address() {
+    let site = e2e::TempDir::new();
+    let index = site.write("index.html", "<p>An application");
+    for site in [None, index.parent()] {
+        let server = TestServer::with(|settings| {
+            with_admin(settings);
+            settings.private_metrics = true;
+            settings.site = site.map(ToOwned::to_owned);
+        })
+        .await;
+        for path in ["/metrics", "/stats", "/stats.json", "/stats.json?history"] {
+            for public in [path, &format!("/easypeers{path}")] {
+                let response = server.get(public).await;
+                // With a site, `/easypeers/metrics` leads to `/metrics`.
+                assert!(matches!(response.status, 404 | 307), "{public}");
+                assert!(!response.body.contains("announces"), "{public}");
+            }
+            let response = server.get_admin(path).await;
+            assert_eq!(response.status, 200, "{path}");
+            assert!(response.body.contains("nnounces"), "{path}");
+            assert_eq!(response.header("access-control-allow-origin"), "");
+        }
+        assert_eq!(server.get("/healthz").await.status, 200);
+    }
+    let (status, _, errors) = run(command(&["--private-metrics"]));
+    assert!(
+        !status.success() && errors.contains("--admin-listen"),
+        "{errors}"
+    );
 }

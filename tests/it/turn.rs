@@ -125,6 +125,8 @@ async fn a_secret_is_rolled_over_and_the_operator_sees_who_relays() {
         heaviest["relayed_bytes"].as_u64() > Some(40_000),
         "{heaviest}"
     );
+    let listed = &top(&server, "/addresses").await[0];
+    assert!(listed["relayed_bytes"].as_u64() > Some(40_000), "{listed}");
 
     reload(&new).unwrap();
     let refused = "turn_refused_total{reason=\"credentials\"}";

@@ -153,7 +153,12 @@ impl Reloader {
             expiry::look(&self.state.metrics, tls);
         }
         self.state.set_access(access);
+        let access = self.state.access();
+        for connection in &self.state.connections {
+            self.state.close_if_denied(&access, &connection);
+        }
         if let Some(relay) = self.state.relay.get() {
+            relay.deny(&access.denied_addresses);
             relay.set_secrets(ice.secrets());
         }
         self.state.set_ice(ice);
@@ -208,6 +213,7 @@ impl Server {
         if state.settings.relay.turn {
             let (settings, metrics) = (&state.settings.relay, &state.metrics.relay);
             let relay = Relay::start(settings, tls.is_some(), state.ice().secrets(), metrics)?;
+            relay.deny(&state.access().denied_addresses);
             state.relay.get_or_init(|| relay);
         }
         Ok(Self {

@@ -56,7 +56,7 @@ impl End {
         }
     }
 
-    pub(super) async fn try_dial(
+    pub(crate) async fn try_dial(
         server: &TestServer,
         path: &str,
         headers: &[(&'static str, &str)],
@@ -84,7 +84,7 @@ impl End {
     }
 
     /// Expects a Close frame next, answers it, and returns its code.
-    pub(super) async fn close_code(mut self) -> u16 {
+    pub(crate) async fn close_code(mut self) -> u16 {
         let Message::Close(Some(frame)) = self.next().await else {
             panic!("the next message is not a Close frame with a code");
         };

@@ -65,10 +65,12 @@ pub(super) fn in_groups(command: Command) -> Command {
     command.mut_args(|argument| {
         let heading = match argument.get_id().as_str() {
             "config" => return argument,
-            "port" | "listen" | "admin_listen" | "trusted_proxy" | "proxy_protocol" => "Network",
+            "port" | "listen" | "admin_listen" | "private_metrics" | "trusted_proxy"
+            | "proxy_protocol" => "Network",
             "ice_server" | "no_stun" | "public_address" => "STUN and TURN",
             id if id.starts_with("turn") => "STUN and TURN",
-            "deny_file" | "allow_file" | "allow_origin" | "token_key" | "token_secret" => "Access",
+            "allow_file" | "allow_origin" | "token_key" | "token_secret" => "Access",
+            id if id.starts_with("deny_") => "Access",
             "domain" | "acme_directory" | "state_dir" => "TLS",
             id if id.starts_with("tls_") => "TLS",
             id if id == "site" || id.starts_with("store") => "Application",

@@ -23,6 +23,8 @@ pub type Environment = [(OsString, OsString)];
 /// What variables and the file set, by the name of the flag. Settings with a flag are not here.
 pub(super) struct Sources {
     given: HashMap<String, Given>,
+    /// The settings that the file has, whether or not they count.
+    in_file: Vec<String>,
     /// What the file has in vain.
     pub(super) warnings: Vec<String>,
 }
@@ -106,6 +108,7 @@ impl Sources {
                 given.insert(entry.name, Given { source, values });
             }
         }
+        let in_file = given.keys().cloned().collect();
         for argument in command.get_arguments() {
             let Some(long) = argument.get_long() else {
                 continue;
@@ -133,7 +136,11 @@ impl Sources {
                 given.remove(long);
             }
         }
-        Ok(Self { given, warnings })
+        Ok(Self {
+            given,
+            in_file,
+            warnings,
+        })
     }
 
     /// The command, with these values as defaults.
@@ -191,6 +198,12 @@ impl Sources {
     pub(super) fn set_by_variable(&mut self, long: &str, name: &str, value: OsString) {
         let (source, values) = (Source::Variable(name.to_owned()), vec![(value, 0)]);
         self.given.insert(long.to_owned(), Given { source, values });
+    }
+
+    /// Whether the file has this setting, but a flag or a variable replaces it.
+    pub(super) fn is_overridden(&self, long: &str) -> bool {
+        let is_replaced = !self.given.contains_key(long) || self.is_variable(long);
+        is_replaced && self.in_file.iter().any(|name| name == long)
     }
 
     /// Whether the file has this setting as `[]`.

@@ -14,11 +14,13 @@ use super::sources::{Environment, Sources, variable};
 use crate::settings::{Protocol, Settings, StoreAddress};
 
 /// What SIGHUP applies.
-const RELOADED: [&str; 15] = [
+const RELOADED: [&str; 17] = [
     "config",
     "deny-file",
     "allow-file",
     "allow-origin",
+    "deny-origin",
+    "deny-address",
     "token-key",
     "token-secret",
     "tls-cert",
@@ -108,6 +110,10 @@ pub(super) fn of_settings(
                     .any(|value| value.to_string_lossy().trim() == "*") =>
             {
                 "has *, so pages of every origin may connect; remove it to admit only the others"
+                    .to_owned()
+            }
+            _ if sources.is_overridden(long) && matches!(long, "deny-address" | "deny-origin") => {
+                "replaces the list in the config file, which has no effect; keep all entries in one place"
                     .to_owned()
             }
             _ => odd_path(command, argument, values.first()?, home)?,

@@ -1,5 +1,6 @@
 //! What `--admin-listen` serves: the names and addresses that are nobody's business but the operator's.
 
+mod clients;
 mod documents;
 mod rooms;
 mod top;
@@ -12,21 +13,45 @@ use axum::routing::{delete, get, post};
 use axum::{Json, Router};
 
 use self::top::Top;
+use super::{assets, routes};
 use crate::relay::Usage;
 use crate::session::state::TrackerState;
 
 pub(crate) fn admin_router(state: Arc<TrackerState>) -> Router {
-    let here = "Not found. Here are /rooms, /swarms, /relay and /documents, each with ?top=N, and /healthz.\n";
-    Router::new()
+    let here = "Not found. The page at / shows /addresses, /origins, /refusals, /rooms, /swarms, /relay and \
+                /documents. Each takes ?top=N. There is also /healthz.\n";
+    let mut router = Router::new()
+        .route("/addresses", get(clients::addresses))
+        .route("/origins", get(clients::origins))
+        .route("/refusals", get(clients::refusals))
         .route("/swarms", get(rooms::swarms))
         .route("/rooms", get(rooms::rooms))
         .route("/relay", get(relay))
         .route("/documents", get(documents::list))
         .route("/documents/{id}", delete(documents::delete))
         .route("/documents/{id}/undo", post(documents::undo))
-        .route("/healthz", get(|| async { "ok\n" }))
+        .route("/healthz", get(|| async { "ok\n" }));
+    for (path, handler) in assets::admin_routes(&optional_parts(&state)) {
+        router = router.route(&path, handler);
+    }
+    if state.settings.private_metrics {
+        for (path, handler) in routes::statistics() {
+            router = router.route(path, handler);
+        }
+    }
+    router
         .fallback(move || async move { (StatusCode::NOT_FOUND, here) })
         .with_state(state)
+}
+
+/// The parts of the page that depend on a setting and that this tracker has, separated by spaces.
+fn optional_parts(state: &TrackerState) -> String {
+    let parts = [
+        state.relay.get().map(|_| "relay"),
+        state.store.get().map(|_| "documents"),
+        state.settings.private_metrics.then_some("statistics"),
+    ];
+    Vec::from_iter(parts.into_iter().flatten()).join(" ")
 }
 
 /// The addresses for which `--turn` has relayed most.

@@ -78,6 +78,14 @@ const FILES: &[File] = files![
     "check-probes.js" "check-probes.js" SCRIPT,
 ];
 
+/// The files that only the admin address serves.
+const ADMIN_FILES: &[File] = files![
+    "admin.css" "admin.css" CSS,
+    "admin.js" "admin.js" SCRIPT,
+];
+
+const ADMIN: &str = include_str!("../../web/admin.html");
+
 const PAGE: &str = include_str!("../../web/index.html");
 
 const CHECK: &str = include_str!("../../web/check.html");
@@ -125,6 +133,28 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
         let (name, asset) = (file.name, Asset::from(file));
         routes.push((format!("/{name}"), serve(asset.clone(), false)));
         routes.push((format!("/{}{name}", *KEPT), serve(asset, true)));
+    }
+    routes
+}
+
+/// The page of the admin address, with its files and those that [`links`] names. `shown` lists the parts of the page
+/// that this tracker has.
+pub(super) fn admin_routes<S: Clone + Send + Sync + 'static>(
+    shown: &str,
+) -> Vec<(String, MethodRouter<S>)> {
+    let page = ADMIN.replace(FOLDER, &KEPT).replace("{shown}", shown);
+    let asset = Asset {
+        mime: HTML,
+        hash: hash(&page),
+        forms: vec![(PLAIN, page.into())],
+    };
+    let mut routes = vec![("/".to_owned(), serve(asset, false))];
+    for file in ADMIN_FILES {
+        routes.push((format!("/{}", file.name), serve(file.into(), false)));
+    }
+    let is_linked = |file: &&File| matches!(file.name, "favicon.ico" | "style.css");
+    for file in FILES.iter().filter(is_linked) {
+        routes.push((format!("/{}{}", *KEPT, file.name), serve(file.into(), true)));
     }
     routes
 }

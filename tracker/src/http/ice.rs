@@ -8,10 +8,12 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 
 use super::client_address::{Peer, client_address};
+use super::visitor::refusing;
 use super::{BEARER, BURST_AGAIN, diagnosis, grant, is_admitted};
 use crate::clock::unix_s;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::IceAnswer;
+use crate::telemetry::refusals::Refusal;
 
 /// Any client that may open a WebSocket can fetch the list, and as often: the credentials are worth
 /// traffic.
@@ -27,7 +29,7 @@ pub(super) async fn ice_json(
     let pool = state.ice();
     let relay = state.relay.get();
     let is_silent = pool.is_silent() && relay.is_none();
-    let refuse = |status: StatusCode, text: &str| {
+    let refuse = |status: StatusCode, reason, text: &'static str| {
         state.metrics.ice_requests.inc(IceAnswer::Refused);
         let mut response = (status, format!("{text}\n")).into_response();
         let headers = response.headers_mut();
@@ -38,20 +40,20 @@ pub(super) async fn ice_json(
         } else if status == StatusCode::UNAUTHORIZED {
             headers.insert(header::WWW_AUTHENTICATE, BEARER);
         }
-        response
+        refusing(response, Refusal::new(reason, text))
     };
     if !is_admitted(&state, &headers) {
         let text = "this tracker does not serve pages of your origin";
-        return refuse(StatusCode::FORBIDDEN, text);
+        return refuse(StatusCode::FORBIDDEN, "origin", text);
     }
     let client = client_address(&state.addresses, peer, &headers);
     if !is_silent && !state.addresses.may_upgrade(client, state.clock.now_ms()) {
         let text = "too many requests from your address; slow down";
-        return refuse(StatusCode::TOO_MANY_REQUESTS, text);
+        return refuse(StatusCode::TOO_MANY_REQUESTS, "rate", text);
     }
     let grant = match grant(&state, &uri, &headers) {
         Ok(grant) => grant,
-        Err(text) => return refuse(StatusCode::UNAUTHORIZED, text),
+        Err(text) => return refuse(StatusCode::UNAUTHORIZED, "token", text),
     };
     if is_silent {
         // Clients use their own defaults then. A 404 would show as an error in their consoles.

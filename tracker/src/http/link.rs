@@ -13,6 +13,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::client_address::client_address;
 use super::upgrade::{self, check_handshake};
+use super::visitor::{Visitor, counted, refusing};
 use super::{grant, is_admitted};
 use crate::clock::unix_s;
 use crate::fallback::{HOP_HEADER, Io, Name, Ticket};
@@ -20,7 +21,8 @@ use crate::net::progress::Progress;
 use crate::net::socket::Stream;
 use crate::session::state::TrackerState;
 use crate::settings::access::Verdict;
-use crate::telemetry::metrics::{LinkRefused, UpgradeRefused};
+use crate::telemetry::metrics::{Label as _, LinkRefused, UpgradeRefused};
+use crate::telemetry::refusals;
 
 /// The link that a request names. Returns `None` if it asks for another kind of WebSocket.
 pub(super) fn named(uri: &Uri) -> Option<Result<Name, QueryError>> {
@@ -35,18 +37,31 @@ pub(super) fn upgrade(
     mut request: Request<Incoming>,
     name: Result<Name, QueryError>,
 ) -> Response<Body> {
+    let info_hash = name.as_ref().ok().map(|(info_hash, _)| *info_hash);
     let (name, key, ticket) = match check(state, peer, &request, name) {
         Ok(accepted) => accepted,
         Err((refused, status, text)) => {
             state.metrics.fallback.refused.inc(refused);
             tracing::debug!(?refused, "link refused");
-            return upgrade::refusal(status, text, None);
+            let response = upgrade::refusal(status, text, None);
+            let reason = match refused {
+                LinkRefused::Draining => return response,
+                // These limits are not those of signalling, which have the same labels.
+                LinkRefused::AddressLimit | LinkRefused::Limit => "link_limit",
+                _ => refused.label(),
+            };
+            return refusing(
+                response,
+                refusals::Refusal::new(reason, text).about(info_hash),
+            );
         }
     };
     let is_hop = request.headers().contains_key(HOP_HEADER);
+    let visit = (!is_hop).then(|| Visitor::of(state, peer, request.headers()).visit(state));
     let (state, upgraded) = (Arc::clone(state), hyper::upgrade::on(&mut request));
     tokio::spawn(async move {
         let io = upgraded.await.ok().and_then(stream);
+        let io = io.map(|io| counted(io, visit));
         match state.fallback.get().zip(io) {
             Some((fallback, io)) if is_hop => fallback.serve_here(name, io, ticket).await,
             Some((fallback, io)) => fallback.serve(name, io, ticket).await,
@@ -131,10 +146,12 @@ fn check_access(
         let text = "this infohash is not served here";
         return Err((LinkRefused::Infohash, StatusCode::FORBIDDEN, text));
     }
-    let state = Arc::clone(state);
+    let (state, visitor) = (Arc::clone(state), Visitor::at(client, request.headers()));
     Ok(move || {
         let access = state.access();
-        access.admits_still(&grant, unix_s()) && access.verdict(&info_hash) == Verdict::Served
+        access.admits_still(&grant, unix_s())
+            && access.verdict(&info_hash) == Verdict::Served
+            && visitor.denial(&state).is_none()
     })
 }
 

@@ -4,6 +4,7 @@ mod admin;
 mod assets;
 mod charts;
 mod client_address;
+mod denied;
 mod diagnosis;
 pub(crate) mod healthcheck;
 mod ice;
@@ -15,6 +16,7 @@ mod site;
 mod store;
 mod trust;
 mod upgrade;
+mod visitor;
 
 use std::convert::Infallible;
 use std::error::Error as _;
@@ -34,12 +36,14 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use self::client_address::{Peer, client_address};
+use self::client_address::Peer;
+use self::visitor::{Visitor, refusing};
 use crate::core::address_limits::{Phase, Slot};
 use crate::session::driver::Handler;
 use crate::session::protocols::route::Route;
 use crate::session::state::TrackerState;
 use crate::settings::token::Grant;
+use crate::telemetry::refusals::Refusal;
 
 pub(crate) use self::admin::admin_router;
 pub(crate) use self::routes::router;
@@ -93,31 +97,37 @@ pub(crate) async fn serve<S, F, H>(
         let router = router.clone();
         // The place of a WebSocket is counted when it opens.
         let place = (!upgraded).then_some(&place);
-        let response = if !may_ask(state, peer, request.headers(), place) {
+        let visitor = Visitor::of(state, peer, request.headers());
+        let response = if !may_ask(state, peer, visitor.address, place) {
             state.metrics.requests_refused.inc();
-            let mut response = Response::new(Body::from("too many requests from your address\n"));
+            let text = "too many requests from your address";
+            let mut response = Response::new(Body::from(format!("{text}\n")));
             *response.status_mut() = StatusCode::TOO_MANY_REQUESTS;
             let later = HeaderValue::from_static(BURST_AGAIN);
             response.headers_mut().insert(header::RETRY_AFTER, later);
+            Ok(refusing(response, Refusal::new("rate", text)))
+        } else if let Some(response) = denied::refuse(state, &visitor, &request) {
             Ok(response)
         } else if upgraded && let Some(name) = link::named(request.uri()) {
             Ok(link::upgrade(state, peer, request, name))
         } else if upgraded {
-            Ok(upgrade::upgrade(state, peer, request, &handler))
+            Ok(upgrade::upgrade(state, &visitor, request, &handler))
         } else {
             Err(request.map(Body::new))
         };
         async move {
-            match response {
+            let response = match response {
                 Ok(mut response) if !response.status().is_informational() && !is_proxy => {
                     // Otherwise one socket could ask on and on, and refusals are not counted.
                     let close = HeaderValue::from_static("close");
                     response.headers_mut().insert(header::CONNECTION, close);
-                    Ok(response)
+                    response
                 }
-                Ok(response) => Ok(response),
-                Err(request) => router.oneshot(request).await,
-            }
+                Ok(response) => response,
+                Err(request) => router.oneshot(request).await?,
+            };
+            visitor.on_response(state, &response);
+            Ok::<_, Infallible>(response)
         }
     });
     converse(state, stream, service, stop).await;
@@ -176,10 +186,9 @@ where
 fn may_ask(
     state: &TrackerState,
     peer: IpAddr,
-    headers: &HeaderMap,
+    client: IpAddr,
     place: Option<&Mutex<Option<Slot>>>,
 ) -> bool {
-    let client = client_address(&state.addresses, peer, headers);
     let now_ms = state.clock.now_ms();
     if let Some(place) = place
         && state.addresses.is_trusted(peer)

@@ -10,10 +10,12 @@ use percent_encoding::percent_decode_str;
 
 use super::client_address::client_address;
 use super::is_admitted;
+use super::visitor::refusing;
 use crate::session::protocols::peerjs::exchange;
 use crate::session::state::TrackerState;
 use crate::settings::Protocol;
 use crate::settings::token::Grant;
+use crate::telemetry::refusals;
 
 type Refusal = (StatusCode, &'static str);
 
@@ -37,7 +39,10 @@ pub(super) fn answer(
             Ok(Json(peers(state, client, &key)?).into_response())
         }
     });
-    let refusal = |(status, text): Refusal| (status, format!("{text}\n")).into_response();
+    let refusal = |(status, text): Refusal| {
+        let response = (status, format!("{text}\n")).into_response();
+        refusing(response, refusals::Refusal::new("peerjs", text))
+    };
     let headers = [
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
         (header::CACHE_CONTROL, "no-store"),

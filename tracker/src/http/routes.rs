@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use axum::extract::{RawQuery, Request, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use axum::{Extension, Json, Router};
 use serde::Serialize;
 
@@ -34,14 +34,16 @@ pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
     let others = [
         ("/ice.json", get(ice_json)),
         ("/scrape", get(scrape)),
-        ("/stats", get(stats_page)),
-        ("/stats.json", get(stats_json)),
         ("/healthz", get(|| async { "ok\n" })),
         ("/readyz", get(readyz)),
-        ("/metrics", get(metrics)),
     ];
+    let statistics = statistics().map(|(path, handler)| match state.settings.private_metrics {
+        true => (path, get(private)),
+        false => (path, handler),
+    });
     let others = others
         .into_iter()
+        .chain(statistics)
         .chain(trust.into_iter().flat_map(trust::routes));
     routes.extend(others.map(|(path, handler)| (path.to_owned(), handler)));
     let mut site = None;
@@ -69,6 +71,24 @@ pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
     let router = routes.into_iter().fold(Router::new(), add);
     let fallback = move |state, peer, request| fallback(site.clone(), state, peer, request);
     router.fallback(fallback).with_state(state)
+}
+
+/// The routes that `--private-metrics` moves to the admin address.
+pub(super) fn statistics() -> [(&'static str, MethodRouter<Arc<TrackerState>>); 3] {
+    [
+        ("/stats", get(stats_page)),
+        ("/stats.json", get(stats_json)),
+        ("/metrics", get(metrics)),
+    ]
+}
+
+/// What the public sees in place of the statistics. The demo page still has to learn whether there is a store.
+async fn private(State(state): State<Arc<TrackerState>>) -> impl IntoResponse {
+    let body = serde_json::json!({
+        "message": "this tracker shows its statistics only to its operator",
+        "store": state.store.get().is_some(),
+    });
+    (StatusCode::NOT_FOUND, Json(body))
 }
 
 /// What `/stats.json` says: current counts, and totals since the start. The keys in camel case are
@@ -103,6 +123,12 @@ struct Stats {
     peers_seeder_only: usize,
     #[serde(rename = "peersLeecherOnly")]
     peers_leecher_only: usize,
+    #[serde(rename = "peersSeederAndLeecher")]
+    peers_seeder_and_leecher: usize,
+    #[serde(rename = "peersIPv4")]
+    peers_ipv4: usize,
+    #[serde(rename = "peersIPv6")]
+    peers_ipv6: usize,
     /// A day is up to 100 KB, so only those who ask get it.
     #[serde(skip_serializing_if = "Option::is_none")]
     history: Option<Past>,
@@ -131,7 +157,8 @@ impl Past {
 }
 
 impl Stats {
-    fn of(state: &TrackerState) -> Self {
+    async fn of(state: &Arc<TrackerState>) -> Self {
+        let distinct = state.distinct_peers().await;
         let metrics = &state.metrics;
         let Totals {
             swarms,
@@ -163,9 +190,12 @@ impl Stats {
             store: state.store.get().is_some(),
             torrents: swarms,
             active_torrents: swarms,
-            peers_all: complete + incomplete,
-            peers_seeder_only: complete,
-            peers_leecher_only: incomplete,
+            peers_all: distinct.all,
+            peers_seeder_only: distinct.seeder_only,
+            peers_leecher_only: distinct.leecher_only,
+            peers_seeder_and_leecher: distinct.seeder_and_leecher,
+            peers_ipv4: distinct.ipv4,
+            peers_ipv6: distinct.ipv6,
             history: None,
         }
     }
@@ -175,19 +205,18 @@ async fn stats_json(
     State(state): State<Arc<TrackerState>>,
     RawQuery(query): RawQuery,
 ) -> impl IntoResponse {
-    let mut stats = Stats::of(&state);
+    let mut stats = Stats::of(&state).await;
     if query.is_some_and(|query| query.split('&').any(|key| key == "history")) {
         stats.history = Some(Past::of(&state));
     }
-    let headers = [
-        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
-        (header::CACHE_CONTROL, "no-store"),
-    ];
-    (headers, Json(stats))
+    // Any website could make the operator's browser ask the admin address.
+    let anybody =
+        (!state.settings.private_metrics).then_some([(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")]);
+    (anybody, [(header::CACHE_CONTROL, "no-store")], Json(stats))
 }
 
 async fn stats_page(State(state): State<Arc<TrackerState>>) -> Response {
-    let stats = Stats::of(&state);
+    let stats = Stats::of(&state).await;
     let clients = |protocol: Protocol| stats.clients[protocol.label()].to_string();
     let rows = [
         ("Version", format!("{} ({})", stats.version, stats.revision)),
@@ -262,15 +291,15 @@ async fn readyz(State(state): State<Arc<TrackerState>>) -> (StatusCode, &'static
     }
 }
 
-/// Loopback gets present values, others values of the last second: rendering costs much more than
+/// Loopback and the admin address get present values, others values of the last second: rendering costs much more than
 /// asking.
 async fn metrics(
     State(state): State<Arc<TrackerState>>,
-    Extension(Peer(peer)): Extension<Peer>,
+    peer: Option<Extension<Peer>>,
     headers: HeaderMap,
 ) -> impl IntoResponse {
-    let client = client_address(&state.addresses, peer, &headers);
-    let text = match client.is_loopback() {
+    let client = peer.map(|Extension(Peer(peer))| client_address(&state.addresses, peer, &headers));
+    let text = match client.is_none_or(|client| client.is_loopback()) {
         true => state.render_metrics(),
         false => state.recent_metrics(),
     };

@@ -17,12 +17,14 @@ use http_body_util::BodyExt as _;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::client_address::client_address;
+use super::visitor::refusing;
 use super::{BEARER, grant, is_admitted};
 use crate::cluster::signal::Signal;
 use crate::session::state::TrackerState;
 use crate::settings::access::Verdict;
 use crate::store::{Failure, Lease, Order, Store};
 use crate::telemetry::metrics::{Label as _, StoreRefused};
+use crate::telemetry::refusals;
 
 /// Bytes that a client has to send in a second, on average. It is what it must read, too.
 const LEAST_PER_SECOND: u64 = 4 * 1024;
@@ -70,8 +72,14 @@ impl IntoResponse for Refused {
         };
         let challenge =
             (code == StoreRefused::BadToken).then_some([(header::WWW_AUTHENTICATE, BEARER)]);
+        let listed = refusals::Refusal::new(code.label(), message.clone());
         let code = code.label().to_owned();
-        (status, challenge, Json(Refusal { code, message })).into_response()
+        let response = (status, challenge, Json(Refusal { code, message })).into_response();
+        match status {
+            // These are ordinary answers about a document or the tracker, and keep no client out.
+            StatusCode::CONFLICT | StatusCode::GONE | StatusCode::NOT_IMPLEMENTED => response,
+            _ => refusing(response, listed),
+        }
     }
 }
 

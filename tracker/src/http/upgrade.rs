@@ -13,9 +13,9 @@ use rustls::ServerConnection;
 use tokio_rustls::server::TlsStream;
 use tungstenite::handshake::derive_accept_key;
 
-use super::client_address::client_address;
+use super::visitor::{Visitor, refusing};
 use super::{BEARER, BURST_AGAIN, grant, is_admitted};
-use crate::core::address_limits::{Client, Phase, Slot};
+use crate::core::address_limits::{Phase, Slot};
 use crate::core::budget::Account;
 use crate::net::progress::Progress;
 use crate::net::socket::Stream;
@@ -25,7 +25,9 @@ use crate::session::protocols::route::Route;
 use crate::session::state::TrackerState;
 use crate::settings::CompressAbove;
 use crate::settings::token::Grant;
-use crate::telemetry::metrics::{ClosedBy, UpgradeRefused};
+use crate::telemetry::metrics::{ClosedBy, Label as _, UpgradeRefused};
+use crate::telemetry::refusals;
+use crate::telemetry::usage::Visit;
 use crate::ws::deflate::Deflate;
 
 /// Whether a request wants a WebSocket, well-formed or not.
@@ -36,23 +38,28 @@ pub(super) fn is_wanted(headers: &HeaderMap) -> bool {
 /// Answers the request. If the answer is 101, a task waits for the socket.
 pub(super) fn upgrade<H: Handler>(
     state: &Arc<TrackerState>,
-    peer: IpAddr,
+    visitor: &Visitor,
     mut request: Request<Incoming>,
     handler: impl Fn(Route) -> H,
 ) -> Response<Body> {
     let route = Route::of(request.uri().path(), request.uri().query());
-    let accepted = match check(state, peer, &request, &route) {
+    let accepted = match check(state, visitor.address, &request, &route) {
         Ok(accepted) => accepted,
         Err((refused, status, text)) => {
             state.metrics.upgrades_rejected.inc(refused);
             tracing::debug!(?refused, "upgrade refused");
-            return refusal(status, text, retry_after(refused));
+            let response = refusal(status, text, retry_after(refused));
+            return match refused {
+                UpgradeRefused::Draining => response,
+                _ => refusing(response, refusals::Refusal::new(refused.label(), text)),
+            };
         }
     };
     let (deflate, extensions) = deflate(state, request.headers()).unzip();
-    let open = Open::new(state, accepted.client, accepted.slot, deflate);
+    let open = Open::new(state, visitor.address, accepted.slot, deflate);
     let waiting = hyper::upgrade::on(&mut request);
-    tokio::spawn(take_over(waiting, open, accepted.grant, handler(route)));
+    let (grant, visit) = (accepted.grant, visitor.visit(state));
+    tokio::spawn(take_over(waiting, open, grant, visit, handler(route)));
     let mut response = switching(accepted.key, request.headers());
     if let Some(extensions) = extensions {
         let headers = response.headers_mut();
@@ -126,7 +133,6 @@ const fn retry_after(refused: UpgradeRefused) -> Option<&'static str> {
 }
 
 struct Accepted {
-    client: IpAddr,
     slot: Option<Slot>,
     grant: Grant,
     key: HeaderValue,
@@ -179,7 +185,7 @@ pub(super) fn check_handshake(
 
 fn check(
     state: &TrackerState,
-    peer: IpAddr,
+    client: IpAddr,
     request: &Request<Incoming>,
     route: &Route,
 ) -> Result<Accepted, Refusal> {
@@ -197,7 +203,6 @@ fn check(
             text,
         ));
     }
-    let client = client_address(&state.addresses, peer, headers);
     let now_ms = state.clock.now_ms();
     if !state.addresses.may_upgrade(client, now_ms) {
         let text = "too many new connections from your address; slow down";
@@ -223,12 +228,7 @@ fn check(
                 text,
             )
         })?;
-    Ok(Accepted {
-        client,
-        slot,
-        grant,
-        key,
-    })
+    Ok(Accepted { slot, grant, key })
 }
 
 /// What the client and we agree to about compression, and how to say it.
@@ -300,7 +300,13 @@ impl Drop for Open {
 
 /// Waits until hyper releases the socket, then starts the connection's own task, which needs less
 /// memory.
-async fn take_over<H: Handler>(waiting: OnUpgrade, mut open: Open, grant: Grant, handler: H) {
+async fn take_over<H: Handler>(
+    waiting: OnUpgrade,
+    mut open: Open,
+    grant: Grant,
+    visit: Visit,
+    handler: H,
+) {
     let Ok(upgraded) = waiting.await else {
         return;
     };
@@ -315,7 +321,7 @@ async fn take_over<H: Handler>(waiting: OnUpgrade, mut open: Open, grant: Grant,
     let site = slot.as_ref().map(|slot| Arc::clone(slot.totals()));
     let identity = Identity {
         id,
-        client: Client::new(open.client, id),
+        visit,
         account: Account::new(Arc::clone(&state.budget), site),
         grant,
         slot,

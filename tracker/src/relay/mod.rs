@@ -35,6 +35,7 @@ use crate::core::ice::IceServers;
 use crate::net::listen::{self, ListenError};
 use crate::net::socket::Listener;
 use crate::settings::RelaySettings;
+use crate::settings::networks::Networks;
 use crate::telemetry::metrics::{RelayMetrics, Transport};
 
 /// Tries to find a port that is free for both TCP and UDP, if the system is to choose it.
@@ -113,6 +114,11 @@ impl Relay {
             self.hub.turn(|switch, _| switch.secrets = secrets.to_vec());
             first.clone_into(&mut self.secret.write().unwrap_or_else(PoisonError::into_inner));
         }
+    }
+
+    /// Ends the allocations of these addresses, and ignores their requests from now on.
+    pub(crate) fn deny(&self, addresses: &Networks) {
+        self.hub.turn(|switch, _| switch.deny(addresses.clone()));
     }
 
     /// The `count` addresses for which it has relayed most.

@@ -45,10 +45,10 @@ struct Use {
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct Usage {
     /// For IPv6, the first of its /48.
-    address: IpAddr,
+    pub(crate) address: IpAddr,
     pub(super) allocations: usize,
     /// Since it last had nothing open.
-    pub(super) relayed_bytes: u64,
+    pub(crate) relayed_bytes: u64,
 }
 
 #[derive(Debug)]

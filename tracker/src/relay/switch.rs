@@ -25,6 +25,7 @@ use super::quota::{Held, Quota};
 use super::session::{self, Refusal, Session};
 use super::shortage::{Shortage, Warnings};
 use crate::settings::RelaySettings;
+use crate::settings::networks::Networks;
 use crate::telemetry::metrics::{RelayMetrics, Transport, TurnDropped, TurnRefused};
 
 /// Bytes of a message or a datagram. WebRTC stays below 1,500.
@@ -143,6 +144,8 @@ pub(super) struct Switch<N> {
     pub(super) network: N,
     pub(super) secrets: Vec<Vec<u8>>,
     allowed: Vec<IpNet>,
+    /// Clients that get no answer.
+    denied: Networks,
     pub(super) quota: Quota,
     warnings: Warnings,
     metrics: Arc<RelayMetrics>,
@@ -166,6 +169,7 @@ impl<N: Network> Switch<N> {
             network,
             secrets,
             allowed: settings.turn_allow.clone(),
+            denied: Networks::default(),
             quota: Quota::new(settings),
             warnings: Warnings::default(),
             metrics,
@@ -190,6 +194,14 @@ impl<N: Network> Switch<N> {
         self.quota.give_back(client.remote.ip(), Held::Connection);
         self.waiting.remove(client);
         self.release(client);
+    }
+
+    /// Ends the allocations of these addresses, and ignores their requests from now on.
+    pub(super) fn deny(&mut self, addresses: Networks) {
+        let mut clients: Vec<_> = self.allocations.keys().copied().collect();
+        clients.retain(|client| addresses.contains(client.remote.ip()));
+        clients.iter().for_each(|client| self.release(client));
+        self.denied = addresses;
     }
 
     pub(super) fn has_allocation(&self, client: &Client) -> bool {
@@ -313,6 +325,9 @@ impl<N: Network> Switch<N> {
         client: &Client,
         bytes: &[u8],
     ) -> Result<(), TurnDropped> {
+        if self.denied.contains(client.remote.ip()) {
+            return Err(TurnDropped::Denied);
+        }
         let request = Message::from_bytes(bytes).map_err(|_| TurnDropped::Malformed)?;
         let method = request.method();
         let allocation = self.allocations.get(client);

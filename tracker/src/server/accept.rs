@@ -23,6 +23,7 @@ use crate::session::driver::Handler;
 use crate::session::protocols::route::Route;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::Handshake;
+use crate::telemetry::refusals::Refusal;
 
 /// Pause after a failed accept, for example when there are no file descriptors left.
 pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -96,7 +97,8 @@ where
             // A handshake costs more than a request.
             if place.is_some() && !state.addresses.may_request(peer, state.clock.now_ms()) {
                 state.metrics.sockets_refused.inc();
-                return;
+                let refusal = Refusal::new("rate", "too many TLS handshakes from one address");
+                return state.on_refusal(peer, None, &refusal);
             }
             match timeout(state.settings.header_timeout, acceptor.accept(stream)).await {
                 Ok(Ok(mut stream)) => {
@@ -155,12 +157,14 @@ impl Drop for HttpSocket {
 /// checks come from there.
 pub(super) fn admit(state: &TrackerState, client: IpAddr) -> Option<Option<Slot>> {
     let now_ms = state.clock.now_ms();
-    let place = state.addresses.take(client, Phase::Http, now_ms).ok();
-    let place = place.filter(|place| place.is_none() || state.welcomes());
-    if place.is_none() {
-        state.metrics.sockets_refused.inc();
-    }
-    place
+    let refusal = match state.addresses.take(client, Phase::Http, now_ms) {
+        Ok(place) if place.is_none() || state.welcomes() => return Some(place),
+        Ok(_) => Refusal::new("connection_limit", "the tracker is full"),
+        Err(_) => Refusal::new("address_limit", "too many sockets from one address"),
+    };
+    state.metrics.sockets_refused.inc();
+    state.on_refusal(client, None, &refusal);
+    None
 }
 
 /// Whether the other end of a socket is a proxy that says in a PROXY header whom it serves.

@@ -1,5 +1,5 @@
 //! One regular pass over all connections and swarms, instead of a timer for each. It pings quiet
-//! connections, closes silent ones and those whose access token is no longer valid, expires peers and
+//! connections, closes silent ones and those that may no longer use the tracker, expires peers and
 //! samples metrics.
 
 use std::sync::Arc;
@@ -65,6 +65,7 @@ pub(crate) async fn run(state: Arc<TrackerState>, stop: CancellationToken) {
             let changed = expired.changed.into_iter();
             changed.for_each(|info_hash| state.counts_changed(info_hash));
             state.addresses.tidy(now_ms);
+            state.usage.tidy(now_ms);
             if let Some(fallback) = state.fallback.get() {
                 fallback.sweep();
             }
@@ -128,6 +129,10 @@ fn sweep_connections(state: &TrackerState, ping_ms: u64) {
             || is_late(connection.unfinished_ms(), MESSAGE_PINGS)
         {
             connection.request_close(ClosedBy::Slow);
+            continue;
+        }
+        // A reload closes these at once, but may miss one that opens at the same moment.
+        if state.close_if_denied(&access, &connection) {
             continue;
         }
         if !access.admits_still(connection.grant(), now_s) {

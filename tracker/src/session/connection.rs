@@ -22,6 +22,7 @@ use crate::net::socket::WriteHalf;
 use crate::session::sending::{Inner, Sending};
 use crate::settings::token::Grant;
 use crate::telemetry::metrics::{ClosedBy, Label as _, Metrics};
+use crate::telemetry::usage::Visit;
 use crate::ws::deflate::Deflate;
 use crate::ws::frame::PING;
 
@@ -58,7 +59,7 @@ pub struct Connection {
 pub(crate) struct Identity {
     /// Unique within the server.
     pub(crate) id: u64,
-    pub(crate) client: Client,
+    pub(crate) visit: Visit,
     /// What it keeps in memory.
     pub(crate) account: Account,
     pub(crate) grant: Grant,
@@ -143,7 +144,12 @@ impl Connection {
 
     /// Whose connection it is, for limits on all that one client has.
     pub(crate) fn client(&self) -> Client {
-        self.identity.client
+        Client::new(self.visit().address(), self.id())
+    }
+
+    /// The client's IP address and origin.
+    pub(crate) fn visit(&self) -> &Visit {
+        &self.identity.visit
     }
 
     /// What the client's access token allows.

@@ -156,6 +156,10 @@ impl<H: Handler> Driver<H> {
                         "your access token is no longer valid",
                     );
                 }
+                ClosedBy::Denied => {
+                    let reason = "this tracker no longer serves your address or origin";
+                    self.dismiss(by, CloseCode::Policy, reason);
+                }
                 ClosedBy::PeerId => {
                     self.dismiss(by, CloseCode::Policy, "another connection has this id");
                 }
@@ -223,6 +227,7 @@ impl<H: Handler> Driver<H> {
                 }
                 self.connection.hear(self.clock.now_us());
                 self.metrics.received_bytes.inc_by(count as u64);
+                self.connection.visit().on_signalling(count);
                 if self.tls {
                     self.decrypt(&buffer[..count])?;
                 } else {

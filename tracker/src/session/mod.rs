@@ -2,10 +2,12 @@
 //! it is for.
 
 pub(crate) mod connection;
+pub(crate) mod distinct_peers;
 pub(crate) mod driver;
 mod followers;
 mod outgoing;
 pub(crate) mod protocols;
+mod refusals;
 mod sending;
 pub(crate) mod state;
 mod throttle;

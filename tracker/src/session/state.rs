@@ -27,6 +27,7 @@ use crate::core::waiting::Waiting;
 use crate::fallback::Fallback;
 use crate::relay::Relay;
 use crate::session::connection::Connection;
+use crate::session::distinct_peers::DistinctPeers;
 use crate::session::followers::Followers;
 use crate::settings::Settings;
 use crate::settings::access::{Access, Verdict};
@@ -34,6 +35,8 @@ use crate::settings::token::Grant;
 use crate::store::Store;
 use crate::telemetry::history::{History, Sample};
 use crate::telemetry::metrics::Metrics;
+use crate::telemetry::refusals::Refusals;
+use crate::telemetry::usage;
 
 /// Sockets that a full tracker takes, to tell some of its clients why it refuses them, and to answer
 /// `/readyz`. The others are closed before TLS, which costs far more than all the rest.
@@ -65,6 +68,10 @@ pub(crate) struct TrackerState {
     /// With `--store`, from the start.
     pub(crate) store: OnceLock<Store>,
     pub(crate) followers: Arc<Followers>,
+    pub(crate) usage: usage::Usage,
+    pub(super) refusals: Mutex<Refusals>,
+    /// As they were counted last.
+    pub(super) distinct_peers: Arc<tokio::sync::Mutex<DistinctPeers>>,
     next_connection: AtomicU64,
     draining: AtomicBool,
     /// `/metrics` as it was rendered last, and when.
@@ -94,6 +101,9 @@ impl TrackerState {
             node,
             addresses: Arc::new(AddressLimits::new(&settings)),
             budget: Arc::new(Budget::new(settings.max_buffered)),
+            usage: usage::Usage::new(settings.admin_listen.is_some()),
+            refusals: Mutex::default(),
+            distinct_peers: Arc::default(),
             settings,
             clock,
             metrics,

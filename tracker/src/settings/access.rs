@@ -1,11 +1,14 @@
-//! Which infohashes are served, and which web origins and access tokens may connect. Read at start, again on SIGHUP.
+//! Which infohashes are served, and which IP addresses, web origins and access tokens may connect. Read at start,
+//! again on SIGHUP.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use easypeers_cli::file;
 use easypeers_proto::InfoHash;
 
+use crate::settings::networks::Networks;
 use crate::settings::token::{Grant, TokenError, TokenKeys};
 use crate::settings::{Origin, Settings};
 
@@ -47,6 +50,9 @@ pub(crate) struct Access {
     allow: Option<HashMap<InfoHash, Box<str>>>,
     /// Web origins that may connect. Empty: any.
     origins: Vec<Origin>,
+    /// Web origins that are refused, as browsers send them, or `*` for all.
+    denied_origins: HashSet<String>,
+    pub(crate) denied_addresses: Networks,
     /// With keys, clients need a token.
     tokens: Option<TokenKeys>,
 }
@@ -57,6 +63,13 @@ pub(crate) enum Verdict<'a> {
     Served,
     Denied(&'a str),
     NotAllowed,
+}
+
+/// The deny list that a client is on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Denial {
+    Address,
+    Origin,
 }
 
 impl Access {
@@ -70,7 +83,21 @@ impl Access {
             allow,
             tokens: TokenKeys::of(settings)?,
             origins: settings.allow_origin.clone(),
+            denied_origins: settings.deny_origin.iter().map(Origin::to_string).collect(),
+            denied_addresses: Networks::new(&settings.deny_address),
         })
+    }
+
+    /// Why a client may not use the tracker at all, if that is so. The origin of a program is empty.
+    pub(crate) fn denial(&self, address: IpAddr, origin: &str) -> Option<Denial> {
+        let origins = &self.denied_origins;
+        if self.denied_addresses.contains(address) {
+            Some(Denial::Address)
+        } else if !origin.is_empty() && (origins.contains(origin) || origins.contains("*")) {
+            Some(Denial::Origin)
+        } else {
+            None
+        }
     }
 
     /// Whether a page of `origin` may connect to `host`, by which its request names this tracker.

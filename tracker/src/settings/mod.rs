@@ -9,6 +9,7 @@ pub(crate) mod file;
 pub(crate) mod kept_secret;
 mod listen;
 mod logging;
+pub(crate) mod networks;
 mod origin;
 mod protocol;
 mod relay;
@@ -68,13 +69,17 @@ pub struct Settings {
           default_value = DEFAULT_LISTEN, value_parser = listen, global = true)]
     pub listen: Vec<Listen>,
 
-    /// Address and port for the operator, who can list rooms and delete documents there
+    /// Address and port for the operator, with a page that shows who uses the tracker
     ///
     /// It has no password and no TLS, so use an address that only you can reach, such as
     /// 127.0.0.1:3001 or unix:/PATH. Default: none
     #[arg(long, env = "EASYPEERS_ADMIN_LISTEN", value_name = "ADDRESS:PORT",
           value_parser = admin_listen, global = true)]
     pub admin_listen: Option<Listen>,
+
+    /// Serve /metrics, /stats and /stats.json only on --admin-listen
+    #[arg(long, env = "EASYPEERS_PRIVATE_METRICS", value_parser = switch, global = true)]
+    pub private_metrics: bool,
 
     /// Protocols to serve, separated by commas
     ///
@@ -276,6 +281,22 @@ pub struct Settings {
           value_parser = Origin::from_str, global = true)]
     pub allow_origin: Vec<Origin>,
 
+    /// Web origin whose pages are refused
+    ///
+    /// Such as https://example.org. Repeatable. It overrides --allow-origin. To change it without a restart,
+    /// set it in the config file and send HUP, which also closes the connections of these pages
+    #[arg(long, env = "EASYPEERS_DENY_ORIGIN", value_name = "ORIGIN", value_delimiter = ',',
+          value_parser = Origin::from_str, global = true)]
+    pub deny_origin: Vec<Origin>,
+
+    /// IP address or network whose clients are refused
+    ///
+    /// Such as 192.0.2.7 or 2001:db8::/32. Repeatable. To change it without a restart, set it in the config
+    /// file and send HUP, which also closes the connections of these clients
+    #[arg(long, env = "EASYPEERS_DENY_ADDRESS", value_name = "CIDR", value_delimiter = ',',
+          value_parser = networks::denied, global = true)]
+    pub deny_address: Vec<IpNet>,
+
     /// Reverse proxy whose X-Forwarded-For is trusted
     ///
     /// An address or a network, such as 10.0.0.0/8. Repeatable. Default: none
@@ -467,6 +488,8 @@ impl Settings {
             && self.announce_interval.start() == self.announce_interval.end()
         {
             Err(ConfigError::NoRange)
+        } else if self.private_metrics && self.admin_listen.is_none() {
+            Err(ConfigError::NoAdmin)
         } else if self.cluster_required && self.cluster_url.is_none() {
             Err(ConfigError::NoCluster)
         } else if self
@@ -580,6 +603,11 @@ pub enum ConfigError {
     /// A budget, but nothing that could keep it.
     #[error("--egress-budget needs a range to choose from, such as --announce-interval 120s..600s")]
     NoRange,
+    /// Metrics that nobody could read.
+    #[error(
+        "--private-metrics needs an address to serve them on, such as --admin-listen 127.0.0.1:3001"
+    )]
+    NoAdmin,
     /// A token without a key.
     #[error(
         "tracker token needs --token-key or EASYPEERS_TOKEN_SECRET: the key that the tracker has too"

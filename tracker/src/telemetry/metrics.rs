@@ -14,6 +14,7 @@ use easypeers_proto::tracker::{Event, RejectReason};
 use prometheus::{Histogram, IntCounter, IntGauge, IntGaugeVec, Opts, Registry};
 
 use crate::settings::Protocol;
+use crate::settings::access::Denial;
 use crate::telemetry::metrics::family::{Builder, Counters, Gauges, PREFIX, labels};
 
 pub(crate) use crate::telemetry::metrics::cluster::{
@@ -34,7 +35,7 @@ labels! {
     ClosedBy {
         Client = "client", Idle = "idle", Slow = "slow", Protocol = "protocol", Limit = "limit",
         Shutdown = "shutdown", Error = "error", Buffered = "buffered", Token = "token",
-        PeerId = "peer_id",
+        PeerId = "peer_id", Denied = "denied",
     }
     /// Why a WebSocket upgrade was refused.
     UpgradeRefused {
@@ -90,6 +91,19 @@ impl Label for Event {
     }
 }
 
+impl Label for Denial {
+    const ALL: &'static [Self] = &[Self::Address, Self::Origin];
+    fn label(self) -> &'static str {
+        match self {
+            Self::Address => "address",
+            Self::Origin => "origin",
+        }
+    }
+    fn index(self) -> usize {
+        self as usize
+    }
+}
+
 impl Label for Protocol {
     /// The signalling protocols. The fallback has metrics of its own.
     const ALL: &'static [Self] = &[
@@ -132,6 +146,7 @@ pub(crate) struct Metrics {
     pub(crate) acme_failures: IntGauge,
     pub(crate) proxy_header_errors: IntCounter,
     pub(crate) requests_refused: IntCounter,
+    pub(crate) requests_denied: Counters<Denial>,
     pub(crate) upgrades_rejected: Counters<UpgradeRefused>,
     pub(crate) messages_received: Counters<MessageKind>,
     messages_undecodable: Vec<(RejectReason, IntCounter)>,
@@ -254,6 +269,11 @@ impl Metrics {
             requests_refused: b.counter(
                 "requests_refused_total",
                 "HTTP requests refused with 429: too many from one address.",
+            ),
+            requests_denied: b.counters(
+                "requests_denied_total",
+                "list",
+                "HTTP requests and WebSocket upgrades refused by --deny-address or --deny-origin.",
             ),
             upgrades_rejected: b.counters(
                 "upgrades_rejected_total",

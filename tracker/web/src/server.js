@@ -22,8 +22,9 @@ export function startServer () {
     isAsking = true
     try {
       const stats = await (await fetch('stats.json', { cache: 'no-store' })).json()
-      for (const id of ['connections', 'swarms', 'peers']) byId(id).textContent = stats[id]
-      byId('uptime').textContent = stats.draining ? 'The server is shutting down.' : `Version ${stats.version}, up for ${uptime(stats.uptime_seconds)}.`
+      for (const id of ['connections', 'swarms', 'peers']) byId(id).textContent = stats[id] ?? '–'
+      if (!stats.version) byId('uptime').textContent = 'This server keeps its counts private.'
+      else byId('uptime').textContent = stats.draining ? 'The server is shutting down.' : `Version ${stats.version}, up for ${uptime(stats.uptime_seconds)}.`
       answered = new Date().toLocaleTimeString()
     } catch {
       byId('uptime').textContent = `The server does not answer.${answered && ` These numbers are from ${answered}.`}`

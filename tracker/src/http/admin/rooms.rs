@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use serde::Serialize;
 
-use super::top::Top;
+use super::top::{Top, list};
 use crate::session::state::TrackerState;
 use crate::settings::Protocol;
 use crate::telemetry::metrics::Label as _;
@@ -52,15 +52,6 @@ pub(super) async fn rooms(
     Top(count): Top,
 ) -> Result<Json<Vec<Room>>, StatusCode> {
     list(move || largest_rooms(&state, count)).await
-}
-
-/// A look at a million rooms would hold up the connections of this thread.
-async fn list<T: Send + 'static>(
-    make: impl FnOnce() -> Vec<T> + Send + 'static,
-) -> Result<Json<Vec<T>>, StatusCode> {
-    let made = tokio::task::spawn_blocking(make).await;
-    made.map(Json)
-        .map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 fn largest_rooms(state: &TrackerState, count: usize) -> Vec<Room> {

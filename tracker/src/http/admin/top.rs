@@ -1,5 +1,7 @@
-//! The parameter `top=N`: how many entries a list for the operator has.
+//! What the lists for the operator share: the parameter `top=N`, which is how many entries they have, and
+//! the thread that makes them.
 
+use axum::Json;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
@@ -27,4 +29,13 @@ impl<S: Sync> FromRequestParts<S> for Top {
             (StatusCode::BAD_REQUEST, text)
         })
     }
+}
+
+/// Makes a list on another thread. A look at a million entries would hold up the connections of this one.
+pub(super) async fn list<T: Send + 'static>(
+    make: impl FnOnce() -> Vec<T> + Send + 'static,
+) -> Result<Json<Vec<T>>, StatusCode> {
+    let made = tokio::task::spawn_blocking(make).await;
+    made.map(Json)
+        .map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)
 }

@@ -12,6 +12,7 @@ use crate::session::connection::Connection;
 use crate::session::state::TrackerState;
 use crate::session::throttle::Throttle;
 use crate::telemetry::metrics::{MessageKind, Refused};
+use crate::telemetry::refusals::Refusal;
 use crate::ws::{Close, CloseCode, Message};
 
 /// Why a message ends its connection.
@@ -32,10 +33,11 @@ impl Fault {
         match self {
             Self::Malformed(reason) => {
                 state.metrics.messages_received.inc(MessageKind::Invalid);
+                state.on_refusal_of(connection, &Refusal::new("malformed", reason));
                 Close::new(CloseCode::Invalid, reason)
             }
             Self::Limit(refused, reason) => {
-                state.metrics.messages_refused.inc(refused);
+                state.on_refused_message(connection, refused, reason);
                 Close::new(CloseCode::Policy, reason)
             }
         }

@@ -218,10 +218,7 @@ impl Session {
 
     fn refuse_id(&mut self, connection: &Connection) {
         self.phase = Phase::Refused;
-        self.state
-            .metrics
-            .messages_refused
-            .inc(Refused::PeerIdInUse);
+        (self.state).on_refused_message(connection, Refused::PeerIdInUse, "ID is taken");
         let taken = r#"{"type":"ID-TAKEN","payload":{"msg":"ID is taken"}}"#;
         self.state.send_text(connection, taken);
         connection.request_close(ClosedBy::PeerId);

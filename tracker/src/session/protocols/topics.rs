@@ -123,7 +123,7 @@ impl Session {
         let protocol = self.dialect.protocol();
         if let Err(reason) = self.state.serves(protocol, connection.grant()) {
             // The connection stays, because y-webrtc returns without a pause after a Close.
-            self.state.metrics.messages_refused.inc(Refused::Protocol);
+            (self.state).on_refused_message(connection, Refused::Protocol, reason);
             let error = format!(r#"{{"type":"error","message":"{reason}"}}"#);
             self.state.send_text(connection, &error);
             return Ok(());

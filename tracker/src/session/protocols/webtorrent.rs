@@ -27,6 +27,7 @@ use crate::session::protocols::webtorrent::reply::Target;
 use crate::session::state::TrackerState;
 use crate::session::throttle::Throttle;
 use crate::telemetry::metrics::{AnswerDropped, MessageKind, Refused, Scope};
+use crate::telemetry::refusals::Refusal;
 use crate::ws::{Close, CloseCode, Message};
 
 /// One client of the tracker.
@@ -79,9 +80,9 @@ impl Handler for Session {
                 received.inc(MessageKind::Invalid);
                 self.state.metrics.undecodable(error.reason);
                 tracing::debug!(connection = connection.id(), reason = error.reason.label());
-                let target = Target::of_error(&error);
-                self.state
-                    .fail(connection, target, error.reason.to_string().into());
+                let refusal = Refusal::new(error.reason.label(), error.reason.to_string());
+                self.state.on_refusal_of(connection, &refusal);
+                (self.state).fail(connection, Target::of_error(&error), refusal.message);
             }
         }
         ControlFlow::Continue(())

@@ -17,7 +17,7 @@ labels! {
     TurnDropped {
         Rate = "rate", AddressRate = "address_rate", RequestRate = "request_rate",
         Destination = "destination", NoPermission = "no_permission", TooLarge = "too_large",
-        Malformed = "malformed", Unsent = "unsent",
+        Malformed = "malformed", Unsent = "unsent", Denied = "denied",
     }
 }
 

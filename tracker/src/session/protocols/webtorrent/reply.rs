@@ -10,7 +10,8 @@ use easypeers_proto::{InfoHash, OfferId, PeerId};
 
 use crate::session::connection::Connection;
 use crate::session::state::TrackerState;
-use crate::telemetry::metrics::Refused;
+use crate::telemetry::metrics::{Label as _, Refused};
+use crate::telemetry::refusals::Refusal;
 use crate::ws::Data;
 
 /// What a failure is about.
@@ -72,6 +73,8 @@ impl TrackerState {
     ) {
         self.metrics.messages_refused.inc(refused);
         tracing::debug!(connection = connection.id(), ?refused);
+        let refusal = Refusal::new(refused.label(), &*reason).about(target.info_hash);
+        self.on_refusal_of(connection, &refusal);
         self.fail(connection, target, reason);
     }
 

@@ -1,0 +1,219 @@
+//! `--deny-address` and `--deny-origin`: an operator stops a client, and learns of each refusal.
+
+use e2e::{Announce, Client, Response, TempDir, TestServer, hash, peer};
+use rustix::process::Signal;
+
+use crate::admin::{top, with_admin};
+use crate::binary::process::{Tracker, command, run};
+use crate::fallback::end::{End, exchange, paired, path};
+use crate::limits::behind_proxy;
+
+const BAD: &str = "https://bad.example";
+const GOOD: &str = "https://good.example";
+
+fn headers<'a>(address: &'a str, origin: &'a str) -> [(&'static str, &'a str); 2] {
+    [("x-forwarded-for", address), ("origin", origin)]
+}
+
+async fn page(tracker: &Tracker, address: &str, origin: &str) -> Result<Client, Response> {
+    let stream = e2e::tls::connect(tracker.address(), None).await.unwrap();
+    Client::upgrade(stream, "/", &headers(address, origin)).await
+}
+
+#[tokio::test]
+async fn denied_clients_are_refused_on_every_route_but_the_health_checks() {
+    let server = behind_proxy(|settings| {
+        settings.deny_address = ["192.0.2.0/25", "2001:db8::/32"]
+            .map(|it| it.parse().unwrap())
+            .into();
+        settings.deny_origin = vec![BAD.parse().unwrap()];
+        settings.allow_origin = vec![BAD.parse().unwrap(), GOOD.parse().unwrap()];
+    })
+    .await;
+    for (address, origin, text) in [
+        ("192.0.2.127", GOOD, "your address"),
+        ("::ffff:192.0.2.1", GOOD, "your address"),
+        ("2001:db8:5::1", GOOD, "your address"),
+        ("192.0.2.128", BAD, "your origin"),
+    ] {
+        for path in [
+            "/",
+            "/y-webrtc",
+            "/peerjs?key=k&id=a&token=t",
+            "/healthz",
+            &path(1),
+        ] {
+            let refusal = server
+                .try_client(path, &headers(address, origin))
+                .await
+                .unwrap_err();
+            assert_eq!(refusal.status, 403, "{address} {path}");
+            assert!(refusal.body.contains(text), "{}", refusal.body);
+        }
+        for (request, status, body) in [
+            ("GET /ice.json", 403, text),
+            ("GET /scrape", 403, text),
+            ("GET /key/id", 403, text),
+            ("POST /easypeers/store", 403, r#""code":"forbidden""#),
+            ("GET /healthz", 200, "ok"),
+            ("GET /readyz", 200, "ready"),
+        ] {
+            let head = format!(
+                "{request} HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: {address}\r\nOrigin: {origin}"
+            );
+            let response = server.request(&head).await;
+            assert_eq!(response.status, status, "{address} {request}");
+            assert!(response.body.contains(body), "{}", response.body);
+        }
+    }
+    for (list, count) in [("address", 27.0), ("origin", 9.0)] {
+        let series = format!("requests_denied_total{{list=\"{list}\"}}");
+        assert_eq!(server.metric(&series).await, count);
+    }
+    let neighbour = server.try_client("/", &headers("192.0.2.128", GOOD)).await;
+    neighbour.unwrap().fence().await;
+    server.client().await.fence().await;
+}
+
+#[tokio::test]
+async fn a_reload_closes_the_sockets_and_links_of_denied_clients() {
+    let mut settings = TestServer::settings();
+    settings.trusted_proxy = vec!["127.0.0.0/8".parse().unwrap()];
+    with_admin(&mut settings);
+    let server = TestServer::with(|it| *it = settings.clone()).await;
+    let mut clients = Vec::new();
+    for (number, address, origin) in [
+        (1, "192.0.2.1", GOOD),
+        (2, "192.0.2.2", BAD),
+        (3, "192.0.2.3", GOOD),
+    ] {
+        let (headers, link) = (headers(address, origin), path(number));
+        let mut client = server.try_client("/", &headers).await.unwrap();
+        client
+            .announce(&Announce::new(hash(1), peer(number.into())))
+            .await;
+        let topics = server.try_client("/y-webrtc", &headers).await.unwrap();
+        let end = End::try_dial(&server, &link, &headers).await.unwrap();
+        let partner = End::try_dial(&server, &link, &[]).await.unwrap();
+        clients.push((client, topics, paired(end, partner).await));
+    }
+    settings.deny_address = vec!["192.0.2.1/32".parse().unwrap()];
+    settings.deny_origin = vec![BAD.parse().unwrap()];
+    server.reloader().reload(&settings).unwrap();
+    let (mut stays, _topics, mut link) = clients.pop().unwrap();
+    for (mut client, mut topics, [end, _partner]) in clients {
+        assert_eq!((client.closed().await, topics.closed().await), (1008, 1008));
+        assert_eq!(end.close_code().await, 1008);
+    }
+    assert_eq!(
+        stays.announce(&Announce::new(hash(1), peer(3))).await,
+        (0, 1)
+    );
+    exchange(&mut link, 6).await;
+    let closed = "connections_closed_total{reason=\"denied\"}";
+    server.metric_becomes(closed, 4.0).await;
+    let refusals = top(&server, "/refusals").await;
+    let mut reasons: Vec<_> = refusals
+        .iter()
+        .map(|it| it["reason"].as_str().unwrap())
+        .collect();
+    reasons.sort_unstable();
+    assert_eq!(reasons, ["denied_address", "denied_origin"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hup_reads_both_lists_and_a_bad_entry_keeps_the_old_ones() {
+    let files = TempDir::new();
+    let config = files.write("tracker.toml", "");
+    let tracker = Tracker::start(&[
+        "--config",
+        config.to_str().unwrap(),
+        "--trusted-proxy",
+        "127.0.0.1",
+    ]);
+    let reload = |text: &str| {
+        files.write("tracker.toml", text);
+        tracker.signal(Signal::HUP);
+    };
+    let mut open = page(&tracker, "192.0.2.1", GOOD).await.unwrap();
+    open.fence().await;
+    reload("deny-address = ['192.0.2.1']\ndeny-origin = ['HTTPS://Bad.example/']\n");
+    assert_eq!(open.closed().await, 1008);
+    for (text, error) in [
+        (
+            "deny-address = [\n'192.0.2.9',\n'198.51.100.*',\n]\n",
+            r#"tracker.toml:3: deny-address: "198.51.100.*" is not an IP address or a network; did you mean 198.51.100.0/24?"#,
+        ),
+        (
+            "deny-origin = ['bad.example']\n",
+            r#"tracker.toml:1: deny-origin: "bad.example" has no scheme; did you mean https://bad.example?"#,
+        ),
+    ] {
+        reload(text);
+        tracker.wait_for_log(error);
+        assert!(page(&tracker, "192.0.2.1", GOOD).await.is_err());
+        assert!(page(&tracker, "192.0.2.2", BAD).await.is_err());
+        assert!(page(&tracker, "192.0.2.9", GOOD).await.is_ok());
+    }
+    reload("");
+    let is_served = || async { page(&tracker, "192.0.2.1", BAD).await.is_ok() };
+    e2e::until("the lists are empty", is_served).await;
+    assert!(!tracker.stderr().contains("only after a restart"));
+}
+
+#[test]
+fn a_malformed_entry_names_its_source_and_a_replaced_list_gets_a_warning() {
+    let (status, _, errors) = run(command(&["--deny-address", "192.0.2.1,10.1.2.3/8"]));
+    let expected =
+        r#"--deny-address: "10.1.2.3/8" is not the start of its network; did you mean 10.0.0.0/8"#;
+    assert!(
+        status.code() == Some(2) && errors.contains(expected),
+        "{errors}"
+    );
+    let mut by_variable = command(&[]);
+    by_variable.env("EASYPEERS_DENY_ORIGIN", "https://bad.example/chat");
+    let (status, _, errors) = run(by_variable);
+    let expected = "EASYPEERS_DENY_ORIGIN: \"https://bad.example/chat\" has more than";
+    assert!(
+        status.code() == Some(2) && errors.contains(expected),
+        "{errors}"
+    );
+
+    let files = TempDir::new();
+    let config = files.write("tracker.toml", "deny-address = ['192.0.2.1']\n");
+    let mut check = command(&[
+        "check-config",
+        "--listen",
+        "127.0.0.1:0",
+        "--deny-address",
+        "192.0.2.2",
+    ]);
+    check.env("EASYPEERS_CONFIG", config);
+    let (status, _, errors) = run(check);
+    let expected = "--deny-address replaces the list in the config file";
+    assert!(status.success() && errors.contains(expected), "{errors}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refusal_is_one_line_of_the_log_and_a_flood_is_ten() {
+    let flags = "--trusted-proxy 127.0.0.1 --log-addresses full --max-swarms-per-connection 1";
+    let tracker = Tracker::start(&Vec::from_iter(flags.split(' ')));
+    for (address, refused) in [("192.0.2.1", 100), ("192.0.2.2", 1)] {
+        let mut client = page(&tracker, address, BAD).await.unwrap();
+        client
+            .announce(&Announce::new(hash(0), peer(refused)))
+            .await;
+        for number in 1..=refused {
+            client
+                .send(Announce::new(hash(number), peer(1)).text())
+                .await;
+            client.failure().await;
+        }
+    }
+    tracker.wait_for_log(&format!(
+        "WARN refused: too many swarms on one connection client=\"192.0.2.2\" origin=\"{BAD}\" infohash={} \
+         reason=\"connection_swarm_limit\" setting=\"--max-swarms-per-connection\" unlogged=90\n",
+        hash(1)
+    ));
+    assert_eq!(tracker.stderr().matches("WARN refused").count(), 11);
+}

@@ -1,0 +1,140 @@
+//! `/addresses`, `/origins` and `/refusals`: who uses this node, and whom it has turned away.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use axum::Json;
+use axum::extract::{FromRequestParts, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use ipnet::IpNet;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::top::{Top, list};
+use crate::session::state::TrackerState;
+use crate::telemetry::refusals::setting;
+use crate::telemetry::usage::Counts;
+
+/// The parameter `by=COLUMN`: the count that a list is sorted by.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct By(fn(&Counts) -> u64);
+
+impl<S: Sync> FromRequestParts<S> for By {
+    type Rejection = (StatusCode, String);
+
+    async fn from_request_parts(request: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
+        let query = request.uri.query().unwrap_or_default();
+        match query.split('&').find_map(|pair| pair.strip_prefix("by=")) {
+            None | Some("connections") => Ok(Self(|counts| counts.connections)),
+            Some("refusals") => Ok(Self(|counts| counts.refusals)),
+            Some("signalling_bytes") => Ok(Self(|counts| counts.signalling_bytes)),
+            Some("relayed_bytes") => Ok(Self(|counts| counts.relayed_bytes)),
+            Some(other) => {
+                let known = "connections, refusals, signalling_bytes or relayed_bytes";
+                let text = format!("by={other:.60} is unknown; use {known}\n");
+                Err((StatusCode::BAD_REQUEST, text))
+            }
+        }
+    }
+}
+
+/// The `count` largest entries, each with its key under the name `column`.
+fn largest<K: Ord>(
+    mut entries: Vec<(K, Counts)>,
+    (By(by), count): (By, usize),
+    column: &str,
+    show: impl Fn(&K) -> Option<String>,
+) -> Vec<Value> {
+    let rank = |it: &Counts| Reverse((by(it), it.connections, it.refusals));
+    entries.sort_unstable_by(|(a, x), (b, y)| (rank(x), a).cmp(&(rank(y), b)));
+    let rows = entries.iter().take(count).map(|(key, counts)| {
+        json!({
+            column: show(key),
+            "connections": counts.connections,
+            "refusals": counts.refusals,
+            "signalling_bytes": counts.signalling_bytes,
+            "relayed_bytes": counts.relayed_bytes,
+        })
+    });
+    rows.collect()
+}
+
+/// Each address is written as `--deny-address` takes it.
+pub(super) async fn addresses(
+    State(state): State<Arc<TrackerState>>,
+    Top(count): Top,
+    by: By,
+) -> Result<Json<Vec<Value>>, StatusCode> {
+    let show = |network: &IpNet| match network.prefix_len() == network.max_prefix_len() {
+        true => Some(network.addr().to_string()),
+        false => Some(network.to_string()),
+    };
+    list(move || largest(with_turn(&state), (by, count), "address", show)).await
+}
+
+/// All addresses, with the bytes that the relay of `--turn` has carried for them.
+fn with_turn(state: &TrackerState) -> Vec<(IpNet, Counts)> {
+    let addresses = state.usage.addresses();
+    let Some(relay) = state.relay.get() else {
+        return addresses;
+    };
+    let mut addresses: HashMap<_, _> = addresses.into_iter().collect();
+    for usage in relay.heaviest(usize::MAX) {
+        // The relay counts IPv6 by its first 48 bits.
+        let length = if usage.address.is_ipv6() { 48 } else { 32 };
+        let network = IpNet::new_assert(usage.address, length);
+        addresses.entry(network).or_default().relayed_bytes += usage.relayed_bytes;
+    }
+    addresses.into_iter().collect()
+}
+
+/// Programs send no origin, and have one entry together.
+pub(super) async fn origins(
+    State(state): State<Arc<TrackerState>>,
+    Top(count): Top,
+    by: By,
+) -> Result<Json<Vec<Value>>, StatusCode> {
+    let show = |origin: &Arc<str>| unless_empty(origin);
+    list(move || largest(state.usage.origins(), (by, count), "origin", show)).await
+}
+
+fn unless_empty(origin: &str) -> Option<String> {
+    (!origin.is_empty()).then(|| origin.to_owned())
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Refusal {
+    /// When it happened last, in seconds since 1970.
+    time: u64,
+    count: u64,
+    address: IpAddr,
+    origin: Option<String>,
+    infohash: Option<String>,
+    reason: &'static str,
+    message: String,
+    setting: Option<&'static str>,
+}
+
+pub(super) async fn refusals(
+    State(state): State<Arc<TrackerState>>,
+    Top(count): Top,
+) -> Json<Vec<Refusal>> {
+    let start = state.clock.origin().duration_since(SystemTime::UNIX_EPOCH);
+    let start = start.unwrap_or_default();
+    let latest = state.refusals().latest(count);
+    let refusals = latest.into_iter().map(|listed| Refusal {
+        time: (start + Duration::from_millis(listed.at_ms)).as_secs(),
+        count: listed.count,
+        address: listed.address,
+        origin: unless_empty(&listed.origin),
+        infohash: listed.refusal.info_hash.map(|hash| hash.to_string()),
+        reason: listed.refusal.reason,
+        message: listed.refusal.message.into_owned(),
+        setting: setting(listed.refusal.reason),
+    });
+    Json(refusals.collect())
+}

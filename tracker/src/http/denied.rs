@@ -1,0 +1,39 @@
+//! Refuses the requests of clients that `--deny-address` or `--deny-origin` names, on every route.
+
+use axum::Json;
+use axum::http::{Request, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+
+use super::visitor::{Visitor, refusing};
+use super::{link, store, upgrade};
+use crate::session::state::TrackerState;
+use crate::telemetry::metrics::{Label as _, StoreRefused};
+use crate::telemetry::refusals::Refusal;
+
+/// Returns `None` if the request may go on. Health checks always may, because a load balancer in a denied
+/// network would otherwise take the tracker out of service.
+pub(super) fn refuse<B>(
+    state: &TrackerState,
+    visitor: &Visitor,
+    request: &Request<B>,
+) -> Option<Response> {
+    let denial = visitor.denial(state)?;
+    let is_health_check = matches!(request.uri().path(), "/healthz" | "/readyz");
+    if is_health_check && !upgrade::is_wanted(request.headers()) {
+        return None;
+    }
+    state.metrics.requests_denied.inc(denial);
+    let link = link::named(request.uri()).and_then(Result::ok);
+    let refusal = Refusal::from(denial).about(link.map(|(info_hash, _)| info_hash));
+    let message = refusal.message.to_string();
+    let body = if store::is_wanted(request) {
+        let code = StoreRefused::Forbidden.label().to_owned();
+        Json(easypeers_proto::store::Refusal { code, message }).into_response()
+    } else {
+        (message + "\n").into_response()
+    };
+    // A browser hides why a WebSocket was refused, so its peer reads the reason from another route.
+    let anybody = [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")];
+    let response = (StatusCode::FORBIDDEN, anybody, body).into_response();
+    Some(refusing(response, refusal))
+}

@@ -1,0 +1,118 @@
+//! Who sends a request, and what the operator learns of it: the deny lists, refusals, and bytes that pass
+//! through the fallback.
+
+use std::io;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use axum::body::Body;
+use axum::http::{HeaderMap, Response, header};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::client_address::client_address;
+use crate::fallback::Io;
+use crate::session::state::TrackerState;
+use crate::settings::access::Denial;
+use crate::telemetry::refusals::Refusal;
+use crate::telemetry::usage::Visit;
+
+/// Bytes of an origin that are kept. A real one is shorter, because a host name has 253 at most.
+const MAX_ORIGIN: usize = 300;
+
+/// The client of a request.
+#[derive(Debug)]
+pub(super) struct Visitor {
+    pub(super) address: IpAddr,
+    /// Printable ASCII. It is empty for a program.
+    origin: String,
+}
+
+impl Visitor {
+    /// `peer` is the other end of the socket.
+    pub(super) fn of(state: &TrackerState, peer: IpAddr, headers: &HeaderMap) -> Self {
+        Self::at(client_address(&state.addresses, peer, headers), headers)
+    }
+
+    /// The same for a client whose address is known.
+    pub(super) fn at(address: IpAddr, headers: &HeaderMap) -> Self {
+        let origin = headers.get(header::ORIGIN);
+        let bytes = origin.into_iter().flat_map(|origin| origin.as_bytes());
+        let printable = |byte: &u8| match byte {
+            b' '..=b'~' => char::from(*byte),
+            _ => '?',
+        };
+        Self {
+            address,
+            origin: bytes.take(MAX_ORIGIN).map(printable).collect(),
+        }
+    }
+
+    /// The deny list that it is on, if any.
+    pub(super) fn denial(&self, state: &TrackerState) -> Option<Denial> {
+        state.access().denial(self.address, &self.origin)
+    }
+
+    /// Counts an open connection of this client until the result is dropped.
+    pub(super) fn visit(&self, state: &TrackerState) -> Visit {
+        (state.usage).visit(self.address, &self.origin, state.clock.now_ms())
+    }
+
+    /// Tells the operator if the response is [`refusing`] this client.
+    pub(super) fn on_response(&self, state: &TrackerState, response: &Response<Body>) {
+        if let Some(refusal) = response.extensions().get::<Refusal<'static>>() {
+            state.on_refusal(self.address, Some(&self.origin), refusal);
+        }
+    }
+}
+
+/// Marks a response as a refusal that the operator should see.
+pub(super) fn refusing(mut response: Response<Body>, refusal: Refusal<'static>) -> Response<Body> {
+    response.extensions_mut().insert(refusal);
+    response
+}
+
+/// Counts what is read from a socket of the fallback as relayed bytes of its client. A socket from
+/// another node has no visit, because that node counts it.
+pub(super) fn counted(io: Box<dyn Io>, visit: Option<Visit>) -> Box<dyn Io> {
+    match visit {
+        Some(visit) => Box::new(Counted { io, visit }),
+        None => io,
+    }
+}
+
+struct Counted {
+    io: Box<dyn Io>,
+    visit: Visit,
+}
+
+impl AsyncRead for Counted {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.io).poll_read(cx, buffer))?;
+        self.visit.on_relayed(buffer.filled().len() - before);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Counted {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
+    }
+}

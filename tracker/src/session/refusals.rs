@@ -1,0 +1,67 @@
+//! Tells the operator of refused clients, and closes the connections of those that are on a deny list.
+
+use std::net::IpAddr;
+use std::sync::{MutexGuard, PoisonError};
+
+use super::connection::Connection;
+use super::state::TrackerState;
+use crate::settings::access::Access;
+use crate::telemetry::metrics::{ClosedBy, Label as _, Refused};
+use crate::telemetry::refusals::{Refusal, Refusals, setting};
+
+impl TrackerState {
+    pub(crate) fn refusals(&self) -> MutexGuard<'_, Refusals> {
+        self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Lists and logs a refusal. The origin of a program is empty, and a socket that is refused before its
+    /// request has none.
+    pub(crate) fn on_refusal(&self, address: IpAddr, origin: Option<&str>, refusal: &Refusal<'_>) {
+        let (address, now_ms) = (address.to_canonical(), self.clock.now_ms());
+        self.usage.on_refusal(address, origin, now_ms);
+        let origin = origin.unwrap_or_default();
+        let mut refusals = self.refusals();
+        if self.settings.admin_listen.is_some() {
+            refusals.add(address, origin, refusal, now_ms);
+        }
+        let Some(unlogged) = refusals.may_log(address, now_ms) else {
+            return;
+        };
+        drop(refusals);
+        tracing::warn!(
+            client = self.settings.log_addresses.show(address),
+            origin = Some(origin).filter(|origin| !origin.is_empty()),
+            infohash = refusal.info_hash.map(tracing::field::display),
+            reason = refusal.reason,
+            setting = setting(refusal.reason),
+            unlogged = Some(unlogged).filter(|count| *count > 0),
+            "refused: {}",
+            refusal.message
+        );
+    }
+
+    /// The same for the client of an open connection.
+    pub(super) fn on_refusal_of(&self, connection: &Connection, refusal: &Refusal<'_>) {
+        let visit = connection.visit();
+        self.on_refusal(visit.address(), Some(visit.origin()), refusal);
+    }
+
+    /// Counts, lists and logs a refused message that is about no infohash.
+    pub(super) fn on_refused_message(&self, by: &Connection, refused: Refused, message: &str) {
+        self.metrics.messages_refused.inc(refused);
+        self.on_refusal_of(by, &Refusal::new(refused.label(), message));
+    }
+
+    /// Closes a connection whose address or origin is denied. Returns whether it is.
+    pub(crate) fn close_if_denied(&self, access: &Access, connection: &Connection) -> bool {
+        let visit = connection.visit();
+        let Some(denial) = access.denial(visit.address(), visit.origin()) else {
+            return false;
+        };
+        if !connection.has_ended() {
+            self.on_refusal_of(connection, &denial.into());
+            connection.request_close(ClosedBy::Denied);
+        }
+        true
+    }
+}

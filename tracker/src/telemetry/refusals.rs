@@ -1,0 +1,199 @@
+//! The recent refusals of clients, for the operator's list and for the log.
+//!
+//! Clients decide how many refusals there are. So the list forgets its oldest entry when it is full, and the
+//! log gets only a few lines a minute for each address, and for all together.
+
+use std::borrow::Cow;
+use std::collections::VecDeque;
+use std::net::IpAddr;
+
+use easypeers_proto::InfoHash;
+use ipnet::IpNet;
+
+use super::usage::client_network;
+use crate::settings::access::Denial;
+
+/// Entries of the list. One takes 600 bytes at most, unless the operator wrote a long message.
+const MOST_LISTED: usize = 1_000;
+
+/// A refusal that equals one of this many latest entries is counted there, so that a client which
+/// tries again and again does not push the others out.
+const MERGED: usize = 32;
+
+const LOG_WINDOW_MS: u64 = 60_000;
+const LINES_PER_ADDRESS: usize = 10;
+const LINES_IN_ALL: usize = 60;
+
+/// What a client was refused, and why.
+#[derive(Debug, Clone)]
+pub(crate) struct Refusal<'a> {
+    /// A fixed word. Most are also labels of the metric that counts the refusal.
+    pub(crate) reason: &'static str,
+    /// What the client was told. It never has text from the client.
+    pub(crate) message: Cow<'a, str>,
+    pub(crate) info_hash: Option<InfoHash>,
+}
+
+impl<'a> Refusal<'a> {
+    pub(crate) fn new(reason: &'static str, message: impl Into<Cow<'a, str>>) -> Self {
+        Self {
+            reason,
+            message: message.into(),
+            info_hash: None,
+        }
+    }
+
+    pub(crate) fn about(self, info_hash: Option<InfoHash>) -> Self {
+        Self { info_hash, ..self }
+    }
+}
+
+impl From<Denial> for Refusal<'static> {
+    fn from(denial: Denial) -> Self {
+        match denial {
+            Denial::Address => {
+                Self::new("denied_address", "this tracker does not serve your address")
+            }
+            Denial::Origin => Self::new(
+                "denied_origin",
+                "this tracker does not serve pages of your origin",
+            ),
+        }
+    }
+}
+
+/// The setting that causes the refusals with this reason, if one does.
+pub(crate) fn setting(reason: &str) -> Option<&'static str> {
+    Some(match reason {
+        "denied_address" => "--deny-address",
+        "denied_origin" => "--deny-origin",
+        "origin" => "--allow-origin",
+        "denied" => "--deny-file",
+        "not_allowed" => "--allow-file",
+        "token" | "bad_token" => "--token-key",
+        "protocol" => "--protocols",
+        "connection_limit" => "--max-connections",
+        "address_limit" => "--max-connections-per-address",
+        "rate" => "--max-upgrades-per-second",
+        "rate_limit" => "--max-messages-per-second",
+        "swarm_limit" => "--max-swarms",
+        "connection_swarm_limit" => "--max-swarms-per-connection",
+        _ => return None,
+    })
+}
+
+/// An entry of the list.
+#[derive(Debug, Clone)]
+pub(crate) struct Listed {
+    /// When it happened last, on the server's clock.
+    pub(crate) at_ms: u64,
+    pub(crate) count: u64,
+    pub(crate) address: IpAddr,
+    /// It is empty for a program, and for a socket that was refused before its request.
+    pub(crate) origin: Box<str>,
+    pub(crate) refusal: Refusal<'static>,
+}
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct Refusals {
+    /// The latest is first.
+    listed: VecDeque<Listed>,
+    /// When and for whom the lines of the last minute were logged, the oldest first.
+    lines: VecDeque<(u64, IpNet)>,
+    /// Refusals since the last line.
+    unlogged: u64,
+}
+
+impl Refusals {
+    /// Adds a refusal to the list.
+    pub(crate) fn add(
+        &mut self,
+        address: IpAddr,
+        origin: &str,
+        refusal: &Refusal<'_>,
+        now_ms: u64,
+    ) {
+        let is_same = |known: &Listed| {
+            (known.address, &*known.origin) == (address, origin)
+                && known.refusal.reason == refusal.reason
+                && known.refusal.info_hash == refusal.info_hash
+                && known.refusal.message == refusal.message
+        };
+        let place = self.listed.iter().take(MERGED).position(is_same);
+        let known = place.and_then(|place| self.listed.remove(place));
+        let mut entry = known.unwrap_or_else(|| Listed {
+            at_ms: 0,
+            count: 0,
+            address,
+            origin: origin.into(),
+            refusal: Refusal::new(refusal.reason, refusal.message.to_string())
+                .about(refusal.info_hash),
+        });
+        (entry.at_ms, entry.count) = (now_ms, entry.count + 1);
+        self.listed.truncate(MOST_LISTED - 1);
+        self.listed.push_front(entry);
+    }
+
+    /// The latest entries, the newest first.
+    pub(crate) fn latest(&self, count: usize) -> Vec<Listed> {
+        self.listed.iter().take(count).cloned().collect()
+    }
+
+    /// Whether a refusal of this address may be logged now. If so, returns how many refusals were left out
+    /// of the log since its last line.
+    pub(crate) fn may_log(&mut self, address: IpAddr, now_ms: u64) -> Option<u64> {
+        let is_old = |(at_ms, _): &(u64, IpNet)| at_ms + LOG_WINDOW_MS <= now_ms;
+        while self.lines.front().is_some_and(is_old) {
+            self.lines.pop_front();
+        }
+        let client = client_network(address);
+        let own = self.lines.iter().filter(|(_, known)| *known == client);
+        if self.lines.len() >= LINES_IN_ALL || own.count() >= LINES_PER_ADDRESS {
+            self.unlogged += 1;
+            return None;
+        }
+        self.lines.push_back((now_ms, client));
+        Some(std::mem::take(&mut self.unlogged))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    fn address(number: u32) -> IpAddr {
+        Ipv4Addr::from_bits(number).into()
+    }
+
+    #[test]
+    fn a_client_that_tries_again_has_one_entry_and_the_list_is_bounded() {
+        let (mut refusals, refusal) = (Refusals::default(), Refusal::from(Denial::Address));
+        refusals.add(address(1), "", &refusal, 0);
+        for now_ms in 1..=5_000 {
+            refusals.add(address(2), "", &refusal, now_ms);
+        }
+        let latest = refusals.latest(usize::MAX);
+        let latest: Vec<_> = latest.iter().map(|it| (it.count, it.at_ms)).collect();
+        assert_eq!(latest, [(5_000, 5_000), (1, 0)]);
+        for number in 3..=5_000 {
+            refusals.add(address(number), "", &refusal, 6_000);
+        }
+        let latest = refusals.latest(usize::MAX);
+        assert_eq!(latest.len(), MOST_LISTED);
+        assert_eq!(latest[0].address, address(5_000));
+    }
+
+    #[test]
+    fn one_address_cannot_fill_the_log_or_hide_the_others() {
+        let mut refusals = Refusals::default();
+        let lines = (0..1_000).filter_map(|now_ms| refusals.may_log(address(1), now_ms));
+        assert_eq!(lines.count(), LINES_PER_ADDRESS);
+        assert_eq!(refusals.may_log(address(2), 1_000), Some(990));
+        let lines = (3..1_000).filter_map(|number| refusals.may_log(address(number), 1_000));
+        assert_eq!(lines.count(), LINES_IN_ALL - LINES_PER_ADDRESS - 1);
+        assert!(refusals.may_log(address(1), LOG_WINDOW_MS).is_some());
+    }
+}

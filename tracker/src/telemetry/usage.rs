@@ -1,0 +1,258 @@
+//! Who uses the tracker: connections, refusals and bytes for each IP address and each web origin.
+//!
+//! An entry stays while it has a connection, and for an hour after its last use. Clients can invent
+//! origins, and with IPv6 addresses too, so only the most recent entries without a connection are kept.
+
+use std::hash::Hash;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+
+use dashmap::DashMap;
+use ipnet::IpNet;
+
+/// How long an entry without connections is kept.
+const KEEP_MS: u64 = 3_600_000;
+
+/// Entries without connections that a clean-up leaves in a table. They take about a megabyte.
+const MOST_IDLE: usize = 5_000;
+
+/// What an address or an origin has done.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Counts {
+    /// WebSockets that are open now, for signalling or for the fallback.
+    pub(crate) connections: u64,
+    pub(crate) refusals: u64,
+    /// Bytes that its WebSockets for signalling have sent.
+    pub(crate) signalling_bytes: u64,
+    /// Bytes that it has sent through the tracker to other peers.
+    pub(crate) relayed_bytes: u64,
+}
+
+/// The table holds one reference to it, and each open connection another.
+#[derive(Debug)]
+struct Entry<K> {
+    key: K,
+    used_ms: AtomicU64,
+    refusals: AtomicU64,
+    signalling_bytes: AtomicU64,
+    relayed_bytes: AtomicU64,
+}
+
+fn connections<K>(entry: &Arc<Entry<K>>) -> usize {
+    Arc::strong_count(entry) - 1
+}
+
+#[derive(Debug)]
+struct Table<K: Hash + Eq> {
+    entries: DashMap<K, Arc<Entry<K>>>,
+    /// How many entries may be added before the next clean-up.
+    room: AtomicUsize,
+}
+
+impl<K: Hash + Eq + Clone> Table<K> {
+    fn new() -> Self {
+        Self {
+            entries: DashMap::new(),
+            room: AtomicUsize::new(MOST_IDLE),
+        }
+    }
+
+    fn entry(&self, key: K, now_ms: u64) -> Arc<Entry<K>> {
+        let mut is_full = false;
+        let entry = self.entries.entry(key.clone()).or_insert_with(|| {
+            is_full = self.room.fetch_sub(1, Relaxed) == 1;
+            Arc::new(Entry {
+                key,
+                used_ms: AtomicU64::new(now_ms),
+                refusals: AtomicU64::new(0),
+                signalling_bytes: AtomicU64::new(0),
+                relayed_bytes: AtomicU64::new(0),
+            })
+        });
+        let shared = Arc::clone(&entry);
+        drop(entry);
+        shared.used_ms.store(now_ms, Relaxed);
+        if is_full {
+            self.tidy(now_ms);
+        }
+        shared
+    }
+
+    fn tidy(&self, now_ms: u64) {
+        let mut idle = Vec::new();
+        for entry in &self.entries {
+            match connections(&entry) {
+                0 => idle.push(entry.used_ms.load(Relaxed)),
+                _ => entry.used_ms.store(now_ms, Relaxed),
+            }
+        }
+        let mut oldest_ms = now_ms.saturating_sub(KEEP_MS);
+        if let Some(last_lost) = idle.len().checked_sub(MOST_IDLE + 1) {
+            oldest_ms = oldest_ms.max(*idle.select_nth_unstable(last_lost).1 + 1);
+        }
+        self.entries
+            .retain(|_, entry| connections(entry) > 0 || entry.used_ms.load(Relaxed) >= oldest_ms);
+        // A clean-up looks at every entry, so a large table has one less often.
+        (self.room).store(MOST_IDLE.max(self.entries.len() / 4), Relaxed);
+    }
+
+    fn list(&self) -> Vec<(K, Counts)> {
+        let entries = self.entries.iter().map(|entry| {
+            let counts = Counts {
+                connections: connections(&entry) as u64,
+                refusals: entry.refusals.load(Relaxed),
+                signalling_bytes: entry.signalling_bytes.load(Relaxed),
+                relayed_bytes: entry.relayed_bytes.load(Relaxed),
+            };
+            (entry.key().clone(), counts)
+        });
+        entries.collect()
+    }
+}
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Usage {
+    /// Only if the operator can look at it.
+    addresses: Option<Table<IpNet>>,
+    /// Connections also share the text of their origin through this table. That of programs is empty.
+    origins: Table<Arc<str>>,
+}
+
+impl Usage {
+    pub(crate) fn new(lists_addresses: bool) -> Self {
+        Self {
+            addresses: lists_addresses.then(Table::new),
+            origins: Table::new(),
+        }
+    }
+
+    /// Counts a connection until the result is dropped.
+    pub(crate) fn visit(&self, address: IpAddr, origin: &str, now_ms: u64) -> Visit {
+        let addresses = self.addresses.as_ref();
+        Visit {
+            address,
+            by_address: addresses.map(|table| table.entry(client_network(address), now_ms)),
+            by_origin: self.origins.entry(origin.into(), now_ms),
+        }
+    }
+
+    /// Counts a refusal. A socket that is refused before its request has no known origin.
+    pub(crate) fn on_refusal(&self, address: IpAddr, origin: Option<&str>, now_ms: u64) {
+        let Some(addresses) = &self.addresses else {
+            return;
+        };
+        let entry = addresses.entry(client_network(address), now_ms);
+        entry.refusals.fetch_add(1, Relaxed);
+        if let Some(origin) = origin {
+            let entry = self.origins.entry(origin.into(), now_ms);
+            entry.refusals.fetch_add(1, Relaxed);
+        }
+    }
+
+    /// Forgets what is too old.
+    pub(crate) fn tidy(&self, now_ms: u64) {
+        if let Some(addresses) = &self.addresses {
+            addresses.tidy(now_ms);
+        }
+        self.origins.tidy(now_ms);
+    }
+
+    pub(crate) fn addresses(&self) -> Vec<(IpNet, Counts)> {
+        self.addresses.as_ref().map(Table::list).unwrap_or_default()
+    }
+
+    pub(crate) fn origins(&self) -> Vec<(Arc<str>, Counts)> {
+        self.origins.list()
+    }
+}
+
+/// What counts as one client: an IPv4 address, or an IPv6 /64.
+pub(super) fn client_network(address: IpAddr) -> IpNet {
+    match address.to_canonical() {
+        address @ IpAddr::V6(_) if !address.is_loopback() => IpNet::new_assert(address, 64).trunc(),
+        address => address.into(),
+    }
+}
+
+/// One open connection: whose it is, and where its bytes are counted.
+#[derive(Debug)]
+pub(crate) struct Visit {
+    address: IpAddr,
+    by_address: Option<Arc<Entry<IpNet>>>,
+    by_origin: Arc<Entry<Arc<str>>>,
+}
+
+impl Visit {
+    pub(crate) fn address(&self) -> IpAddr {
+        self.address
+    }
+
+    /// The origin of a program is empty.
+    pub(crate) fn origin(&self) -> &str {
+        &self.by_origin.key
+    }
+
+    pub(crate) fn on_signalling(&self, bytes: usize) {
+        if let Some(by_address) = &self.by_address {
+            by_address.signalling_bytes.fetch_add(bytes as u64, Relaxed);
+            (self.by_origin.signalling_bytes).fetch_add(bytes as u64, Relaxed);
+        }
+    }
+
+    pub(crate) fn on_relayed(&self, bytes: usize) {
+        if let Some(by_address) = &self.by_address {
+            by_address.relayed_bytes.fetch_add(bytes as u64, Relaxed);
+            (self.by_origin.relayed_bytes).fetch_add(bytes as u64, Relaxed);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    #[test]
+    fn an_entry_stays_for_an_hour_after_its_last_connection() {
+        let usage = Usage::new(true);
+        let visit = |text: &str| usage.visit(text.parse().unwrap(), "https://example.org", 0);
+        let visits = [visit("2001:db8::1"), visit("2001:db8::2")];
+        visits.iter().for_each(|visit| visit.on_relayed(7));
+        usage.tidy(2 * KEEP_MS);
+        let mut counts = Counts {
+            connections: 2,
+            relayed_bytes: 14,
+            ..Counts::default()
+        };
+        let network = "2001:db8::/64".parse().unwrap();
+        assert_eq!(usage.addresses(), [(network, counts)]);
+        drop(visits);
+        counts.connections = 0;
+        usage.tidy(3 * KEEP_MS);
+        assert_eq!(usage.origins(), [("https://example.org".into(), counts)]);
+        usage.tidy(3 * KEEP_MS + 1);
+        assert!(usage.addresses().is_empty() && usage.origins().is_empty());
+    }
+
+    #[test]
+    fn invented_names_take_bounded_memory_and_push_out_no_connection() {
+        let usage = Usage::new(true);
+        let _open = usage.visit(Ipv4Addr::BROADCAST.into(), "open", 0);
+        for number in 0..6 * MOST_IDLE as u32 {
+            let (address, origin) = (Ipv4Addr::from_bits(number), number.to_string());
+            usage.on_refusal(address.into(), Some(&origin), number.into());
+            if number % 999 == 0 {
+                let sizes = [usage.addresses().len(), usage.origins().len()];
+                assert!(sizes.iter().all(|size| *size <= 2 * MOST_IDLE + 2));
+            }
+        }
+        let origins = usage.origins();
+        for kept in ["open", "29999"] {
+            assert!(origins.iter().any(|(origin, _)| &**origin == kept));
+        }
+    }
+}
