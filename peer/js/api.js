@@ -13,6 +13,7 @@ import { Listeners, report } from './listeners.js'
 import { Outbox } from './outbox.js'
 import { Requests } from './requests.js'
 import { openState } from './state.js'
+import { warnUnlessAwaited } from './unawaited.js'
 import { jsonOf } from './values.js'
 import { counted, unknown, warn, warnOnce, warnUnlessComposed } from './warnings.js'
 
@@ -335,7 +336,9 @@ export function define (Peer, defaultTracker) {
       return this.off(name)
     }
 
-    send (...args) {
+    send (...args) { return warnUnlessAwaited(this.#send(args)) }
+
+    #send (args) {
       const [first, second, third] = args
       if (args.length < 2 || areOptions(first, second)) {
         const latest = second?.latest === undefined ? undefined : text('latest', second.latest)

@@ -673,7 +673,7 @@ export class Easypeers {
    * do not pass empty options, because the text would then be taken for an address.
    * @param data Text, bytes or a Blob, of at most 16 MiB. For JSON, use a channel.
    * @param options `latest`, for a broadcast that a newer one may replace.
-   * @throws Rejects with `not_connected`, `too_long`, `too_fast`, `busy`, `to_self` or `closed`.
+   * @throws Rejects with `not_connected`, `too_long`, `too_fast`, `busy`, `to_self` or `closed`. If nobody waits for the promise, that is only a warning.
    * @example
    * ```js
    * await peer.send('Hello, everybody')

@@ -61,7 +61,8 @@ export class Failures {
   #tell () {
     if (!this.#status || this.#reported.has(this.#status.code)) return
     const { code, reason } = this.#status
-    const [, cure] = FAILURES[code]
+    // The reason of a peer that has no password names the identifier, and its own cure.
+    const [, cure] = code === 'password_mismatch' && reason.includes('identifier') ? [] : FAILURES[code]
     this.#reported.add(code)
     this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`, code === 'token_failed' ? { cause: this.tokenError } : {}))
   }

@@ -306,8 +306,24 @@ fn message_text(message: &Message, is_terminal: bool) -> String {
     match &message.data {
         Data::Text(text) if is_terminal => format!("{from}{mark}: {}", visible(text)),
         Data::Text(text) => format!("{from}{mark}: {}", one_line(text)),
-        Data::Binary(bytes) => format!("{from}{mark}: <{} bytes>", bytes.len()),
+        Data::Binary(bytes) => match readable(bytes) {
+            Some(text) => format!("{from}{mark}: {}", visible(text)),
+            None => format!("{from}{mark}: <{} bytes>", bytes.len()),
+        },
     }
+}
+
+/// The text in a binary message, without its last line break. Programs in the style of Easypeers 1 send
+/// each line of their input as bytes. Small numbers are valid UTF-8 too, so bytes are not text if they have a
+/// zero, or if most of them are control characters.
+fn readable(bytes: &[u8]) -> Option<&str> {
+    let text = str::from_utf8(bytes).ok()?;
+    let is_odd = |c: &char| c.is_control() && !matches!(c, '\t' | '\n' | '\r');
+    let is_text = 2 * text.chars().filter(is_odd).count() < text.chars().count();
+    let line = text
+        .strip_suffix("\r\n")
+        .or_else(|| text.strip_suffix('\n'));
+    (is_text && !text.contains('\0')).then(|| line.unwrap_or(text))
 }
 
 fn peer_text(peer: &PeerInfo, name: &str) -> String {
@@ -397,6 +413,23 @@ fn coloured(text: &str, rgb: [u8; 3]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bytes_are_text_if_people_can_read_them() {
+        for (bytes, text) in [
+            (&b"hello\n"[..], Some("hello")),
+            (b"hello\r\n", Some("hello")),
+            (b"\n", Some("")),
+            (b"one\ntwo\n\n", Some("one\ntwo\n")),
+            (b"caf\xc3\xa9 \x1b[2J", Some("caf\u{e9} \x1b[2J")),
+            (b"caf\xe9", None),
+            (b"abc\0", None),
+            (&[1, 2, 3, 65], None),
+            (&[], None),
+        ] {
+            assert_eq!(readable(bytes), text, "{bytes:?}");
+        }
+    }
 
     #[test]
     fn a_colour_is_the_nearest_that_a_terminal_has() {

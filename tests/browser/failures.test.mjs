@@ -92,6 +92,19 @@ describe('in Node', { skip: standIn || running ? 'needs trackers of its own' : f
     assert.equal(warn.mock.callCount(), 0)
   })
 
+  test('a peer that has only the identifier stays out, and both errors name the identifier', async t => {
+    const trackers = await tracker(t)
+    const [anna, ben] = [join(t, hex20(), { trackers }), join(t, hex20(), { trackers })]
+    ben.peer.identifier = anna.peer.identifier
+    await until('both know', () => anna.errors.length > 0 && ben.errors.length > 0)
+    for (const { peer, errors: [error] } of [anna, ben]) {
+      assert.equal(error.code, 'password_mismatch')
+      assert.match(error.message, /only the identifier.*same topic.*same password or key\.$/)
+      assert.doesNotMatch(error.message, /Check that/)
+      assert.equal(peer.wireCount, 0)
+    }
+  })
+
   test('a refused token names the tracker and its reason, but not the token', async t => {
     const key = path.join(folder, 'key')
     await writeFile(key, hex20())

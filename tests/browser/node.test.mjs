@@ -80,6 +80,33 @@ test("the original's example runs unchanged, with a page, a native peer and a se
   await one.says(`Peer disconnected! ${native.address}`)
 })
 
+testBoth("the original's example survives a line that nobody gets, and the demo page shows its next ones", { skip, timeout: 120_000 }, async run => {
+  const topic = hex20()
+  const example = (await readFile(new URL('example.cjs', import.meta.url), 'utf8')).replace('Some unique topic', topic)
+  const program = await run('example.cjs', `${example};
+(async () => {
+  try {
+    await easypeers.send('awaited')
+  } catch (error) {
+    console.log('caught', error.code)
+  }
+})()
+easypeers.send(new Uint8Array(2 ** 24 + 1)).catch(error => console.log('caught', error.code))`)
+  program.child.stdin.write('is anybody there?\n')
+  await program.says('caught too_long')
+  await program.says('caught not_connected')
+  await until('the program warns', () => program.errors)
+
+  const { page } = await lab.ownPage(topic)
+  await program.says('Peer connected!')
+  const texts = page.locator('#messages .text')
+  for (const [at, [line, shown]] of [['hello\n', 'hello'], ['<b>café</b> \x1b[2J\n', '<b>café</b> \ufffd[2J'], ['\x01\x02\x03', '3 bytes']].entries()) {
+    program.child.stdin.write(line)
+    assert.equal(await texts.nth(at).textContent(), shown)
+  }
+  assert.match(program.errors, /^easypeers: a message was not sent\. not_connected: .*\n$/, 'one warning')
+})
+
 test('import and require give the same class, by its name too', { skip, timeout: 30_000 }, async () => {
   const program = await run('names.mjs', `import { createRequire } from 'node:module'
 import Easypeers, { Easypeers as named } from 'easypeers'

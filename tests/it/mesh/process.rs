@@ -579,6 +579,24 @@ async fn a_wrong_password_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_identifier_alone_admits_nobody_and_both_sides_learn_the_cure() {
+    let server = TestServer::start().await;
+    let identifier = easypeers::InfoHash::of_topic("garden").to_string();
+    let pair = |more: &[&str]| {
+        let by_identifier = [&["--identifier", &identifier], more].concat();
+        [("garden", more), ("other", &by_identifier)]
+            .map(|(topic, flags)| Process::start(&server, topic, flags))
+    };
+    for peer in &pair(&[]) {
+        peer.note("knows only the identifier of the room").await;
+        assert!(!peer.notes().concat().contains(" connected"));
+    }
+    for peer in &pair(&["--password", "opensesame"]) {
+        peer.note(" connected").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn prometheus_reads_what_the_peer_does() {
     let server = TestServer::start().await;
     let listen = ["--metrics-listen", "127.0.0.1:0"];

@@ -333,6 +333,13 @@ async fn three_processes_and_their_commands() {
         .event(json!({"event": "message", "data": "00ff", "encoding": "hex"}))
         .await;
     plain.line(&format!("{}: <2 bytes>", &from[..8])).await;
+    // Programs in the style of Easypeers 1 send lines as bytes.
+    speaker.handle.send(b"hi \x1b[2J\n".to_vec()).await.unwrap();
+    let message = json!({"event": "message", "data": "6869201b5b324a0a", "encoding": "hex"});
+    script.event(message).await;
+    plain
+        .line(&format!("{}: hi \\u{{1b}}[2J", &from[..8]))
+        .await;
     third.say("/quit");
     assert!(third.ended().await.success());
     plain.note(&format!("* {} disconnected", &t[..8])).await;

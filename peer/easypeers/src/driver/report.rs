@@ -20,6 +20,12 @@ use crate::tracker::{TrackerEvent, TrackerId};
 /// How old the counts in the view may be.
 const VIEW_AGE: Duration = Duration::from_millis(250);
 
+/// Why a peer without a password or key is refused although the tracker has both peers in one swarm. Knowing
+/// only the identifier must not admit anybody to a topic.
+const NO_SHARED_TOPIC: &str = "the last link was refused: one of the two peers knows only the identifier \
+    of the room, or the other has a key. Join with the same topic in place of the identifier, or give both \
+    the same password or key";
+
 /// What the view shows of the other parts.
 #[derive(Debug)]
 pub(super) struct Snapshot {
@@ -43,6 +49,8 @@ pub(super) struct Report {
     clock: Clock,
     stats: Stats,
     trackers: TrackerStatus,
+    /// This peer has a password or a key.
+    has_secret: bool,
     /// The state as it was last told.
     status: Status,
     timeout: Duration,
@@ -74,6 +82,7 @@ impl Report {
             stats,
             status: trackers.status(0, max_peers),
             trackers,
+            has_secret: false,
             timeout,
             lagged: 0,
             lost: 0,
@@ -118,6 +127,12 @@ impl Report {
         }
     }
 
+    /// Says whether this peer has a password or a key, which changes what a refused link means.
+    pub(super) const fn with_secret(mut self, has_secret: bool) -> Self {
+        self.has_secret = has_secret;
+        self
+    }
+
     /// A link was refused.
     pub(super) fn on_refused(&mut self, error: SessionError) {
         tracing::debug!(%error, reason = error.label(), "link refused");
@@ -126,7 +141,10 @@ impl Report {
         if let Some((_, count)) = refused.find(|(label, _)| *label == error.label()) {
             *count += 1;
         }
-        let reason = format!("the last link was refused: {error}");
+        let reason = match error.label() {
+            "wrong_topic_key" if !self.has_secret => NO_SHARED_TOPIC.to_owned(),
+            _ => format!("the last link was refused: {error}"),
+        };
         let is_password = matches!(error.label(), "password" | "wrong_topic_key");
         self.trackers.note_failed(reason, is_password);
     }

@@ -237,13 +237,15 @@ impl Membership {
             crypto: Box::new(Ed25519),
             seed: rt::random(),
         };
+        let has_secret = options.password.is_some() || shared.states.lock().key.is_some();
         let mut membership = Self {
             clock,
             peer: Peer::new(clock.both(), settings, &delivered),
             io: Io {
                 links: LinkTable::new(Arc::clone(&credentials), options, from_links),
                 shared,
-                report: Report::new(clock, &options.trackers, (max_peers, timeout), view, events),
+                report: Report::new(clock, &options.trackers, (max_peers, timeout), view, events)
+                    .with_secret(has_secret),
             },
             trackers,
             dialer,

@@ -144,7 +144,9 @@ impl TrackerStatus {
     /// An attempt brought no link, for this reason.
     pub(super) fn note_failed(&mut self, reason: String, is_password: bool) {
         if is_password && !std::mem::replace(&mut self.has_warned, true) {
-            tracing::warn!("a peer in this room has another password or key, so it gets no link");
+            tracing::warn!(
+                "a peer in this room has another password or key, or only one of the two knows the topic behind the identifier, so it gets no link"
+            );
         }
         self.failed = Some(reason);
         self.is_password_wrong |= is_password;

@@ -8,6 +8,7 @@ import { flag, showView } from '../panel.js'
 import { tab } from '../storage.js'
 import { offerEarlier } from './earlier.js'
 import { createList } from './list.js'
+import { readable } from './readable.js'
 import { Conversation, keyOf, prepend, read } from './store.js'
 
 /** Characters that are kept of a text. A message may have 16 MiB. */
@@ -65,7 +66,7 @@ export function startChat (map) {
   /** @param {import('easypeers').Message} message */
   function receive ({ id, from, message, data, binary, time, hops, direct, verified }) {
     if (talk.knows(id)) return
-    const [name, text] = binary ? ['', plural(data.length, 'byte')] : splitName(message)
+    const [name, text] = binary ? ['', readable(data) ?? plural(data.length, 'byte')] : splitName(message)
     // By the author's clock, which may be wrong.
     const ms = Date.now() - time
     const timing = time < joinedAt - 500 ? { time, late: true } : { time: Date.now(), ...ms >= 0 && ms < 60_000 && { ms } }

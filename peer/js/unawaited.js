@@ -1,0 +1,37 @@
+// Programs for Easypeers 1 ignore what `send` returns. An unhandled rejection would end their Node process.
+import { warn } from './warnings.js'
+
+/**
+ * A promise that knows whether anybody waits for it. `await`, `catch` and `Promise.all` all call `then`.
+ * @template T
+ * @extends {Promise<T>}
+ */
+class Watched extends Promise {
+  static get [Symbol.species] () { return Promise }
+
+  /** @type {Promise<T>['then']} */
+  then (onFulfilled, onRejected) {
+    awaited.add(this)
+    return super.then(onFulfilled, onRejected)
+  }
+}
+
+/** @type {WeakSet<Promise<unknown>>} */
+const awaited = new WeakSet()
+
+/**
+ * Returns a promise that settles as `sent` does. If it rejects while nobody waits for it, that is only a warning.
+ * @template T
+ * @param {Promise<T>} sent
+ * @returns {Promise<T>}
+ */
+export function warnUnlessAwaited (sent) {
+  /** @type {Promise<T>} */
+  const result = new Watched((resolve, reject) => sent.then(resolve, error => {
+    Promise.prototype.then.call(result, undefined, () => {})
+    reject(error)
+    // `await` calls `then` a moment after `send` has returned.
+    setTimeout(() => awaited.has(result) || warn(`a message was not sent. ${error.code}: ${error.message}`))
+  }))
+  return result
+}
