@@ -350,7 +350,7 @@ step_slow() {
   if can_run 'files on exFAT' mkfs.exfat mount.exfat-fuse; then
     part cargo test --locked --workspace --test it -- --ignored --nocapture files::
   fi
-  can_run all npm "${browsers[@]}" turnserver WebKitWebDriver Xvfb || return 0
+  can_run all npm ensurepip "${browsers[@]}" turnserver WebKitWebDriver Xvfb || return 0
   if [ -z "${AQUATIC_WS:-}" ]; then
     part cargo install aquatic_ws --version 0.9.0 --locked --debug --no-default-features --root "$target/aquatic"
     export AQUATIC_WS=$target/aquatic/bin/aquatic_ws

@@ -26,8 +26,8 @@ const MESSAGE_PINGS: u64 = 2;
 /// Time between two passes over the swarms. Peers expire at most this much late.
 const SWARM_SWEEP_MS: u64 = 30_000;
 
-/// How late the announce of a hidden browser tab can be. Chromium runs its timers once a minute, and an
-/// announce may wait for two of them: for the interval, and for the end of ICE gathering.
+/// How late the announce of a hidden browser tab can be. Chromium may run its timers once a minute, and
+/// an announce may wait for two of them: for the interval, and for the end of ICE gathering.
 const HIDDEN_TAB_MS: u64 = 120_000;
 
 /// Sweeps until cancelled.
