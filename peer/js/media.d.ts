@@ -61,6 +61,9 @@ export class Media<Meta = any> {
    * ```
    */
   on<Name extends keyof MediaEvents> (name: Name, callback: MediaEvents<Meta>[Name]): this
+  once<Name extends keyof MediaEvents> (name: Name, callback: MediaEvents<Meta>[Name]): this
+  addListener<Name extends keyof MediaEvents> (name: Name, callback: MediaEvents<Meta>[Name]): this
+  removeListener<Name extends keyof MediaEvents> (name: Name, callback: MediaEvents<Meta>[Name]): this
   /**
    * Removes one listener, or all listeners of an event.
    * @param name The event.
@@ -95,9 +98,10 @@ export class Media<Meta = any> {
    */
   removeStream (stream: MediaStream, options?: Pick<StreamOptions, 'to' | 'target'>): void
   /**
-   * Sends another track in place of one, for example to switch cameras. Only receivers that lacked the old track get a new `stream`
-   * event.
-   * @param old The track that is being sent.
+   * Sends another track in place of one, for example to switch microphones. Muting holds: if `old` is muted, now or later, so is the new
+   * track, unless it shares the screen. Your stream is not changed, and `old` is not stopped. Only receivers that lacked the old track get a
+   * new `stream` event.
+   * @param old The track that is being sent, or one that it has replaced.
    * @param track A track of the same kind.
    * @throws Rejects with `invalid_argument`, `ended` or `closed`.
    * @example

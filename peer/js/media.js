@@ -48,6 +48,39 @@ const invalid = (/** @type {string} */ message) => Object.assign(new TypeError(m
 const newId = () => crypto.getRandomValues(new Uint32Array(2)).join('-')
 const isLive = (/** @type {MediaStreamTrack} */ track) => track.readyState === 'live'
 
+/** The track that has taken the place of each replaced one. @type {WeakMap<MediaStreamTrack, MediaStreamTrack>} */
+const successors = new WeakMap()
+
+/** Firefox names the source in a setting of its own. @param {MediaStreamTrack} track */
+function isScreen (track) {
+  const { displaySurface, mediaSource } = /** @type {any} */ (track.getSettings())
+  return !!displaySurface || /screen|window|browser/.test(mediaSource)
+}
+
+/**
+ * Makes muting the old track also mute the new one, now and later, because the application's stream still holds the old track. We must
+ * not exchange it there: applications take it from their stream to stop it, or to switch back after sharing the screen.
+ * @param {MediaStreamTrack} old
+ * @param {MediaStreamTrack} track
+ */
+function handOver (old, track) {
+  if (old === track) return
+  if (successors.delete(track)) Reflect.deleteProperty(track, 'enabled')
+  successors.set(old, track)
+  // Somebody whose camera is off still wants a shared screen to be seen.
+  if (isScreen(track)) return
+  track.enabled &&= old.enabled
+  const prototype = Object.getPrototypeOf(old)
+  Object.defineProperty(old, 'enabled', {
+    configurable: true,
+    get: () => Reflect.get(prototype, 'enabled', old),
+    set (enabled) {
+      Reflect.set(prototype, 'enabled', enabled, old)
+      track.enabled = enabled
+    }
+  })
+}
+
 /** @param {any} signal @returns {signal is Signal} */
 function isSignal (signal) {
   const isListed = (/** @type {any} */ one) => typeof one?.key === 'string' && (one.mids === null || Array.isArray(one.mids))
@@ -402,7 +435,7 @@ export class Media {
   #owner
   /** @type {Map<string, Pair>} */
   #pairs = new Map()
-  /** @type {Map<string, Function[]>} */
+  /** @type {Map<string, { callback: Function, once: boolean }[]>} */
   #listeners = new Map(EVENTS.map(name => [name, []]))
   /** Streams that came while nobody listened, with their contexts. @type {Map<unknown, object>} */
   #unheard = new Map()
@@ -447,9 +480,10 @@ export class Media {
     if (name === 'stream' && listeners.length === 0) this.#unheard.set(value, context)
     if (name === 'streamend' && this.#unheard.delete(value)) return
     if (name === 'error' && listeners.length === 0) console.warn(`easypeers: ${/** @type {Error} */ (value).message}`)
-    for (const listener of listeners) {
+    this.#listeners.set(name, listeners.filter(({ once }) => !once))
+    for (const { callback } of listeners) {
       try {
-        listener.call(this, value, context)
+        callback.call(this, value, context)
       } catch (error) {
         queueMicrotask(() => { throw error })
       }
@@ -457,11 +491,23 @@ export class Media {
   }
 
   /** @param {string} name @param {Function} callback */
-  on (name, callback) {
+  on (name, callback) { return this.#add(name, callback, false) }
+
+  /** @param {string} name @param {Function} callback */
+  once (name, callback) { return this.#add(name, callback, true) }
+
+  /** @param {string} name @param {Function} callback */
+  addListener (name, callback) { return this.on(name, callback) }
+
+  /** @param {string} name @param {Function} callback */
+  removeListener (name, callback) { return this.off(name, callback) }
+
+  /** @param {string} name @param {Function} callback @param {boolean} once */
+  #add (name, callback, once) {
     const listeners = this.#listeners.get(name)
     if (!listeners) throw invalid(`Media has no event "${name}". There are: ${EVENTS.join(', ')}.`)
     if (typeof callback !== 'function') throw invalid('a listener must be a function')
-    this.#listeners.set(name, [...listeners, callback])
+    this.#listeners.set(name, [...listeners, { callback, once }])
     if (name === 'stream') {
       queueMicrotask(() => {
         for (const [stream, context] of [...this.#unheard]) if (this.#unheard.delete(stream)) this.#emit(name, stream, context)
@@ -473,7 +519,7 @@ export class Media {
   /** @param {string} name @param {Function} [callback] */
   off (name, callback) {
     const listeners = this.#listeners.get(name)
-    if (listeners) this.#listeners.set(name, listeners.filter(other => !!callback && other !== callback))
+    if (listeners) this.#listeners.set(name, listeners.filter(other => !!callback && other.callback !== callback))
     return this
   }
 
@@ -514,10 +560,13 @@ export class Media {
   /** @param {MediaStreamTrack} old @param {MediaStreamTrack} track */
   async replaceTrack (old, track) {
     if (this.#isClosed) throw failure('closed', 'this Media is closed')
-    const sources = [...this.#owner.sources.values()].filter(({ tracks }) => tracks.includes(old))
+    const sending = () => [...this.#owner.sources.values()].filter(({ tracks }) => tracks.includes(old))
+    for (let next; sending().length === 0 && (next = successors.get(old));) old = next
+    const sources = sending()
     if (sources.length === 0) throw invalid('replaceTrack: the first track is in no stream that was added')
     if (track?.kind !== old.kind) throw invalid(`replaceTrack: the second track must be of the kind "${old.kind}" too`)
     if (!isLive(track)) throw failure('ended', 'the new track has ended. Get a new one, for example with getUserMedia.')
+    handOver(old, track)
     track.addEventListener('ended', this.#onEnded)
     const replaced = sources.flatMap(source => {
       const at = source.tracks.indexOf(old)

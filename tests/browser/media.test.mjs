@@ -5,6 +5,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { CAMERA, caller, meet } from './calls.mjs'
 import { startFirefox } from './firefox.mjs'
 import { Lab, hex20, standIn, until } from './harness.mjs'
+import { snippet } from './manual.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : false
 const joins = Number(process.env.JOINS ?? 1)
@@ -237,6 +238,73 @@ test('through the relay of the tracker', { skip, timeout }, async () => {
     const stats = [...(await call.connections.at(-1).getStats()).values()]
     return [...new Set(stats.filter(({ type }) => type === 'local-candidate').map(({ candidateType }) => candidateType))]
   }), ['relay'])
+})
+
+test("muting holds across switches of the microphone, with the manual's functions and without them", { skip, timeout }, async () => {
+  await meet([ann, bob], hex20(), direct)
+  const switches = snippet('docs/calls.md', 'function switchDevice')
+  const seen = await ann.run(async switches => {
+    const { media } = call
+    const microphone = async () => (await navigator.mediaDevices.getUserMedia({ audio: true })).getTracks()[0]
+    const seen = []
+    for (const isManual of [false, true]) {
+      const camera = new MediaStream([await microphone()])
+      media.addStream(camera, { meta: { name: 'voice' } })
+      let sender
+      while (!(sender = call.connections.at(-1).getSenders().find(({ track }) => track === camera.getTracks()[0]))) await new Promise(resolve => setTimeout(resolve))
+      const manual = new Function('media', 'camera', `${switches}; return { setMuted, switchDevice }`)(media, camera)
+      const tracks = [...camera.getTracks()]
+      const change = async () => {
+        await (isManual ? manual.switchDevice({ audio: true }) : media.replaceTrack(camera.getAudioTracks()[0], await microphone()))
+        tracks.push(sender.track)
+      }
+      const audible = []
+      for (const step of [change, true, change, false, change, true]) {
+        await (step === change ? change() : manual.setMuted(step))
+        audible.push(sender.track.enabled)
+      }
+      // The first microphone comes back, and must be muted too.
+      if (!isManual) await media.replaceTrack(sender.track, tracks[0]).then(() => audible.push(sender.track.enabled))
+      seen.push([new Set(tracks).size, ...audible])
+      media.removeStream(camera)
+      for (const track of tracks) track.stop()
+    }
+    return seen
+  }, switches)
+  assert.deepEqual(seen, [[4, true, false, false, true, true, false, false], [4, true, false, false, true, true, false]])
+})
+
+test('a screen shows in place of a camera that is off, and the camera is still off afterwards', { skip, timeout }, async () => {
+  await meet([ann, bob], hex20(), direct)
+  assert.deepEqual(await ann.run(async () => {
+    const camera = await call.film(false)
+    const [screen] = (await call.film(false)).getVideoTracks()
+    screen.getSettings = () => ({ displaySurface: 'monitor' })
+    call.media.addStream(camera, { meta: { name: 'second' } })
+    const [lens] = camera.getVideoTracks()
+    lens.enabled = false
+    await call.media.replaceTrack(lens, screen)
+    await call.media.replaceTrack(screen, camera.getVideoTracks()[0])
+    for (const track of [lens, screen]) track.stop()
+    return [screen.enabled, lens.enabled]
+  }), [true, false])
+})
+
+test('a browser that can make no more connections reports it', { skip, timeout }, async () => {
+  const full = await caller(await lab.open('peer', `#${lab.tracker.http}`), 'Full', lab)
+  await full.run(() => {
+    globalThis.RTCPeerConnection = class extends RTCPeerConnection {
+      constructor (config) {
+        if (new Error().stack.includes('easypeers-media')) throw new DOMException('Cannot create so many PeerConnections', 'UnknownError')
+        super(config)
+      }
+    }
+  })
+  const topic = hex20()
+  for (const one of [full, bob]) await one.join(topic, direct)
+  assert.equal(await until('an error', () => full.run(() => call.errors[0]?.[0])), 'network')
+  await full.leave()
+  await bob.run(() => { call.media.close(); call.errors.length = 0 })
 })
 
 test('bad input has a code, and the call goes on', { skip, timeout }, async () => {
