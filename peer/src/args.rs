@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
     pub(crate) topic: String,
 
     /// After "send": files and folders to offer, or - for standard input. After "receive": the code or
-    /// the link of an offer, which it asks for on a terminal
+    /// the link of an offer. If you omit it, you are prompted
     #[arg(value_name = "FILE|CODE")]
     pub(crate) operands: Vec<PathBuf>,
 

@@ -72,14 +72,14 @@ async function nat (bindings, hasRelay) {
   /** @type {(result: Pick<Binding, 'mapped'>) => number} */
   const count = ({ mapped }) => mapped.filter(({ address }) => !address.includes(':')).length
   const [first, ...others] = bindings.filter(count)
-  if (!first && bindings.some(({ isDirect }) => isDirect)) return found('ok', 'There is none between this device and the STUN server.')
-  if (!first) return found('unknown', 'Its kind cannot be told without an answer over UDP and IPv4.')
+  if (!first && bindings.some(({ isDirect }) => isDirect)) return found('ok', 'There is no NAT between this device and the STUN server.')
+  if (!first) return found('unknown', 'The NAT type is unknown without an answer over UDP and IPv4.')
   // Two names with one port may be one server.
   const differs = (/** @type {Binding} */ { name }) =>
     name.split(':').pop() !== first.name.split(':').pop() || /^[\d.:]+$/.test(name + first.name)
   const second = others.find(differs)
   if (!second) {
-    return found('unknown', 'Its kind cannot be told with a single STUN address.', 'The operator can add a second port with --turn-listen.')
+    return found('unknown', 'A single STUN address cannot show the NAT type.', 'The operator can add a second port with --turn-listen.')
   }
   const both = count(await askStun([first.name, second.name]))
   if (both === 0) return found('unknown', 'The STUN servers stopped answering.')
@@ -113,8 +113,8 @@ async function network (servers) {
   ])
   const hasRelay = results.includes('works')
   const none = isLocal
-    ? about('Relay')('ok', 'There is none. Peers in one network need none.')
-    : about('Relay')('warning', 'There is none. Peers behind strict firewalls or symmetric NATs cannot use WebRTC.', GET_RELAY)
+    ? about('Relay')('ok', 'There is no TURN relay. Peers in one network need none.')
+    : about('Relay')('warning', 'There is no TURN relay. Peers behind strict firewalls or symmetric NATs cannot use WebRTC.', GET_RELAY)
   const ofRelays = results.map((result, index) => ({ ...relay(result, hasRelay), url: relays[index].urls }))
   return [udp(bindings, hasRelay), await nat(bindings, hasRelay), ...relays.length > 0 ? ofRelays : [none]]
 }

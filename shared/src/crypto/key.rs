@@ -27,7 +27,7 @@ const PROOF_LABEL: &[u8] = b"easypeers/2 writer";
 #[non_exhaustive]
 pub enum KeyError {
     /// It has no known prefix.
-    #[error("this is not a key, which starts with \"edit1-\" or \"view1-\"")]
+    #[error("this is not a key: a key must start with \"edit1-\" or \"view1-\"")]
     Foreign,
     /// Its prefix has another version.
     #[error("this key is of a later version; upgrade Easypeers")]

@@ -190,8 +190,8 @@ pub struct Settings {
           hide_env_values = true, hide_default_value = true, value_parser = ice_url, global = true)]
     pub ice_server: Vec<String>,
 
-    /// Tell pages and peers to use no STUN or TURN server. Peers behind different NATs then cannot
-    /// connect
+    /// Tell pages and peers to use no STUN or TURN server. Peers behind different NATs can then
+    /// connect only through the WebSocket fallback
     #[arg(long, env = "EASYPEERS_NO_STUN", value_parser = switch, global = true)]
     pub no_stun: bool,
 

@@ -141,9 +141,12 @@ impl TokenKeys {
     pub(crate) fn grant(&self, token: Option<&str>) -> Result<Grant, &'static str> {
         let token =
             token.ok_or("this tracker needs an access token: add ?token=TOKEN to its URL")?;
-        let mut refusal = "this access token is not valid here; ask the operator for another";
+        let malformed = "this access token is not valid here: it must be a JWT with exp and without aud, \
+            whose infohashes have 40 hex digits and whose nbf has passed";
+        let mut refusal =
+            "this access token is not valid here: its signature does not match the tracker's key";
         if token.len() > MAX_TOKEN {
-            return Err(refusal);
+            return Err("this access token is not valid here: it is too long");
         }
         for key in &self.0 {
             let mut rules = Validation::new(key.algorithm);
@@ -158,7 +161,7 @@ impl TokenKeys {
                     let token = Token {
                         signed_by: key.id,
                         expires_s: token.claims.exp,
-                        swarms: swarms.transpose().map_err(|_| refusal)?,
+                        swarms: swarms.transpose().map_err(|_| malformed)?,
                     };
                     return Ok(Grant(Some(Box::new(token))));
                 }
@@ -166,7 +169,9 @@ impl TokenKeys {
                 Err(error) if *error.kind() == ErrorKind::ExpiredSignature => {
                     refusal = "this access token has expired; ask the operator for a new one";
                 }
-                Err(_) => {}
+                Err(error) if *error.kind() == ErrorKind::InvalidSignature => {}
+                Err(error) if *error.kind() == ErrorKind::InvalidAlgorithm => {}
+                Err(_) => refusal = malformed,
             }
         }
         Err(refusal)

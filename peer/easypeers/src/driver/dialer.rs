@@ -60,6 +60,8 @@ pub(super) enum Job {
     },
     /// The STUN and TURN servers that a tracker names, or `None` if it leaves them to the peer.
     IceServers(Option<Vec<IceServer>>),
+    /// The trackers have not named their servers in time for the first descriptions.
+    IceServersLate,
     /// Whether any tracker has answered the last request for servers.
     IceRequestEnded(bool),
 }
@@ -69,9 +71,9 @@ pub(super) enum Job {
 enum Named {
     /// The trackers are being asked.
     Asking,
-    /// They leave them to the peer, or the user named them.
+    /// There are no servers to add, or not yet.
     Nothing,
-    /// They name some, or say that there are none.
+    /// They name some, say that there are none, or have left it at the default.
     Servers,
 }
 
@@ -95,8 +97,11 @@ pub(super) struct Dialer {
     /// The STUN and TURN servers that a tracker named.
     ice_urls: Vec<String>,
     named: watch::Sender<Named>,
-    /// Whether the default server is asked until a tracker names others.
-    has_default: bool,
+    /// The public STUN server, if this peer would need one. It must hear nothing of a peer whose tracker names
+    /// others or none, however slow that tracker is.
+    default: Vec<IceServer>,
+    /// The trackers were asked, and have named no list.
+    is_left_to_peer: bool,
     /// The trackers to ask for servers. None if the user named the servers.
     trackers: Vec<TrackerUrl>,
     token: Option<Token>,
@@ -134,7 +139,8 @@ impl Dialer {
             obstacle: None,
             ice_urls: Vec::new(),
             named: watch::Sender::new(Named::Nothing),
-            has_default: false,
+            default: Vec::new(),
+            is_left_to_peer: false,
             trackers: Vec::new(),
             token: None,
             asked: (Mono::ZERO, Duration::ZERO),
@@ -215,9 +221,10 @@ impl Dialer {
         if options.ice_servers != IceServers::Auto {
             return;
         }
-        self.has_default =
-            self.ways.direct.is_some() && !default_ice_servers(&options.trackers).is_empty();
-        if self.has_default {
+        if self.ways.direct.is_some() {
+            self.default = default_ice_servers(&options.trackers);
+        }
+        if !self.default.is_empty() {
             tracing::info!(
                 server = DEFAULT_STUN,
                 "default STUN server, unless a tracker names others or none"
@@ -231,12 +238,12 @@ impl Dialer {
     /// Asks the trackers at once. Descriptions wait for their answer, but not for long.
     fn ask_now(&mut self) {
         self.asked.1 = Duration::ZERO;
+        self.is_left_to_peer = false;
         self.named.send_replace(Named::Asking);
         let late = self.jobs.clone();
         rt::spawn(async move {
             rt::sleep(ICE_PATIENCE).await;
-            // No answer in time counts as one that leaves them to the peer.
-            let _ = late.send(Job::IceServers(None)).await;
+            let _ = late.send(Job::IceServersLate).await;
         });
     }
 
@@ -254,7 +261,42 @@ impl Dialer {
             // It may not have answered when it was asked for servers. After a sleep, their credentials may have expired.
             self.ask_soon();
         }
-        self.transport.reached_tracker_from(from) || starts_anew
+        let has_other_servers = self.use_default();
+        self.transport.reached_tracker_from(from) || starts_anew || has_other_servers
+    }
+
+    /// Uses the default server if the trackers have left the choice to the peer. That is certain only once one is
+    /// connected, because a browser cannot tell a tracker without a list from one that is down. Returns whether the
+    /// public offers must be made again.
+    fn use_default(&mut self) -> bool {
+        if !self.is_left_to_peer || *self.named.borrow() == Named::Servers {
+            return false;
+        }
+        if self.default.is_empty() {
+            self.stop_waiting();
+            return false;
+        }
+        self.has_connected && self.use_servers(self.default.clone())
+    }
+
+    /// Lets descriptions be made without the trackers' servers.
+    fn stop_waiting(&self) {
+        if *self.named.borrow() == Named::Asking {
+            self.named.send_replace(Named::Nothing);
+        }
+    }
+
+    /// Returns whether the public offers must be made again.
+    fn use_servers(&mut self, servers: Vec<IceServer>) -> bool {
+        let urls: Vec<String> = (servers.iter())
+            .flat_map(|server| server.urls.iter().cloned())
+            .collect();
+        self.transport.set_ice_servers(servers);
+        let was_asking = self.named.send_replace(Named::Servers) == Named::Asking;
+        // Credentials change often, and those of an offer last longer than it does.
+        let changed = std::mem::replace(&mut self.ice_urls, urls) != self.ice_urls;
+        // Offers that still wait for this are made again by themselves.
+        changed && !was_asking
     }
 
     /// When to ask the trackers for servers.
@@ -334,14 +376,14 @@ impl Dialer {
                 let ways = self.ways.clone();
                 let credentials = Arc::clone(&self.credentials);
                 let named = self.named.subscribe();
-                let has_default = self.has_default;
+                let has_default = !self.default.is_empty();
                 self.start(async move {
                     let make = || Box::pin(KeyedOffer::make(&ways, &credentials));
                     let (mut offer, mut made) = (make(), None);
                     let is_asking = *named.borrow() == Named::Asking;
                     if is_asking {
-                        // Most trackers name no server. Then the offer is ready when the tracker is. But the default
-                        // server hears nothing of this peer before a tracker could replace or refuse it.
+                        // Most trackers name no server. Then the offer is ready when the tracker is. With a
+                        // default server, there are servers either way, so an early offer would be wasted.
                         let mut settled = Box::pin(settled(named));
                         let named = tokio::select! {
                             named = &mut settled => named,
@@ -452,7 +494,9 @@ impl Dialer {
                     DialError::Refused(error) => vec![Action::LinkRefused(error), failed],
                     // The description of the other side is at fault, not this peer.
                     DialError::Link(LinkError::Sdp(_)) => vec![failed],
-                    DialError::NoTransport => vec![Action::LinkFailed(error.to_string()), failed],
+                    DialError::NoTransport | DialError::Fallback(_) => {
+                        vec![Action::LinkFailed(error.to_string()), failed]
+                    }
                     DialError::Link(error) => {
                         let obstacle = Some(error.to_string());
                         self.note_obstacle(obstacle).chain([failed]).collect()
@@ -487,23 +531,16 @@ impl Dialer {
                 self.ice_back_off = ICE_REFRESH.min(2 * self.ice_back_off);
                 Vec::new()
             }
+            Job::IceServersLate => {
+                self.stop_waiting();
+                Vec::new()
+            }
             Job::IceServers(servers) => {
-                let was_asking = *self.named.borrow() == Named::Asking;
-                let Some(servers) = servers else {
-                    if was_asking {
-                        self.named.send_replace(Named::Nothing);
-                    }
-                    return Vec::new();
+                self.is_left_to_peer = servers.is_none();
+                let changed = match servers {
+                    Some(servers) => self.use_servers(servers),
+                    None => self.use_default(),
                 };
-                let urls: Vec<String> = (servers.iter())
-                    .flat_map(|server| server.urls.iter().cloned())
-                    .collect();
-                self.transport.set_ice_servers(servers);
-                self.named.send_replace(Named::Servers);
-                // Credentials change often, and those of an offer last longer than it does.
-                let changed = std::mem::replace(&mut self.ice_urls, urls) != self.ice_urls;
-                // Offers that still wait for this are made again by themselves.
-                let changed = changed && !was_asking;
                 let changed = changed.then_some(Action::Signal(Input::OffersOutdated));
                 changed.into_iter().collect()
             }
@@ -518,7 +555,7 @@ impl Dialer {
         rt::spawn(async move {
             // When the driver is gone, the connection is dropped, which closes it.
             let report = async |result| drop(jobs.send(Job::Opened { attempt, result }).await);
-            let dial = opening.through_tracker();
+            let (dial, refusal) = (opening.through_tracker(), opening.refusal());
             let through_tracker = async {
                 let link = tokio::select! {
                     link = dial => link?,
@@ -533,7 +570,8 @@ impl Dialer {
                 Ok(())
             };
             if let (Err(error), None) = tokio::join!(direct, through_tracker) {
-                report(Err(error)).await;
+                let reason = refusal.and_then(|refusal| refusal.reason());
+                report(Err(reason.map_or(error, DialError::Fallback))).await;
             }
         });
     }

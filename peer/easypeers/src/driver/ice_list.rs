@@ -1,7 +1,7 @@
 //! The STUN and TURN servers as the application gets them: all that were named, also those that links here cannot use.
 
 use super::command::Reply;
-use super::dialer::default_ice_servers;
+use super::dialer::{Job, default_ice_servers};
 use crate::model::{IceServer, IceServers, Options};
 
 #[derive(Debug)]
@@ -20,10 +20,14 @@ impl IceList {
         Self { servers, waiting }
     }
 
-    /// The trackers have named servers, or have left them to the peer.
-    pub(super) fn on_named(&mut self, named: Option<&Vec<IceServer>>) {
-        if let Some(named) = named {
-            self.servers.clone_from(named);
+    /// Sees what the dialer's tasks bring. Callers wait for a slow tracker, because a call would otherwise ask the
+    /// default server. They do not wait for trackers that are switched off.
+    pub(super) fn on_job(&mut self, job: &Job, are_trackers_used: bool) {
+        match job {
+            Job::IceServers(Some(named)) => self.servers.clone_from(named),
+            Job::IceServers(None) => {}
+            Job::IceServersLate if !are_trackers_used => {}
+            _ => return,
         }
         for caller in self.waiting.take().unwrap_or_default() {
             self.tell(caller);

@@ -20,7 +20,7 @@ use easypeers_proto::wire::fallback::Line;
 use super::pair::{FIRST_WEBRTC, FIRST_WEBSOCKET, KeyedLink, Origin, Pair};
 use super::upgrade::TRIES_AT_FIRST;
 use crate::link::carrier::{Direct, Pending};
-use crate::link::websocket::Fallback;
+use crate::link::websocket::{Fallback, Refusal};
 use crate::link::{GATHER, LinkError};
 use crate::rt::{self, Clock};
 
@@ -49,6 +49,9 @@ pub(super) enum DialError {
         "one of the two peers does not use WebRTC, and they do not share a tracker with the WebSocket fallback"
     )]
     NoTransport,
+    /// WebRTC has brought no link, and the tracker's path for links cannot be used.
+    #[error("the WebSocket fallback does not open on the tracker's path /link: {0}")]
+    Fallback(String),
 }
 
 /// The transports that this peer can use now.
@@ -259,6 +262,11 @@ impl Opening {
             described,
             theirs,
         })
+    }
+
+    /// What tells why sockets for a link through the tracker do not open.
+    pub(super) fn refusal(&self) -> Option<Refusal> {
+        Some(self.pair.fallback.as_ref()?.refusal.clone())
     }
 
     /// Waits for the WebRTC connection.

@@ -118,7 +118,8 @@ pub(crate) async fn spawn(
         .unwrap_or_else(|| InfoHash::of_topic(&topic));
     let ice_servers = match &options.ice_servers {
         IceServers::Only(servers) => servers.clone(),
-        IceServers::Auto => dialer::default_ice_servers(&options.trackers),
+        // The dialer adds those that the trackers name, or the default.
+        IceServers::Auto => Vec::new(),
     };
     let transport = Transport::new(LinkOptions {
         ice_servers,

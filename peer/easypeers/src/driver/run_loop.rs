@@ -338,9 +338,7 @@ impl Membership {
                 }
                 Some((link, event)) = self.inbox.links.recv() => self.on_link(link, event),
                 Some(job) = self.inbox.jobs.recv() => {
-                    if let Job::IceServers(named) = &job {
-                        self.ice_list.on_named(named.as_ref());
-                    }
+                    self.ice_list.on_job(&job, self.trackers.are_used());
                     let actions = self.dialer.on_job(job);
                     self.perform(actions);
                 }

@@ -334,7 +334,12 @@ impl TrackerStatus {
                     .iter()
                     .map(|(url, why)| format!("{url}: {}", in_words(why)));
                 let each: Vec<String> = each.collect();
-                format!("no tracker reached: {}", each.join("; "))
+                // A tracker that refuses access has been reached.
+                let mut reasons = several.iter().map(|(_, (reason, _))| reason);
+                match reasons.any(|reason| reason.starts_with(ACCESS_REFUSED)) {
+                    true => each.join("; "),
+                    false => format!("no tracker reached: {}", each.join("; ")),
+                }
             }
         }
     }

@@ -83,7 +83,8 @@ impl Store {
             (.., 408 | 429 | 500..) => return Err(Trouble::unreachable()),
             _ => (
                 "no_store",
-                "it keeps no documents. Start the tracker with --store FILE",
+                "what answers there is no Easypeers tracker, or one from before 0.1.2. Set \"trackers\" to the URL of a \
+                 tracker with --store, and let a proxy forward /easypeers/store",
             ),
         };
         Err(Trouble::new(code, words))

@@ -317,7 +317,7 @@ pub enum AppError {
     #[error("too many requests are waiting for their answers")]
     TooManyRequests,
     /// A request to the host before this peer has joined, or after it has left, or in a topic with viewers alone.
-    #[error("there is no host: wait for `joined` first, and with a view key for a writer")]
+    #[error("there is no host, because only viewers are here or this peer has not joined yet")]
     NoHost,
     /// A write does not fit into a shared state. This is the limit in words.
     #[error("the write does not fit: {0}. Delete keys, or keep large data in Yjs")]

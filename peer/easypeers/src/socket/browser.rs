@@ -40,6 +40,10 @@ const KEEP_ALIVE: usize = 60 << 10;
 /// All that a page learns about a WebSocket that closes before it has opened.
 const UNREACHED: &str = "it cannot be reached";
 
+/// The reason if the tracker answers a request all the same.
+const NO_UPGRADE: &str = "it answers over HTTP but opens no WebSocket (check that a proxy passes on the headers Upgrade and \
+    Connection, and that the tracker is not full)";
+
 /// How long the next attempt waits for the tracker to say why it has refused the last one.
 const EXPLAIN: Duration = Duration::from_secs(3);
 
@@ -87,7 +91,11 @@ impl Connector {
         let (path, unused) = (url.path_of("ice.json"), AtomicBool::new(false));
         let options = JsValue::UNDEFINED;
         let answer = rt::timeout(EXPLAIN, request(url, &path, &options, MAX_ANSWER, &unused)).await;
-        let refusal = (answer.flatten()).and_then(|(status, body)| access_refused(status, &body));
+        let refusal = (answer.flatten()).and_then(|(status, body)| match (status, body.first()) {
+            // A development server answers every path, but with HTML.
+            (204, _) | (200, Some(b'{' | b'[')) => Some(NO_UPGRADE.to_owned()),
+            _ => access_refused(status, &body),
+        });
         refusal.map_or(ended, Ended::from)
     }
 

@@ -326,10 +326,23 @@ fn refused(url: &TrackerUrl, response: &Response) -> Ended {
         reason: match moved {
             Some(location) => format!("it has moved: use {}", websocket_url(url, location)),
             None => access_refused(status.as_u16(), body)
-                .unwrap_or_else(|| format!("HTTP error: {status}")),
+                .unwrap_or_else(|| format!("HTTP error: {status}{}", cure(status))),
         },
         retry_after: Duration::from_secs(seconds.unwrap_or_default()),
         is_offline: false,
+    }
+}
+
+/// What to check after this answer to an upgrade. A tracker that does not get the header serves a page, or 404.
+const fn cure(status: StatusCode) -> &'static str {
+    match status.as_u16() {
+        200 | 400 | 426 => {
+            " instead of a WebSocket (check that a proxy passes on the headers Upgrade and Connection)"
+        }
+        404 => {
+            " (check the URL, and that a proxy forwards its path with the headers Upgrade and Connection)"
+        }
+        _ => "",
     }
 }
 

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use super::routes::Routes;
 use super::{Command, STOP, TrackerEvent, TrackerId, TrackerUrl, Wish, Wishes};
-use crate::link::websocket::Fallback;
+use crate::link::websocket::{Fallback, Refusal};
 use crate::model::Token;
 use crate::rt::{self, Clock};
 use crate::socket::{ACCESS_REFUSED, CONNECT, Connector, Ended, Received, Socket};
@@ -573,6 +573,7 @@ impl Task {
                         token: self.token.clone(),
                         info_hash,
                         connector: self.connector.clone(),
+                        refusal: Refusal::default(),
                         connect_time: self.connect_time,
                     };
                     self.routes.set_fallback(tracker, fallback);

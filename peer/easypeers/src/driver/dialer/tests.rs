@@ -267,26 +267,51 @@ async fn a_request_without_an_answer_is_repeated_with_growing_pauses() {
 #[tokio::test]
 async fn the_default_server_is_asked_only_if_the_trackers_leave_it_to_the_peer() {
     let stun = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    for (servers, asked) in [(Some(Vec::new()), false), (None, true)] {
+    for (job, is_connected, asked) in [
+        (Job::IceServers(Some(Vec::new())), true, false),
+        (Job::IceServersLate, true, false),
+        (Job::IceServers(None), false, false),
+        (Job::IceServers(None), true, true),
+    ] {
         let (mut dialer, mut results) = dialer().await;
-        dialer.transport.set_ice_servers(vec![IceServer {
+        dialer.default = vec![IceServer {
             urls: vec![format!("stun:{}", stun.local_addr().unwrap())],
             username: None,
             credential: None,
-        }]);
-        dialer.has_default = true;
+        }];
         dialer.named.send_replace(Named::Asking);
+        if is_connected {
+            dialer.on_connected(false, None);
+        }
         let attempt = attempt();
         dialer.on_output(Output::MakeOffer { attempt });
         // Lets the offer's task run until it waits.
         tokio::task::yield_now().await;
-        dialer.on_job(Job::IceServers(servers));
+        dialer.on_job(job);
+        dialer.on_job(Job::IceServersLate);
         let made = dialer.on_job(results.recv().await.unwrap());
         assert!(matches!(
             made[..],
             [Action::Signal(Input::OfferMade { .. })]
         ));
         assert_eq!(stun.try_recv(&mut [0; 64]).is_ok(), asked);
+    }
+}
+
+#[tokio::test]
+async fn the_default_server_is_used_when_a_tracker_without_a_list_connects() {
+    for (was_lost, is_used) in [(false, true), (true, false)] {
+        let (mut dialer, _results) = dialer().await;
+        dialer.trackers = vec!["ws://127.0.0.1:9".parse().unwrap()];
+        dialer.default = vec![IceServer {
+            urls: vec!["stun:127.0.0.1:9".to_owned()],
+            username: None,
+            credential: None,
+        }];
+        dialer.on_job(Job::IceServers(None));
+        assert!(dialer.on_connected(was_lost, None), "offers are made again");
+        // A tracker that was down has said nothing yet, so it is asked again first.
+        assert_eq!(!dialer.ice_urls.is_empty(), is_used);
     }
 }
 

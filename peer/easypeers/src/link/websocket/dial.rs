@@ -7,7 +7,7 @@ use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::crypto::noise::{Handshake, Keys, prologue};
 use easypeers_proto::tracker::fallback::{self, Notice};
 
-use super::Link;
+use super::{Link, Refusal};
 use crate::model::{Token, TrackerUrl};
 use crate::rt::{self, Clock};
 use crate::socket::{Connector, Received, Socket};
@@ -28,6 +28,7 @@ pub(crate) struct Fallback {
     pub(crate) token: Option<Token>,
     pub(crate) info_hash: InfoHash,
     pub(crate) connector: Connector,
+    pub(crate) refusal: Refusal,
     /// How long the signalling connection took to open. The timeouts here are multiples of it.
     pub(crate) connect_time: Duration,
 }
@@ -52,7 +53,8 @@ impl Fallback {
             }
             if let Some(url) = &url {
                 let clock = Clock::start();
-                if let Ok(mut socket) = self.connector.connect(url, patience).await
+                if let Ok(mut socket) =
+                    (self.refusal).note(self.connector.connect(url, patience).await)
                     && is_paired(&mut socket).await
                 {
                     on_paired();

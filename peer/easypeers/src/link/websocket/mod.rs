@@ -11,6 +11,7 @@
 //! docs/internals/fallback.md describes the protocol.
 
 mod dial;
+mod refusal;
 mod window;
 
 use std::collections::VecDeque;
@@ -25,6 +26,7 @@ use easypeers_proto::wire::fallback::{MAX_DATA, Record};
 use tokio::sync::Notify;
 
 pub(crate) use self::dial::Fallback;
+pub(crate) use self::refusal::Refusal;
 use self::window::Window;
 use super::{Incoming, LinkError};
 use crate::rt::{self, Clock, TaskGuard};

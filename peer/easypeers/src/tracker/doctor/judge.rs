@@ -35,8 +35,20 @@ pub(super) fn judge(seen: &Seen) -> Vec<Finding> {
     all.extend([clock(seen), udp(seen), nat(seen)]);
     all.extend((seen.relays.iter()).map(|(url, result)| relay(seen, url, result).about(url)));
     all.extend(seen.relays.is_empty().then(|| no_relay(seen)));
-    let has_fallback = seen.trackers.iter().any(|(_, visit)| visit.has_fallback);
-    if has_fallback && seen.allows_fallback {
+    if !seen.allows_fallback {
+        return all;
+    }
+    let has_fallback = (seen.trackers.iter()).any(|(_, visit)| visit.fallback == Some(Ok(())));
+    for (url, visit) in &seen.trackers {
+        if let Some(Err(reason)) = &visit.fallback {
+            let text = format!("The tracker offers it, but a link through it fails: {reason}.");
+            let advice =
+                "A proxy in front of the tracker must also forward WebSockets on the path /link.";
+            let finding = Finding::new("fallback", fault(has_fallback), text);
+            all.push(finding.about(url).advise(advice));
+        }
+    }
+    if has_fallback {
         // With --relay-only, a peer that has no relay does not even start.
         let is_about_webrtc = |check| matches!(check, "udp" | "nat" | "relay") && !seen.relay_only;
         for finding in &mut all {
@@ -44,7 +56,7 @@ pub(super) fn judge(seen: &Seen) -> Vec<Finding> {
                 finding.verdict = Verdict::Warning;
             }
         }
-        let text = "Where WebRTC fails, the tracker offers to carry links over a WebSocket.";
+        let text = "Where WebRTC fails, the tracker carries links over a WebSocket.";
         all.push(Finding::new("fallback", Verdict::Ok, text));
     }
     all
@@ -213,7 +225,7 @@ fn nat(seen: &Seen) -> Finding {
     let Some(is_ipv4) = answers.first().map(|(server, ..)| server.is_ipv4()) else {
         return found(
             Verdict::Unknown,
-            "Its kind cannot be told without an answer over UDP.",
+            "The NAT type is unknown without an answer over UDP.",
         );
     };
     // A server on this side of the NAT says nothing about it.
@@ -222,11 +234,11 @@ fn nat(seen: &Seen) -> Finding {
     let Some(&(first, _, mapped)) = answers.first() else {
         return found(
             Verdict::Ok,
-            "There is none between this machine and the STUN server.",
+            "There is no NAT between this machine and the STUN server.",
         );
     };
     if answers.len() < 2 {
-        found(Verdict::Unknown, "There is one. Its kind cannot be told with a single STUN address.")
+        found(Verdict::Unknown, "There is a NAT, but a single STUN address cannot show its type.")
             .advise("To find out, give the tracker a second port in --turn-listen, or name two servers with --ice-server.")
     } else if answers.iter().any(|(.., other)| *other != mapped) {
         let text = "It is symmetric: each destination sees another port. Most peers behind NATs \
@@ -287,17 +299,16 @@ fn no_relay(seen: &Seen) -> Finding {
     } else if seen.relay_only {
         found(
             Verdict::Failed,
-            "There is none, and --relay-only needs one.",
+            "There is no TURN relay, and --relay-only needs one.",
         )
         .advise(GET_RELAY)
     } else if seen.is_local {
         found(
             Verdict::Ok,
-            "There is none. Peers in one network need none.",
+            "There is no TURN relay. Peers in one network need none.",
         )
     } else {
-        let text =
-            "There is none. Peers behind strict firewalls or symmetric NATs cannot use WebRTC.";
+        let text = "There is no TURN relay. Peers behind strict firewalls or symmetric NATs cannot use WebRTC.";
         found(Verdict::Warning, text).advise(GET_RELAY)
     }
 }
@@ -330,7 +341,7 @@ mod tests {
         let (one, two) = ("203.0.113.1:1", "203.0.113.1:2");
         let v6 = ("[2001:db8::1]:1", "[2001:db8::2]:7");
         for (bindings, verdict, words) in [
-            (&[(a, LOCAL)][..], Verdict::Ok, "none"),
+            (&[(a, LOCAL)][..], Verdict::Ok, "no NAT"),
             (&[(a, one), (a2, one)], Verdict::Ok, "two ports of a server"),
             (&[(a, one), (b, one)], Verdict::Ok, "different servers"),
             (&[(a, one), (a2, two)], Verdict::Failed, "symmetric"),
@@ -383,7 +394,7 @@ mod tests {
             let visit = |ahead: &i64| Visit {
                 others: Ok(0),
                 ahead_s: Some(*ahead),
-                has_fallback: false,
+                fallback: None,
             };
             let trackers = differences.iter().map(|one| (String::new(), visit(one)));
             let found = clock(&Seen {

@@ -1,8 +1,9 @@
-//! One short visit to a tracker: an announce without offers, under an id of its own.
+//! One short visit to a tracker: an announce without offers, under an id of its own, and a link through it.
 
 use std::time::{Duration, SystemTime};
 
-use easypeers_proto::tracker::{Announce, ClientMessage, Event, ServerMessage, fallback};
+use easypeers_proto::tracker::fallback::{self, Notice};
+use easypeers_proto::tracker::{Announce, ClientMessage, Event, ServerMessage};
 use easypeers_proto::{InfoHash, PeerId};
 
 use crate::model::TrackerUrl;
@@ -19,8 +20,8 @@ pub(super) struct Visit {
     pub(super) others: Result<u32, String>,
     /// How many seconds this host's clock is ahead of the tracker's.
     pub(super) ahead_s: Option<i64>,
-    /// Whether the tracker offers the WebSocket fallback for this swarm.
-    pub(super) has_fallback: bool,
+    /// How a link through the tracker went. `None` if it offers no WebSocket fallback for this swarm.
+    pub(super) fallback: Option<Result<(), String>>,
 }
 
 pub(super) async fn visit(url: &TrackerUrl, swarm: InfoHash) -> Visit {
@@ -31,7 +32,7 @@ pub(super) async fn visit(url: &TrackerUrl, swarm: InfoHash) -> Visit {
             return Visit {
                 others: Err(ended.reason),
                 ahead_s: None,
-                has_fallback: false,
+                fallback: None,
             };
         }
     };
@@ -42,11 +43,38 @@ pub(super) async fn visit(url: &TrackerUrl, swarm: InfoHash) -> Visit {
     let date = date.and_then(|date| date.duration_since(SystemTime::UNIX_EPOCH).ok());
     let now_s = Clock::start().wall_ms() / 1000;
     let answer = answer.unwrap_or_else(silent);
+    let fallback = match answer {
+        Ok((_, true)) => Some(Box::pin(link(&connector, url, swarm)).await),
+        _ => None,
+    };
     Visit {
-        has_fallback: matches!(answer, Ok((_, true))),
+        fallback,
         others: answer.map(|(others, _)| others),
         ahead_s: date.map(|date| now_s.cast_signed() - date.as_secs().cast_signed()),
     }
+}
+
+/// Opens both ends of a link through the tracker, and waits until the tracker has joined them.
+async fn link(connector: &Connector, url: &TrackerUrl, swarm: InfoHash) -> Result<(), String> {
+    let url = url.sibling(fallback::SEGMENT, &fallback::query(&swarm, &rt::random()));
+    let open = || connector.connect(&url, CONNECT);
+    let mut one = open().await.map_err(|ended| ended.reason)?;
+    let mut other = open().await.map_err(|ended| ended.reason)?;
+    let paired = rt::timeout(ANSWER, async {
+        loop {
+            match one.receive().await {
+                Received::Text(text) if Notice::parse(&text) == Some(Notice::Paired) => {
+                    return Ok(());
+                }
+                Received::Closed(reason) => return Err(reason),
+                _ => {}
+            }
+        }
+    });
+    let paired = paired.await;
+    one.close().await;
+    other.close().await;
+    paired.unwrap_or_else(|| Err("the tracker does not join its two ends".to_owned()))
 }
 
 /// Returns the number of other peers, and whether the tracker offers the fallback.
