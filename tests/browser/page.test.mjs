@@ -224,7 +224,7 @@ for (const [by, use] of Object.entries(press)) {
 
     // Snippets.
     await use(page.locator('#use summary'))
-    for (const [tab, words] of [['ES module', 'easypeers.mjs'], ['Rust', 'Easypeers::topic'], ['Terminal', `peer -- ${elsewhere} --tracker ${lab.ws}`], ['Docker', 'docker run'], ['Script tag', `<script type="module">`]]) {
+    for (const [tab, words] of [['ES module', 'peer.channel('], ['Rust', 'Easypeers::topic'], ['Terminal', `peer -- ${elsewhere} --tracker ${lab.ws}`], ['Docker', 'docker run'], ['Script tag', `<script type="module">`]]) {
       await use(page.getByRole('tab', { name: tab }))
       const code = await text(page, 'snippet')
       for (const part of [words, elsewhere, new URL(lab.tracker.http).host]) assert.ok(code.includes(part), `${tab}: ${part}`)
@@ -376,7 +376,7 @@ test('without WebRTC the page links through the tracker, and without JavaScript 
   await shown(blocked.page)
   const { page } = await lab.openUrl(lab.tracker.http, { javaScriptEnabled: false })
   assert.match(await page.locator('noscript').first().textContent(), /needs JavaScript/)
-  assert.match(await page.locator('header').innerText(), /no server reads what they say/)
+  assert.match(await page.locator('header').innerText(), /Anyone who knows this room's name can join/)
 })
 
 test('the page says how old its counts are when the server is silent', { skip }, async () => {

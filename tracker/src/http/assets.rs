@@ -306,7 +306,7 @@ mod tests {
 
     #[test]
     fn the_page_links_to_the_manual_once_the_repository_has_an_address() {
-        let link = r#"<span >, and the <a href="https://git.example/easypeers#the-manual">"#;
+        let link = r#"<span >, and the <a href="https://git.example/easypeers#documentation">"#;
         assert!(link_manual(PAGE, "https://git.example/easypeers").contains(link));
         assert!(link_manual(PAGE, "").contains("<span hidden>, and the <a "));
     }

@@ -31,6 +31,10 @@ export function startSettings () {
     field('topic').value = tab.topic
     offerJoin()
     Object.assign(field('password'), { value: tab.password, disabled: !!key, placeholder: key ? 'none: the link has a key' : 'none' })
+    // Without a secret, the tracker's operator could join like anybody else.
+    byId('privacy').textContent = key || tab.password
+      ? `This room is end-to-end encrypted with its ${key ? 'key' : 'password'}.`
+      : "Anyone who knows this room's name can join."
     field('name').placeholder = Easypeers.nicknameOf(address).name
     byId('address').textContent = address
   })

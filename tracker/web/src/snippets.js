@@ -23,17 +23,29 @@ function chat (place) {
   import Easypeers from '${home}easypeers.mjs'
 
   ${joining(place)}
+  // Your own data goes on channels, as JSON. Open this in two tabs.
+  const moves = peer.channel('moves')
+  moves.on('message', (move, { from }) => console.log(from, move))
+  peer.on('join', () => moves.send({ piece: 'knight', to: 'f3' }))
+
+  // This chat uses plain messages, which terminals read too.
   peer.on('message', data => console.log(data.from, data.message))
   peer.on('join', member => peer.send('hello, ' + member.name))
 </script>`,
     'ES module': `import Easypeers from '${home}easypeers.mjs'
 
 ${joining(place)}
-peer.on('message', data => console.log(data.from, data.message))
+
+// Your own data goes on channels. With "to", only that member can read it.
+const cards = peer.channel('cards')
+cards.on('message', (hand, { from }) => console.log(from, hand))
 peer.on('join', async ({ address }) => {
-  const receipt = await peer.send(address, 'only you can read this')
+  const receipt = await cards.send(['ace', 'king'], { to: address })
   console.log(receipt.result, receipt.hops, receipt.rtt)
-})`,
+})
+
+// This chat uses plain messages, which terminals read too.
+peer.on('message', data => console.log(data.from, data.message))`,
     Rust: `use easypeers::{Easypeers, Event};
 
 let peer = Easypeers::topic(${JSON.stringify(topic)})

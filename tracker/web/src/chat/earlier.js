@@ -48,9 +48,9 @@ export function offerEarlier (box, restore, done) {
     const topics = stored()
     const count = [...topics.values()].flat().length
     const names = [...topics.keys()].map(topic => `“${topic}”`)
-    const where = names.length > 3 ? `${names.length} topics` : names.join(', ')
+    const where = names.length > 3 ? `${names.length} rooms` : names.join(', ')
     words.textContent = `An earlier version of this page stored ${count} ${count === 1 ? 'message' : 'messages'} of ${where} ` +
-      'in this browser, even if a topic had a password. Restored messages can be read here without it.'
+      'in this browser, even if a room had a password. Restored messages can be read here without it.'
     box.hidden = count === 0
   }
 

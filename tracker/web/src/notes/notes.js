@@ -8,7 +8,7 @@ import { hasStore } from '../server.js'
 
 /** @param {boolean} keep @param {import('./editor.js').State} state */
 function wordsFor (keep, { others, isSaved, trouble }) {
-  if (trouble?.code === 'deleted') return 'These notes have been erased. Choose another topic for new ones.'
+  if (trouble?.code === 'deleted') return 'These notes have been erased. Choose another room for new ones.'
   if (!me.canWrite) return `This is a link to view. ${keep ? 'You see each edit as it is made.' : 'You see the text while an editor has it open.'}${trouble ? ` It is not loaded, because of ${trouble.message}.` : ''}`
   const who = others ? `Open here and in ${plural(others, 'other place')}.` : 'Only you have the notes open.'
   if (!keep) return `${who} ${others ? 'The text lasts while anyone has it open.' : 'They are gone when you leave.'}`
@@ -31,7 +31,7 @@ export function startNotes () {
   })
   copies(byId('note-view'), () => linkOf(topicOf(), me.viewKey))
   byId('note-erase').addEventListener('click', () => {
-    if (!confirm('Erase these notes for everybody? This cannot be undone, and this topic can never have notes again.')) return
+    if (!confirm('Erase these notes for everybody? This cannot be undone, and this room can never have notes again.')) return
     editor?.erase().catch(error => tell(`The notes are not erased: ${messageOf(error)}.`))
   })
 
