@@ -136,8 +136,8 @@ function entry ([name, file]) {
 const page = `# JavaScript API
 
 <!-- Made from peer/js/*.d.ts by \`node deploy/js/api.mjs\`. -->
-This page lists everything that the npm package exports. Your editor shows the same text. In the examples, \`peer\` is an \`Easypeers\` and
-\`address\` is the peer address of another member.
+This page lists what the npm package exports. \`easypeers/yjs\` also exports \`EasypeersProvider\` as \`WebrtcProvider\`, its name in y-webrtc.
+Your editor shows the same text. In the examples, \`peer\` is an \`Easypeers\` and \`address\` is the peer address of another member.
 
 ${Object.keys(ENTRIES).map(name => `- [${name}](#module-${name.replaceAll('/', '')})`).join('\n')}
 

@@ -269,7 +269,7 @@ export function define (Peer, defaultTracker) {
       const peer = this.#peer
       this.#failures.tokenError = undefined
       try {
-        peer.call('answer', { id, format: 'bytes' }, Uint8Array.from(text('a token', await this.#token(url)), sign => Math.min(sign.charCodeAt(0), 127)))
+        peer.call('answer', { id, format: 'bytes' }, Uint8Array.from(text('a token', await this.#token(url, { topic: this.#topic, address: this.address })), sign => Math.min(sign.charCodeAt(0), 127)))
       } catch (error) {
         this.#failures.tokenError = error
         peer.call('fail', { id, reason: String(error?.message ?? error) })

@@ -64,3 +64,15 @@ export function bytesOf (data) {
   if (kind === 'ArrayBuffer') return new Uint8Array(data)
   return kind === 'Blob' || kind === 'File' ? data : undefined
 }
+
+/**
+ * The bytes of a Blob. Those of jsdom 26, under which applications run their tests, have no `arrayBuffer`.
+ * @param {Blob} blob
+ * @returns {Promise<ArrayBuffer>}
+ */
+export const readBlob = blob => blob.arrayBuffer?.() ?? new Promise((resolve, reject) => {
+  const reader = new FileReader()
+  reader.onload = () => resolve(/** @type {ArrayBuffer} */ (reader.result))
+  reader.onerror = () => reject(reader.error)
+  reader.readAsArrayBuffer(blob)
+})

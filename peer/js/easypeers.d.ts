@@ -144,6 +144,9 @@ export interface SendOptions {
 
 export type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
 
+/** An object that you pass as JSON. Unlike `Json`, it also accepts a value whose type is an interface. Its fields are checked at run time. */
+export type JsonObject = { readonly [key: string]: any }
+
 /** What a member says about itself besides its name, in at most 1 KiB of JSON. Nobody checks it, so never render it as HTML. */
 export type Profile = { [key: string]: Json | undefined }
 
@@ -182,7 +185,7 @@ export interface ChannelSendOptions {
    */
   latest?: string | boolean
   /** JSON that travels with the value, such as the name of a file. */
-  meta?: Json
+  meta?: Json | JsonObject
   /** Aborting rejects the promise with the code `aborted`. A value that has already left may still arrive. */
   signal?: Signal
 }
@@ -220,6 +223,7 @@ export interface Channel<T = unknown> {
   /** The event `error` reports JSON that is broken or nested more than 127 levels deep. Later values still arrive. */
   on (name: 'error', callback: (error: EasypeersError) => void): this
   once (name: 'message', callback: (value: T, context: ChannelContext) => void): this
+  once (name: 'error', callback: (error: EasypeersError) => void): this
   off (name: 'message', callback?: (value: T, context: ChannelContext) => void): this
   off (name: 'error', callback?: (error: EasypeersError) => void): this
   /**
@@ -355,6 +359,7 @@ export interface SharedState<T = Record<string, any>> {
    * warning.
    */
   on (name: 'error', callback: (error: Error & { code: string }) => void): this
+  once (name: 'error', callback: (error: Error & { code: string }) => void): this
   off (name: 'current' | 'saved' | 'error', callback?: (value: any) => void): this
 }
 
@@ -416,6 +421,7 @@ export interface Transfer extends Readonly<Progress> {
    * ```
    */
   on (name: 'progress', callback: (progress: Progress) => void): this
+  once (name: 'progress', callback: (progress: Progress) => void): this
   off (name: 'progress', callback?: (progress: Progress) => void): this
   /**
    * Ends the transfer. On both sides, `done` rejects with the code `cancelled`.
@@ -504,6 +510,8 @@ export interface EasypeersError extends Error {
   code: ErrorCode
   /** With `handler_failed`, the `code` and `data` of the error that the handler threw, if they are JSON. Above 4 KiB it has only `code`. */
   cause?: any
+  /** With `handler_failed`, the message of the error that the handler threw, without any words of ours. */
+  reason?: string
 }
 
 /** The second argument of `new Easypeers()`. */
@@ -511,7 +519,7 @@ export interface Options {
   /** The name that other members see, of at most 256 bytes. Default: a nickname such as `Teal Otter`. */
   name?: string
   /** More about this member, such as an avatar's URL, in at most 1 KiB of JSON. */
-  profile?: Profile
+  profile?: JsonObject
   /**
    * Called with another peer's address. Return `false` to refuse its connections and ignore its messages. The function must be
    * synchronous. That peer's writes to shared state still arrive through other members, so use a password to keep people out.
@@ -519,9 +527,9 @@ export interface Options {
   allow?: (address: string) => boolean
   /**
    * Returns an access token for a tracker that requires one, or `''` for none. It is called for each connection to the tracker and when
-   * a store refuses the last token, and must answer within 10 s.
+   * a store refuses the last token, and must answer within 10 s. It gets the tracker's URL, and this peer's topic and address.
    */
-  token?: (tracker: string) => string | Promise<string>
+  token?: (tracker: string, peer: { topic: string, address: string }) => string | Promise<string>
   /**
    * How many links this peer keeps, from 2 to 64. It does not limit the size of the room. Default: 6. With 2, a room can fall apart for
    * minutes.
@@ -551,8 +559,11 @@ export interface Options {
   address?: string
   /** Only peers that use the same password can connect. Cannot be combined with `compat`. */
   password?: string
-  /** An edit key from `Easypeers.newKey()`, or a view key from `peer.viewKey`. It takes the place of `password`. */
-  key?: string
+  /**
+   * An edit key from `Easypeers.newKey()`, or a view key from `peer.viewKey`. It takes the place of `password`. `null` throws
+   * `invalid_argument`, so a missing key never opens an unprotected room.
+   */
+  key?: string | null
   /**
    * The transports that links may use. By default a link uses WebRTC whenever that works, and otherwise goes through the tracker,
    * end-to-end encrypted. `['webrtc']` never sends data through a tracker. With `['websocket']`, links ask no STUN server and do not
@@ -781,7 +792,7 @@ export class Easypeers {
    * await peer.setProfile({ name: 'Anna', away: true })
    * ```
    */
-  setProfile (changes: { name?: string, profile?: Profile } | Profile): Promise<void>
+  setProfile (changes: { name?: string, profile?: JsonObject } | JsonObject): Promise<void>
 
   /**
    * Returns the channel with this name. Each call with the same name returns the same object.

@@ -16,9 +16,11 @@ const FAILURES = {
   identity_in_use: [PATIENCE],
   wrong_clock: [PATIENCE],
   no_network: [PATIENCE],
-  // Single attempts often fail. This one is reported when the peer gives up waiting for its room.
-  link_failed: [Infinity, "Open the tracker's /check on both devices."]
+  link_failed: [PATIENCE, "Open the tracker's /check on both devices."]
 }
+
+/** Reasons that name their own cure: a server has answered, or the peer has only an identifier. @type {Record<string, RegExp>} */
+const HAS_CURE = { no_tracker: /certificate|TLS|header|has moved/, password_mismatch: /identifier/ }
 
 const WELL = ['connected', 'alone', 'few_links']
 
@@ -46,14 +48,14 @@ export class Failures {
     clearTimeout(this.#timer)
     if (!status) return
     if (WELL.includes(status.code)) this.#reported.clear()
-    const [patience = Infinity] = FAILURES[status.code] ?? []
+    if (!FAILURES[status.code]) return
+    const [patience] = FAILURES[status.code]
     if (patience === 0) return this.#tell()
-    if (patience === Infinity) return
     this.#timer = setTimeout(() => this.#tell(), patience)
     this.#timer.unref?.()
   }
 
-  /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why. */
+  /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why at once. */
   onHost () {
     if (this.#status?.code === 'link_failed' || this.#status?.code === 'no_network') this.#tell()
   }
@@ -61,8 +63,7 @@ export class Failures {
   #tell () {
     if (!this.#status || this.#reported.has(this.#status.code)) return
     const { code, reason } = this.#status
-    // The reason of a peer that has no password names the identifier, and its own cure.
-    const [, cure] = code === 'password_mismatch' && reason.includes('identifier') ? [] : FAILURES[code]
+    const cure = !HAS_CURE[code]?.test(reason) && FAILURES[code][1]
     this.#reported.add(code)
     this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`, code === 'token_failed' ? { cause: this.tokenError } : {}))
   }

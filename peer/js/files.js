@@ -1,6 +1,6 @@
 // Files to and from one member. The protocol is in Rust, which asks here for the bytes of a Blob, and hands over those for a
 // Blob or a stream. The other side is peer/easypeers/src/binding/files.rs.
-import { hex, kindOf, object, shown, text, warnOfUnknown } from './checks.js'
+import { hex, kindOf, object, readBlob, shown, text, warnOfUnknown } from './checks.js'
 import { invalid } from './errors.js'
 import { Listeners } from './listeners.js'
 
@@ -17,7 +17,7 @@ const ignore = () => {}
  */
 async function storedBlob (parts, type) {
   const blob = new Blob(parts, { type })
-  await blob.slice(-1).arrayBuffer().catch(() => {
+  await readBlob(blob.slice(-1)).catch(() => {
     throw new DOMException('the browser has no room for the file. Close other tabs, leave the private window, or make room on the disk', 'QuotaExceededError')
   })
   return blob
@@ -46,6 +46,11 @@ function transferOf (peer, known, start, forget) {
       listeners.add(name, callback, false)
       return this
     },
+    /** @param {string} name @param {Function} callback */
+    once (name, callback) {
+      listeners.add(name, callback, true)
+      return this
+    },
     /** @param {string} name @param {Function} [callback] */
     off (name, callback) {
       listeners.remove(name, callback)
@@ -56,6 +61,7 @@ function transferOf (peer, known, start, forget) {
       peer.call('stopFile', id)
     }
   }
+  Object.assign(transfer, { addListener: transfer.on, removeListener: transfer.off })
   const watch = async () => {
     const started = start()
     const about = 'id' in started ? started : await started
@@ -93,7 +99,7 @@ export class Files {
     const known = isPath ? { name: name ?? '' } : { name: name ?? file.name ?? 'file', size: file.size, type: file.type }
     return transferOf(this.#peer, known, () => {
       const about = this.#peer.call('sendFile', isPath ? { to, name, path: file } : { to, ...known })
-      if (!isPath) this.#served.set(about.id, ({ offset, length }) => file.slice(offset, offset + length).arrayBuffer())
+      if (!isPath) this.#served.set(about.id, ({ offset, length }) => readBlob(file.slice(offset, offset + length)))
       return about
     }, this.#forget)
   }

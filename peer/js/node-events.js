@@ -1,9 +1,15 @@
-// `once(peer, 'join')` and `on(peer, 'message')` of node:events also listen for `error`, and throw what they hear. A peer recovers
-// from its failures, so an outage of the tracker must not end such a wait, and with it the program.
+// `once(peer, 'join')` and `on(peer, 'message')` of node:events also listen for `error`, and throw what they hear. So does the package
+// p-event. A peer recovers from its failures, so an outage of the tracker must not end such a wait, and with it the program.
+
+/** For each kind of helper, the name of its listener and a frame of its call stack. Deno has its own copy of node:events. */
+const HELPERS = [
+  [/^error(Listener|Handler)$/, /\b(once|eventTargetAgnosticAddListener) \((node:events|ext:deno_node\/_events)/],
+  [/^rejectHandler$/, /[\\/]p-event[\\/]/]
+]
 
 /** Only the call stack tells the helpers' listeners from a program's own. @param {string} name @param {Function} listener */
-const isHelper = (name, listener) => name === 'error' && /^error(Listener|Handler)$/.test(listener?.name) &&
-  /\b(once|eventTargetAgnosticAddListener) \(node:events/.test(String(new Error().stack))
+const isHelper = (name, listener) => name === 'error' &&
+  HELPERS.some(([own, frame]) => own.test(listener?.name) && frame.test(String(new Error().stack)))
 
 /** Makes the peers of this class leave those listeners out. @param {{ prototype: any }} Easypeers */
 export function ignoreHelpers ({ prototype }) {

@@ -1,11 +1,12 @@
 // The worker thread in which the WebAssembly runs all peers of a Node program that has no addon. node-wasm.js starts it and sends
 // it requests. Node has no WebRTC, so these peers link through the tracker.
 import { readFileSync } from 'node:fs'
+import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { workerData } from 'node:worker_threads'
 import { initSync, Peer } from 'easypeers-wasm'
-import { WebSocket } from 'ws'
 import { HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-line.js'
+import { Socket } from './node-socket.js'
 import { wasmAddon } from './wasm-addon.js'
 
 /** Milliseconds that the addon waits too: for an answer of `allow`, and at the end of the process for messages and then for goodbyes. */
@@ -19,17 +20,11 @@ const { cells, calls, events } = workerData
 
 process.on('exit', () => Atomics.store(cells, HAS_ENDED, 1))
 
-// Node 20 has no WebSocket, and all versions should behave alike.
-Object.defineProperty(globalThis, 'WebSocket', {
-  value: class extends WebSocket {
-    /** @param {string} url */
-    constructor (url) {
-      super(url, { perMessageDeflate: false, maxPayload: 1 << 20 })
-      // An error without a listener would be thrown. The peer learns of it from `close`, which follows.
-      this.on('error', () => {})
-    }
-  }
-})
+// Node tries the addresses of a name in turn, and gives up each but the last after 250 ms. A distant tracker needs longer, and its
+// last address may be of IPv6, which this machine may lack. The setting counts only for this thread.
+setDefaultAutoSelectFamilyAttemptTimeout(3000)
+
+Object.defineProperty(globalThis, 'WebSocket', { value: Socket })
 initSync({ module: readFileSync(require.resolve('./easypeers.wasm')) })
 
 /** Meanwhile it serves requests. The program may be blocked in one, and its `allow` may call the peer. */

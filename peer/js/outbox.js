@@ -1,5 +1,6 @@
 // The messages that `send` has accepted, until their promises settle. Broadcasts go to the mesh in the order of the calls, and so
 // do the messages for one address, also behind a Blob that is still being read. Each channel has such orders of its own.
+import { readBlob } from './checks.js'
 import { failure } from './errors.js'
 import { warnOnce } from './warnings.js'
 
@@ -34,7 +35,7 @@ const isContent = data => typeof data === 'string' || ArrayBuffer.isView(data)
 const sizeOf = data => isContent(data) ? data.length : data.size
 
 /** @param {Content | Blob} data */
-const read = data => isContent(data) ? data : data.arrayBuffer().then(buffer => new Uint8Array(buffer))
+const read = data => isContent(data) ? data : readBlob(data).then(buffer => new Uint8Array(buffer))
 
 /**
  * The caller may change its bytes before they are sent.

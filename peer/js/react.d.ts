@@ -1,4 +1,4 @@
-import type { Channel, ChannelContext, Easypeers, Member, Options, Status } from 'easypeers'
+import type { Channel, ChannelContext, Easypeers, EasypeersError, Member, Options, Status } from 'easypeers'
 
 /**
  * Joins a room for as long as the component is mounted. It returns `null` while the library loads, during server rendering, and
@@ -70,19 +70,58 @@ export interface SharedStateOptions {
   keep?: boolean | string
 }
 
+/** How far a shared state is. */
+export interface Persistence {
+  /** Whether the state has what the room and the store had. It stays `false` while the store cannot be read. */
+  loaded: boolean
+  /** With `keep`: whether every write is on the tracker's disk. It is `false` while an update waits. */
+  saved: boolean
+  /** With `keep`: why the state cannot be loaded or saved, or `null`. The peer keeps trying, and it is `null` again after a success. */
+  error: EasypeersError | null
+}
+
 /**
  * Works like `useState`, for one key of a shared state.
  * @param peer The result of `usePeer`.
  * @param key The map key.
  * @param initial Shown while the key has no value. It is never written to the room.
  * @param options The state's `name` and `keep`, or just the name as a string.
- * @returns The value, a setter, and whether the state is loaded and saved. `set(value)` writes at once. `set(now => next)` waits until
- * the state is `current`, so a newcomer does not overwrite what it has not seen.
+ * @returns The value, a setter, and how far the state is. `set(value)` writes at once. `set(now => next)` waits until the state is loaded
+ * and `current`, and then calls `state.update`, so it does not overwrite what this peer has not seen.
  * @example
  * ```js
- * const [title, setTitle, { loaded, saved }] = useSharedState(peer, 'title', 'Untitled', { keep: true })
+ * const [title, setTitle, { loaded, saved, error }] = useSharedState(peer, 'title', 'Untitled', { keep: true })
  * ```
  */
 export function useSharedState<T> (
   peer: Easypeers | null | undefined, key: string, initial: T | (() => T), options?: SharedStateOptions | string
-): [value: T, set: (next: T | ((now: T) => T)) => void, progress: { loaded: boolean, saved: boolean }]
+): [value: T, set: (next: T | ((now: T) => T)) => void, progress: Persistence]
+
+export type SharedMapOptions = Pick<SharedStateOptions, 'keep'>
+
+/** A whole shared state, from `useSharedMap`. Its functions keep their identity between renders, and wait for a peer if there is none. */
+export interface SharedMap<T = Record<string, any>> extends Persistence {
+  /** All map keys and their values. A value keeps its identity while it is unchanged. The order of the keys means nothing. */
+  values: string extends keyof T ? T : Partial<T>
+  /** Writes a value at once. */
+  set: <Key extends keyof T & string>(key: Key, value: T[Key]) => void
+  /** Waits until the state is loaded and `current`, and then calls `state.update`. */
+  update: <Key extends keyof T & string>(key: Key, next: (now: T[Key] | undefined) => T[Key]) => void
+  /** Removes a key at once. */
+  delete: (key: keyof T & string) => void
+}
+
+/**
+ * Shows a whole shared state, and renders again when any of its keys changes.
+ * @param peer The result of `usePeer`.
+ * @param name The name of the state.
+ * @param options `keep`, as in `peer.state()`.
+ * @example
+ * ```js
+ * const cards = useSharedMap(peer, 'cards', { keep: true })
+ * const titles = Object.values(cards.values).map(card => card.title)
+ * ```
+ */
+export function useSharedMap<T = Record<string, any>> (
+  peer: Easypeers | null | undefined, name: string, options?: SharedMapOptions
+): SharedMap<T>

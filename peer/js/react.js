@@ -9,7 +9,10 @@ import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore
 
 /** @type {import('easypeers').Member[]} */
 const NOBODY = []
-const UNLOADED = { loaded: false, saved: false }
+/** @type {import('easypeers/react').Persistence} */
+const UNLOADED = { loaded: false, saved: false, error: null }
+/** @type {Record<string, unknown>} */
+const NO_VALUES = {}
 /** @type {import('easypeers').Status} */
 const STARTING = { state: 'connecting', code: 'connecting', reason: 'there is no peer yet', links: 0, trackers: 0 }
 const ignore = () => {}
@@ -138,7 +141,7 @@ function withLatestFunctions (options, latest) {
   return {
     ...options,
     allow: allow && (address => (latest.current.allow ?? allow)(address)),
-    ...typeof token === 'function' && { token: tracker => /** @type {typeof token} */ (typeof newToken() === 'function' ? newToken() : token)(tracker) }
+    ...typeof token === 'function' && { token: (...args) => /** @type {typeof token} */ (typeof newToken() === 'function' ? newToken() : token)(...args) }
   }
 }
 
@@ -189,7 +192,7 @@ export function useMembers (peer) {
 
 /** @param {MaybePeer} peer */
 export function useHost (peer) {
-  return useValue(() => peer ? { read: () => peer.host, listen: listenTo(peer, ['host', 'leave', 'state', 'lagged']) } : undefined, null, [peer])
+  return useValue(() => peer ? { read: () => peer.host, listen: listenTo(peer, ['host', 'role', 'leave', 'state', 'lagged']) } : undefined, null, [peer])
 }
 
 /** @param {MaybePeer} peer */
@@ -269,6 +272,12 @@ const deferred = new WeakMap()
 /** See documents.js, which is bundled with the peer. @param {any} peer @returns {import('./documents.js').Documents} */
 const documentsOf = peer => peer[Symbol.for('easypeers documents')]()
 
+/** @param {any} state @returns {import('./health.js').Health} */
+const healthOf = state => state[Symbol.for('easypeers health')]
+
+/** A state is also `current` when its store has refused to be read, but then it only looks empty. @param {State} state */
+const isReady = state => state.current && healthOf(state).isLoaded()
+
 /** @param {Easypeers} peer @param {State} state */
 function deferredOf (peer, state) {
   const known = deferred.get(state)
@@ -278,8 +287,8 @@ function deferredOf (peer, state) {
   /** @type {Deferred} */
   const made = { updates, listeners: new Set(), get isSettled () { return updates.size === 0 } }
   deferred.set(state, made)
-  state.on('current', () => {
-    if (!state.current || made.isSettled) return
+  const runUpdates = () => {
+    if (made.isSettled || !isReady(state)) return
     for (const [key, waiting] of updates) {
       for (const update of waiting) {
         try {
@@ -292,38 +301,91 @@ function deferredOf (peer, state) {
     }
     for (const listener of made.listeners) listener()
     documentsOf(peer).checkSaved()
-  })
+  }
+  state.on('current', runUpdates)
+  healthOf(state).watchers.add(runUpdates)
   return made
 }
 
 /**
- * An update that is made from an old value would erase what the others have written, so it waits until the state is current.
+ * An update that is made from an old value would be lost, so it waits until the state has what the room and the store have.
  * @param {Easypeers} peer
  * @param {State} state
  * @param {boolean} isKept
  * @param {string} key
- * @param {unknown} next
- * @param {unknown} fallback
+ * @param {(now: any) => unknown} next
  */
-function write (peer, state, isKept, key, next, fallback) {
+function updateWhenReady (peer, state, isKept, key, next) {
   const waiting = deferredOf(peer, state)
   const { updates } = waiting
-  if (typeof next !== 'function') {
-    state.set(key, next)
-    // Their results would be overwritten by this value.
-    updates.delete(key)
-    return
-  }
-  const update = () => {
-    const now = state.get(key)
-    state.set(key, next(now === undefined ? fallback : now))
-  }
+  const update = () => { state.update(key, next) }
   if (updates.has(key)) updates.get(key)?.push(update)
-  else if (state.current) update()
+  else if (isReady(state)) update()
   else updates.set(key, [update])
   if (waiting.isSettled) return
   if (isKept) documentsOf(peer).waitFor(state, waiting)
   for (const listener of waiting.listeners) listener()
+}
+
+/**
+ * Opens a state. Its three functions wait for a peer if there is none yet.
+ * @param {MaybePeer} peer
+ * @param {string} name
+ * @param {boolean | string | undefined} keep
+ */
+function useOpenState (peer, name, keep) {
+  const state = useMemo(() => peer?.state(name, { keep }), [peer, name, String(keep)])
+  const withPeer = useWithPeer(peer)
+
+  const writers = useMemo(() => {
+    const withState = (/** @type {(peer: Easypeers, state: State) => void} */ write) => withPeer((peer, isUnmounted) => {
+      try {
+        write(peer, peer.state(name, { keep }))
+      } catch (error) {
+        if (!isUnmounted || /** @type {any} */ (error)?.code !== 'closed') throw error
+      }
+    })
+    /** Updates that still wait are dropped, because this write would overwrite their results. @param {string} key @param {(state: State) => void} write */
+    const overwrite = (key, write) => withState((peer, state) => {
+      write(state)
+      const { updates, listeners } = deferredOf(peer, state)
+      if (updates.delete(key)) for (const listener of listeners) listener()
+    })
+    return {
+      set: (/** @type {string} */ key, /** @type {unknown} */ value) => overwrite(key, state => state.set(key, value)),
+      delete: (/** @type {string} */ key) => overwrite(key, state => state.delete(key)),
+      update: (/** @type {string} */ key, /** @type {(now: any) => unknown} */ next) =>
+        withState((peer, state) => updateWhenReady(peer, state, !!keep, key, next))
+    }
+  }, [name, String(keep), withPeer])
+
+  const progress = useValue(() => {
+    let loaded = false
+    if (!peer || !state) return undefined
+    const health = healthOf(state)
+    return {
+      read: () => ({
+        loaded: loaded ||= isReady(state),
+        saved: state.saved && (deferred.get(state)?.isSettled ?? true),
+        error: /** @type {import('easypeers').EasypeersError | null} */ (health.error)
+      }),
+      listen (changed) {
+        const listener = () => {
+          loaded ||= isReady(state)
+          changed()
+        }
+        const lists = [deferredOf(peer, state).listeners, health.watchers]
+        for (const list of lists) list.add(listener)
+        state.on('change', listener).on('saved', listener).on('current', listener)
+        return () => {
+          for (const list of lists) list.delete(listener)
+          state.off('change', listener).off('saved', listener).off('current', listener)
+        }
+      }
+    }
+  }, UNLOADED, [state, String(keep)])
+
+  return { state, writers, progress }
 }
 
 /**
@@ -335,8 +397,7 @@ function write (peer, state, isKept, key, next, fallback) {
 export function useSharedState (peer, key, initial, options = {}) {
   const { name = 'default', keep } = typeof options === 'string' ? { name: options, keep: false } : options
   const fallback = useMemo(() => typeof initial === 'function' ? initial() : initial, [name, key])
-  const state = useMemo(() => peer?.state(name, { keep }), [peer, name, String(keep)])
-  const withPeer = useWithPeer(peer)
+  const { state, writers, progress } = useOpenState(peer, name, keep)
 
   const value = useValue(() => state && {
     read: () => state.get(key),
@@ -347,33 +408,54 @@ export function useSharedState (peer, key, initial, options = {}) {
     }
   }, undefined, [state, key])
 
-  const progress = useValue(() => {
-    let loaded = false
-    if (!peer || !state) return undefined
-    return {
-      read: () => ({ loaded: loaded ||= state.current, saved: state.saved && (deferred.get(state)?.isSettled ?? true) }),
+  const set = useCallback((/** @type {unknown} */ next) => {
+    if (typeof next === 'function') writers.update(key, now => next(now === undefined ? fallback : now))
+    else writers.set(key, next)
+  }, [key, fallback, writers])
+  return [value === undefined ? fallback : value, set, progress]
+}
+
+/**
+ * The new values, in which all that is unchanged keeps its identity, so that `memo` can skip its components.
+ * @param {Record<string, unknown>} old
+ * @param {Record<string, unknown>} now
+ */
+function reuse (old, now) {
+  const isSame = (/** @type {string} */ key) => Object.hasOwn(old, key) && JSON.stringify(old[key]) === JSON.stringify(now[key])
+  const keys = Object.keys(now)
+  const same = new Set(keys.filter(isSame))
+  if (same.size === keys.length && same.size === Object.keys(old).length) return old
+  return Object.fromEntries(keys.map(key => [key, (same.has(key) ? old : now)[key]]))
+}
+
+/**
+ * @param {MaybePeer} peer
+ * @param {string} name
+ * @param {import('easypeers/react').SharedMapOptions} options
+ */
+export function useSharedMap (peer, name = 'default', { keep } = {}) {
+  const { state, writers, progress } = useOpenState(peer, name, keep)
+
+  // React looks at a store after each change. Counting them lets us copy the state only once for each render.
+  const changes = useValue(() => {
+    let count = 0
+    return state && {
+      read: () => count,
       listen (changed) {
         const listener = () => {
-          loaded ||= state.current
+          count++
           changed()
         }
-        const { listeners } = deferredOf(peer, state)
-        listeners.add(listener)
-        state.on('change', listener).on('saved', listener).on('current', listener)
-        return () => {
-          listeners.delete(listener)
-          state.off('change', listener).off('saved', listener).off('current', listener)
-        }
+        // It may have changed since the render.
+        count++
+        state.on('change', listener)
+        return () => state.off('change', listener)
       }
     }
-  }, UNLOADED, [state, String(keep)])
+  }, 0, [state])
 
-  const set = useCallback((/** @type {unknown} */ next) => withPeer((peer, isUnmounted) => {
-    try {
-      write(peer, peer.state(name, { keep }), !!keep, key, next, fallback)
-    } catch (error) {
-      if (!isUnmounted || /** @type {any} */ (error)?.code !== 'closed') throw error
-    }
-  }), [name, key, String(keep), fallback, withPeer])
-  return [value === undefined ? fallback : value, set, progress]
+  const shown = useRef(NO_VALUES)
+  const values = useMemo(() => reuse(shown.current, state?.toJSON() ?? NO_VALUES), [state, changes])
+  useEffect(() => { shown.current = values }, [values])
+  return useMemo(() => ({ values, ...writers, ...progress }), [values, writers, progress])
 }

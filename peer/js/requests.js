@@ -1,6 +1,6 @@
 // Requests to one member or to the host, and the handlers of this peer.
 import { abortable, throwIfAborted } from './abort.js'
-import { callable, hex, object, text, warnOfUnknown, whole } from './checks.js'
+import { callable, hex, object, readBlob, text, warnOfUnknown, whole } from './checks.js'
 import { failure } from './errors.js'
 import { decode, encode, jsonOf } from './values.js'
 
@@ -20,7 +20,7 @@ function withValue (value, send) {
   const { format, data } = encode(value ?? null)
   const isRead = typeof data === 'string' || ArrayBuffer.isView(data)
   if ((isRead ? data.length : data.size) > MOST) throw failure('too_long', 'the value is larger than 16 MiB')
-  return isRead ? send(format, data) : data.arrayBuffer().then(buffer => send(format, new Uint8Array(buffer)))
+  return isRead ? send(format, data) : readBlob(data).then(buffer => send(format, new Uint8Array(buffer)))
 }
 
 /**
@@ -85,8 +85,9 @@ export class Requests {
       return peer.call('request', { ...head, id, format }, data)
     })
     const answer = await abortable(options.signal, start, id => peer.call('abort', id))
-    if (answer.code) throw failure(answer.code, answer.message, { cause: answer.cause })
-    return decode(answer)
+    if (!answer.code) return decode(answer)
+    const error = failure(answer.code, answer.message, { cause: answer.cause })
+    throw answer.code === 'handler_failed' ? Object.assign(error, { reason: answer.message.replace(/^the handler failed: /, '') }) : error
   }
 
   /**

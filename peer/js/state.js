@@ -2,6 +2,7 @@
 // It is a plain object, so it works behind a Proxy.
 import { callable, text } from './checks.js'
 import { failure, invalid } from './errors.js'
+import { HEALTH, createHealth } from './health.js'
 import { Listeners } from './listeners.js'
 import { jsonOf } from './values.js'
 import { warnOnce } from './warnings.js'
@@ -29,6 +30,9 @@ export function openState (name, peer, onOpen) {
   let loaded
   /** @type {import('./kept.js').Kept | undefined} */
   let kept
+  // After these two refusals there is no stored copy to wait for.
+  /** @type {import('./health.js').Health} */
+  const health = createHealth(() => !kept || kept.isLoaded || ['no_store', 'deleted'].includes(health.error?.code ?? ''))
 
   /** @param {'open' | 'get' | 'write' | 'read' | { update: string } | 'changes' | 'status' | 'loaded' | 'save' | 'merge'} verb @param {string} key @param {number} after @param {string | Uint8Array} [body] */
   const call = (verb, key = '', after = 0, body) => peer().call('state', [verb, name, key, after], body)
@@ -111,6 +115,7 @@ export function openState (name, peer, onOpen) {
     }
   }
   Object.assign(state, { addListener: state.on, removeListener: state.off })
+  Object.defineProperty(state, HEALTH, { get: () => health })
   // Made when it is read, because it rejects if the peer is closed first.
   Object.defineProperty(state, 'loaded', { get: () => loaded ??= load() })
   Object.defineProperty(state, 'current', { get: () => call('status')[0] })
@@ -130,8 +135,14 @@ export function openState (name, peer, onOpen) {
   function keep (documents, option) {
     if (kept) return
     kept = documents.keep('state', name, option, {
-      onProgress: () => { if (kept?.isSaved) listeners.emit(state, 'saved', { saved: true }) },
-      onError: (error, isLoss = true) => { if (!listeners.emit(state, 'error', error) && isLoss) warnOnce(error.message) }
+      onProgress () {
+        health.progress(!!kept?.isSaved)
+        if (kept?.isSaved) listeners.emit(state, 'saved', { saved: true })
+      },
+      onError (error, isLoss = true) {
+        health.set(error)
+        if (!listeners.emit(state, 'error', error) && isLoss) warnOnce(error.message)
+      }
     })
     if (kept) loaded = undefined
     if (hasWritten) kept?.changed()

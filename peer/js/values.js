@@ -8,23 +8,24 @@ import { failure } from './errors.js'
 const PLAIN = ['Object', 'Array', 'String', 'Boolean', 'Null', 'Undefined']
 
 /**
- * Refuses what `JSON.stringify` would silently turn into something else. A field that is `undefined` is left out.
- * @this {any}
- * @param {string} key
- * @param {unknown} value
+ * Makes a replacer that refuses what `JSON.stringify` would silently turn into something else. A field that is `undefined` is left out.
+ * @param {string} cure what to do about bytes
  */
-function strict (key, value) {
+const strict = cure => /** @this {any} @param {string} key @param {unknown} value */ function (key, value) {
   // A Buffer has a `toJSON`.
   const kind = kindOf(ArrayBuffer.isView(this[key]) ? this[key] : value)
   if (PLAIN.includes(kind) || Number.isFinite(value)) return value
-  const advice = bytesOf(this[key]) ? '. Send bytes as the value itself, and the rest as "meta"' : ''
+  const advice = bytesOf(this[key]) ? `. ${cure}` : ''
   throw new Error(`${key === '' ? 'it' : JSON.stringify(key)} is ${kind === 'Number' ? value : `of type ${kind}`}${advice}`)
 }
 
+const inField = strict('Shared states, profiles and meta hold no bytes. Put bytes into a Yjs document, or send them as a message or file')
+const inMessage = strict('Send bytes as the value itself, and the rest as "meta"')
+
 /** @param {string} name @param {unknown} value */
-export function jsonOf (name, value) {
+export function jsonOf (name, value, replacer = inField) {
   try {
-    const json = JSON.stringify(value, strict)
+    const json = JSON.stringify(value, replacer)
     if (json === undefined) throw new Error('it is undefined')
     return json
   } catch (cause) {
@@ -38,7 +39,7 @@ export function jsonOf (name, value) {
  */
 export function encode (value) {
   const data = bytesOf(value)
-  if (data === undefined) return { format: 'json', data: jsonOf('the value', value) }
+  if (data === undefined) return { format: 'json', data: jsonOf('the value', value, inMessage) }
   return { format: ArrayBuffer.isView(data) ? 'bytes' : { blob: data.type }, data }
 }
 

@@ -98,25 +98,67 @@ export function useProvider (peer, name = 'yjs', options = {}) {
   }, [peer, name, settings, isLoaded])
 
   const provider = made && made.peer === peer && made.name === name && made.shared.settings === settings ? made.shared.provider : null
-  const progress = useMemo(() => progressOf(provider), [provider])
-  useSyncExternalStore(progress.subscribe, progress.read, progress.read)
+  useProviderStatus(provider)
   return provider
 }
 
-/** The fields for which a component renders again. @param {Provider | null} provider */
-function progressOf (provider) {
-  const events = /** @type {const} */ (['status', 'synced', 'current', 'saved'])
-  return {
-    read: () => String([provider?.connected, provider?.synced, provider?.current, provider?.saved]),
-    subscribe (/** @type {() => void} */ changed) {
-      // An editor may write while React renders, and the provider has to see the write first.
-      const edited = () => queueMicrotask(changed)
-      for (const event of events) provider?.on(event, changed)
-      provider?.doc.on('update', edited)
-      return () => {
-        for (const event of events) provider?.off(event, changed)
-        provider?.doc.off('update', edited)
+/** @type {import('easypeers/yjs/react').ProviderStatus} */
+const NO_PROVIDER = { connected: false, synced: false, current: false, loaded: false, saved: false, error: null }
+
+/** @param {any} provider @returns {import('./health.js').Health} */
+const healthOf = provider => provider[Symbol.for('easypeers health')]
+
+/** @param {Provider | null | undefined} provider */
+export function useProviderStatus (provider) {
+  const store = useMemo(() => {
+    const events = /** @type {const} */ (['status', 'synced', 'current', 'saved'])
+    let status = NO_PROVIDER
+    return {
+      read () {
+        if (!provider) return status
+        const [{ connected, synced, current, saved }, { isLoaded, error }] = [provider, healthOf(provider)]
+        const now = { connected, synced, current, loaded: isLoaded(), saved, error: /** @type {any} */ (error) }
+        const before = Object.values(status)
+        if (Object.values(now).some((value, at) => value !== before[at])) status = now
+        return status
+      },
+      subscribe (/** @type {() => void} */ changed) {
+        if (!provider) return () => {}
+        // An editor may write while React renders, and the provider has to see the write first.
+        const soon = () => queueMicrotask(changed)
+        for (const event of events) provider.on(event, changed)
+        provider.doc.on('update', soon)
+        healthOf(provider).watchers.add(soon)
+        return () => {
+          for (const event of events) provider.off(event, changed)
+          provider.doc.off('update', soon)
+          healthOf(provider).watchers.delete(soon)
+        }
       }
     }
-  }
+  }, [provider])
+  return useSyncExternalStore(store.subscribe, store.read, () => NO_PROVIDER)
+}
+
+/** @param {import('yjs').AbstractType<any> | null | undefined} type */
+export function useYjsValue (type) {
+  // React looks at a store after each change. Counting them lets us copy the content only once for each render.
+  const store = useMemo(() => {
+    let count = 0
+    return {
+      read: () => count,
+      subscribe (/** @type {() => void} */ changed) {
+        const observer = () => {
+          count++
+          changed()
+        }
+        // It may have changed since the render.
+        count++
+        type?.observeDeep(observer)
+        return () => type?.unobserveDeep(observer)
+      }
+    }
+  }, [type])
+  const changes = useSyncExternalStore(store.subscribe, store.read, () => 0)
+  return useMemo(() => type?.toJSON(), [type, changes])
 }

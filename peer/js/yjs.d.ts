@@ -151,7 +151,9 @@ export class EasypeersProvider {
    */
   on<Name extends keyof ProviderEvents> (name: Name, listener: (value: ProviderEvents[Name]) => void): void
   once<Name extends keyof ProviderEvents> (name: Name, listener: (value: ProviderEvents[Name]) => void): void
-  off<Name extends keyof ProviderEvents> (name: Name, listener: (value: ProviderEvents[Name]) => void): void
+  off<Name extends keyof ProviderEvents> (name: Name, listener?: (value: ProviderEvents[Name]) => void): void
+  addListener<Name extends keyof ProviderEvents> (name: Name, listener: (value: ProviderEvents[Name]) => void): void
+  removeListener<Name extends keyof ProviderEvents> (name: Name, listener: (value: ProviderEvents[Name]) => void): void
 }
 
 /** The name in y-webrtc, so that an application changes only its import. */

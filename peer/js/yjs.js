@@ -1,6 +1,7 @@
 // The provider of Yjs: connects a document to a topic (yjs-session.js) and to a store (yjs-log.js), and reports how far it is.
 import Easypeers from 'easypeers'
 import { Awareness } from 'y-protocols/awareness'
+import { HEALTH, createHealth } from './health.js'
 import { YjsLog } from './yjs-log.js'
 import { Session, isEmpty } from './yjs-session.js'
 import { watchSubdocs } from './yjs-subdocs.js'
@@ -23,6 +24,9 @@ const ignore = () => {}
 
 /** @param {string} code @param {string} message */
 const failure = (code, message) => Object.assign(new Error(message), { code })
+
+/** @param {string} message */
+const invalid = message => Object.assign(new TypeError(message), { code: 'invalid_argument' })
 
 /**
  * A new awareness counts its clock from zero under the document's old client id, and other members would ignore it until it has caught up.
@@ -98,6 +102,7 @@ export class EasypeersProvider {
   #hasStoreFailed = false
   #wasCurrent = false
   #isLoaded = false
+  #health = createHealth(() => this.#isLoaded)
   /** Why it cannot be loaded now. @type {Error & { code?: string } | undefined} */
   #refusal
   /** @type {{ promise: Promise<void>, resolve: () => void, reject: (error: Error) => void } | undefined} */
@@ -106,9 +111,9 @@ export class EasypeersProvider {
   /** @param {string | Easypeers} topicOrPeer @param {import('yjs').Doc} doc @param {Options} [options] */
   constructor (topicOrPeer, doc, { awareness, channel = 'yjs', keep, connect = true, ...options } = {}) {
     if (typeof topicOrPeer !== 'string' && typeof topicOrPeer?.channel !== 'function') {
-      throw new TypeError('the first argument of EasypeersProvider must be a topic or an Easypeers')
+      throw invalid('the first argument of EasypeersProvider must be a topic or an Easypeers')
     }
-    if (typeof doc?.clientID !== 'number') throw new TypeError('the second argument of EasypeersProvider must be a Y.Doc')
+    if (typeof doc?.clientID !== 'number') throw invalid('the second argument of EasypeersProvider must be a Y.Doc')
     if (typeof topicOrPeer !== 'string' && Object.keys(options).length > 0) {
       documentsOf(topicOrPeer).warnOnce(`EasypeersProvider ignores ${Object.keys(options).join(', ')}, because it was given a peer. Pass options to new Easypeers.`)
     }
@@ -136,6 +141,8 @@ export class EasypeersProvider {
 
   // Vue puts objects of the type `Object` behind a Proxy. That would hide the private fields, and wrap the document too, which breaks Yjs.
   get [Symbol.toStringTag] () { return 'EasypeersProvider' }
+
+  get [HEALTH] () { return this.#health }
 
   get connected () { return this.#session !== null }
 
@@ -168,7 +175,7 @@ export class EasypeersProvider {
 
   /** Throws unless this provider may change the store's copy. @param {string} method */
   #stored (method) {
-    if (!this.#keep) throw Object.assign(new TypeError(`${method}() works on the tracker's copy, so it needs the option "keep"`), { code: 'invalid_argument' })
+    if (!this.#keep) throw invalid(`${method}() works on the tracker's copy, so it needs the option "keep"`)
     if (this.#warnViewer) throw failure('read_only', `${method}() needs the edit key, and this peer has a view key`)
     if (!this.#kept || !this.#log) throw failure('closed', `${method}() needs a provider that is connected`)
     return { kept: this.#kept, log: this.#log }
@@ -182,6 +189,7 @@ export class EasypeersProvider {
     const onError = (/** @type {Error & { code?: string }} */ error, isLoss = true) => {
       if (REFUSALS.includes(error.code ?? '')) this.#refusal = error
       this.#settleLoaded()
+      this.#health.set(error)
       if (!this.#emit('error', error) && isLoss) documents.warnOnce(error.message)
     }
     this.#warnViewer = peer.canWrite ? undefined : documents.warnOnce
@@ -208,6 +216,7 @@ export class EasypeersProvider {
     this.#unwatchSubdocs = watchSubdocs(this.doc, subdoc => lastAwareness.has(subdoc), documents.warnOnce)
     this.#hasOfflineEdits = false
     this.#refusal = undefined
+    this.#health.set(null)
     // After the constructor has returned, and its caller listens.
     queueMicrotask(() => { if (this.connected) this.#emit('status', { connected: true, status: 'connected' }) })
   }
@@ -221,6 +230,7 @@ export class EasypeersProvider {
       if (kept?.isRead && !wasRead) this.#session?.compare()
       wasRead = !!kept?.isRead
       this.#session?.look()
+      this.#health.progress(!!kept?.isSaved)
       if (this.saved) this.#emit('saved', { saved: true })
     }
     const onFailure = (/** @type {Error} */ error, isLoss = true) => {
@@ -254,7 +264,9 @@ export class EasypeersProvider {
     // The store alone may lack the room's last edits, so it is enough only for a member that nobody reaches.
     this.#isLoaded ||= kept ? synced && (current || documents.standing().isStranded) : synced || current
     if (this.#refusal?.code === 'too_long' && !session.isTooLong) this.#refusal = undefined
+    if (this.#health.error?.code === 'too_long' && !session.isTooLong) this.#health.error = null
     this.#settleLoaded()
+    this.#health.progress(!kept && synced && !this.synced)
     this.#setSynced(synced)
     this.#setCurrent(this.current)
   }
@@ -294,14 +306,28 @@ export class EasypeersProvider {
     return closed
   }
 
-  /** @param {keyof Events} name @param {Function} listener */
-  on (name, listener) { this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once: false }]) }
+  // Unlike those of our other objects, these return nothing. Effects of React return their results, and would break on anything else.
 
   /** @param {keyof Events} name @param {Function} listener */
-  once (name, listener) { this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once: true }]) }
+  on (name, listener) { this.#add(name, listener, false) }
 
   /** @param {keyof Events} name @param {Function} listener */
-  off (name, listener) { this.#listeners.set(name, this.#listeners.get(name)?.filter(other => other.listener !== listener) ?? []) }
+  once (name, listener) { this.#add(name, listener, true) }
+
+  /** @param {keyof Events} name @param {Function} [listener] */
+  off (name, listener) { this.#listeners.set(name, this.#listeners.get(name)?.filter(other => !!listener && other.listener !== listener) ?? []) }
+
+  /** @param {keyof Events} name @param {Function} listener */
+  addListener (name, listener) { this.on(name, listener) }
+
+  /** @param {keyof Events} name @param {Function} listener */
+  removeListener (name, listener) { this.off(name, listener) }
+
+  /** @param {keyof Events} name @param {Function} listener @param {boolean} once */
+  #add (name, listener, once) {
+    if (typeof listener !== 'function') throw invalid('a listener must be a function')
+    this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once }])
+  }
 
   /** Returns whether there was a listener. @template {keyof Events} Name @param {Name} name @param {Events[Name]} value */
   #emit (name, value) {
@@ -309,7 +335,7 @@ export class EasypeersProvider {
     this.#listeners.set(name, all.filter(({ once }) => !once))
     for (const { listener } of all) {
       try {
-        listener(value)
+        listener.call(this, value)
       } catch (error) {
         this.#onThrown(error, name === 'error')
       }

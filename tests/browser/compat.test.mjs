@@ -83,6 +83,14 @@ for (const [who, options] of [['offers', { answers: false }], ['answers', { offe
   })
 }
 
+test('bytes cannot be sent to an original', { timeout: 120_000 }, async () => {
+  const topic = hex20()
+  const page = await original(topic)
+  const peer = await lab.nodePeer(topic, { compat: true })
+  await peer.meets(page.address)
+  assert.equal(await peer.page.evaluate(to => easypeers.send(to, Uint8Array.of(255, 0)).catch(({ code }) => code), page.address), 'not_for_v1')
+})
+
 test('messages cross bridges both ways, each once', { timeout: 180_000 }, async () => {
   const topic = hex20()
   const [left, right] = [await native(topic, '--compat'), await native(topic, '--compat')]

@@ -6,6 +6,8 @@ import { rm, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import path from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { runInThisContext } from 'node:vm'
+import { pEvent } from 'p-event'
 import { Failures } from '../../peer/js/failures.js'
 import { hex20, install, running, standIn, startTracker, until } from './harness.mjs'
 
@@ -46,14 +48,18 @@ describe('the rules', () => {
     assert.deepEqual(codes, [])
   })
 
-  test('failed links are reported when the peer becomes the host for lack of them', t => {
+  test('failed links are reported when they last, and at once if the peer becomes the host for lack of them', t => {
     const { codes, failures, stay } = watch(t)
-    stay('alone')
+    stay('link_failed', 4999)
+    stay('linking')
     failures.onHost()
-    stay('link_failed', 60_000)
     assert.deepEqual(codes, [])
-    failures.onHost()
+    stay('link_failed', 5000)
     assert.deepEqual(codes, ['link_failed'])
+    stay('connected')
+    stay('link_failed')
+    failures.onHost()
+    assert.deepEqual(codes, ['link_failed', 'link_failed'])
   })
 })
 
@@ -140,7 +146,14 @@ describe('in Node', { skip: standIn || running ? 'needs trackers of its own' : f
     assert.ok(!codes.includes('no_tracker'), codes.join())
   })
 
-  test('a tracker that is down gives one warning, and the helpers of node:events wait until it is back', async t => {
+  test('the option token gets the URL, the topic and the address', async t => {
+    const [trackers, topic, token] = [await tracker(t), hex20(), t.mock.fn(() => '')]
+    const { peer } = join(t, topic, { trackers, token })
+    await peer.joined()
+    assert.deepEqual(token.mock.calls[0].arguments, [`${trackers}/`, { topic, address: peer.address }])
+  })
+
+  test('a tracker that is down gives one warning, and the helpers of node:events and p-event wait until it is back', async t => {
     const warn = t.mock.method(console, 'warn', () => {})
     const { ws: trackers, stop } = await startTracker()
     await stop()
@@ -149,6 +162,13 @@ describe('in Node', { skip: standIn || running ? 'needs trackers of its own' : f
     await paused.peer.pauseTrackers()
     const { peer } = join(t, topic, { trackers }, false)
     const [joining, messages] = [once(peer, 'join'), on(peer, 'message')]
+    const waiting = pEvent(peer, 'join')
+    // Deno's node:events is the same code under another file name.
+    const onceOfDeno = runInThisContext(`(function once (peer, reject) {
+      const errorListener = error => reject(error)
+      peer.once('error', errorListener)
+    })`, { filename: 'ext:deno_node/_events.mjs' })
+    onceOfDeno(peer, assert.ifError)
     // The helpers' listeners have names like this one.
     const errorHandler = error => heard.push(error.code)
     const heard = []
@@ -156,6 +176,7 @@ describe('in Node', { skip: standIn || running ? 'needs trackers of its own' : f
     await until('both have said it', () => warn.mock.callCount() > 0 && heard.length > 0)
     await tracker(t, { port: new URL(trackers).port })
     assert.equal((await joining)[0].address, other.address)
+    assert.equal((await waiting).address, other.address)
     await other.send(peer.address, 'back')
     assert.equal((await messages.next()).value[0].message, 'back')
     const warnings = warn.mock.calls.map(call => call.arguments[0])

@@ -123,8 +123,8 @@ async function startBinary (deny, listen, more) {
   try {
     return await until('the tracker prints its two URLs', () => {
       assert.equal(ended, null, `the tracker ended: ${last()}`)
-      const [http] = /http:\/\/[\d.]+:\d+\//.exec(output) ?? []
-      const [ws] = /ws:\/\/[\d.]+:\d+(\/[\w./-]*)?(?=\W)/.exec(output) ?? []
+      const [http] = /https?:\/\/[\d.]+:\d+\//.exec(output) ?? []
+      const [ws] = /wss?:\/\/[\d.]+:\d+(\/[\w./-]*)?(?=\W)/.exec(output) ?? []
       return http && ws && { ws, http, pid: child.pid, stop }
     })
   } catch (error) {

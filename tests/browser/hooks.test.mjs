@@ -1,11 +1,12 @@
 // The moments at which the React hooks load, write and send. tests/packages/hooks.test.mjs has hot reload, servers and types.
 /* global app, easypeers */
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
+import { createHmac } from 'node:crypto'
+import { existsSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { openSlowly, serveJsx } from './bundled.mjs'
-import { Lab, hex20, running, standIn, until } from './harness.mjs'
+import { Lab, hex20, running, standIn, startTracker, until } from './harness.mjs'
 import { snippet } from './manual.mjs'
 import { project } from './project.mjs'
 import { startProxy } from './store.mjs'
@@ -17,8 +18,8 @@ const lab = new Lab()
 let folder, url
 
 const APP = `
-import { useChannel, usePeer, useSharedState, useStatus } from 'easypeers/react'
-import { useProvider } from 'easypeers/yjs/react'
+import { useChannel, usePeer, useSharedMap, useSharedState, useStatus } from 'easypeers/react'
+import { useProvider, useProviderStatus, useYjsValue } from 'easypeers/yjs/react'
 import { Component, StrictMode, useEffect } from 'react'
 import { createRoot } from 'react-dom/client'
 
@@ -71,6 +72,26 @@ function Status ({ topic, trackers, password }) {
   return <p>{code},{links}</p>
 }
 
+function Likes ({ topic, trackers, keep, password }) {
+  const peer = app.peer = usePeer(topic, { trackers, password, token: () => app.token })
+  const [likes, set, { loaded, saved, error }] = useSharedState(peer, 'likes', 0, { keep })
+  app.set = set
+  return <p>{[likes, loaded, saved, error?.code].join()}</p>
+}
+
+function Board ({ topic, trackers }) {
+  const board = app.board = useSharedMap(app.peer = usePeer(topic, { trackers }), 'board', { keep: true })
+  const cards = Object.entries(board.values).map(([id, card]) => id + card.votes).sort()
+  return <p>{[cards.join('+'), board.loaded, board.saved].join()}</p>
+}
+
+function Outline ({ topic, trackers, keep }) {
+  const provider = app.provider = useProvider(usePeer(topic, { trackers }), 'outline', { keep })
+  const { loaded, saved, error } = useProviderStatus(provider)
+  const lines = useYjsValue(provider?.doc.getArray('lines')) ?? []
+  return <p>{[lines.join('+'), loaded, saved, error?.code].join()}</p>
+}
+
 class Boundary extends Component {
   state = {}
   static getDerivedStateFromError = error => ({ error })
@@ -79,10 +100,11 @@ class Boundary extends Component {
 
 const root = createRoot(document.querySelector('main'), { onCaughtError () {} })
 globalThis.app = {
+  token: '',
   tokens: [],
   providers: new Set(),
   render (kind, props) {
-    const Kind = { List, Rooms, Status, Texts }[kind]
+    const Kind = { Board, Likes, List, Outline, Rooms, Status, Texts }[kind]
     // StrictMode would greet twice.
     root.render(Kind && <Boundary>{Kind === Rooms ? <Kind {...props} /> : <StrictMode><Kind {...props} /></StrictMode>}</Boundary>)
   }
@@ -106,7 +128,7 @@ async function open (kind, props, isSlow = false) {
   await page.waitForFunction(() => globalThis.app)
   const render = changes => page.evaluate(args => app.render(...args), [changes && kind, Object.assign(props, { trackers: lab.ws }, changes)])
   await render({})
-  return { page, download, render, shows: text => shows(page, text) }
+  return { page, download, props, render, shows: text => shows(page, text) }
 }
 
 /** A member that has the log of a room, and notes what comes through its door. */
@@ -347,6 +369,87 @@ test('an update that waits for its state is not saved', { skip, timeout }, async
   await ann.shows('Ann+Bob,true,true')
   assert.equal(await ann.page.evaluate(() => app.peer.saved), true)
   lab.allowErrors(refusedRequest(502))
+})
+
+test('a click waits while the store refuses a token, and the hook returns the error until then', { skip, timeout }, async t => {
+  const [secret, keyFile] = [hex20(), path.join(folder, 'token-key')]
+  writeFileSync(keyFile, secret)
+  const store = await startTracker({ args: ['--no-stun', '--token-key', keyFile, '--store', path.join(folder, 'guarded.db')] })
+  t.after(store.stop)
+  const sign = seconds => {
+    const text = [{ alg: 'HS256' }, { exp: Math.ceil(Date.now() / 1000) + seconds }].map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
+    return `${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`
+  }
+  lab.allowErrors(refusedRequest(401))
+  const ann = await open(null, { topic: hex20(), keep: store.ws })
+  const visit = async token => {
+    await ann.page.reload()
+    await ann.page.waitForFunction(() => globalThis.app)
+    await ann.page.evaluate(([token, props]) => app.render('Likes', props, app.token = token), [token, ann.props])
+  }
+  await visit(sign(600))
+  await ann.shows('0,true,true,')
+  await ann.page.evaluate(() => app.set(41))
+  await ann.shows('41,true,true,')
+
+  await visit(sign(-100))
+  await ann.shows('0,false,false,bad_token')
+  await ann.page.evaluate(() => app.peer.joined())
+  assert.deepEqual(await ann.page.evaluate(() => (app.set(now => now + 1), app.peer.state('default').toJSON())), {})
+  await ann.page.evaluate(token => { app.token = token }, sign(600))
+  await ann.shows('42,true,true,')
+})
+
+test('with a wrong password the hook is not loaded, and writes nothing', { skip, timeout }, async () => {
+  lab.allowErrors(refusedRequest(403))
+  const ann = await open('Likes', { topic: hex20(), keep: true, password: 'right' })
+  await ann.shows('0,true,true,')
+  await ann.page.evaluate(() => app.set(41))
+  await ann.shows('41,true,true,')
+  await ann.render({ password: 'wrong' })
+  await ann.shows('0,false,false,wrong_secret')
+  await ann.page.evaluate(() => app.peer.joined())
+  assert.deepEqual(await ann.page.evaluate(() => (app.set(now => now + 1), app.peer.state('default').toJSON())), {})
+  await ann.shows('0,false,false,wrong_secret')
+  await ann.render({ password: 'right' })
+  await ann.shows('41,true,true,')
+})
+
+test('useSharedMap shows a whole state, and unchanged values keep their identity', { skip, timeout }, async () => {
+  const topic = hex20()
+  const ann = await open('Board', { topic })
+  await ann.shows(',true,true')
+  await ann.page.evaluate(() => ['a', 'b', 'c'].forEach(id => app.board.set(id, { votes: 1 })))
+  await ann.shows('a1+b1+c1,true,true')
+  await ann.page.evaluate(() => { app.before = app.board })
+  const bob = await open('Board', { topic }, true)
+  await bob.shows(',false,false')
+  await bob.page.evaluate(() => {
+    for (const id of ['a', 'c', 'a']) app.board.update(id, card => ({ votes: card.votes + 1 }))
+    app.board.delete('c')
+  })
+  await bob.download.allow()
+  for (const one of [ann, bob]) await one.shows('a3+b1,true,true')
+  assert.deepEqual(await ann.page.evaluate(() => [app.board.values.b === app.before.values.b, app.board.set === app.before.set]), [true, true])
+  await ann.render({ topic: hex20() })
+  await ann.shows(',true,true')
+})
+
+test("a component follows a provider's status and the content of a Yjs type", { skip, timeout }, async t => {
+  let isDown = true
+  const proxy = await startProxy(lab.tracker, () => { if (isDown) throw new Error() })
+  t.after(proxy.stop)
+  lab.allowErrors(refusedRequest(502))
+  const props = { topic: hex20(), keep: proxy.ws }
+  const ann = await open('Outline', props)
+  await ann.shows(',false,false,unreachable')
+  isDown = false
+  await ann.shows(',true,true,')
+  const bob = await open('Outline', props)
+  await ann.page.evaluate(() => app.provider.doc.getArray('lines').push(['One', new (app.provider.doc.getText().constructor)('Two')]))
+  for (const one of [ann, bob]) await one.shows('One+Two,true,true,')
+  await bob.page.evaluate(() => app.provider.doc.getArray('lines').get(1).insert(3, '!'))
+  for (const one of [ann, bob]) await one.shows('One+Two!,true,true,')
 })
 
 test("the manual's recipe", { skip, timeout }, async () => {

@@ -30,7 +30,7 @@ export function blocks (page) {
  */
 export function withTracker (code, { ws }) {
   const { host } = new URL(ws)
-  return code.replaceAll('localhost:3000', host).replaceAll('wss://tracker.example', `ws://${host}`)
+  return code.replaceAll('localhost:3000', host).replace(/wss:\/\/(tracker\.example|peers\.example\.org)/g, `ws://${host}`)
 }
 
 /**

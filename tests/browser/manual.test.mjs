@@ -131,6 +131,14 @@ const SCENARIOS = {
     await until('the question has changed', async () => await two.inputValue('input') === 'Dinner?')
   },
 
+  async 'docs/react.md Board.jsx' ({ open }) {
+    const [one, two] = [await open(), await open()]
+    for (const text of ['Plan', 'Build']) await enter(one, text)
+    await two.locator('p', { hasText: 'Plan' }).getByText('Move').click()
+    await two.locator('p', { hasText: 'Build' }).getByText('Delete').click()
+    for (const page of [one, two]) await shows(page, /^To do\s+Doing\s+Plan Move Delete\s+Done\s+Saved$/)
+  },
+
   async 'docs/node.md bot.mjs' ({ start }) {
     const bot = start()
     const ended = once(bot, 'exit')
@@ -241,10 +249,10 @@ test('other libraries reach the tracker', { skip, timeout }, async () => {
     import { relay } from './pages/trystero-relay.js'
     const [doc, files, strategies] = [new Doc(), [new File(['...'], 'rose.png')], [torrent, relay]]
     const joinRoom = (...args) => strategies.shift()(...args)
-    ${ice.replace('https://tracker.example', `http://${host}`)}
+    ${ice.replace('https://peers.example.org', `http://${host}`)}
     console.log('ICE servers:', iceServers.length, typeof ttl)
     ${webtorrent}
-    ${others.replace("'tracker.example', port: 443, secure: true", `'${hostname}', port: ${port}`)}`
+    ${others.replace("'peers.example.org', port: 443, secure: true", `'${hostname}', port: ${port}`)}`
   const stdin = { contents, resolveDir: import.meta.dirname }
   const { outputFiles } = await build({ stdin, bundle: true, format: 'esm', write: false, external: ['/lib/*'], define: { global: 'globalThis' } })
   lab.site.write('/clients.js', outputFiles[0].contents)

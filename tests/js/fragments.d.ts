@@ -10,6 +10,9 @@ declare const useHost: typeof import('easypeers/react').useHost
 declare const useStatus: typeof import('easypeers/react').useStatus
 declare const useChannel: typeof import('easypeers/react').useChannel
 declare const useSharedState: typeof import('easypeers/react').useSharedState
+declare const useSharedMap: typeof import('easypeers/react').useSharedMap
+declare const useProviderStatus: typeof import('easypeers/yjs/react').useProviderStatus
+declare const useYjsValue: typeof import('easypeers/yjs/react').useYjsValue
 declare const useProvider: typeof import('easypeers/yjs/react').useProvider
 
 declare const peer: import('easypeers').Easypeers
@@ -29,3 +32,6 @@ declare module '@lexical/*'
 declare module '@tiptap/*'
 declare module 'svelte/store'
 declare module 'vue'
+
+// A fragment knows that its page has the elements that it names.
+interface ParentNode { querySelector (selectors: string): any }

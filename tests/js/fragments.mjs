@@ -26,8 +26,8 @@ for (const page of pages.filter(page => page !== OTHER_LIBRARIES)) {
   }
 }
 
-// Fragments leave out annotations and checks for null, as most JavaScript does.
-const compilerOptions = { strict: false, jsx: 'preserve', skipLibCheck: false }
+// Fragments leave out annotations, as most JavaScript does. Otherwise they are strict.
+const compilerOptions = { noImplicitAny: false, useUnknownInCatchVariables: false, jsx: 'preserve', skipLibCheck: false }
 writeFileSync(path.join(folder, 'tsconfig.json'), JSON.stringify({ extends: '../../tsconfig.json', compilerOptions, files: ['../../fragments.d.ts', ...origins.keys()] }))
 const { stdout, stderr, status, error } = spawnSync(path.join(here, 'node_modules/.bin/tsc'), ['--pretty', 'false'], { cwd: folder, encoding: 'utf8' })
 if (error) throw error

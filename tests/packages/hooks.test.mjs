@@ -63,7 +63,7 @@ import { renderToString } from 'react-dom/server'
 import { version } from './room.js'
 console.log(renderToString(createElement(version('server'), { topic: 'topic', name: 'Ann' })))`,
   'types.mts': `import { Media } from 'easypeers/media'
-import { useChannel, useHost, useMembers, usePeer, useSharedState } from 'easypeers/react'
+import { useChannel, useHost, useMembers, usePeer, useSharedMap, useSharedState } from 'easypeers/react'
 const peer = usePeer('topic', { name: 'Ann' })
 const [count, setCount] = useSharedState(peer, 'count', 0)
 const send = useChannel<string>(peer, 'chat', (text, { from }) => text.startsWith(from))
@@ -79,6 +79,17 @@ const board = peer!.state<{ turn: number }>('board')
 board.on('change', ({ value }) => value?.toFixed())
 // @ts-expect-error: the turn is a number
 board.set('turn', 'X')
+interface Card { title: string }
+declare const card: Card
+const cards = useSharedMap<Record<string, Card>>(peer, 'cards', { keep: true })
+cards.update('first', now => now ?? card)
+Object.values(cards.values).map(({ title }) => title.concat(cards.error?.code ?? ''))
+// @ts-expect-error: a card has a title
+cards.set('first', {})
+usePeer('topic', { profile: card, key: peer!.viewKey, token: (_, { topic, address }) => topic + address })?.setProfile(card)
+peer!.setProfile({ profile: { card } })
+send('text', { meta: card })
+new Media(peer!).addStream(new MediaStream(), { meta: card })
 new Media<{ kind: string }>(peer!).on('stream', (stream, { meta }) => meta?.kind.concat(stream.id))`
 }
 

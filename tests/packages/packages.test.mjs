@@ -245,6 +245,22 @@ test('two peers talk', async () => {
   expect(data).toEqual(Uint8Array.of(104, 105))
   await network.close()
 }, 60_000)
+test("jsdom's files and blobs arrive", async () => {
+  jest.useRealTimers()
+  const network = createTestNetwork()
+  const [one, two] = [1, 2].map(() => new Easypeers('room', network.options))
+  const next = (target, event) => new Promise(resolve => target.once(event, resolve))
+  const textOf = blob => new Promise(resolve => Object.assign(new FileReader(), { onload: ({ target }) => resolve(target.result) }).readAsText(blob))
+  await Promise.all([next(one, 'join'), next(two, 'join')])
+  const file = new File(['A rose'], 'rose.txt')
+  two.handle('echo', blob => blob)
+  const arrived = await Promise.all([
+    next(two, 'file').then(offer => offer.accept()), next(two.channel('pictures'), 'message'), one.request(two.address, 'echo', file),
+    one.sendFile(two.address, file).done, one.channel('pictures').send(file)
+  ])
+  expect(await Promise.all(arrived.slice(0, 3).map(textOf))).toEqual(['A rose', 'A rose', 'A rose'])
+  await network.close()
+}, 60_000)
 `,
     'hooks.test.mjs': `import { renderHook, waitFor } from '@testing-library/react'
 import Easypeers from 'easypeers'
@@ -261,7 +277,7 @@ test('a hook sees a member', async () => {
 `
   })
   const jest = [tool('jest'), '--env=jsdom', '--cacheDirectory', folder]
-  assert.match((await run(folder, ...jest, 'required')).stderr, /1 passed/)
+  assert.match((await run(folder, ...jest, 'required')).stderr, /Tests: +2 passed/)
   await writeFile(path.join(folder, 'jest.config.mjs'), fromManual('testing', '// jest.config.mjs'))
   assert.match((await run(folder, 'node', '--experimental-vm-modules', ...jest, 'hooks')).stderr, /1 passed/)
 })

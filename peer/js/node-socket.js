@@ -1,0 +1,41 @@
+// The WebSocket of the peers in node-thread.js. Node 20 has none, and all versions should behave alike. The peer knows only a browser's
+// interface, so the cause of a failure reaches it as the reason of the event `close`.
+import { WebSocket } from 'ws'
+
+const PROXY = 'the headers Upgrade and Connection'
+
+/**
+ * Why a connection did not open, in the words of the native peer. Without any, the peer asks the tracker itself why it refuses access.
+ * @param {Error & { code?: string }} error
+ */
+function reasonOf ({ code = '', message }) {
+  const [, status] = /^Unexpected server response: (\d+)/.exec(message) ?? []
+  if (['401', '403'].includes(status)) return ''
+  if (['200', '400', '426'].includes(status)) return `HTTP error: ${status} instead of a WebSocket (check that a proxy passes on ${PROXY})`
+  if (status === '404') return `HTTP error: 404 (check the URL, and that a proxy forwards its path with ${PROXY})`
+  if (status) return `HTTP error: ${status}`
+  if (code === 'ECONNREFUSED') return 'connection refused'
+  if (code === 'EPROTO') return 'it does not answer with TLS: check the port, and whether it needs ws://'
+  if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) {
+    return 'its certificate is not trusted: name the file of its authority in NODE_EXTRA_CA_CERTS, because Node ignores SSL_CERT_FILE'
+  }
+  return message || code
+}
+
+export class Socket extends WebSocket {
+  #failure = ''
+
+  /** @param {string} url */
+  constructor (url) {
+    super(url, { perMessageDeflate: false, maxPayload: 1 << 20 })
+    let hasOpened = false
+    this.on('open', () => { hasOpened = true })
+    // An error without a listener would be thrown. The event `close` follows it.
+    this.on('error', error => { if (!hasOpened) this.#failure = reasonOf(error) })
+  }
+
+  /** @param {string | symbol} name @param {any[]} values */
+  emit (name, ...values) {
+    return name === 'close' && this.#failure ? super.emit(name, values[0], this.#failure) : super.emit(name, ...values)
+  }
+}
