@@ -84,10 +84,14 @@ export class Requests {
       throwIfAborted(options.signal)
       return peer.call('request', { ...head, id, format }, data)
     })
-    const answer = await abortable(options.signal, start, id => peer.call('abort', id))
-    if (!answer.code) return decode(answer)
-    const error = failure(answer.code, answer.message, { cause: answer.cause })
-    throw answer.code === 'handler_failed' ? Object.assign(error, { reason: answer.message.replace(/^the handler failed: /, '') }) : error
+    try {
+      const answer = await abortable(options.signal, start, id => peer.call('abort', id))
+      if (answer.code) throw failure(answer.code, answer.message, { cause: answer.cause })
+      return decode(answer)
+    } catch (/** @type {any} */ error) {
+      if (error?.code === 'handler_failed') error.reason = error.message.replace(/^the handler failed: /, '')
+      throw error
+    }
   }
 
   /**

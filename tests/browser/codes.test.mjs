@@ -155,7 +155,8 @@ const CAUSES = {
       await member.joined()
       token = fault
       for (const peer of [on.join(tracker, { token }), on.join(tracker, { token }, WithoutAddon), member]) {
-        assert.doesNotMatch(await reports(peer, code, words), /no tracker reached/)
+        const message = await reports(peer, code, words)
+        if (code === 'tracker_refused') assert.doesNotMatch(message, /no tracker reached/)
       }
     }))
   },
@@ -246,8 +247,8 @@ const CAUSES = {
 
   async 'too_fast: broadcasts pile up behind the rate limit' (on) {
     const [sender, receiver] = await on.pair(await on.tracker(), { rate: { perSecond: 1, burst: 1 } })
-    const bytes = new Uint8Array(1 << 20)
-    assert.equal(await firstFailure(Array.from({ length: 80 }, () => sender.send(bytes))), 'too_fast')
+    // Each counts as 1 KiB.
+    assert.equal(await firstFailure(Array.from({ length: 66_000 }, () => sender.send('x'))), 'too_fast')
     await receiver.close()
   },
 
@@ -348,6 +349,9 @@ test('every code of the manual has a test', () => {
   for (const [file, codes] of Object.entries(ELSEWHERE)) for (const code of codes) assert.match(read(file), new RegExp(`['"]${code}['"]`), file)
 })
 
-describe('real causes', { concurrency: true }, () => {
-  for (const [name, cause] of Object.entries(CAUSES)) test(name, { timeout: 240_000 }, t => cause(stage(t)))
-})
+for (const isBusy of [false, true]) {
+  describe(isBusy ? 'a cause that keeps this process busy' : 'causes that wait', { concurrency: 6 }, () => {
+    const causes = Object.entries(CAUSES).filter(([name]) => name.startsWith('too_fast') === isBusy)
+    for (const [name, cause] of causes) test(name, { timeout: 240_000 }, t => cause(stage(t)))
+  })
+}

@@ -150,7 +150,7 @@ describe('in Node', { skip: standIn || running ? 'needs trackers of its own' : f
     const [trackers, topic, token] = [await tracker(t), hex20(), t.mock.fn(() => '')]
     const { peer } = join(t, topic, { trackers, token })
     await peer.joined()
-    assert.deepEqual(token.mock.calls[0].arguments, [`${trackers}/`, { topic, address: peer.address }])
+    assert.deepEqual(token.mock.calls[0].arguments, [trackers, { topic, address: peer.address }])
   })
 
   test('a tracker that is down gives one warning, and the helpers of node:events and p-event wait until it is back', async t => {
