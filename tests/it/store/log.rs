@@ -13,6 +13,7 @@ on_both!(
     another_secret_neither_reads_nor_writes,
     a_snapshot_replaces_what_was_read_and_can_be_undone,
     of_two_snapshots_at_once_one_counts,
+    a_snapshot_cannot_replace_one_that_its_author_has_not_read,
     a_long_log_asks_for_a_snapshot,
     limits_refuse_with_a_code_and_delete_nothing,
     an_address_may_add_only_so_much,
@@ -128,6 +129,18 @@ async fn of_two_snapshots_at_once_one_counts(database: &Database) {
         };
         assert_eq!((&*bob.text().await, &*code), (text, "stale"));
     }
+}
+
+/// A snapshot may have changes that no record has, and its author then takes them for saved.
+async fn a_snapshot_cannot_replace_one_that_its_author_has_not_read(database: &Database) {
+    let server = database.serve(|_| {}).await;
+    let document = Document::new(server.address(), 1);
+    let first = document.write("a").await.end();
+    let second = document.write("b").await.end();
+    document.compact(first, "AX").await.unwrap();
+    assert_eq!(document.compact(second, "AB").await.unwrap_err(), "stale");
+    let read = document.load(second).await.unwrap();
+    assert!(read.is_whole && read.text() == "AX b");
 }
 
 async fn a_long_log_asks_for_a_snapshot(database: &Database) {

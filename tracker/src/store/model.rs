@@ -68,8 +68,8 @@ impl Key {
 /// What a [`Mark`] says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place {
-    /// How many snapshots of the document were undone. A client that read the log before has not seen
-    /// what came back, so its mark must not count.
+    /// How many snapshots of the document were made or undone. A client that read the log before has not seen the
+    /// snapshot or what came back, so its mark must not count. Its own snapshot would drop changes that only those have.
     pub(super) undos: u16,
     /// Counted from 1, in 48 bits. A snapshot has the position of the last record that it replaced.
     pub(super) position: u64,

@@ -140,6 +140,7 @@ if old then
   call('LTRIM', log, #old, -1)
   call('LPUSH', log, entry)
   document.records, document.replaced_bytes = document.records - #old, measure(old)
+  document.undos = (document.undos + 1) % 65536
 else
   call('RPUSH', log, entry)
   document.last = document.last + 1

@@ -191,6 +191,7 @@ pub(super) fn write(db: &mut Statements<'_>, write: &Write) -> Outcome<Written> 
             let (records, bytes) = document.measure(db, 0, place.position)?;
             growth -= document.replaced_bytes as i64;
             document.replaced_bytes = bytes;
+            document.undos = document.undos.wrapping_add(1);
             (place.position, records, bytes)
         }
         Some(_) => return Ok(Err(Failure::Stale)),
