@@ -39,8 +39,11 @@ function listen () {
   addEventListener('beforeunload', leaveLast)
   addEventListener('pageshow', event => { if (event.persisted) living.forEach(life => life.comeBack()) })
   addEventListener('online', () => living.forEach(life => life.retry()))
+  const resume = () => living.forEach(life => life.resume())
+  globalThis.document?.addEventListener('resume', resume)
   globalThis.document?.addEventListener('visibilitychange', () => {
     if (document.hidden) leaveLast()
+    else resume()
     living.forEach(life => document.hidden ? life.hide() : life.retry())
   })
 }
@@ -218,6 +221,8 @@ export function define (Peer, defaultTracker) {
         this.#documents.takeOver(old)
         for (const { takeOver } of this.#states.values()) takeOver(old)
       },
+      // A frozen tab may have missed members that went on without it. Safari freezes hidden tabs without an event.
+      resume: () => this.#peer.call('resume'),
       // A phone may end a hidden page without another event.
       hide: () => this.#documents.hurry(true),
       // The network may be back, and timers run on time again.

@@ -15,11 +15,10 @@ import { failure, invalid } from './errors.js'
  * @typedef {{ onChanged: () => void, onClosed: () => void }} Registry
  */
 
+/** @typedef {{ isLoaded: boolean, isSaved: boolean, isRead: boolean, isCurrent: boolean }} Status */
+
 /** Milliseconds between two reports of other members' changes. Rust uses them to tell which hints of the tracker need no load. */
 const NOTICE_PAUSE = 1000
-
-/** Snapshots that `compact` tries. One fails if another member's arrives first. */
-const COMPACT_TRIES = 8
 
 let lastNumber = 0
 
@@ -52,8 +51,8 @@ export class Kept {
   /** The same for changes of other members. */
   #isNoticed = false
   #noticedAt = 0
-  /** How it has ended. */
-  #last = [false, false, false, false]
+  /** How it has ended. @type {Status} */
+  #last = { isLoaded: false, isSaved: false, isRead: false, isCurrent: false }
   #isChangedSince = false
   #isDeleted = false
   /** The last call of `erase`. @type {Promise<unknown> | undefined} */
@@ -89,17 +88,17 @@ export class Kept {
     this.changed()
   }
 
-  /** @returns {boolean[]} */
+  /** @returns {Status} */
   get #status () { return this.#closed ? this.#last : this.#call('status') }
-  get isLoaded () { return this.#status[0] }
-  get isSaved () { return !this.#isDeleted && this.#status[1] }
+  get isLoaded () { return this.#status.isLoaded }
+  get isSaved () { return !this.#isDeleted && this.#status.isSaved }
   /** Nothing is left to save: the changes are in the store, or the document has been erased. */
   get isSettled () { return this.#isDeleted || this.isSaved }
   get isDeleted () { return this.#isDeleted }
   /** The store was read since the peer last began to catch up. */
-  get isRead () { return this.#status[2] }
+  get isRead () { return this.#status.isRead }
   /** Waiting for the store would bring nothing more. */
-  get isCurrent () { return this.#status[3] }
+  get isCurrent () { return this.#status.isCurrent }
 
   async loaded () {
     const error = this.#closed ? !this.isLoaded && failure('closed', 'the peer is closed') : errorOf(await this.#call('loaded'))
@@ -108,10 +107,10 @@ export class Kept {
 
   /** There is a local change. The call keeps a Node process running until it was tried. */
   changed () {
-    if (this.#closed) [this.#last[1], this.#isChangedSince] = [false, true]
-    if (this.#closed || this.#isDeleted) return
+    if (this.#closed) [this.#last.isSaved, this.#isChangedSince] = [false, true]
+    if (this.#isDeleted) return
     this.#registry.onChanged()
-    if (this.#isReported) return
+    if (this.#closed || this.#isReported) return
     this.#isReported = true
     if (this.#kind === 'yjs') return void this.#call('changed')
     // Rust has seen the write to a state, and asks nothing here.
@@ -151,15 +150,7 @@ export class Kept {
     this.#owner.onError(error, !this.#erasing)
   }
 
-  /** The store keeps the records that its last snapshot replaced, so it takes two snapshots in a row to be rid of them. */
-  async compact () {
-    for (let tries = 0, inARow = 0; inARow < 2; tries++) {
-      if (tries === COMPACT_TRIES) throw failure('busy', `other members keep making snapshots of "${this.#name}". Try again later`)
-      const compactions = this.#status[4]
-      await this.#order('compact')
-      inARow = this.#status[4] === compactions ? 0 : inARow + 1
-    }
-  }
+  compact () { return this.#order('compact') }
 
   /** The page is online or shown again. @param {boolean} isLeaving or it may be gone in a moment */
   hurry (isLeaving) {
@@ -170,13 +161,13 @@ export class Kept {
   close () {
     if (this.#closed) return this.#closed
     this.#last = this.#status
-    const wasSaved = this.#last[1]
+    const wasSaved = this.#last.isSaved
     // The tracker's hint about an erasure may close the document before the store's answer has arrived.
     const closing = this.#erasing?.then(() => this.#call('close')) ?? this.#call('close')
     return this.#closed = closing.then((/** @type {[string, string] | undefined} */ error) => {
       const wasDeleted = this.#isDeleted
       this.#isDeleted ||= error?.[0] === 'deleted'
-      this.#last[1] = !error && !this.#isChangedSince
+      this.#last.isSaved = !error && !this.#isChangedSince
       this.#registry.onClosed()
       if (wasDeleted) return false
       if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}`))

@@ -96,12 +96,14 @@ export class Requests {
 
   /**
    * Runs the handler of a request that arrived.
-   * @param {{ id: number, name: string, from: string, canWrite: boolean } & import('./values.js').Arrived} request
+   * @param {{ id: number, name: string, from: string, canWrite: boolean, isForHost: boolean } & import('./values.js').Arrived} request
    * @param {boolean} isAllowed
    */
   async run (request, isAllowed) {
     const { id, name, from, canWrite } = request
     const peer = this.#peer()
+    // The process may have slept or computed for long since the request arrived, and another member may be the host by now.
+    if (request.isForHost && peer.call('host') !== peer.call('address')) return peer.call('decline', id)
     const running = new AbortController()
     this.#running.set(id, running)
     try {

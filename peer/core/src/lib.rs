@@ -46,10 +46,13 @@ pub mod schedule;
 pub mod session;
 pub mod signal;
 pub mod state;
+mod stretch;
 #[cfg(any(test, fuzzing))]
 pub mod testing;
 pub mod time;
 pub mod topology;
 pub mod tracker;
 mod tree;
+#[doc(hidden)]
+pub mod vegas;
 pub mod window;

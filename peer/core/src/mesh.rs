@@ -108,7 +108,8 @@ impl Mesh {
 
     /// Runs `act`, then the timers that are due.
     fn turn(&mut self, now: Now, sign_of_life: bool, act: impl FnOnce(&mut Self)) {
-        self.neighbors.note_lateness(now.mono, self.next_due());
+        let due = self.next_due();
+        self.neighbors.late.note(now.mono, due);
         let jumped = self.neighbors.note_turn(now, &mut self.rng);
         if jumped {
             self.route_neighbors(now);

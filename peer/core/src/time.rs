@@ -43,6 +43,8 @@ pub(crate) const fn nanos(time: Duration) -> u64 {
 }
 
 /// A length of time in milliseconds.
-pub(crate) fn ms(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+pub(crate) const fn ms(time: Duration) -> u64 {
+    time.as_secs()
+        .saturating_mul(1000)
+        .saturating_add(time.subsec_millis() as u64)
 }

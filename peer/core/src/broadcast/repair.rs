@@ -199,7 +199,7 @@ impl Broadcast {
             self.prune(link);
         }
         if let Some(due) = self.announcements.deadline().filter(|due| *due <= now) {
-            self.traffic.note_timer(now, due);
+            self.traffic.saturation.note(now, due);
         }
         (self.announcements).send(now, |_| false, &mut self.out, &mut self.additions);
         let (mut missing, mut out) = (std::mem::take(&mut self.missing), Vec::new());

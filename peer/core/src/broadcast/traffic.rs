@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use crate::stretch::{Saturation, broadcast_delay};
 use crate::time::Mono;
 
 /// Broadcasts count for about this many seconds.
@@ -19,14 +20,6 @@ const FAR_SHARE: f32 = 0.3;
 /// Broadcasts over which that share is taken. Over a time, a stall would leave only our own.
 const SAMPLE: u16 = 512;
 
-/// A machine is full if its timers are this late on average, and counts as full for some time after that.
-const FULL: Duration = Duration::from_millis(10);
-const FULL_FOR: Duration = Duration::from_secs(8);
-
-/// In an overloaded room, a broadcast may be on its way for this long for each member, up to a limit.
-const DELAY_PER_MEMBER: Duration = Duration::from_millis(60);
-const LONGEST_DELAY: Duration = Duration::from_secs(20);
-
 /// No more than this many broadcasts pass while we wait for one, so that the neighbours still keep it when we ask.
 const PASSING: f32 = 400.0;
 
@@ -40,9 +33,7 @@ pub(super) struct Traffic {
     far: f32,
     sample: u16,
     busy_until: Mono,
-    /// How late our last timers were on average.
-    lateness: Duration,
-    full_until: Mono,
+    pub(super) saturation: Saturation,
 }
 
 impl Traffic {
@@ -67,17 +58,9 @@ impl Traffic {
         self.far < FAR_SHARE
     }
 
-    /// A timer that was due at this time has fired.
-    pub(super) fn note_timer(&mut self, now: Mono, due: Mono) {
-        self.lateness = (self.lateness * 3 + now.saturating_sub(due).min(FULL * 16)) / 4;
-        if self.lateness > FULL {
-            self.full_until = now + FULL_FOR;
-        }
-    }
-
     /// Whether more copies would only make us slower.
     pub(super) fn is_overloaded(&self, now: Mono) -> bool {
-        now < self.full_until && self.is_busy(now)
+        self.saturation.holds(now) && self.is_busy(now)
     }
 
     /// How long overload may keep a broadcast on its way. Asking for it sooner would only bring a second copy.
@@ -86,8 +69,7 @@ impl Traffic {
             return Duration::ZERO;
         }
         let kept_for = Duration::from_secs_f32(PASSING / self.rate.max(1.0));
-        let delay = DELAY_PER_MEMBER.saturating_mul(self.room_size);
-        delay.min(LONGEST_DELAY).min(kept_for)
+        broadcast_delay(self.room_size).min(kept_for)
     }
 }
 

@@ -4,6 +4,7 @@
 //! the link. So the window follows the time to an acknowledgement, as in TCP Vegas. A side channel has its own window.
 
 use super::{Outlet, PART};
+use crate::vegas::Vegas;
 
 /// The window at its smallest. Also the bytes that may wait in the link's queue before more are added.
 pub(super) const AHEAD: usize = 4 * PART;
@@ -17,22 +18,12 @@ pub(super) const LARGEST: usize = 6 << 20;
 /// Bytes in flight along a paced link: more than QUIC takes. This only stops a sender whose receiver does not read.
 const PACED: usize = 10 << 20;
 
-/// If an acknowledgement takes this many seconds longer than the fastest one did, the neighbour has a backlog.
-const LATE: f32 = 0.05;
-
 #[derive(Debug)]
-pub(super) struct Window {
-    bytes: usize,
-    /// The shortest time to an acknowledgement, in seconds.
-    shortest: f32,
-}
+pub(super) struct Window(Vegas<AHEAD, LARGEST>);
 
 impl Default for Window {
     fn default() -> Self {
-        Self {
-            bytes: FIRST,
-            shortest: f32::INFINITY,
-        }
+        Self(Vegas::new(FIRST))
     }
 }
 
@@ -40,25 +31,18 @@ impl Window {
     /// Whether this many bytes may be in flight along this link. [`AHEAD`] always may, or messages along
     /// routes could keep ours waiting.
     pub(super) const fn allows(&self, in_flight: usize, outlet: &Outlet) -> bool {
-        let most = if outlet.is_paced { PACED } else { self.bytes };
+        let most = if outlet.is_paced {
+            PACED
+        } else {
+            self.0.size()
+        };
         in_flight <= AHEAD || (outlet.queued < AHEAD && in_flight <= most)
     }
 
-    /// `bytes` of those `in_flight` were acknowledged after `took` seconds. In a round trip, a full window grows or shrinks
-    /// by half.
+    /// `bytes` of those `in_flight` were acknowledged after `took` seconds.
     pub(super) fn on_ack(&mut self, bytes: usize, in_flight: usize, took: f32) {
-        if took > self.shortest + LATE {
-            self.bytes = self.bytes.saturating_sub(bytes / 2).max(AHEAD);
-            if self.bytes == AHEAD {
-                // So few bytes are hardly the cause: the path may have become longer.
-                self.shortest += LATE / 16.0;
-            }
-            return;
-        }
-        self.shortest = self.shortest.min(took);
-        if in_flight.saturating_add(PART) > self.bytes {
-            self.bytes = LARGEST.min(self.bytes.saturating_add(bytes / 2));
-        }
+        let was_used = in_flight.saturating_add(PART) > self.0.size();
+        self.0.on_ack(bytes, took, was_used);
     }
 }
 

@@ -13,7 +13,7 @@ use super::{Output, Outputs};
 use crate::time::Mono;
 
 /// Time for a member to refute a report that it is lost.
-pub(super) const REFUTE: Duration = Duration::from_secs(5);
+pub(crate) const REFUTE: Duration = Duration::from_secs(5);
 
 /// How long a member that left or was reported is remembered. Neighbours that missed it are corrected meanwhile.
 const GONE: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ pub(super) struct Entry {
     /// When its status ends.
     until: Mono,
     /// When its record arrived.
-    learned: Mono,
+    pub(super) learned: Mono,
     /// When it last answered a roll call.
     pub(super) present: Option<Mono>,
 }

@@ -5,7 +5,7 @@
 //! - Neighbours compare digests after a change. One that lacks records sends an index and gets the others.
 //! - When a link breaks without a goodbye, each end reports the other. A member that is alive refutes that with a new
 //!   record (SWIM: Das, Gupta and Motivala, 2002).
-//! - A roll call after a loss finds the members that were cut off along with all their neighbours.
+//! - A roll call after a loss finds the members that were cut off along with all their neighbours. `exodus` is quicker after many goodbyes.
 //! - All times are those of a `clock` that runs slower while the room is overloaded.
 //! - In a topic with a key, the record of a writer has a proof. See `writers`.
 //! - A newcomer is *in* once it has the list. Of those that are in, the one that came first is the host.
@@ -16,6 +16,7 @@ mod batches;
 mod clock;
 mod compare;
 mod entering;
+mod exodus;
 mod link;
 mod list;
 pub(crate) mod rank;
@@ -36,18 +37,17 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use crate::map::Map;
 use crate::mesh::{LinkId, Neighbor};
+use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 use batches::Batches;
 use clock::Clock;
 pub use entering::Census;
 use entering::Entering;
+use exodus::Exodus;
 use link::{Link, send_members};
-use list::{List, Status};
+pub(crate) use list::REFUTE;
+use list::{Entry, List, Status};
 use roll_call::{RollCall, SAME_ANSWER};
-
-/// In a room of this size, late timers slow the list's clock down as much as a round trip of the same length does. The larger the room,
-/// the more likely it is that the list itself causes the load.
-const CROWD: u32 = 300;
 
 /// Shortest time between two of our records.
 const SIGN: Duration = Duration::from_millis(250);
@@ -102,6 +102,7 @@ pub struct Members {
     /// When the neighbours get our digest.
     tell_at: Option<Mono>,
     roll_call: RollCall,
+    exodus: Exodus,
     entering: Entering,
     out: Outputs,
 }
@@ -136,6 +137,7 @@ impl Members {
             digest: (Roster::default(), Mono::ZERO),
             tell_at: None,
             roll_call: RollCall::default(),
+            exodus: Exodus::default(),
             entering: Entering::default(),
             out: Outputs::new(),
         }
@@ -284,6 +286,7 @@ impl Members {
             self.batches.on_record(now);
             if record.has_left() {
                 self.roll_call.want();
+                self.exodus.on_goodbye(now);
                 for link in self.links.values_mut() {
                     link.is_leaving |= link.peer == record.address();
                 }
@@ -441,8 +444,12 @@ impl Members {
         let now = self.clock.read(now);
         self.set_links(now, neighbors);
         let mut missed = self.roll_call.finish(now);
+        // A roll call is only reliable while all clocks keep step. Otherwise, members that have missed it may refute that.
         if let Some(missed) = missed.take_if(|_| self.clock.is_out_of_step()) {
-            self.report_absent(now, missed);
+            self.report_absent(now, &|it| it.heard() < missed);
+        }
+        if let Some(end) = self.exodus.finish(now, self.list.digest.count) {
+            self.report_absent(now, &|it| it.learned <= end);
         }
         if let Some(missed) = missed {
             // Once it is off our list, a neighbour that has missed the call would hand it back.
@@ -471,9 +478,9 @@ impl Members {
         }
     }
 
-    /// A roll call is only reliable while all clocks keep step. Otherwise, members that have missed it get a chance to refute that.
-    fn report_absent(&mut self, now: Mono, missed: Mono) {
-        let absent = self.list.listed().filter(|it| it.heard() < missed);
+    /// Reports these members as lost, unless they are neighbours.
+    fn report_absent(&mut self, now: Mono, is_absent: &dyn Fn(&Entry) -> bool) {
+        let absent = self.list.listed().filter(|it| is_absent(it));
         let absent: Vec<_> = absent.map(|it| Arc::clone(&it.record)).collect();
         for record in absent {
             if self.links.values().all(|it| it.peer != record.address()) {
@@ -493,12 +500,10 @@ impl Members {
         self.roll_call.began().is_some() || self.list.has_suspects
     }
 
-    /// Says how long the neighbours take to answer at present, and how late our own timers run. Call it before
+    /// Says how long the neighbours take to answer at present, and what else stretches the waits. Call it before
     /// [`advance`](Self::advance).
-    pub(crate) fn set_pace(&mut self, round_trip: Duration, lateness: Duration, room_size: u32) {
-        let strain = lateness.saturating_mul(room_size) / CROWD;
-        self.clock
-            .set_speed(round_trip, strain, self.list.digest.count);
+    pub(crate) fn set_pace(&mut self, round_trip: Duration, stretch: Stretch) {
+        (self.clock).set_speed(round_trip, stretch.round_trip(), self.list.digest.count);
     }
 
     fn set_links(&mut self, now: Mono, neighbors: &[Neighbor]) {
@@ -559,6 +564,7 @@ impl Members {
         let deadlines = [
             self.list.due,
             self.roll_call.deadline(),
+            self.exodus.deadline(),
             self.outdated.map(|_| self.next_signature),
             self.next_batch(),
             self.next_digest(),

@@ -92,7 +92,7 @@ impl Mesh {
     }
 
     pub(crate) const fn forget_lateness(&mut self, now: Mono) {
-        self.neighbors.forget_lateness(now);
+        self.neighbors.late.forget(now);
     }
 
     /// The next thing to be done or known.

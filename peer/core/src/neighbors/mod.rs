@@ -29,6 +29,7 @@ use crate::expiring_map::ExpiringMap;
 use crate::map::Map;
 use crate::message::LinkId;
 use crate::random::Random;
+use crate::stretch::Lateness;
 use crate::time::{Mono, Now, Short};
 use clock::WallClock;
 pub(crate) use clock::difference;
@@ -48,9 +49,6 @@ const PROBE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs
 
 /// Most time added for timers that run late on either side: a hidden tab, a suspended machine.
 const LATE: Duration = Duration::from_secs(60);
-
-/// Our own lateness counts half as much after this time.
-const HALF_LIFE: Duration = Duration::from_secs(30);
 
 /// Unanswered probes after which a neighbour is dead.
 const MISSES: u8 = 3;
@@ -178,8 +176,8 @@ pub struct Neighbors {
     links: Map<LinkId, Link>,
     /// No link is due before this. May be too early, never too late.
     due: Mono,
-    /// How late one of our timers was, and when.
-    late: (Duration, Mono),
+    /// How late our own timers run.
+    pub(crate) late: Lateness,
     wall: WallClock,
     banned: ExpiringMap<PeerId, ()>,
     opened: u64,
@@ -199,7 +197,7 @@ impl Neighbors {
             max_peers,
             links: Map::default(),
             due: Mono::MAX,
-            late: (Duration::ZERO, Mono::ZERO),
+            late: Lateness::default(),
             wall: WallClock::default(),
             banned: ExpiringMap::new(BANS, BAN),
             opened: 0,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use easypeers_proto::wire::frame::{Ping, Pong};
 use rand::RngExt;
 
-use super::{HALF_LIFE, IDLE, LATE, MISSES, Neighbors, Output, PROBE, Probe};
+use super::{IDLE, LATE, MISSES, Neighbors, Output, PROBE, Probe};
 use crate::message::LinkId;
 use crate::random::Random;
 use crate::time::{Mono, Now, Short};
@@ -166,19 +166,11 @@ impl Neighbors {
 
     /// How late our own timers have run.
     pub(crate) fn lateness(&self, now: Mono) -> Duration {
-        let (lateness, at) = self.late;
-        let halvings = now.saturating_sub(at).as_secs_f64() / HALF_LIFE.as_secs_f64();
-        // Linear between two halvings: `powf` has a table of 4 KiB, which a page would have to load.
-        let part = 1.0 - halvings.fract() / 2.0;
-        lateness.mul_f64(0.5f64.powi(halvings as i32) * part)
+        self.late.get(now)
     }
 
     fn lateness_ms(&self, now: Mono) -> u32 {
         u32::try_from(self.lateness(now).as_millis()).unwrap_or(u32::MAX)
-    }
-
-    pub(crate) const fn forget_lateness(&mut self, now: Mono) {
-        self.late = (Duration::ZERO, now);
     }
 
     /// The links along which nothing has come since this time.
@@ -198,18 +190,5 @@ impl Neighbors {
             false => it.last_heard.into(),
         });
         heard.max()
-    }
-
-    /// Notes that a timer was due at `due` and fires only now.
-    pub(crate) fn note_lateness(&mut self, now: Mono, due: Mono) {
-        // What was due during a sleep is not late.
-        let late = now.saturating_sub(if self.late.0.is_zero() {
-            due.max(self.late.1)
-        } else {
-            due
-        });
-        if late > Duration::ZERO && late > self.lateness(now) {
-            self.late = (late, now);
-        }
     }
 }

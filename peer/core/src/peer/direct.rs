@@ -75,7 +75,8 @@ impl Peer {
 
     /// Sends the requests that wait for a host, if there is one.
     pub(super) fn ask_host(&mut self) {
-        let host = (self.host()).filter(|it| *it == self.me || self.is_shown(*it));
+        let host =
+            (self.host()).filter(|it| *it == self.me || (self.is_shown(*it) && self.is_linked()));
         for (to, id, message) in self.requests.take_for_host(self.now.mono, host) {
             self.send_request(to, id, message);
         }

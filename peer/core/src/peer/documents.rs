@@ -94,6 +94,11 @@ impl Documents {
         standing.is_current && keeper.is_none_or(|it| it.is_current(standing.is_linked))
     }
 
+    /// Whether a store may have writes to a state that this peer has had no chance to see.
+    pub(super) fn lacks_stored_state(&self, is_linked: bool) -> bool {
+        (self.keepers.iter()).any(|it| it.kind == Kind::State && it.lacks_store(is_linked))
+    }
+
     /// Whether a state has been current, or has all that is in reach.
     #[must_use]
     pub fn is_loaded(&self, name: &str) -> bool {

@@ -149,6 +149,8 @@ pub enum Failure {
     NotReceived(Vec<MessageId>),
     /// A request has got no answer in time.
     Timeout,
+    /// No host has taken a request in time, so it has not run.
+    NoHost,
     /// The member that a request asks has left.
     Left,
     Unreachable,

@@ -8,6 +8,7 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::callers::Waiter;
+use super::requests::is_for_host;
 use super::room::MARK;
 use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::members;
@@ -118,7 +119,8 @@ impl Peer {
                     is_for_application = true;
                 }
                 Ok(item) if origin.is_direct => {
-                    let (now, is_host) = (self.now.mono, self.takes_host_requests());
+                    let now = self.now.mono;
+                    let is_host = is_for_host(&item) && self.takes_host_requests();
                     let (requests, out) = (&mut self.requests, &mut self.out);
                     if let Some(refusal) = requests.on_item(now, origin.from, &item, is_host, out) {
                         self.send_item(origin.from, refusal, Waiter::Nobody);

@@ -10,7 +10,7 @@
 //! - `sender`, `signer`: our broadcasts. `direct`, `callers`: our direct messages, and who waits for their receipts.
 //! - `latest`: values of channels of which only the newest counts.
 //! - `items`, `early`, `requests`: members, and what arrives for channels and handlers.
-//! - `life`: catching up and being current. `room`, `documents`: the host and the shared states. `keep`: documents in a store.
+//! - `life`, `sleep`: resynchronising and being current. `room`, `documents`: the host and the shared states. `keep`: documents in a store.
 
 pub mod bridged;
 mod callers;
@@ -30,6 +30,7 @@ mod room;
 mod sender;
 pub mod signatures;
 mod signer;
+mod sleep;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -41,7 +42,7 @@ use std::sync::Arc;
 use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::description::Hello;
-use easypeers_proto::wire::frame::{Addition, MAX_MEMBERS};
+use easypeers_proto::wire::frame::Addition;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
 use self::callers::Callers;
@@ -53,7 +54,7 @@ pub use self::interface::{
 };
 use self::pacer::Pacer;
 use self::requests::Requests;
-pub use self::requests::{MAX_REQUESTS, Refusal};
+pub use self::requests::{MAX_REQUESTS, Refusal, is_for_host};
 use self::room::Room;
 pub use self::sender::{CHANNEL, Pieces};
 use self::sender::{Event, Sender};
@@ -63,6 +64,7 @@ use crate::latest::{Seen, Value, Values};
 use crate::members::Members;
 use crate::mesh::{Delivered, Input, LinkId, Mesh};
 use crate::signal::{self, Signal};
+use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 use crate::tracker::TrackerId;
 
@@ -97,6 +99,8 @@ pub struct Peer {
     early: Early,
     room: Room,
     pacer: Pacer,
+    /// As of the end of the last turn.
+    stretch: Stretch,
     /// Listed members that the application does not allow.
     hidden: Vec<PeerId>,
     /// The sender has its turn before the next step.
@@ -152,6 +156,7 @@ impl Peer {
             early: Early::default(),
             room,
             pacer: Pacer::default(),
+            stretch: Stretch::default(),
             hidden: Vec::new(),
             is_sending: false,
             step: Step::Done,
@@ -382,15 +387,14 @@ impl Peer {
                 self.requests.expire(self.now.mono, &mut self.out);
                 let is_judging = self.members.is_judging();
                 let round_trip = is_judging.then(|| self.mesh.survey(self.now));
-                // The timers of a hidden tab are late without any load.
                 let lateness = (!around.is_throttled()).then(|| self.mesh.lateness(self.now.mono));
-                let size = self.room_size();
-                self.mesh.set_room_size(size);
-                (self.members).set_pace(
-                    round_trip.unwrap_or_default(),
-                    lateness.unwrap_or_default(),
-                    size,
-                );
+                self.stretch = Stretch {
+                    listed: self.members.digest().count,
+                    counted: self.mesh.swarm_size(),
+                    lateness: lateness.unwrap_or_default(),
+                };
+                self.mesh.set_room_size(self.stretch.room_size());
+                (self.members).set_pace(round_trip.unwrap_or_default(), self.stretch);
                 (self.members).advance(self.now.mono, &self.mesh.member_neighbors());
                 Step::Enter
             }
@@ -418,12 +422,6 @@ impl Peer {
         }
     }
 
-    /// The number of members. A newcomer knows it from the trackers before it has the list.
-    fn room_size(&self) -> u32 {
-        let counted = self.mesh.swarm_size().min(MAX_MEMBERS) as u32;
-        self.members.digest().count.max(counted)
-    }
-
     /// Gives the mesh the next broadcast of the application. Returns whether there was one.
     fn send_next(&mut self, around: &dyn Surroundings) -> bool {
         let mesh = &self.mesh;
@@ -431,7 +429,7 @@ impl Peer {
             let room = mesh.up_links().map(|(link, _)| around.has_room(link, size));
             room.reduce(|some, other| some || other)
         };
-        let is_alone = self.room.is_empty() && self.members.list().next().is_none();
+        let is_alone = self.is_alone();
         (self.sender).next(self.now, mesh, has_room, is_alone, &mut self.signer)
     }
 
@@ -492,6 +490,7 @@ impl Peer {
     pub fn leave(&mut self) {
         self.members.leave();
         self.sender.give_up();
+        self.requests.give_up(&mut self.out);
     }
 }
 

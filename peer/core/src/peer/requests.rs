@@ -1,7 +1,8 @@
 //! Requests that wait for their answers, and requests that handlers work on.
 //!
 //! A request is a direct message, which is delivered once, so its handler runs at most once. A request for the host says so in
-//! its `meta`. A member that is not the host refuses it without running it, and the sender tries again until its timeout.
+//! its `meta`. A member that is not the host refuses it without running it, and the sender tries again until its timeout. It also
+//! waits while there is no host.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,6 +20,12 @@ pub const MAX_REQUESTS: usize = 1024;
 
 /// The `meta` of a request that only the host may run. Older releases ignore it.
 const FOR_HOST: &str = "\"host\"";
+
+/// Whether only the host may run this request.
+#[must_use]
+pub fn is_for_host(request: &Item<'_>) -> bool {
+    request.meta == FOR_HOST
+}
 
 /// The first and the longest pause before a member that has refused such a request is asked again.
 const RETRY: (Duration, Duration) = (Duration::from_millis(25), Duration::from_millis(400));
@@ -180,9 +187,16 @@ impl Requests {
 
     pub(super) fn expire(&mut self, now: Mono, out: &mut Outputs) {
         if self.due.is_some_and(|due| due <= now) {
+            let is_unsent = |it: &Waiting| it.deadline <= now && it.to.is_none();
+            self.fail_those(&is_unsent, &Failure::NoHost, out);
             self.fail_those(&|it| it.deadline <= now, &Failure::Timeout, out);
             self.due = self.waiting.values().map(|it| it.deadline).min();
         }
+    }
+
+    /// This peer leaves, so requests that wait for a host will never run.
+    pub(super) fn give_up(&mut self, out: &mut Outputs) {
+        self.fail_those(&|it| it.to.is_none(), &Failure::NoHost, out);
     }
 
     /// A member has left, or is blocked.
@@ -209,7 +223,7 @@ impl Requests {
                 if self.running.len() >= MAX_REQUESTS || self.running.contains_key(&key) {
                     return Some(Encoded::new(&Refusal::TooMany.item(item.name, item.id)));
                 }
-                let is_for_host = item.meta == FOR_HOST;
+                let is_for_host = is_for_host(item);
                 if is_for_host && !is_host {
                     return Some(Encoded::new(&Refusal::NotHost.item(item.name, item.id)));
                 }

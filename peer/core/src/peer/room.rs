@@ -14,7 +14,8 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 
 use self::host::Resignation;
-use super::life::{Facts, Life, Need, Rest};
+use super::life::{Facts, Life, Need};
+use super::sleep::{Rest, Sleep};
 use super::{Call, Count, Output, Peer, SharedDocuments, Surroundings};
 use crate::direct::Ticket;
 use crate::members::{Census, rank};
@@ -42,15 +43,20 @@ pub(super) struct Room {
     pub(super) mark: Vec<u8>,
     is_viewer: bool,
     life: Life,
+    sleep: Sleep,
     count: Count,
+    /// Every tracker has failed since the last count.
+    has_lost_trackers: bool,
     has_been_in: bool,
     exchange: Exchange,
     host: Option<PeerId>,
+    /// At most one writer is before this peer in the line of hosts.
+    is_early: bool,
     /// This peer is next in line, and compares its states before it becomes the host.
     is_taking_over: bool,
     resignation: Option<Resignation>,
     /// What the host was last worked out from: see [`Peer::check_host`].
-    host_for: Option<(Roster, bool, bool, bool)>,
+    host_for: Option<(Roster, [bool; 4])>,
     /// Direct messages of the exchange. `close` does not wait for them.
     tickets: Vec<(Ticket, PeerId)>,
     /// Broadcasts of writes that are not sent yet. Meanwhile, newer writes to a key replace older ones.
@@ -75,10 +81,13 @@ impl Room {
             mark: Vec::new(),
             is_viewer: false,
             life: Life::default(),
+            sleep: Sleep::default(),
             count: Count::default(),
+            has_lost_trackers: false,
             has_been_in: false,
             exchange,
             host: None,
+            is_early: false,
             is_taking_over: false,
             resignation: None,
             host_for: None,
@@ -109,18 +118,14 @@ impl Room {
             writes,
             self.exchange.poll_timeout(),
             self.life.poll_timeout(),
+            self.sleep.poll_timeout(),
             self.resignation.map(|it| it.deadline),
         ];
         deadlines.into_iter().flatten().min()
     }
 
-    /// Whether the trackers say that nobody else is there.
-    pub(super) fn is_empty(&self) -> bool {
-        self.count.others == Some(0)
-    }
-
     /// A member is off the list without a goodbye.
-    pub(super) fn on_vanished(&mut self) {
+    pub(super) const fn on_vanished(&mut self) {
         self.life.on_vanished();
     }
 
@@ -145,26 +150,35 @@ impl Room {
 }
 
 impl Peer {
-    /// Whether a tracker that restarts should hear of this peer soon. It would tell newcomers that the room is empty.
+    /// Whether a tracker that restarts should hear of this peer soon, or it would tell newcomers that the room is empty. That is
+    /// the task of the host, and of its successor in case the host has crashed.
     #[must_use]
-    pub fn speaks_for_room(&self) -> bool {
-        self.room.has_documents && self.host().is_none_or(|it| it == self.me)
+    pub const fn speaks_for_room(&self) -> bool {
+        self.room.has_documents && (self.room.host.is_none() || self.room.is_early)
     }
 
     /// What all trackers together say now.
     pub fn set_count(&mut self, count: Count) {
-        let was_lost = std::mem::replace(&mut self.room.count, count).is_lost();
-        if was_lost && count.others.is_some() {
-            // The store may have been restored meanwhile.
-            (self.room.documents.lock().keepers()).for_each(|it| it.attempt(true));
+        let room = &mut self.room;
+        let old = std::mem::replace(&mut room.count, count);
+        room.has_lost_trackers |= count.is_lost();
+        if old.others.is_none() && count.others.is_some() {
+            let was_lost = std::mem::take(&mut room.has_lost_trackers);
+            (room.documents.lock().keepers()).for_each(|it| it.on_tracker_reached(was_lost));
             self.out.push_back(Output::Documents);
         }
+    }
+
+    /// The browser tab runs again after it was frozen, or is shown after it was hidden.
+    pub fn on_resume(&mut self, now: Now) {
+        self.room.sleep.on_resume();
+        self.set_time(now);
     }
 
     /// Every input brings the time, which may show that this peer has slept.
     pub(super) fn set_time(&mut self, now: Now) {
         self.now = now;
-        let Some(is_long) = self.room.life.wake(now) else {
+        let Some(is_long) = self.room.sleep.wake(now) else {
             return;
         };
         if is_long {
@@ -224,23 +238,36 @@ impl Peer {
         }
     }
 
+    /// Whether a link has brought something lately.
+    pub(super) fn is_linked(&self) -> bool {
+        self.mesh.last_heard() >= Some(self.now.mono.saturating_sub(SILENCE))
+    }
+
+    /// Whether the room has no other member. With the trackers switched off, nobody can tell.
+    pub(super) fn is_alone(&self) -> bool {
+        self.room.count.others == Some(0) && self.room.life.is_alone(self.now, self.facts())
+    }
+
     fn facts(&self) -> Facts {
         let (others, count) = (self.others(), self.room.count);
         Facts {
-            is_linked: self.mesh.last_heard() >= Some(self.now.mono.saturating_sub(SILENCE)),
+            is_linked: self.is_linked(),
             is_in: self.members.is_in(),
             knows_others: self.members.list().next().is_some(),
             others,
             is_empty: others == Some(0) && !count.is_starting,
             is_offline: count.is_complete && others.is_none(),
-            room_size: self.room_size(),
+            stretch: self.stretch,
         }
     }
 
     /// Does what the [`Life`] needs, and lets the member list decide whether this peer is in.
     pub(super) fn enter(&mut self) {
-        let (now, mut facts) = (self.now.mono, self.facts());
-        // Members that are forgotten below are reported as vanished only after this step.
+        let now = self.now.mono;
+        if let Some(woke) = self.room.sleep.take_check(now) {
+            self.close_links(woke);
+        }
+        let mut facts = self.facts();
         let knew_others = facts.knows_others;
         while let Some(need) = self.room.life.watch(self.now, facts) {
             match need {
@@ -251,7 +278,6 @@ impl Peer {
                     self.members.advance(now, &self.mesh.member_neighbors());
                 }
                 Need::Forget => self.members.forget_others(now),
-                Need::CloseSilent(since) => self.close_links(since),
                 Need::GoOnAlone => {
                     self.members.rank_last(self.now);
                     (self.out).extend((!facts.is_empty).then_some(Output::Unreached));
@@ -263,10 +289,13 @@ impl Peer {
         if facts.is_in {
             return;
         }
+        if knew_others && !facts.knows_others {
+            // The list reports them only after this step.
+            self.room.life.on_vanished();
+        }
         let count = self.room.count;
-        let misses_somebody = knew_others || self.room.life.misses_somebody(self.now);
         // With the trackers switched off, there is nobody to wait for.
-        let is_alone = facts.is_empty && (count.is_off || !misses_somebody);
+        let is_alone = self.is_alone() || (count.is_off && facts.is_empty);
         let census = Census {
             others: facts.others.filter(|it| *it > 0 || is_alone),
             is_complete: count.is_complete || count.is_off,
@@ -279,7 +308,8 @@ impl Peer {
     }
 
     fn on_entered(&mut self, facts: Facts) {
-        self.room.has_been_in = true;
+        // Broadcasts that wait for a link may now turn out to need none.
+        (self.room.has_been_in, self.is_sending) = (true, true);
         if !facts.is_linked {
             self.members.forget_others(self.now.mono);
         }
@@ -320,16 +350,21 @@ impl Peer {
 
     /// A turn ends.
     pub(super) fn rest(&mut self, around: &dyn Surroundings) {
+        let room = &self.room;
         let rest = Rest {
-            due: self.others_deadline(),
-            has_documents: self.room.has_documents,
-            is_hidden: around.is_throttled(),
-            is_host: self.room.host == Some(self.me),
-            lateness: self.mesh.lateness(self.now.mono),
-            room_size: self.room_size(),
+            due: (self
+                .others_deadline()
+                .into_iter()
+                .chain(room.life.poll_timeout()))
+            .min(),
+            has_documents: room.has_documents,
+            hidden: (around.is_throttled()).then(|| self.mesh.lateness(self.now.mono)),
+            is_linked: self.is_linked(),
+            is_host: room.host == Some(self.me),
+            stretch: self.stretch,
         };
         let room = &mut self.room;
-        room.life.rest(self.now, rest);
-        room.documents.lock().awake_until_ms = room.life.awake_until_ms();
+        room.sleep.rest(self.now, rest);
+        room.documents.lock().awake_until_ms = room.sleep.awake_until_ms();
     }
 }

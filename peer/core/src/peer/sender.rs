@@ -157,8 +157,8 @@ impl Sender {
     }
 
     /// Gives the mesh the next broadcast, if it has sent the one before, and returns whether more may follow. `has_room` says
-    /// whether a neighbour would take this many bytes now, and is `None` if this peer has no neighbour. `is_alone`: no other
-    /// member is known, and the trackers count none.
+    /// whether a neighbour would take this many bytes now, and is `None` if this peer has no neighbour. `is_alone`: the room has
+    /// no other member.
     pub(super) fn next(
         &mut self,
         clocks: Now,

@@ -28,6 +28,7 @@ use crate::map::Map;
 use crate::members::Members;
 use crate::members::rank::{self, Rank};
 use crate::mesh::{LinkId, Neighbor};
+use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 
 /// The `number` of an item.
@@ -47,11 +48,8 @@ const ALSO_BROADCAST: u64 = 1;
 /// The `name` of a digest or question from a partner that is no neighbour. It wants our digests from now on.
 const FROM_AFAR: &str = "afar";
 
-/// From the last change to its digest. Broadcasts have arrived by then, so digests agree.
+/// From the last change to its digest. Broadcasts have arrived by then, so digests agree. In a large room it is longer.
 const QUIET: Duration = Duration::from_secs(1);
-
-/// In a large room they take longer, so it is at least this for each member.
-const QUIET_PER_MEMBER: Duration = Duration::from_millis(15);
 
 /// From an answer that brought something to the digest. No broadcast takes that to the others.
 const REPAIRED: Duration = Duration::from_millis(50);
@@ -70,10 +68,6 @@ const CROSSING: Duration = Duration::from_millis(300);
 
 /// A member that is not in when the list has been unchanged for this long is no newcomer, but runs an older release.
 const STEADY: Duration = Duration::from_secs(2);
-
-/// For each member of the room, this is added to the waits that end in a search. Every member pays for a search, and a large room
-/// may be slow only because it is overloaded.
-const EACH_MEMBER: Duration = Duration::from_millis(100);
 
 /// Pause after a message to a partner has failed.
 const RETRY: Duration = Duration::from_secs(1);
@@ -143,7 +137,7 @@ pub struct Exchange {
     /// When any other member's poll counts as failed, and whether it has.
     search_at: Option<Mono>,
     searches: bool,
-    pub(crate) room_size: u32,
+    pub(crate) stretch: Stretch,
     /// Our own rank.
     own: Option<Rank>,
     /// Our answers and digests wait, although we are loaded.
@@ -325,7 +319,8 @@ impl Exchange {
         if self.own.replace(own) != Some(own) {
             self.chosen_for = None;
         }
-        let patience = EACH_MEMBER.saturating_mul(self.room_size);
+        // Every member pays for a search, and a large room may be slow only because it is overloaded.
+        let patience = self.stretch.crossing();
         self.note_list(now, around.members, patience);
         if self.search_at.take_if(|at| *at <= now).is_some() {
             (self.searches, self.chosen_for) = (true, None);
@@ -431,7 +426,7 @@ impl Exchange {
             if was_repaired {
                 latest = latest.min(now + REPAIRED);
             }
-            let quiet = QUIET.max(QUIET_PER_MEMBER.saturating_mul(self.room_size));
+            let quiet = QUIET.max(self.stretch.spreading());
             self.tell = Some((latest.min(now + quiet), latest));
         }
         self.tell.take_if(|(due, _)| *due <= now);

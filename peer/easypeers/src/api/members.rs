@@ -76,14 +76,11 @@ impl Easypeers {
     }
 
     /// The member that has been in the topic longest, which may be this peer. `None` before [`joined`](Self::joined),
-    /// and while this peer catches up and knows of no other member. With a key, only writers count.
+    /// and while this peer resynchronises and cannot tell who the host is. With a key, only writers count.
     /// [`Event::Host`] reports changes. This is no consensus: each half of a split topic has its own host.
     #[must_use]
     pub fn host(&self) -> Option<PeerId> {
-        let host = self.shared.lock().host;
-        // The driver learns of a sleep only with its next turn.
-        let is_awake = || self.states().lock().is_awake(Clock::start().wall_ms());
-        host.filter(|it| *it != self.address() || is_awake())
+        self.shared.host(self.address())
     }
 
     /// Makes the next member the host, after this peer's messages and writes have gone out. This peer goes to the end of the line.
@@ -105,6 +102,13 @@ impl Easypeers {
     #[must_use]
     pub fn is_host(&self) -> bool {
         self.host() == Some(self.address())
+    }
+
+    /// The browser tab runs again after it was frozen, or is shown again.
+    #[cfg(feature = "javascript")]
+    pub(crate) fn resume(&self) {
+        // A peer that is closed has nothing to resynchronise.
+        let _ = self.tell(Command::App(AppCommand::Resume));
     }
 
     /// Ends the link to this member, makes no new one, delivers nothing from it and takes it off the list. Its messages to

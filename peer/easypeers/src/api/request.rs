@@ -137,7 +137,7 @@ impl Easypeers {
     }
 
     /// Asks the [`host`](Self::host), also if that is this peer, and waits [`REQUEST_TIMEOUT`] for its answer. Only the host
-    /// runs the handler. While the role passes on, the request waits for the successor.
+    /// runs the handler. While there is no host, the request waits for one. A request that may have run is never repeated.
     ///
     /// # Errors
     /// Those of [`request`](Self::request) with their causes, and [`AppError::NoHost`].
@@ -162,7 +162,8 @@ impl Easypeers {
     ) -> Result<A, RequestError> {
         within("the name of the handler", name.len(), MAX_NAME)?;
         let to = match to.into() {
-            Target::Host => self.host().map(|_| None).ok_or(AppError::NoHost),
+            Target::Host if self.states().lock().is_closed => Err(AppError::NoHost),
+            Target::Host => Ok(None),
             Target::Member(to) if to == self.address() => Err(SendError::ToSelf.into()),
             Target::Member(to) => Ok(Some(to)),
         }?;

@@ -87,6 +87,10 @@ enum Call {
         #[serde(default)]
         cause: String,
     },
+    /// This peer is no longer the host, so it has not run the request with this id.
+    Decline(u64),
+    /// The browser tab runs again after it was frozen, or is shown again.
+    Resume,
     Block(String),
     Unblock(String),
     IceServers,
@@ -247,6 +251,10 @@ impl Binding {
                             .answer(id, Err(RequestError::new(reason, cause)))
                     })
                 }
+                Call::Decline(id) => {
+                    done(|| self.requests.answer(id, Err(RequestError::declined())))
+                }
+                Call::Resume => done(|| peer.resume()),
                 Call::Block(address) => parse(&address).map(|it| peer.block(it)).map(now)?,
                 Call::Unblock(address) => parse(&address).map(|it| peer.unblock(it)).map(now)?,
                 Call::IceServers => {

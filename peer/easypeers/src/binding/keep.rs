@@ -27,7 +27,7 @@ pub(super) enum Verb {
     Check,
     Hurry,
     Rescue,
-    /// The same for an attempt that ends with a snapshot.
+    /// Replace the log by a snapshot.
     Compact,
     Erase,
     Loaded,
@@ -77,8 +77,7 @@ impl Documents {
                 let (status, is_linked) = (kept.status(), peer.wire_count() > 0);
                 let more = kept.with(|it| (it.is_read, it.is_current(is_linked)));
                 let (is_read, is_current) = more.unwrap_or_default();
-                let (is_loaded, compactions) = (status.is_loaded, status.progress.compactions);
-                let status = json!([is_loaded, status.is_saved, is_read, is_current, compactions]);
+                let status = json!({"isLoaded": status.is_loaded, "isSaved": status.is_saved, "isRead": is_read, "isCurrent": is_current});
                 return Ok(Outcome::Now(status));
             }
             Verb::Noticed => {
@@ -90,7 +89,7 @@ impl Documents {
             Verb::Check => attempt(|it| it.attempt(false)),
             Verb::Hurry => attempt(|it| it.attempt(true)),
             Verb::Rescue => attempt(Keeper::rescue),
-            Verb::Compact => attempt(Keeper::compact_soon),
+            Verb::Compact => kept.compact(),
             Verb::Erase => Box::pin(async move { kept.erase().await }),
             Verb::Loaded => Box::pin(async move { kept.loaded().await }),
             Verb::Close => {

@@ -43,8 +43,7 @@ impl Requests {
         value: Value,
         request: Request,
     ) -> impl Future<Output = Answer> {
-        let fields =
-            json!({"name": name, "from": request.from.to_string(), "canWrite": request.can_write});
+        let fields = json!({"name": name, "from": request.from.to_string(), "canWrite": request.can_write, "isForHost": request.is_for_host});
         self.hand_over("request", fields, value)
     }
 

@@ -87,6 +87,7 @@ fn unsent(why: Failure, unlinked: &str) -> SendError {
 fn unanswered(why: Failure) -> AppError {
     match why {
         Failure::Timeout | Failure::Cancelled => AppError::Timeout,
+        Failure::NoHost => AppError::NoHost,
         Failure::Left => AppError::Left,
         Failure::Unreachable => AppError::Unreachable,
         Failure::TooManyRequests => AppError::TooManyRequests,

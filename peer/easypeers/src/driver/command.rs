@@ -107,6 +107,8 @@ pub(crate) enum AppCommand {
     CheckMembers,
     /// A shared state was opened or written.
     LookAtStates,
+    #[cfg(feature = "javascript")]
+    Resume,
     Resign(Reply<Result<(), AppError>>),
     IceServers(Reply<Vec<IceServer>>),
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
-use easypeers_core::peer::{Encoded, Refusal};
+use easypeers_core::peer::{Encoded, Refusal, is_for_host};
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::item::{Item, ItemKind, MAX_META};
 use futures_util::FutureExt;
@@ -22,16 +22,24 @@ pub(super) type Handled = (PeerId, u64, Option<Encoded>);
 
 #[derive(Debug)]
 pub(super) struct Handlers {
+    me: PeerId,
     /// Dropping a sender stops its handler. The peer bounds their number.
     running: HashMap<(PeerId, u64), oneshot::Sender<()>>,
     handled: mpsc::Sender<Handled>,
 }
 
 impl Handlers {
-    pub(super) fn new() -> (Self, mpsc::Receiver<Handled>) {
+    pub(super) fn new(me: PeerId) -> (Self, mpsc::Receiver<Handled>) {
         let (handled, results) = mpsc::channel(MAX_REQUESTS);
         let running = HashMap::new();
-        (Self { running, handled }, results)
+        (
+            Self {
+                me,
+                running,
+                handled,
+            },
+            results,
+        )
     }
 
     pub(super) fn stop(&mut self, from: PeerId, id: u64) {
@@ -41,11 +49,16 @@ impl Handlers {
     /// Starts the handler that a request names. If it cannot, returns the request's id and the refusal.
     pub(super) fn start(
         &mut self,
-        asker: Request,
+        (from, can_write): (PeerId, bool),
         request: &[u8],
         shared: &Shared,
     ) -> Option<(u64, Encoded)> {
         let item = Item::decode_all(request).next()?.ok()?;
+        let asker = Request {
+            from,
+            can_write,
+            is_for_host: is_for_host(&item),
+        };
         let refusal = self.spawn(asker, &item, shared).err()?;
         Some((item.id, failure(item.name, item.id, &refusal.into())))
     }
@@ -58,9 +71,15 @@ impl Handlers {
         let timeout = Duration::from_millis(item.number).min(LONGEST_REQUEST);
         let (stop, stopped) = oneshot::channel();
         self.running.insert((from, id), stop);
-        let handled = self.handled.clone();
+        let (handled, shared, me) = (self.handled.clone(), shared.clone(), self.me);
         rt::spawn(async move {
-            let work = AssertUnwindSafe(async { handler(value, asker).await });
+            let work = AssertUnwindSafe(async {
+                // The process may have been stopped since the request arrived.
+                if asker.is_for_host && shared.host(me) != Some(me) {
+                    return Err(RequestError::declined());
+                }
+                handler(value, asker).await
+            });
             let result = tokio::select! {
                 biased;
                 result = rt::timeout(timeout, work.catch_unwind()) => result,
@@ -83,6 +102,7 @@ impl Handlers {
 
 fn failure(name: &str, id: u64, failed: &RequestError) -> Encoded {
     let (refusal, reason) = match &failed.error {
+        _ if failed.is_declined => (Refusal::NotHost, String::new()),
         AppError::NoHandler(_) => (Refusal::NoHandler, String::new()),
         AppError::TooManyRequests => (Refusal::TooMany, String::new()),
         AppError::BadValue { reason, .. } => (Refusal::BadValue, reason.clone()),
@@ -124,5 +144,5 @@ fn read_failure(item: &Item<'_>) -> RequestError {
         Refusal::Failed | Refusal::NotHost => AppError::Handler(reason),
     };
     let cause = serde_json::from_str(item.meta).unwrap_or_default();
-    RequestError { error, cause }
+    RequestError::with_cause(error, cause)
 }

@@ -211,7 +211,7 @@ impl Membership {
         // One broadcast is cut at a time.
         let (pieces, cut) = mpsc::channel(1);
         let (from_links, link_events) = mpsc::channel(LINK_QUEUE);
-        let (handlers, handled) = Handlers::new();
+        let (handlers, handled) = Handlers::new(me);
         let mut dialer = Dialer::new(transport, Arc::clone(&credentials), jobs);
         dialer.choose_transports(options);
         let (successors, news) = Successors::new(dialer.direct());

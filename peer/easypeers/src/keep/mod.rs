@@ -315,6 +315,21 @@ impl Kept {
         Err(handle.error(&trouble))
     }
 
+    /// Saves the changes, and then replaces the log by a snapshot.
+    #[cfg(feature = "javascript")]
+    pub(crate) fn compact(&self) -> Boxed<Result<(), KeepError>> {
+        let (kept, before) = (self.clone(), self.status().progress.compactions);
+        let attempt = self.attempt(Keeper::compact_soon);
+        Box::pin(async move {
+            attempt.await.map_err(|(error, _)| error)?;
+            if kept.status().progress.compactions > before {
+                return Ok(());
+            }
+            let words = "other members keep making snapshots. Try again later";
+            Err(kept.error(&Trouble::new("busy", words)))
+        })
+    }
+
     pub(crate) fn error(&self, trouble: &Trouble) -> KeepError {
         self.handle().error(trouble)
     }

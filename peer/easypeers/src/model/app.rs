@@ -266,6 +266,7 @@ pub struct Request {
     pub from: PeerId,
     /// That member [can write](Member::can_write).
     pub can_write: bool,
+    pub(crate) is_for_host: bool,
 }
 
 /// What goes wrong with members, channels, requests and states.
@@ -316,8 +317,10 @@ pub enum AppError {
     /// One of the two peers has [`MAX_REQUESTS`](super::MAX_REQUESTS) unanswered already. The handler did not run.
     #[error("too many requests are waiting for their answers")]
     TooManyRequests,
-    /// A request to the host before this peer has joined, or after it has left, or in a topic with viewers alone.
-    #[error("there is no host, because only viewers are here or this peer has not joined yet")]
+    /// No host has taken a request within its timeout, or this peer is closed. The request has not run.
+    #[error(
+        "no host has taken the request: this peer is not in its room, only viewers are here, or the host cannot load a kept state"
+    )]
     NoHost,
     /// A write does not fit into a shared state. This is the limit in words.
     #[error("the write does not fit: {0}. Delete keys, or keep large data in Yjs")]

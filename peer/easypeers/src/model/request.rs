@@ -30,21 +30,36 @@ pub struct RequestError {
     /// What a handler says for programs, or `null`. JavaScript has it as `error.cause`, with the fields `code` and `data`.
     /// Above 4 KiB of JSON, only `code` arrives.
     pub cause: serde_json::Value,
+    /// The handler has not run, because this peer is no longer the host. The requester asks the next one.
+    pub(crate) is_declined: bool,
 }
 
 impl RequestError {
     /// The failure of a handler, for [`Easypeers::handle_with`](crate::Easypeers::handle_with).
     #[must_use]
     pub fn new(message: impl Into<String>, cause: serde_json::Value) -> Self {
-        let error = AppError::Handler(message.into());
-        Self { error, cause }
+        Self::with_cause(AppError::Handler(message.into()), cause)
+    }
+
+    pub(crate) const fn with_cause(error: AppError, cause: serde_json::Value) -> Self {
+        Self {
+            error,
+            cause,
+            is_declined: false,
+        }
+    }
+
+    pub(crate) fn declined() -> Self {
+        Self {
+            is_declined: true,
+            ..AppError::NotHost.into()
+        }
     }
 }
 
 impl From<AppError> for RequestError {
     fn from(error: AppError) -> Self {
-        let cause = serde_json::Value::Null;
-        Self { error, cause }
+        Self::with_cause(error, serde_json::Value::Null)
     }
 }
 

@@ -13,6 +13,7 @@ use super::app::{About, Allow, Member, Request, Value};
 use super::request::RequestError;
 use super::states::States;
 use crate::files::Files;
+use crate::rt::Clock;
 
 /// Requests that wait for their answers at once, and requests that handlers work on at once.
 pub const MAX_REQUESTS: usize = easypeers_core::peer::MAX_REQUESTS;
@@ -64,6 +65,13 @@ impl Shared {
     pub(crate) fn lock(&self) -> MutexGuard<'_, AppState> {
         // No code of the application runs while it is held.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The host, as the peer with the address `me` sees it.
+    pub(crate) fn host(&self, me: PeerId) -> Option<PeerId> {
+        let host = self.lock().host;
+        // The driver learns of a sleep only with its next turn.
+        host.filter(|it| *it != me || self.states.lock().is_awake(Clock::start().wall_ms()))
     }
 
     /// Whether this peer links to a member and delivers what it sends.

@@ -213,11 +213,7 @@ impl Task {
                 let asked =
                     (ended.retry_after.min(LONGEST_RETRY_AFTER)).mul_f64(1.0 + random / 4.0);
                 let pause = backoff.next(self.schedule.deficit(), random);
-                asked.max(if self.is_eager {
-                    pause.min(EAGER_PAUSE)
-                } else {
-                    pause
-                })
+                asked.max(self.shortened(pause))
             });
             let may_hurry = ended.retry_after.is_zero();
             let lost = TrackerEvent::Lost {
@@ -278,11 +274,17 @@ impl Task {
         may_hurry: bool,
         wishes: &mut Wishes,
     ) -> Result<(), Left> {
-        let over = rt::sleep(time.unwrap_or_default());
-        tokio::pin!(over);
+        let began = self.clock.now();
         loop {
+            let pause = time.unwrap_or_default();
+            // The peer may come to speak for its room during the pause.
+            let pause = if may_hurry {
+                self.shortened(pause)
+            } else {
+                pause
+            };
             tokio::select! {
-                () = &mut over, if time.is_some() => return Ok(()),
+                () = rt::sleep((began + pause).saturating_sub(self.clock.now())), if time.is_some() => return Ok(()),
                 said = wishes.changed() => {
                     said.map_err(|_| Left)?;
                     match *wishes.borrow_and_update() {
@@ -297,6 +299,13 @@ impl Task {
                     command => self.note(&command),
                 },
             }
+        }
+    }
+
+    fn shortened(&self, pause: Duration) -> Duration {
+        match self.is_eager {
+            true => pause.min(EAGER_PAUSE),
+            false => pause,
         }
     }
 

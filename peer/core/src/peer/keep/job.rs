@@ -74,4 +74,9 @@ impl Trouble {
             "unreachable" | "unavailable" | "busy" | "token_failed"
         )
     }
+
+    /// Whether a later attempt may succeed, if only with a new access token. This peer could then overwrite what it has not read.
+    pub(super) fn may_end(&self) -> bool {
+        self.is_passing() || matches!(&*self.code, "bad_token" | "forbidden")
+    }
 }

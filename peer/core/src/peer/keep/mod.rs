@@ -4,8 +4,9 @@
 //! Invariant: `saved` rises only after the tracker has acknowledged all that the document had when the attempt began.
 //!
 //! - `log`: the requests and their records. `state`: the answers of a shared state. `job`: what a driver does for a keeper.
-//! - `follow`: when to load what other members have saved.
+//! - `follow`: when to load what other members have saved. `compaction`: snapshots.
 
+mod compaction;
 mod follow;
 mod job;
 mod log;
@@ -64,8 +65,11 @@ enum Goal {
     Verify(Trouble),
     /// The changes are saved, and the tracker has asked for a snapshot.
     Tidy,
-    /// The changes are saved, and the application has asked for a snapshot.
-    Compact,
+    /// The changes are saved, and the application has asked for a snapshot. So many were tried, and the last ones were taken.
+    Compact {
+        tries: u8,
+        in_a_row: u8,
+    },
     /// Only load. Otherwise every idle member would answer a long log with a snapshot of its own.
     Follow,
 }
@@ -88,7 +92,7 @@ pub struct Progress {
     /// Why the last one failed.
     pub trouble: Option<Trouble>,
     pub unreadable: usize,
-    /// The snapshots that the application has asked for and the store has taken.
+    /// How often the application has asked for a compaction and got it.
     pub compactions: u64,
 }
 
@@ -193,9 +197,26 @@ impl Keeper {
     #[must_use]
     pub fn is_current(&self, is_linked: bool) -> bool {
         match &self.progress.trouble {
-            _ if self.is_awaited => false,
+            _ if self.is_awaited || self.lacks_store(is_linked) => false,
             Some(trouble) if trouble.is_passing() => self.is_loaded && is_linked,
             _ => true,
+        }
+    }
+
+    /// Whether the store has not been read in this round, although it may yet be, and no link makes up for that.
+    pub(super) fn lacks_store(&self, is_linked: bool) -> bool {
+        let has_document = self.is_read || (self.is_loaded && is_linked);
+        !has_document && self.progress.trouble.as_ref().is_none_or(Trouble::may_end)
+    }
+
+    /// A tracker has answered, after an outage if it `was_lost`. A read that has failed must not pass for an empty document, so
+    /// the round waits for a new one. After an outage, the store may also have been restored from a backup.
+    pub(super) fn on_tracker_reached(&mut self, was_lost: bool) {
+        if was_lost || self.progress.trouble.as_ref().is_some_and(Trouble::may_end) {
+            match self.is_read {
+                true => self.attempt(true),
+                false => self.reload(),
+            }
         }
     }
 
@@ -227,7 +248,7 @@ impl Keeper {
         self.is_hurried |= is_hurried;
     }
 
-    /// Asks for an attempt that ends with a snapshot. [`Progress::compactions`] shows whether the store has taken it.
+    /// Asks for an attempt after which the store has only a snapshot. [`Progress::compactions`] shows whether that has worked.
     pub const fn compact_soon(&mut self) {
         self.wants_compaction = true;
         self.attempt(true);
@@ -361,6 +382,8 @@ impl Keeper {
             return;
         };
         add(&mut self.progress.begun, 1);
+        // An attempt that is given up passes its compaction on.
+        self.wants_compaction |= self.step.is_some() && matches!(self.goal, Goal::Compact { .. });
         if goal != Goal::Follow {
             (self.due, self.check_at, self.is_due) = (None, None, false);
         }
@@ -400,7 +423,7 @@ impl Keeper {
             Ok(bytes) => self.on_bytes(now, step, &bytes).err(),
             Err(it) if it.is_deleted() => return self.on_deleted(it),
             Err(it) if step == Step::Compact && it.code == "stale" => {
-                return self.after_compaction(now);
+                return self.on_compacted(now, false);
             }
             Err(it) if step == Step::Append && it.code == "document_full" => {
                 return self.compact(now, Goal::MakeRoom(it));
@@ -443,7 +466,7 @@ impl Keeper {
                 let unreadable = log.unreadable.len();
                 self.on_read(unreadable);
                 match self.goal.clone() {
-                    goal @ (Goal::MakeRoom(_) | Goal::Tidy | Goal::Compact) => {
+                    goal @ (Goal::MakeRoom(_) | Goal::Tidy | Goal::Compact { .. }) => {
                         self.compact(now, goal)
                     }
                     Goal::Follow => self.end(now, None),
@@ -473,7 +496,7 @@ impl Keeper {
                 let job = log.compact(bytes, nonce);
                 self.start(Step::Compact, Some(job));
             }
-            Step::Compact => self.on_compacted(now),
+            Step::Compact => self.on_compacted(now, true),
         }
         Ok(())
     }
@@ -503,7 +526,8 @@ impl Keeper {
             self.news.push(None);
         }
         if std::mem::take(&mut self.wants_compaction) {
-            return self.compact(now, Goal::Compact);
+            let (tries, in_a_row) = (0, 0);
+            return self.compact(now, Goal::Compact { tries, in_a_row });
         }
         match self
             .log
@@ -514,38 +538,6 @@ impl Keeper {
             true => self.compact(now, Goal::Tidy),
             false => self.end(now, None),
         }
-    }
-
-    /// A snapshot is made only right after the document has had the whole log, so it cannot lack a record.
-    fn compact(&mut self, now: Mono, goal: Goal) {
-        let is_fresh = self.is_whole && (goal == Goal::Tidy || goal == self.goal);
-        self.goal = goal;
-        let Some(log) = &mut self.log else {
-            return;
-        };
-        if !is_fresh {
-            log.rewind();
-            self.load(now);
-        } else if log.count > 0 && (log.wants_snapshot || self.goal != Goal::Tidy) {
-            self.start(Step::Snapshot, Some(Job::Ask(Question::Snapshot)));
-        } else {
-            self.on_compacted(now);
-        }
-    }
-
-    /// The store has taken the snapshot, or needs none.
-    fn on_compacted(&mut self, now: Mono) {
-        let was_asked = self.goal == Goal::Compact;
-        add(&mut self.progress.compactions, was_asked.into());
-        self.after_compaction(now);
-    }
-
-    fn after_compaction(&mut self, now: Mono) {
-        let Goal::MakeRoom(trouble) = self.goal.clone() else {
-            return self.end(now, None);
-        };
-        self.goal = Goal::Verify(trouble);
-        self.load(now);
     }
 
     fn end(&mut self, now: Mono, trouble: Option<Trouble>) {

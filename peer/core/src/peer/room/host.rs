@@ -34,22 +34,33 @@ pub(super) struct Resignation {
 }
 
 impl Peer {
-    /// The writer that has been in longest. `None` without one, until this peer is in, and while it has to catch up before it is
-    /// the host. A successor names its predecessor until it has compared.
+    /// The writer that has been in longest. `None` without one, until this peer is in, and while it has to resynchronise before it
+    /// knows. A successor names its predecessor until it has compared.
     #[must_use]
     pub const fn host(&self) -> Option<PeerId> {
         self.room.host
     }
 
-    /// Whether this peer runs requests that are meant for the host.
-    pub(in crate::peer) fn takes_host_requests(&self) -> bool {
+    /// Whether this peer is the host and does not resign.
+    fn holds_role(&self) -> bool {
         self.room.host == Some(self.me) && self.room.resignation.is_none()
+    }
+
+    /// Whether this peer runs requests that are meant for the host. Its handlers would take a state that it could not load for an
+    /// empty one, so the requests wait for that.
+    pub(in crate::peer) fn takes_host_requests(&self) -> bool {
+        self.holds_role()
+            && !self
+                .room
+                .documents
+                .lock()
+                .lacks_stored_state(self.is_linked())
     }
 
     /// Hands the role of the host to the next member, and goes to the end of the line.
     pub fn resign(&mut self, now: Now, call: Call) {
         self.set_time(now);
-        if !self.takes_host_requests() {
+        if !self.holds_role() {
             return (self.out).push_back(Output::Answer(call, Err(Failure::NotHost)));
         }
         self.room.resignation = Some(Resignation {
@@ -114,13 +125,15 @@ impl Peer {
 
     /// Works the host out again if anything has changed that decides it.
     pub(super) fn check_host(&mut self) {
+        let is_out_of_reach = !self.members.is_in() && !self.is_linked();
         let room = &mut self.room;
-        let facts = Some((
-            self.members.digest(),
+        let flags = [
             self.members.is_in(),
+            is_out_of_reach,
             room.life.may_host(),
             room.is_taking_over && room.exchange.is_loaded(),
-        ));
+        ];
+        let facts = Some((self.members.digest(), flags));
         if std::mem::replace(&mut room.host_for, facts) != facts {
             self.find_host();
         }
@@ -135,10 +148,15 @@ impl Peer {
     pub(in crate::peer) fn find_host(&mut self) {
         let has_stepped_down = self.room.resignation.is_some_and(|it| it.has_stepped_down);
         let own = (self.members.rank()).filter(|_| !self.room.is_viewer && !has_stepped_down);
-        let earlier = self.ranks().filter(|it| own.is_none_or(|own| *it < own));
-        let (first, old) = (earlier.min(), self.room.host);
+        let earlier = || self.ranks().filter(|it| own.is_none_or(|own| *it < own));
+        let (first, old) = (earlier().min(), self.room.host);
+        let is_early = own.is_some() && earlier().nth(1).is_none();
+        self.room.is_early = is_early;
+        // A member that has lost its links cannot tell who has taken over. The next in line may be the one that is asleep.
+        let knows_room = self.members.is_in() || self.is_linked();
         let was_taking_over = std::mem::take(&mut self.room.is_taking_over);
         let host = match first {
+            Some((_, first)) if !knows_room && old != Some(first) => None,
             Some((_, first)) => self.room.has_been_in.then_some(first),
             None if own.is_none() || !self.room.life.may_host() => None,
             None if old.is_none_or(|it| it == self.me) => Some(self.me),

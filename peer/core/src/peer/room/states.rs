@@ -22,7 +22,7 @@ const UNDER_WAY: Duration = Duration::from_secs(1);
 
 impl Peer {
     pub(super) fn advance_exchange(&mut self) {
-        self.room.exchange.room_size = self.room_size();
+        self.room.exchange.stretch = self.stretch;
         let (now, room) = (self.now.mono, &mut self.room);
         let mut documents = room.documents.lock();
         documents.is_peer_called = false;
@@ -38,10 +38,12 @@ impl Peer {
             room.life.compare_again();
             room.exchange.catch_up();
         }
+        let is_in = self.members.is_in();
+        let is_reading = is_in && is_ours && documents.keepers().any(|it| it.is_awaited);
         let mut progress = Progress {
-            is_in: self.members.is_in(),
+            is_in,
             is_compared: None,
-            is_reading: is_ours && documents.keepers().any(|it| it.is_awaited),
+            is_reading: room.life.awaits_stores(now, is_reading),
             has_listened: (documents.listened).is_none_or(|it| it >= documents.standing.serial),
         };
         let tables = documents.tables_of(room.generation);

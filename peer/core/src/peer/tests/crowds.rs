@@ -245,6 +245,30 @@ fn in_a_large_room_a_member_whose_neighbours_all_crash_reports_nobody_else_as_go
     assert_whole(&world);
 }
 
+#[test]
+fn members_that_leave_together_are_off_every_list_within_seconds() {
+    let mut lost_goodbyes = 0;
+    for seed in 0..20 {
+        let mut world = room(14, seed);
+        // A recent roll call rules the next one out for a while.
+        world.leave(13);
+        world.run(SECOND);
+        (3..13).for_each(|at| world.leave(at));
+        world.run(SECOND);
+        lost_goodbyes += world.nodes[0].peer.members().list().count() - 2;
+        // The tracker introduces those that stay.
+        for (a, b) in [(0, 1), (1, 2)] {
+            if !world.nodes[a].mesh().is_neighbor(world.nodes[b].me) {
+                world.link(a, b);
+            }
+        }
+        world.run(7 * SECOND);
+        assert_eq!(false_leaves(&world), 0);
+        assert_whole(&world);
+    }
+    assert!(lost_goodbyes > 0);
+}
+
 /// These members get no turn for this long, and then they all get one.
 fn stall(world: &mut World, members: &[usize], time: Duration) {
     members.iter().for_each(|at| world.sleep(*at));

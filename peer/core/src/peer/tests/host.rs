@@ -11,7 +11,7 @@ use crate::peer::{Answer, Call, Failure, Output};
 
 /// The number that the host has answered with.
 #[track_caller]
-fn number(room: &Room, at: usize, call: Call) -> u64 {
+pub(super) fn number(room: &Room, at: usize, call: Call) -> u64 {
     let Some(Ok(Answer::Response(_, item))) = room.world.answer(at, call) else {
         panic!("{:?}", room.world.answer(at, call));
     };

@@ -6,16 +6,21 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::room::Room;
+use super::tally::Tally;
 use crate::peer::world::{SECOND, STEP, TOPIC};
 
 impl Room {
-    /// A writer adds a key, which starts with 0 in the swarm of the topic and with 1 in the other.
+    /// A writer adds a key, which starts with 0 in the swarm of the topic and with 1 in the other. It also raises the tally, however
+    /// stale its copy is.
     fn write(&mut self, at: usize) {
         if !self.members[at].is_viewer {
             let is_home = self.is_home(at);
             let key = format!("{} {at} {}", u8::from(!is_home), self.world.now.as_millis());
             self.world.set(at, &key, "1");
-            self.written.extend(is_home.then_some((at, key)));
+            if is_home {
+                self.written.push((at, key));
+                self.world.raise(at, Tally::KEY);
+            }
         }
     }
 
@@ -103,6 +108,7 @@ impl Room {
             });
             self.members[at].running.clear();
             self.members[at].seen = 0;
+            self.tally.forget_member(at);
             self.after_goodbye();
             self.run(time / 2);
         }
@@ -115,6 +121,7 @@ impl Room {
         self.run(time);
         if is_restored {
             self.world.store.records = backup;
+            self.tally.forget_store();
             self.saved.retain(|key| kept.contains(key));
         }
         self.tracker().started = Some(self.world.now);

@@ -1,34 +1,60 @@
 //! Members of a room write, ask the host, resign, sleep for seconds or hours, crash, close, change swarm and lose their links,
 //! while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds.
 //!
-//! - `room`: the application and the rules that are checked. `mishaps`: what happens to it. `host`: tests of the hand-over.
-//!   `crowds`: large and overloaded rooms.
+//! - `room`: the application and the rules that are checked. `tally`: the rule for `update`. `mishaps`: what happens to it.
+//! - `host`: tests of the hand-over. `stale`: members with old data. `crowds`: large and overloaded rooms.
 
 mod crowds;
 mod host;
 mod mishaps;
 mod room;
+mod stale;
+mod tally;
 
+use std::ops::Range;
 use std::time::Duration;
 
 use self::room::Room;
 use super::world::{SECOND, Tracker};
 
+/// The share of the seeds in which a host may lag behind because two parts of a room have just met.
+const EXCUSED_PERCENT: usize = 100;
+
 #[test]
 fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
     let seeds = std::env::var("LIFE_SEEDS").unwrap_or_else(|_| "0..300".into());
     let (first, end) = seeds.split_once("..").unwrap();
-    let seeds = first.parse().unwrap()..end.parse().unwrap();
-    let fails = |seed: &u64| std::panic::catch_unwind(|| live(*seed)).is_err();
-    assert_eq!(
-        seeds.filter(fails).collect::<Vec<_>>(),
-        [0; 0],
-        "these seeds fail"
-    );
+    let seeds: Range<u64> = first.parse().unwrap()..end.parse().unwrap();
+    // A short run shares the machine with other tests.
+    let threads = match seeds.end - seeds.start {
+        0..1000 => 1,
+        _ => std::thread::available_parallelism().unwrap().get(),
+    };
+    let results: Vec<_> = std::thread::scope(|scope| {
+        let run = |first| {
+            let seeds = seeds.clone().skip(first).step_by(threads);
+            let results = seeds.map(|seed| (seed, std::panic::catch_unwind(|| live(seed)).ok()));
+            scope.spawn(|| results.collect::<Vec<_>>())
+        };
+        let threads: Vec<_> = (0..threads).map(run).collect();
+        threads
+            .into_iter()
+            .flat_map(|it| it.join().unwrap())
+            .collect()
+    });
+    let seeds_with = |result| -> Vec<u64> {
+        let found = results.iter().filter(|it| it.1 == result);
+        found.map(|it| it.0).collect()
+    };
+    let excused = seeds_with(Some(true)).len();
+    println!("{excused} of {} seeds are excused", results.len());
+    assert_eq!(seeds_with(None), [0; 0], "these seeds fail");
+    assert!(excused <= 10 + results.len() * EXCUSED_PERCENT / 100);
 }
 
-/// The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and the speed of the network.
-fn live(seed: u64) {
+/// The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and the speed of the network. Returns whether it has
+/// needed the excuse for parts that meet.
+fn live(seed: u64) -> bool {
     let mut tracker = Tracker::default();
     tracker.is_sparse = seed.is_multiple_of(4);
     let (keeps, has_key) = (!seed.is_multiple_of(7), seed.is_multiple_of(11));
@@ -74,6 +100,7 @@ fn live(seed: u64) {
             "viewer {at}"
         );
     }
+    room.is_excused
 }
 
 #[test]
@@ -223,7 +250,7 @@ fn a_member_whose_last_link_is_to_a_crashed_one_does_not_set_the_count_back() {
         room.crash(line[3]);
         room.go_offline(line[2], 7 * SECOND, (true, true));
         room.run(20 * SECOND);
-        assert_eq!(room.hosts(), 1);
+        assert_eq!((room.hosts(), room.at_risk), (1, 0));
     }
 }
 

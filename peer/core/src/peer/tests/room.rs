@@ -1,6 +1,7 @@
 //! A room whose members run a small game, and the rules that must hold at every step of it.
 //!
 //! The first member fills the empty board. The host raises a count twice a second, and whenever a member asks it for a number.
+//! It does that with `set`, as released applications do. Beside it, every writer raises a [`Tally`] with `update`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -11,6 +12,7 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 use rand::RngExt;
 
+use super::tally::Tally;
 use crate::mesh::LinkId;
 use crate::peer::world::{SECOND, STEP, TOPIC, Tracker, World, document_keys, key};
 use crate::peer::{Call, Encoded, Output};
@@ -25,6 +27,9 @@ const DISTRUST: Duration = Duration::from_secs(58);
 
 /// The time that two parts of a room get to agree on one host and one count after they have met.
 const REUNION: Duration = Duration::from_secs(10);
+
+/// The time that the first frames of a link take. A member that becomes the host later than that must have compared.
+const GREETING: Duration = Duration::from_millis(250);
 
 static HOME: LazyLock<InfoHash> = LazyLock::new(|| InfoHash::of_topic(TOPIC));
 
@@ -41,6 +46,8 @@ pub(super) struct Member {
     pub(super) seen: u64,
     /// The count that it had at the step before, and who wrote that.
     had: (u64, usize),
+    /// Since when it has been the host.
+    hosts_since: Option<Mono>,
     /// The line that was last printed for it.
     trace: String,
     /// The last round of catching up in which it came in.
@@ -64,6 +71,9 @@ pub(super) struct Room {
     /// The highest count so far, and the highest that may be lost by the limits that [`Room::raise`] names.
     highest: u64,
     pub(super) at_risk: u64,
+    /// A host has lagged behind a member that it could reach, because two parts of the room had just met.
+    pub(super) is_excused: bool,
+    pub(super) tally: Tally,
     /// When a host last counted on from an old value.
     forked: Option<Mono>,
     /// When the store last brought a member the count of a host that it has no way to.
@@ -100,6 +110,8 @@ impl Room {
             handler_time: 4 * STEP,
             highest: 0,
             at_risk: 0,
+            is_excused: false,
+            tally: Tally::new(has_key),
             forked: None,
             crossed: None,
             working: BTreeMap::new(),
@@ -174,11 +186,15 @@ impl Room {
 
     /// A member asks the host for the next number.
     pub(super) fn ask(&mut self, at: usize) -> Call {
+        self.ask_within(at, 10 * SECOND)
+    }
+
+    pub(super) fn ask_within(&mut self, at: usize, timeout: Duration) -> Call {
         self.requests += 1;
         let mut item = Item::new(ItemKind::Request, "next");
         (item.id, item.number) = (self.requests, 10_000);
         self.world.call(at, |peer, now, call| {
-            peer.request(now, (None, item.id), Encoded::new(&item), 10 * SECOND, call);
+            peer.request(now, (None, item.id), Encoded::new(&item), timeout, call);
         })
     }
 
@@ -204,8 +220,10 @@ impl Room {
                 if self.is_home(at) {
                     self.note_author(at);
                     self.check(at);
+                    self.tally.check_member(&self.world, at);
                 }
             }
+            self.tally.check_store(&self.world);
         }
     }
 
@@ -267,6 +285,7 @@ impl Room {
         let (now, count, node) = (self.world.now, self.count(at), &self.world.nodes[at]);
         let member = &mut self.members[at];
         let standing = node.documents.lock().standing(node.clocks(now).wall_ms);
+        member.hosts_since = standing.is_host.then(|| member.hosts_since.unwrap_or(now));
         let has_entered = standing.is_in
             && std::mem::replace(&mut member.entered, standing.round) != standing.round;
         let (is_linked, told) = (!node.links().is_empty(), node.client.told);
@@ -341,14 +360,15 @@ impl Room {
     fn raise(&mut self, at: usize) -> u64 {
         let (now, count) = (self.world.now, self.count(at));
         if count < self.highest {
-            // A new link or the store may just have brought the count of another part of the room.
-            let mut meetings = self.working.values().chain(&self.crossed);
-            let is_settled = meetings.all(|it| now >= *it + REUNION);
-            let is_working = |link| is_settled && self.working.contains_key(&link);
+            let is_working = |link| self.working.contains_key(&link);
             let reachable = self.world.reachable(at, is_working).into_iter();
             let mut current = reachable.filter(|it| self.world.is_current(*it));
             let ahead = current.find(|it| self.count(*it) > count && !self.members[*it].is_viewer);
-            assert_eq!(ahead, None, "{now:?}: host {at} counts on from {count}");
+            assert!(
+                ahead.is_none() || self.has_met_another_part(at),
+                "{now:?}: host {at} counts on from {count}, although {ahead:?} is ahead"
+            );
+            self.is_excused |= ahead.is_some();
             self.forked = Some(now);
         }
         self.highest = self.highest.max(count + 1);
@@ -356,6 +376,15 @@ impl Room {
             self.at_risk = self.highest;
         }
         (self.world).set(at, "count", &format!("{} by {at}", count + 1));
+        self.world.raise(at, Tally::KEY);
         count + 1
+    }
+
+    /// Whether a new link or the store has just joined the part of the room that this member was already hosting to another part.
+    fn has_met_another_part(&self, host: usize) -> bool {
+        let now = self.world.now;
+        let since = self.members[host].hosts_since.unwrap_or(now);
+        let mut meetings = self.working.values().chain(&self.crossed);
+        meetings.any(|met| since <= *met + GREETING && now < *met + REUNION)
     }
 }

@@ -113,6 +113,22 @@ impl World {
         node.wake(self.now);
     }
 
+    /// Raises a counter by one with an update.
+    pub(crate) fn raise(&mut self, at: usize, key: &str) {
+        let node = &mut self.nodes[at];
+        let mut documents = node.documents.lock();
+        let (old, time) = documents.read("board", key);
+        let write = Write {
+            key,
+            time,
+            author: node.me,
+            value: &(old.map_or(0u64, |it| it.parse().unwrap()) + 1).to_string(),
+        };
+        documents.update("board", write).unwrap();
+        drop(documents);
+        node.wake(self.now);
+    }
+
     pub(crate) fn get(&self, at: usize, key: &str) -> Option<String> {
         let value = self.nodes[at].documents.lock().tables.get("board", key);
         value.map(|it| it.to_string())

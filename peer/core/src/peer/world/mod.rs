@@ -43,6 +43,21 @@ impl Surroundings for Plain {
     }
 }
 
+/// The same in a browser tab, which may be hidden.
+struct Tab {
+    is_hidden: bool,
+}
+
+impl Surroundings for Tab {
+    fn is_held(&self, _: LinkId) -> bool {
+        false
+    }
+
+    fn is_throttled(&self) -> bool {
+        self.is_hidden
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) nodes: Vec<Node>,
@@ -267,7 +282,8 @@ impl World {
             node.has_met_own_mesh |= matches!(effect, Effect::Output(mesh::Output::SameMesh));
             node.peer.on_effect(effect, &Plain);
         }
-        while let Some(output) = self.nodes[at].peer.poll_output(&Plain) {
+        let is_hidden = node.is_hidden;
+        while let Some(output) = self.nodes[at].peer.poll_output(&Tab { is_hidden }) {
             self.on_output(at, output);
         }
     }

@@ -68,6 +68,8 @@ pub(crate) struct Node {
     pub(crate) topic: InfoHash,
     pub(crate) is_alive: bool,
     pub(crate) is_asleep: bool,
+    /// It runs in a hidden browser tab.
+    pub(crate) is_hidden: bool,
     /// What has arrived during its sleep.
     pub(crate) unread: Vec<(LinkId, Arrival)>,
     pub(super) last_read: LinkId,
@@ -129,6 +131,7 @@ impl Node {
             documents,
             is_alive: true,
             is_asleep: false,
+            is_hidden: false,
             unread: Vec::new(),
             last_read: LinkId(0),
             is_online: true,

@@ -8,11 +8,16 @@ use crate::peer::keep::Trouble;
 pub(crate) struct Store {
     pub(crate) records: Vec<(Mark, Vec<u8>)>,
     pub(crate) is_full: bool,
+    /// It refuses every request with this code.
+    pub(crate) refusal: Option<&'static str>,
     marks: u128,
 }
 
 impl Store {
     pub(crate) fn post(&mut self, body: &[u8]) -> Result<Vec<u8>, Trouble> {
+        if let Some(code) = self.refusal {
+            return Err(Trouble::new(code, ""));
+        }
         let find = |mark| self.records.iter().position(|(other, _)| *other == mark);
         self.marks += 1;
         let (mark, mut answer) = (self.marks.to_be_bytes(), Answer::default());
@@ -29,6 +34,11 @@ impl Store {
             Action::Compact { through, snapshot } => {
                 let at = find(through).ok_or_else(|| Trouble::new("stale", ""))?;
                 self.records.splice(..=at, [(mark, snapshot.to_vec())]);
+                // No mark from before the snapshot counts any more.
+                for (mark, _) in &mut self.records {
+                    self.marks += 1;
+                    *mark = self.marks.to_be_bytes();
+                }
             }
         }
         answer.wants_snapshot = self.records.len() > 20;

@@ -20,8 +20,7 @@ use crate::time::{Mono, Now};
 /// Shortest time between two broadcasts of the digest.
 const ANNOUNCE: Duration = Duration::from_millis(500);
 
-/// How long a viewer waits for its store, and then for a digest, before it asks.
-const STORE: Duration = Duration::from_secs(12);
+/// How long a viewer that has read its store waits for a digest, before it asks.
 const LISTEN: Duration = Duration::from_secs(2);
 
 /// Questions that wait at a writer, and their bytes. Further ones are ignored, and their viewers ask again.
@@ -41,8 +40,7 @@ pub(super) struct Audience {
     /// As a viewer: a writer's digest that was not ours, and the last one that made us ask. We may have more than that writer.
     heard: Option<(PeerId, u64)>,
     asked_for: Option<u64>,
-    /// When our waits for the store and for a digest end.
-    store_end: Option<Mono>,
+    /// When our wait for a digest ends.
     listen_end: Option<Mono>,
     /// Our last question got no answer.
     asks_again: bool,
@@ -52,7 +50,7 @@ pub(super) struct Audience {
 impl Audience {
     pub(super) const fn catch_up(&mut self) {
         (self.announced, self.heard, self.asked_for) = (None, None, None);
-        (self.store_end, self.listen_end, self.due) = (None, None, None);
+        (self.listen_end, self.due) = (None, None);
     }
 
     /// Whether a time has come. If not, it is noted as due.
@@ -169,8 +167,7 @@ impl Exchange {
         if !self.is_active || !members.is_in() || self.asked.is_some() || self.pause.is_some() {
             return;
         }
-        let store_end = *self.audience.store_end.get_or_insert(now + STORE);
-        if is_reading && !self.audience.has_come(now, store_end) {
+        if is_reading {
             return;
         }
         self.compare(tables);

@@ -121,6 +121,8 @@ impl Membership {
             AppCommand::CheckMembers => self.peer.check_members(now, &self.io),
             // Every turn does.
             AppCommand::LookAtStates => {}
+            #[cfg(feature = "javascript")]
+            AppCommand::Resume => self.peer.on_resume(now),
             AppCommand::Resign(reply) => {
                 self.peer.resign(now, self.calls.add(Caller::Resign(reply)));
             }

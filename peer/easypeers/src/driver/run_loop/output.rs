@@ -17,7 +17,7 @@ use crate::driver::action::{Action, Count};
 use crate::driver::v1_bridge::Waiting;
 use crate::driver::{bridged, content, frames, items};
 use crate::link::framed::relayed;
-use crate::model::{Event, Member, Request};
+use crate::model::{Event, Member};
 use crate::rt;
 
 impl Membership {
@@ -81,8 +81,7 @@ impl Membership {
             Output::Direct(delivery) => self.io.report.deliver(content::direct(delivery)),
             Output::Items(origin, body) => self.deliver_items(origin, body.as_bytes()),
             Output::Request(from, item) => {
-                let can_write = self.peer.members().can_write(from);
-                let asker = Request { from, can_write };
+                let asker = (from, self.peer.members().can_write(from));
                 if let Some((id, refusal)) = self.handlers.start(asker, &item, &self.io.shared) {
                     (self.peer).respond(self.clock.both(), (from, id), Some(refusal));
                 }

@@ -1,0 +1,111 @@
+//! Notices that the device has slept or the process was stopped, from a turn that comes much later than it was due.
+//!
+//! Both clocks count, because the monotonic one stands still on a suspended machine. So a wall clock that is set ahead looks like
+//! a sleep too.
+
+use std::time::Duration;
+
+use crate::stretch::Stretch;
+use crate::time::{Mono, Now, ms};
+
+/// If a timer fires this late, we assume that the device was asleep.
+pub(super) const SLEEP: Duration = Duration::from_secs(4);
+
+/// The lowest and highest such limit for a hidden browser tab. Chromium fires its timers once a second, or once a minute if it has
+/// no link. WebKit spaces them ever further apart.
+pub(super) const HIDDEN_SLEEP: (Duration, Duration) =
+    (Duration::from_secs(10), Duration::from_secs(65));
+
+/// After a sleep this long, the neighbours have closed their links.
+const LONG_SLEEP: Duration = Duration::from_secs(20);
+
+/// After a shorter sleep, each link has this long to deliver something before we close it.
+const SIGN_OF_LIFE: Duration = Duration::from_millis(1500);
+
+/// A member with documents sets a timer this often, only to notice a sleep.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// What decides how late the next turn may come.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Rest {
+    /// When the other parts want the next turn.
+    pub(super) due: Option<Mono>,
+    pub(super) has_documents: bool,
+    /// In a hidden browser tab: how late its timers have fired lately.
+    pub(super) hidden: Option<Duration>,
+    pub(super) is_linked: bool,
+    pub(super) is_host: bool,
+    pub(super) stretch: Stretch,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Sleep {
+    /// When the next turn is due, and how much later it may come.
+    due: Option<Now>,
+    tolerance: Duration,
+    /// What overload adds to the limits at present.
+    slack: Duration,
+    heartbeat: Option<Mono>,
+    /// When the last sleep ended, and when the links are checked.
+    woke: Option<(Mono, Mono)>,
+}
+
+const fn after(now: Now, wait: Duration) -> Now {
+    Now {
+        mono: now.mono.saturating_add(wait),
+        wall_ms: now.wall_ms.saturating_add(ms(wait)),
+    }
+}
+
+impl Sleep {
+    /// A turn ends.
+    pub(super) fn rest(&mut self, now: Now, rest: Rest) {
+        self.heartbeat = rest.has_documents.then(|| now.mono + HEARTBEAT);
+        self.slack = rest.stretch.oversleeping();
+        self.tolerance = match rest.hidden {
+            // The others may not be overloaded, and then they replace the host as soon as ever.
+            None if rest.is_host => SLEEP,
+            None => SLEEP + self.slack,
+            Some(lateness) if rest.is_linked => {
+                (lateness * 2).clamp(HIDDEN_SLEEP.0, HIDDEN_SLEEP.1)
+            }
+            Some(_) => HIDDEN_SLEEP.1,
+        };
+        let due = rest.due.into_iter().chain(self.poll_timeout()).min();
+        self.due = due.map(|due| after(now, due.saturating_sub(now.mono)));
+    }
+
+    /// The browser tab was frozen or hidden until now. It may have missed a newcomer, so slow timers are no excuse for a late turn.
+    pub(super) fn on_resume(&mut self) {
+        self.tolerance = self.tolerance.min(HIDDEN_SLEEP.0 + self.slack);
+    }
+
+    /// A turn after this time of the wall clock follows a sleep.
+    pub(super) fn awake_until_ms(&self) -> u64 {
+        (self.due).map_or(u64::MAX, |due| after(due, self.tolerance).wall_ms)
+    }
+
+    /// Whether this member has slept since its last turn, and if so whether for long.
+    pub(super) fn wake(&mut self, now: Now) -> Option<bool> {
+        let until = after(self.due?, self.tolerance);
+        let by_wall = Duration::from_millis(now.wall_ms.saturating_sub(until.wall_ms));
+        let late = by_wall.max(now.mono.saturating_sub(until.mono));
+        if late.is_zero() {
+            return None;
+        }
+        self.due = None;
+        self.woke = Some((now.mono, now.mono + SIGN_OF_LIFE + self.slack));
+        Some(late + SLEEP >= LONG_SLEEP + self.slack)
+    }
+
+    /// A little after a sleep, this returns the time at which it ended. Links that have been silent since then are dead.
+    pub(super) fn take_check(&mut self, now: Mono) -> Option<Mono> {
+        let woke = self.woke.take_if(|(_, check)| now >= *check);
+        woke.map(|(woke, _)| woke)
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Mono> {
+        let check = self.woke.map(|(_, check)| check);
+        self.heartbeat.into_iter().chain(check).min()
+    }
+}

@@ -1,0 +1,181 @@
+//! Decides how overload and the size of a room stretch a wait. No other module scales a time by either.
+//!
+//! It answers two questions. [`Lateness`] and [`Saturation`] say whether this peer is overloaded, going by its own timers.
+//! [`Stretch`] says how long news may take to cross the room, and derives each wait from that.
+//!
+//! Invariant: the time in which a host steps down is never stretched, so it stays shorter than the time in which the other
+//! members replace it.
+
+use std::time::Duration;
+
+use easypeers_proto::wire::frame::MAX_MEMBERS;
+
+use crate::time::Mono;
+
+/// What each member adds to the time that news may take to cross an overloaded room. Every member handles every join and write.
+const EACH_MEMBER: Duration = Duration::from_millis(100);
+
+/// The fixed waits are long enough for a room of this size.
+const SMALL_ROOM: u32 = 20;
+
+/// A tracker's count stretches waits as if the room had at most this many members. It includes peers with another password, and
+/// anybody who knows the infohash can raise it.
+const MAX_COUNTED: u32 = 200;
+
+/// In a room of this size, late timers slow the member list down as much as a round trip of the same length does. The larger the
+/// room, the more likely it is that the list itself causes the load.
+const CROWD: u32 = 300;
+
+/// A late timer counts half as much after this time.
+const HALF_LIFE: Duration = Duration::from_secs(30);
+
+/// A machine is saturated if its timers are this late on average, and counts as saturated for some time after that.
+const SATURATED: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(8));
+
+/// The most by which a recent timer was late. It shows stalls, such as those of a hidden tab or a swapping machine.
+#[derive(Debug, Default)]
+pub(crate) struct Lateness {
+    peak: Duration,
+    at: Mono,
+}
+
+impl Lateness {
+    /// A timer was due at `due`, and fires only now.
+    pub(crate) fn note(&mut self, now: Mono, due: Mono) {
+        // What was due during a sleep is not late.
+        let due = if self.peak.is_zero() {
+            due.max(self.at)
+        } else {
+            due
+        };
+        let late = now.saturating_sub(due);
+        if late > Duration::ZERO && late > self.get(now) {
+            (self.peak, self.at) = (late, now);
+        }
+    }
+
+    pub(crate) fn get(&self, now: Mono) -> Duration {
+        let halvings = now.saturating_sub(self.at).as_secs_f64() / HALF_LIFE.as_secs_f64();
+        // It is linear between two halvings, because `powf` has a table of 4 KiB, which a browser would have to download.
+        let part = 1.0 - halvings.fract() / 2.0;
+        self.peak.mul_f64(0.5f64.powi(halvings as i32) * part)
+    }
+
+    /// The device has slept, which says nothing about its load.
+    pub(crate) const fn forget(&mut self, now: Mono) {
+        (self.peak, self.at) = (Duration::ZERO, now);
+    }
+}
+
+/// Whether frequent timers keep being late, which shows a machine without CPU time to spare. One stall is not enough for that.
+#[derive(Debug, Default)]
+pub(crate) struct Saturation {
+    average: Duration,
+    until: Mono,
+}
+
+impl Saturation {
+    /// A timer was due at `due`, and fires now.
+    pub(crate) fn note(&mut self, now: Mono, due: Mono) {
+        self.average = (self.average * 3 + now.saturating_sub(due).min(SATURATED.0 * 16)) / 4;
+        if self.average > SATURATED.0 {
+            self.until = now + SATURATED.1;
+        }
+    }
+
+    pub(crate) fn holds(&self, now: Mono) -> bool {
+        now < self.until
+    }
+}
+
+/// How long a broadcast may be on its way in an overloaded room of this size. The limit is 20 s.
+pub(crate) fn broadcast_delay(members: u32) -> Duration {
+    crossing(members).min(crossing(1000) / 3) * 3 / 5
+}
+
+const fn crossing(members: u32) -> Duration {
+    EACH_MEMBER.saturating_mul(members)
+}
+
+/// What a peer knows about its room and its own load.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Stretch {
+    /// The members on its list, including itself.
+    pub(crate) listed: u32,
+    /// The members that the trackers count. A newcomer knows this before it has the list.
+    pub(crate) counted: usize,
+    /// The [`Lateness`] of its timers. It is zero in a hidden tab, whose timers are late without any load.
+    pub(crate) lateness: Duration,
+}
+
+impl Stretch {
+    /// The number of members, for rules that apply only while this peer is overloaded or that delay nothing.
+    pub(crate) fn room_size(self) -> u32 {
+        self.listed.max(self.counted.min(MAX_MEMBERS) as u32)
+    }
+
+    /// How long news may take to cross the room. A member waits this long before it searches the room for a partner.
+    pub(crate) fn crossing(self) -> Duration {
+        crossing(self.listed.max(self.room_size().min(MAX_COUNTED)))
+    }
+
+    /// How long a broadcast takes to reach everybody while the room is busy but not overloaded.
+    pub(crate) fn spreading(self) -> Duration {
+        self.crossing() * 3 / 20
+    }
+
+    /// What is added to the waits of a member without links. When a large room loses many members at once, a new link takes a while
+    /// because everybody wants one.
+    pub(crate) fn relinking(self) -> Duration {
+        self.crossing().saturating_sub(crossing(SMALL_ROOM))
+    }
+
+    /// How much later than usual a timer may fire without counting as a sleep. A member that resynchronises adds to the load of
+    /// all others, so overload must not be taken for a sleep.
+    pub(crate) fn oversleeping(self) -> Duration {
+        self.lateness.saturating_mul(4).min(self.relinking())
+    }
+
+    /// The round trip that this peer's late timers count as for the member list's clock.
+    pub(crate) fn round_trip(self) -> Duration {
+        self.lateness.saturating_mul(self.room_size()) / CROWD
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    const fn stretch(listed: u32, counted: usize, lateness: Duration) -> Stretch {
+        Stretch {
+            listed,
+            counted,
+            lateness,
+        }
+    }
+
+    #[test]
+    fn only_listed_members_stretch_a_wait_beyond_18_seconds() {
+        assert_eq!(stretch(1, 20, SECOND).relinking(), Duration::ZERO);
+        assert_eq!(stretch(1, usize::MAX, SECOND).relinking(), 18 * SECOND);
+        assert_eq!(stretch(600, 0, SECOND).relinking(), 58 * SECOND);
+    }
+
+    #[test]
+    fn the_waits_keep_their_order_in_every_room() {
+        for listed in [1, 2, 3, 20, 21, 200, 600, 2001] {
+            for counted in [0, 3, 200, 2000, usize::MAX] {
+                for lateness in [Duration::ZERO, SECOND, 3600 * SECOND] {
+                    let it = stretch(listed, counted, lateness);
+                    // A member notices a sleep before it would have given the others up.
+                    assert!(it.oversleeping() <= it.relinking(), "{it:?}");
+                    // A lost broadcast is fetched before digests lead to a search.
+                    assert!(broadcast_delay(listed) < it.crossing(), "{it:?}");
+                    assert!(it.spreading() < it.crossing(), "{it:?}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! A send window that follows the time to an acknowledgement, as in TCP Vegas. It grows while acknowledgements come back as
+//! promptly as ever, and shrinks when they show a queue. It is no part of this crate's API.
+
+/// An acknowledgement that takes this many seconds longer than the fastest one has waited in a queue.
+const QUEUEING: f32 = 0.05;
+
+/// A window of `LEAST` to `MOST` bytes.
+#[derive(Debug)]
+pub struct Vegas<const LEAST: usize, const MOST: usize> {
+    size: usize,
+    /// The shortest time to an acknowledgement, in seconds.
+    fastest: f32,
+}
+
+impl<const LEAST: usize, const MOST: usize> Vegas<LEAST, MOST> {
+    #[must_use]
+    pub const fn new(size: usize) -> Self {
+        let fastest = f32::INFINITY;
+        Self { size, fastest }
+    }
+
+    #[must_use]
+    pub const fn size(&self) -> usize {
+        self.size
+    }
+
+    /// `bytes` were acknowledged after `took` seconds. In a round trip, a window that `was_used` grows or shrinks by half.
+    pub fn on_ack(&mut self, bytes: usize, took: f32, was_used: bool) {
+        self.fastest = self.fastest.min(took);
+        if took > self.fastest + QUEUEING {
+            self.size = LEAST.max(self.size.saturating_sub(bytes / 2));
+            if self.size == LEAST {
+                // So few bytes can hardly be the cause. The path may have become longer.
+                self.fastest += QUEUEING / 16.0;
+            }
+        } else if was_used {
+            self.size = MOST.min(self.size.saturating_add(bytes / 2));
+        }
+    }
+}
