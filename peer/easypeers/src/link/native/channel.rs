@@ -15,7 +15,6 @@ use tokio::time::Instant;
 use webrtc::data_channel::{DataChannel, DataChannelEvent};
 
 use super::connection::Connection;
-use super::narrow::Narrow;
 use super::window::{MOST, Window};
 use super::{LinkError, LinkEvent, MAX_PIECE, Terms};
 use crate::link::state::State;
@@ -106,15 +105,14 @@ impl Link {
         } else {
             MOST
         };
-        let narrow =
-            (!self.terms.is_browser() && !self.is_extra).then(|| Narrow::new(Instant::now()));
+        let window = match self.terms.is_browser() || self.is_extra {
+            true => Window::new(Instant::now(), spare),
+            false => Window::narrow(Instant::now(), spare),
+        };
         let sender = LinkSender {
             open: Arc::clone(&self.open),
             piece: self.terms.remote_max_message.clamp(1, MAX_PIECE),
-            flight: Mutex::new(Flight {
-                window: Window::new(Instant::now(), spare),
-                narrow,
-            }),
+            window: Mutex::new(window),
         };
         let receiver = LinkReceiver {
             open: self.open,
@@ -126,28 +124,13 @@ impl Link {
     }
 }
 
-/// What limits the bytes that are not acknowledged.
-#[derive(Debug)]
-struct Flight {
-    window: Window,
-    /// `None` once the path has shown that it is not narrow.
-    narrow: Option<Narrow>,
-}
-
-impl Flight {
-    fn may_send(&mut self, now: Instant, outstanding: usize) -> bool {
-        (self.narrow.as_mut()).is_none_or(|it| it.has_room(outstanding))
-            && self.window.may_send(now, outstanding)
-    }
-}
-
 /// The sending half.
 #[derive(Debug)]
 pub struct LinkSender {
     open: Arc<Open>,
     piece: usize,
     /// Locked while the pieces of one slice are sent, so the pieces of two slices do not mix.
-    flight: Mutex<Flight>,
+    window: Mutex<Window>,
 }
 
 impl LinkSender {
@@ -158,22 +141,18 @@ impl LinkSender {
     /// [`LinkError::Closed`] when the link is closed by either side, [`LinkError::Timeout`] when nothing was
     /// acknowledged for 20 s. Some of the bytes may have been sent.
     pub async fn send(&self, mut bytes: &[u8]) -> Result<usize, LinkError> {
-        let mut flight = self.flight.lock().await;
+        let mut window = self.window.lock().await;
         while !bytes.is_empty() {
-            self.wait_until(&mut flight, Flight::may_send).await?;
-            let longest = flight.narrow.as_ref().map_or(self.piece, Narrow::piece);
+            self.wait_until(&mut window, Window::may_send).await?;
+            let longest = window.narrow_piece().unwrap_or(self.piece);
             let piece;
             (piece, bytes) = bytes.split_at(bytes.len().min(longest).min(self.piece));
             self.open.connection.set_sending(true);
             let sent = self.open.channel.send(piece.into()).await;
             sent.map_err(|_| LinkError::Closed)?;
-            let now = Instant::now();
-            flight.window.on_sent(now, piece.len());
-            if let Some(narrow) = &mut flight.narrow {
-                narrow.on_sent(now, piece.len());
-            }
+            window.on_sent(Instant::now(), piece.len());
         }
-        Ok(flight.window.outstanding())
+        Ok(window.outstanding())
     }
 
     /// Waits until more is acknowledged, if anything is not. Returns how many bytes are not then.
@@ -182,9 +161,9 @@ impl LinkSender {
     ///
     /// As [`send`](Self::send).
     pub async fn acknowledged(&self) -> Result<usize, LinkError> {
-        let mut flight = self.flight.lock().await;
-        let before = flight.window.outstanding();
-        self.wait_until(&mut flight, |_, _, left| left == 0 || left < before)
+        let mut window = self.window.lock().await;
+        let before = window.outstanding();
+        self.wait_until(&mut window, |_, _, left| left == 0 || left < before)
             .await
     }
 
@@ -194,38 +173,35 @@ impl LinkSender {
         outstanding.map_err(|_| LinkError::Closed)
     }
 
-    /// Waits until the condition is true of the limits and of what is not acknowledged, which it returns.
+    /// Waits until the condition is true of the window and of what is not acknowledged, which it returns.
     async fn wait_until(
         &self,
-        flight: &mut Flight,
-        condition: impl Fn(&mut Flight, Instant, usize) -> bool,
+        window: &mut Window,
+        condition: impl Fn(&mut Window, Instant, usize) -> bool,
     ) -> Result<usize, LinkError> {
         loop {
             let outstanding = self.outstanding().await?;
             let now = Instant::now();
             self.open.connection.set_sending(outstanding > 0);
-            if let Some(narrow) = &mut flight.narrow {
-                narrow.on_outstanding(now, outstanding);
-            }
-            if flight.narrow.take_if(|it| it.is_wide()).is_some() {
+            let was_narrow = window.narrow_piece().is_some();
+            window.on_outstanding(now, outstanding);
+            if was_narrow && window.narrow_piece().is_none() {
                 #[cfg(quic)]
                 self.open.connection.path().set_wide();
             }
-            let window = &mut flight.window;
-            window.on_outstanding(now, outstanding);
             if window.is_stalled(now) {
                 return Err(LinkError::Timeout);
             }
             if window.is_mired(now) {
                 self.open.connection.send_again();
             }
-            if condition(flight, now, outstanding) {
+            if condition(window, now, outstanding) {
                 return Ok(outstanding);
             }
             if self.open.state.borrow().is_over() {
                 return Err(LinkError::Closed);
             }
-            let pause = match flight.window.pause(now) {
+            let pause = match window.pause(now) {
                 Duration::ZERO => LOOK_AGAIN,
                 pause => pause.min(LOOK_AGAIN),
             };

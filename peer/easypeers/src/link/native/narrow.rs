@@ -1,10 +1,9 @@
-//! Keeps little data in flight between two native peers until their path has shown that it holds more.
+//! The first phase of the window between two native peers. It keeps little data in flight until their path has shown that it holds more.
 //!
 //! The smallest [window](super::window) is 64 KiB, which takes eight seconds at 64 kbit/s. SCTP would overrun the path's queue with
 //! that, and spend the path on copies while probes wait behind them. So a link begins with a smaller limit, which doubles in each
 //! round trip as long as acknowledgements are prompt. That is ahead of SCTP's own slow start, so a fast path loses nothing.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -25,9 +24,6 @@ const RECENT: Duration = Duration::from_secs(20);
 #[derive(Debug)]
 pub(super) struct Narrow {
     limit: usize,
-    sent: u64,
-    /// Where each piece in flight ends, its length, and when it was sent.
-    pieces: VecDeque<(u64, usize, Instant)>,
     /// The shortest time to an acknowledgement ever, and the shortest since the given moment.
     shortest: Duration,
     recent: (Duration, Instant),
@@ -39,8 +35,6 @@ impl Narrow {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             limit: FIRST,
-            sent: 0,
-            pieces: VecDeque::new(),
             shortest: Duration::MAX,
             recent: (Duration::MAX, now),
             was_reached: false,
@@ -62,25 +56,22 @@ impl Narrow {
         outstanding < self.limit
     }
 
-    pub(super) fn on_sent(&mut self, now: Instant, bytes: usize) {
-        self.sent += bytes as u64;
-        self.pieces.push_back((self.sent, bytes, now));
-    }
-
-    pub(super) fn on_outstanding(&mut self, now: Instant, outstanding: usize) {
-        let acknowledged = self.sent.saturating_sub(outstanding as u64);
-        let arrived = self.pieces.partition_point(|it| it.0 <= acknowledged);
-        for (_, bytes, sent) in self.pieces.drain(..arrived) {
-            let took = now.saturating_duration_since(sent);
-            self.shortest = self.shortest.min(took);
-            if took < self.recent.0 || now >= self.recent.1 + RECENT {
-                self.recent = (took, now);
-            }
-            if took > self.shortest + self.recent.0 + PROMPT {
-                self.limit = self.limit.saturating_sub(bytes / 2).max(LEAST);
-            } else if self.was_reached {
-                self.limit += bytes;
-            }
+    /// A piece of `bytes` was acknowledged after the time that it `took`, and `outstanding` bytes are still in flight.
+    pub(super) fn on_ack(
+        &mut self,
+        now: Instant,
+        bytes: usize,
+        took: Duration,
+        outstanding: usize,
+    ) {
+        self.shortest = self.shortest.min(took);
+        if took < self.recent.0 || now >= self.recent.1 + RECENT {
+            self.recent = (took, now);
+        }
+        if took > self.shortest + self.recent.0 + PROMPT {
+            self.limit = self.limit.saturating_sub(bytes / 2).max(LEAST);
+        } else if self.was_reached {
+            self.limit += bytes;
         }
         self.was_reached &= outstanding > 0;
     }
@@ -88,6 +79,8 @@ impl Narrow {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::VecDeque;
+
     use super::*;
 
     /// Sends for 15 s on a path with this many bytes a second. Returns when it counted as wide, or else the most that was in flight.
@@ -96,21 +89,19 @@ mod tests {
         let (mut narrow, mut flight) = (Narrow::new(start), VecDeque::new());
         let (mut now, mut free, mut outstanding, mut most) = (start, start, 0, 0);
         // The handshake has shown the round trip.
-        narrow.on_sent(now, 100);
         now += round_trip;
-        narrow.on_outstanding(now, 0);
+        narrow.on_ack(now, 100, round_trip, 0);
         while now < start + Duration::from_secs(15) {
             while narrow.has_room(outstanding) {
                 let bytes = narrow.piece();
-                narrow.on_sent(now, bytes);
                 outstanding += bytes;
                 free = free.max(now) + Duration::from_secs_f64(bytes as f64 / rate);
-                flight.push_back((free + round_trip, bytes));
+                flight.push_back((now, free + round_trip, bytes));
             }
             most = most.max(outstanding);
-            let (arrival, bytes) = flight.pop_front().unwrap();
+            let (sent, arrival, bytes) = flight.pop_front().unwrap();
             (now, outstanding) = (arrival, outstanding - bytes);
-            narrow.on_outstanding(now, outstanding);
+            narrow.on_ack(now, bytes, now - sent, outstanding);
             if narrow.is_wide() {
                 return Ok(now - start - round_trip);
             }
@@ -141,8 +132,7 @@ mod tests {
         let mut narrow = Narrow::new(now);
         for _ in 0..1000 {
             assert!(narrow.has_room(0));
-            narrow.on_sent(now, 1000);
-            narrow.on_outstanding(now, 0);
+            narrow.on_ack(now, 1000, Duration::ZERO, 0);
         }
         assert!(!narrow.is_wide());
     }

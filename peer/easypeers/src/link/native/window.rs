@@ -15,6 +15,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::STALL;
+use super::narrow::Narrow;
 
 /// The window of a new or idle link. A path that nothing is known of may hold little.
 const FIRST: usize = 128 << 10;
@@ -75,6 +76,7 @@ struct Mark {
 #[derive(Debug, Clone, Copy)]
 struct Piece {
     end: Mark,
+    bytes: usize,
     /// Whether most of a window was under way with it. Others do not show the queue that a window makes.
     shows_queue: bool,
 }
@@ -90,6 +92,8 @@ impl Mark {
 /// The window of one link. Its owner reports what was sent and what is not acknowledged.
 #[derive(Debug)]
 pub(super) struct Window {
+    /// The first phase, until the path has shown that it is not narrow.
+    narrow: Option<Narrow>,
     size: usize,
     /// How much larger than what the path holds it may be.
     spare: usize,
@@ -136,6 +140,20 @@ impl Window {
         Self::after(now, spare, 0, now)
     }
 
+    /// A window that begins with the phase for narrow paths.
+    pub(super) fn narrow(now: Instant, spare: usize) -> Self {
+        let narrow = Some(Narrow::new(now));
+        Self {
+            narrow,
+            ..Self::new(now, spare)
+        }
+    }
+
+    /// While it is in that phase, the longest piece to send at once.
+    pub(super) fn narrow_piece(&self) -> Option<usize> {
+        self.narrow.as_ref().map(Narrow::piece)
+    }
+
     /// A fresh window for a link that was idle. `sent` bytes went out before, and the last of them were acknowledged at
     /// `moved`.
     fn after(now: Instant, spare: usize, sent: u64, moved: Instant) -> Self {
@@ -144,6 +162,7 @@ impl Window {
             bytes: sent,
         };
         Self {
+            narrow: None,
             size: FIRST.min(spare),
             spare,
             paced: now,
@@ -171,8 +190,10 @@ impl Window {
     }
 
     /// Whether more may be sent now. `outstanding` is the number of bytes that are not acknowledged.
-    pub(super) fn may_send(&self, now: Instant, outstanding: usize) -> bool {
-        self.has_room(outstanding) && self.pause(now).is_zero()
+    pub(super) fn may_send(&mut self, now: Instant, outstanding: usize) -> bool {
+        (self.narrow.as_mut()).is_none_or(|it| it.has_room(outstanding))
+            && self.has_room(outstanding)
+            && self.pause(now).is_zero()
     }
 
     const fn has_room(&self, outstanding: usize) -> bool {
@@ -249,7 +270,10 @@ impl Window {
     /// A piece is handed to the stack.
     pub(super) fn on_sent(&mut self, now: Instant, bytes: usize) {
         if self.pieces.is_empty() && now.saturating_duration_since(self.train.at) > IDLE {
-            *self = Self::after(now, self.spare, self.sent, self.moved);
+            *self = Self {
+                narrow: self.narrow.take(),
+                ..Self::after(now, self.spare, self.sent, self.moved)
+            };
         }
         // After a pause, some may go at once.
         let paced = now.checked_sub(self.takes(AT_ONCE)).unwrap_or(now);
@@ -260,6 +284,7 @@ impl Window {
                 at: now,
                 bytes: self.sent,
             },
+            bytes,
             shows_queue: !self.takes(1).is_zero() && self.outstanding() > self.size / 4 * 3,
         });
     }
@@ -327,8 +352,17 @@ impl Window {
         {
             let time = here.at.saturating_duration_since(piece.end.at);
             took = Some((time, piece.shows_queue));
+            if let Some(narrow) = &mut self.narrow {
+                narrow.on_ack(
+                    here.at,
+                    piece.bytes,
+                    time,
+                    (self.sent - piece.end.bytes) as usize,
+                );
+            }
             self.pieces.pop_front();
         }
+        self.narrow.take_if(|it| it.is_wide());
         if self.pieces.is_empty() {
             self.pieces = VecDeque::new();
         }
