@@ -18,6 +18,9 @@ export const DOCUMENTS = Symbol.for('easypeers documents')
  * @property {string[]} earlier the writers that came in before it, or for a viewer all writers
  */
 
+/** @param {'yjs' | 'state'} kind @param {string} name @param {string} url */
+const keyOf = (kind, name, url) => JSON.stringify([kind, name, url])
+
 export class Documents {
   /** @type {Set<Open>} */
   #open = new Set()
@@ -44,6 +47,12 @@ export class Documents {
 
   /** The peer is not saved until this has settled. It replaces what had the same key. @param {unknown} key @param {Unsaved} unsaved */
   waitFor (key, unsaved) { this.#unsaved.set(key, unsaved) }
+
+  /** A Yjs document that has never been connected has a change, which stays unsaved until it is. @param {string} name @param {unknown} keep */
+  waitForConnection (name, keep) {
+    const url = storeOf(keep)
+    if (url !== undefined) this.waitFor(keyOf('yjs', name, url), { isSettled: false })
+  }
 
   /** Something may have settled. */
   checkSaved () {
@@ -84,7 +93,7 @@ export class Documents {
   keep (kind, name, keep, owner) {
     const url = storeOf(keep)
     if (url === undefined) return undefined
-    const key = JSON.stringify([kind, name, url])
+    const key = keyOf(kind, name, url)
     /** @type {Kept} */
     const kept = new Kept(this.#peer, kind, name, url, owner, {
       onChanged: () => this.waitFor(key, kept),

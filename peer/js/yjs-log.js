@@ -178,6 +178,26 @@ export class YjsLog {
     // What waits behind an unreadable record came from the log.
     const isNew = structs.some(({ id }) => id.clock < Y.getState(this.#doc.store, id.client)) ||
       sizeOf(union(this.#deletions, ds.clients)) > sizeOf(this.#deletions)
-    return this.#sent = isNew ? update : NOTHING
+    if (!isNew) return NOTHING
+    return this.#sent = structs.length > 0 && ds.clients.size > 0 && !wasRefused ? this.#withoutDeletedContent(update) : update
+  }
+
+  /**
+   * An update still has the text that a later one has deleted. Another member may have compacted the log to be rid of that text, so
+   * the items are taken from the document, which has dropped it.
+   * @param {Uint8Array} update
+   */
+  #withoutDeletedContent (update) {
+    const [doc, clocks] = [this.#doc, Y.encodeStateVector(this.#doc)]
+    const whole = Y.encodeStateAsUpdate(doc, Y.encodeStateVector(this.#clocks))
+    if (doc.store.pendingStructs ?? doc.store.pendingDs) return whole
+    // An update is its items and then its deletions, and one byte stands for no items. All deletions that the document has ever had
+    // might not fit into the last request of a tab that closes.
+    const items = whole.subarray(0, whole.length - Y.encodeStateAsUpdate(doc, clocks).length + 1)
+    const deletions = Y.diffUpdate(update, clocks).subarray(1)
+    const result = new Uint8Array(items.length + deletions.length)
+    result.set(items)
+    result.set(deletions, items.length)
+    return result
   }
 }

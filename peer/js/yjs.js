@@ -91,6 +91,9 @@ export class EasypeersProvider {
     const { clientID } = this.doc
     if (local && this.#followsRemote && origin === null && beforeState.get(clientID) === afterState.get(clientID)) return
     this.#hasOfflineEdits ||= !this.#session && origin !== this
+    if (!this.#kept && !this.#session && typeof this.#source !== 'string' && this.#source.canWrite) {
+      documentsOf(this.#source).waitForConnection(this.#channel, this.#keep)
+    }
     if (!this.#warnViewer || !local || origin === this) return
     this.#hasStrayEdits = true
     const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`
