@@ -374,6 +374,7 @@ async function openHideable (browser, url) {
     errors,
     sockets: [],
     hide,
+    setLifecycle: state => ask('Page.setWebLifecycleState', { state }),
     close: () => session.send('Target.disposeBrowserContext', { browserContextId })
   }
 }

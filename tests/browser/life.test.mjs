@@ -141,6 +141,24 @@ test('a frozen tab comes back, accuses nobody, and hears what was said', { skip,
   assert.deepEqual(await lost([tab, ...others]), [[], [], []])
 })
 
+test('a lone host whose hidden tab was frozen leaves the role to the friend that came meanwhile', { skip, timeout: 180_000 }, async () => {
+  const topic = hex20()
+  const tab = await lab.hideablePeer(topic)
+  await tab.page.evaluate(async () => {
+    await easypeers.state('game').loaded
+    easypeers.state('game').set('count', 3)
+    globalThis.roles = []
+    easypeers.on('role', ({ isHost }) => globalThis.roles.push(isHost))
+  })
+  await tab.hide()
+  await tab.setLifecycle('frozen')
+  const friend = await lab.browserPeer(topic)
+  await until('the friend is the host', () => friend.page.evaluate(() => easypeers.isHost))
+  await tab.setLifecycle('active')
+  await until('the friend has the count', () => friend.page.evaluate(() => easypeers.state('game').get('count') === 3))
+  assert.deepEqual(await tab.page.evaluate(() => [globalThis.roles, easypeers.host]), [[false], friend.address])
+})
+
 test('a page that is left says goodbye, and joins again as the same when one goes back to it', { skip, timeout: 180_000 }, async () => {
   const topic = hex20()
   const tab = await lab.hideablePeer(topic)

@@ -11,6 +11,7 @@
 
 pub(crate) mod direct;
 mod host;
+mod store;
 mod tracker;
 
 pub(crate) use host::{Host, Line, Udp, wall_ms};

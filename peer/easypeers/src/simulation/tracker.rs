@@ -1,5 +1,5 @@
 //! A tracker for one room on the simulated network. It introduces peers and joins their WebSockets,
-//! and a test can make it attack the links that it carries.
+//! and keeps one document. A test can restart it, and make it attack the links that it carries.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -9,17 +9,20 @@ use easypeers_proto::crypto::noise::{Cipher, Handshake, prologue};
 use easypeers_proto::tracker::client::{ClientMessage, Event};
 use easypeers_proto::tracker::fallback::{self, Notice};
 use easypeers_proto::tracker::server::ServerMessage;
+use easypeers_proto::tracker::starting;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{FutureExt, SinkExt, StreamExt};
-use tokio::io::DuplexStream;
-use tokio::sync::{mpsc, oneshot};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::handshake::server::Request;
 use tokio_tungstenite::{WebSocketStream, accept_hdr_async};
 
 use super::host::{Host, Line};
+use super::store::{Store, read_body};
 
-type Socket = WebSocketStream<DuplexStream>;
+type Socket = WebSocketStream<BufReader<DuplexStream>>;
 
 /// What the tracker does to the links that it carries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +48,9 @@ struct State {
     pairs: usize,
     /// All bytes that it has carried, as it could read them.
     seen: Vec<u8>,
+    store: Store,
+    is_down: watch::Sender<bool>,
+    restarted: Option<Instant>,
 }
 
 /// The tracker, and the network around it.
@@ -62,7 +68,14 @@ impl Tracker {
         let server = tracker.clone();
         tokio::spawn(async move {
             while let Some(stream) = accepted.recv().await {
-                tokio::spawn(server.clone().serve(stream));
+                let (server, mut is_down) = (server.clone(), server.state().is_down.subscribe());
+                tokio::spawn(async move {
+                    tokio::select! {
+                        biased;
+                        _ = is_down.wait_for(|it| *it) => {}
+                        _ = Box::pin(server.serve(stream)) => {}
+                    }
+                });
             }
         });
         tracker
@@ -75,6 +88,18 @@ impl Tracker {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap()
+    }
+
+    /// While it is down, all connections end. It then starts anew, and only its store remains.
+    pub(crate) fn set_down(&self, is_down: bool) {
+        let mut state = self.state();
+        if state.is_down.send_replace(is_down) {
+            (state.members, state.restarted) = (Vec::new(), Some(Instant::now()));
+        }
+    }
+
+    pub(crate) fn set_store_down(&self, is_down: bool) {
+        self.state().store.is_down = is_down;
     }
 
     pub(crate) fn set_attack(&self, attack: Option<Attack>) {
@@ -100,6 +125,12 @@ impl Tracker {
     }
 
     async fn serve(self, stream: DuplexStream) -> Option<()> {
+        let mut stream = BufReader::new(stream);
+        if stream.fill_buf().await.ok()?.starts_with(b"POST") {
+            let body = read_body(&mut stream).await?;
+            let response = self.state().store.respond(&body);
+            return stream.write_all(&response).await.ok();
+        }
         let mut query = String::new();
         #[expect(clippy::result_large_err, reason = "tungstenite chooses the type")]
         let note_query = |request: &Request, response| {
@@ -168,6 +199,10 @@ impl Tracker {
                 });
                 if fallback::is_asked(text) && !state.has_no_fallback {
                     fallback::tell(&mut reply, [7; 8]);
+                }
+                let uptime_ms = state.restarted.map(|it| it.elapsed().as_millis() as u64);
+                if let Some(left) = uptime_ms.and_then(|it| starting::left(text, it)) {
+                    starting::tell(&mut reply, left);
                 }
                 send(client, reply);
                 for (offer, (_, other)) in announce.offers.iter().zip(&others) {

@@ -4,6 +4,7 @@
 mod attacks;
 mod connecting;
 mod slow;
+mod stale;
 mod switching;
 
 use std::net::Ipv4Addr;

@@ -1,0 +1,328 @@
+//! Rooms whose host hands out numbers from a kept state, while members and the tracker fail. `TEST_SEED` chooses the mishaps.
+
+use std::convert::Infallible;
+use std::future::ready;
+
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::{Member, ms, seconds, until};
+use crate::simulation::{Tracker, Udp};
+use crate::{AppError, Event, Kept, SharedState};
+
+/// A member that raises the number whenever it is asked as the host.
+struct Player {
+    member: Member,
+    game: SharedState,
+    kept: Option<Kept>,
+    /// The highest number that it has had.
+    highest: u64,
+}
+
+impl Player {
+    async fn join(tracker: &Tracker, udp: Udp, keeps: bool) -> Self {
+        let member = Member::join(tracker, udp).await;
+        let game = member.peer.state("game").unwrap();
+        let state = game.clone();
+        let next = move |(): (), _| {
+            let number = state.update("number", |it: Option<u64>| it.unwrap_or(0) + 1);
+            ready(Ok::<_, Infallible>(number.ok()))
+        };
+        member.peer.handle("next", next).unwrap();
+        Self {
+            member,
+            kept: keeps.then(|| game.keep().unwrap()),
+            game,
+            highest: 0,
+        }
+    }
+
+    fn number(&self) -> u64 {
+        self.game.get("number").unwrap().unwrap_or(0)
+    }
+
+    fn ask(&self) -> impl Future<Output = Result<u64, AppError>> + use<> {
+        let peer = self.member.peer.clone();
+        async move { Ok(peer.request_host("next", &()).await?) }
+    }
+
+    fn roles(&self) -> Vec<bool> {
+        self.member.found(|_, event| match event {
+            Event::Role { is_host } => Some(*is_host),
+            _ => None,
+        })
+    }
+
+    /// The process ends without a goodbye.
+    fn kill(self) {
+        self.member.host.set_down(true);
+        self.member.host.cut_websockets();
+        tokio::spawn(async move { self.member.peer.leave().await });
+    }
+}
+
+/// A tracker whose store has the number 100, and whose room is empty.
+async fn tracker_with_100() -> Tracker {
+    let tracker = Tracker::start();
+    let player = Player::join(&tracker, Udp::Works, true).await;
+    player.game.loaded().await.unwrap();
+    player.game.set("number", &100).unwrap();
+    player.member.peer.close().await;
+    tracker
+}
+
+/// Players that came in one after the other.
+async fn room<const N: usize>(tracker: &Tracker, udp: Udp, keeps: bool) -> [Player; N] {
+    let mut players = Vec::new();
+    for _ in 0..N {
+        let player = Player::join(tracker, udp, keeps).await;
+        player.game.loaded().await.unwrap();
+        players.push(player);
+    }
+    sleep(seconds(5)).await;
+    players.try_into().ok().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_starts_during_an_outage_goes_on_from_the_stored_number() {
+    for outage in [1, 10, 40] {
+        let tracker = tracker_with_100().await;
+        tracker.set_down(true);
+        let player = Player::join(&tracker, Udp::Works, true).await;
+        sleep(seconds(outage)).await;
+        tracker.set_down(false);
+        player.member.peer.joined().await.unwrap();
+        assert_eq!(player.number(), 100);
+        assert_eq!(player.ask().await, Ok(101));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_whose_store_is_down_refuses_to_start_from_nothing() {
+    let tracker = tracker_with_100().await;
+    tracker.set_store_down(true);
+    let player = Player::join(&tracker, Udp::Works, true).await;
+    assert_eq!(player.ask().await, Err(AppError::NoHost));
+    tracker.set_store_down(false);
+    assert_eq!(player.ask().await, Ok(101));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_that_reloads_near_the_end_of_an_outage_finds_its_room() {
+    for (outage, is_killed) in (30..40).zip([false, true].into_iter().cycle()) {
+        let tracker = Tracker::start();
+        let [host, guest] = room(&tracker, Udp::Works, false).await;
+        host.game.set("number", &100).unwrap();
+        tracker.set_down(true);
+        sleep(seconds(outage)).await;
+        match is_killed {
+            true => host.kill(),
+            false => host.member.peer.close().await,
+        }
+        tracker.set_down(false);
+        let reloaded = Player::join(&tracker, Udp::Works, false).await;
+        reloaded.game.loaded().await.unwrap();
+        assert_eq!((reloaded.number(), guest.number()), (100, 100));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_that_is_cut_off_reports_that_it_has_lost_the_role() {
+    let tracker = Tracker::start();
+    let [host, guest] = room(&tracker, Udp::Works, false).await;
+    assert_eq!((host.roles(), guest.roles()), (vec![true], vec![]));
+    host.member.host.set_down(true);
+    until("a new host", || guest.member.peer.is_host()).await;
+    assert_eq!(
+        (host.roles(), guest.roles()),
+        (vec![true, false], vec![true])
+    );
+    assert_eq!(host.member.peer.host(), None);
+
+    let waiting = tokio::spawn(host.ask());
+    host.member.host.set_down(false);
+    assert_eq!(waiting.await.unwrap(), Ok(1));
+    guest.member.peer.close().await;
+    until("the old host", || host.member.peer.is_host()).await;
+    sleep(seconds(1)).await;
+    assert_eq!(
+        (host.roles(), guest.roles()),
+        (vec![true, false, true], vec![true, false])
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_is_sent_while_the_tracker_returns_arrives_or_fails() {
+    for _ in 0..5 {
+        let tracker = Tracker::start();
+        let players: [Player; 3] = room(&tracker, Udp::Blocked, false).await;
+        let channels = players
+            .each_ref()
+            .map(|it| it.member.peer.channel::<usize>("chat"));
+        let (senders, mut receivers): (Vec<_>, Vec<_>) = channels.into_iter().flatten().unzip();
+        tracker.set_down(true);
+        sleep(seconds(15)).await;
+        let sends = senders.iter().enumerate();
+        let sends = sends.map(|(at, it)| async move { it.send(&at).await.is_ok() });
+        tracker.set_down(false);
+        let are_sent = futures_util::future::join_all(sends).await;
+        sleep(seconds(30)).await;
+        let mut arrived = [false; 3];
+        for receiver in &mut receivers {
+            while let Some(received) = receiver.try_recv() {
+                arrived[received.unwrap().value] = true;
+            }
+        }
+        assert_eq!(are_sent, arrived);
+    }
+}
+
+/// A room under mishaps, in which every member keeps asking for numbers.
+struct Game {
+    tracker: Tracker,
+    players: Vec<Player>,
+    random: StdRng,
+    requests: JoinSet<Result<u64, AppError>>,
+    /// The highest number that a member has had while all its writes were saved, and that it has written itself.
+    saved: u64,
+}
+
+impl Game {
+    async fn add(&mut self) {
+        let udp = [Udp::Works, Udp::Blocked][self.random.random_range(0..2)];
+        let player = Player::join(&self.tracker, udp, true).await;
+        self.players.push(player);
+    }
+
+    async fn run(&mut self, time: u64) {
+        for _ in 0..time {
+            for player in &mut self.players {
+                self.requests.spawn(player.ask());
+                let number = player.number();
+                assert!(
+                    number >= player.highest,
+                    "{} fell to {number}",
+                    player.highest
+                );
+                player.highest = number;
+            }
+            sleep(ms(self.random.random_range(500..1500))).await;
+        }
+    }
+
+    async fn mishap(&mut self) {
+        let at = self.random.random_range(0..self.players.len());
+        let (kind, time) = (
+            self.random.random_range(0..7),
+            [1, 7, 15, 35][self.random.random_range(0..4)],
+        );
+        println!("mishap {kind} for {at}, {time} s");
+        let host = self.players[at].member.host.clone();
+        match kind {
+            0 => host.set_down(true),
+            1 => host.change_network(),
+            2 => self.tracker.set_down(true),
+            3 => self.tracker.set_store_down(true),
+            4 => host.cut_websockets(),
+            _ => {
+                let player = self.players.remove(at);
+                if kind == 5 {
+                    player.kill();
+                } else {
+                    self.close(player).await;
+                }
+                self.add().await;
+                // Even a member that has nothing yet may write.
+                let game = &self.players.last().unwrap().game;
+                game.update("number", |it: Option<u64>| it.unwrap_or(0) + 1)
+                    .unwrap();
+            }
+        }
+        self.run(time).await;
+        if kind == 0 {
+            host.set_down(false);
+        }
+        self.tracker.set_down(false);
+        self.tracker.set_store_down(false);
+        let pause = self.random.random_range(0..10);
+        self.run(pause).await;
+    }
+
+    async fn close(&mut self, player: Player) {
+        let number = player
+            .game
+            .update("number", |it: Option<u64>| it.unwrap_or(0) + 1);
+        player.member.peer.close().await;
+        if player.kept.is_some_and(|it| it.is_saved()) {
+            self.saved = self.saved.max(number.unwrap());
+        }
+    }
+}
+
+async fn play(seed: u64) {
+    println!("seed {seed}");
+    let mut game = Game {
+        tracker: tracker_with_100().await,
+        players: Vec::new(),
+        random: StdRng::seed_from_u64(seed),
+        requests: JoinSet::new(),
+        saved: 100,
+    };
+    for _ in 0..1 + seed % 4 {
+        game.add().await;
+    }
+    for _ in 0..6 {
+        game.mishap().await;
+    }
+    for result in std::mem::take(&mut game.requests).join_all().await {
+        // The first write of a member that has nothing yet loses against the store.
+        assert!(
+            result.is_err() || result.as_ref().is_ok_and(|it| *it > 100),
+            "{result:?}"
+        );
+    }
+
+    let players = &game.players;
+    let agrees = |it: &Player| {
+        let (peer, first) = (&it.member.peer, &players[0]);
+        (peer.members().len(), peer.host(), it.number())
+            == (players.len() - 1, first.member.peer.host(), first.number())
+            && it.game.is_current()
+    };
+    until("all agree", || players.iter().all(agrees)).await;
+    sleep(seconds(30)).await;
+    for player in players {
+        assert!(player.ask().await.unwrap() > game.saved.max(player.highest));
+        let roles = player.roles();
+        assert!(
+            roles
+                .iter()
+                .enumerate()
+                .all(|(at, it)| *it == (at % 2 == 0))
+        );
+        assert_eq!(roles.last() == Some(&true), player.member.peer.is_host());
+    }
+    for player in std::mem::take(&mut game.players) {
+        game.close(player).await;
+    }
+    let visitor = Player::join(&game.tracker, Udp::Works, true).await;
+    visitor.game.loaded().await.unwrap();
+    assert!(visitor.number() >= game.saved);
+}
+
+#[test]
+fn the_number_never_falls_and_the_room_recovers_from_every_mishap() {
+    let number = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
+    let (first, count): (u64, u64) = (number("TEST_SEED", 1) * 1000, number("DRIVER_SEEDS", 8));
+    for seed in first..first + count {
+        // A simulation belongs to its thread, and its runtime ends the peers that were killed.
+        let run = move || {
+            let mut runtime = tokio::runtime::Builder::new_current_thread();
+            let runtime = runtime.enable_all().start_paused(true).build().unwrap();
+            runtime.block_on(Box::pin(play(seed)));
+        };
+        std::thread::spawn(run).join().unwrap();
+    }
+}

@@ -1,0 +1,40 @@
+// One member of a room in mishaps.full.mjs. It asks the host for a number five times a second, and reports what happens.
+//
+//   node mishaps-member.mjs PACKAGE TOPIC OPTIONS
+const { Easypeers } = await import(process.argv[2])
+
+const peer = new Easypeers(process.argv[3], JSON.parse(process.argv[4])).on('error', () => {})
+const game = peer.state('game', { keep: true }).on('error', () => {})
+const tell = report => process.connected && process.send(report)
+const increment = count => (count ?? 0) + 1
+
+let highest = 0
+game.on('change', ({ key, value }) => {
+  if (key !== 'count') return
+  if (value < highest) tell({ fault: `the count fell from ${highest} to ${value}` })
+  highest = value
+})
+
+// A released application has no `update`. It passes the count on and saves it, and answers from a key of its own.
+peer.handle('next', () => {
+  if (!game.update) return game.set('released', increment(game.get('released')))
+  if (!peer.isHost) tell({ fault: 'a handler ran on a member that is not the host' })
+  return game.update('count', increment)
+})
+
+// Before it has loaded anything, which is as stale as a member can be.
+game.update?.('count', increment)
+
+const asking = setInterval(() => {
+  peer.request('host', 'next').then(() => tell({ outcome: 'answered' }), ({ code }) => tell({ outcome: code }))
+}, 200)
+
+process.on('message', async order => {
+  if (order === 'unlink') return peer.peers().forEach(({ address }) => peer.disconnect(address))
+  clearInterval(asking)
+  game.update?.('count', increment)
+  const count = game.get('count')
+  await peer.close()
+  process.send({ saved: game.update && game.saved ? count : 0 }, () => process.exit())
+})
+process.on('disconnect', () => process.exit())
