@@ -38,7 +38,7 @@ function start (peer) {
   byId('form').addEventListener('submit', async event => {
     event.preventDefault()
     if (peer.canWrite) return quiz.set('question', input.value)
-    const reply = peer.request('host', 'answer', { name: name.value || name.placeholder, answer: input.value })
+    const reply = peer.request('host', 'answer', { name: name.value || name.placeholder, answer: input.value }, { timeout: 5000 })
     byId('status').textContent = String(await reply.catch(({ code }) => `The teacher is not here (${code}).`))
   })
 }

@@ -733,8 +733,8 @@ export class Easypeers {
   /** `false` if this peer joined with a view key. */
   readonly canWrite: boolean
   /**
-   * The peer address of the host, which is the writer that has been in the room longest. It is `null` before `joined()` resolves and
-   * while only viewers are here. If a room splits, each part has its own host.
+   * The peer address of the host, which is the writer that has been in the room longest. It is `null` before `joined()` resolves,
+   * while only viewers are here, and while this peer resynchronises and cannot tell. If a room splits, each part has its own host.
    */
   readonly host: string | null
   /** Whether this peer is the host. The event `role` reports each change. */
@@ -822,7 +822,7 @@ export class Easypeers {
   ): () => void
   /**
    * Calls the handler of one member, and resolves to its answer. Up to 1,024 requests may wait at once.
-   * @param address The member's peer address, or `'host'` for the host, even if that is this peer.
+   * @param address The member's peer address, or `'host'` for the host, even if that is this peer. While there is no host, such a request waits.
    * @param name The name that the member gave to `handle`.
    * @param value JSON, bytes or a Blob. If you leave it out, the handler gets `null`.
    * @param options A `timeout` and a `signal`.

@@ -47,8 +47,7 @@ async fn state(peer: &Easypeers, out: Out) -> Result<()> {
     kept.loaded().await?;
     board.loaded().await?;
 
-    let visits = board.get::<u32>("visits")?.unwrap_or(0) + 1;
-    board.set("visits", &visits)?;
+    let visits = board.update("visits", |visits: Option<u32>| visits.unwrap_or(0) + 1)?;
     kept.saved().await?;
     say!(out, "Visit number {visits} is saved");
 
