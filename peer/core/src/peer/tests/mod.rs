@@ -1,14 +1,16 @@
 //! Members of a room write, ask the host, resign, sleep for seconds or hours, crash, close, change swarm and lose their links,
 //! while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds.
 //!
-//! - `room`: the application and the rules that are checked. `tally`: the rule for `update`. `mishaps`: what happens to it.
-//! - `host`: tests of the hand-over. `stale`: members with old data. `crowds`: large and overloaded rooms.
+//! - `room`: the application and the rules that are checked. `tally`, `successor`: two more rules.
+//! - `mishaps`: what happens to the room. `host`: tests of the hand-over.
+//! - `stale`: members with old data. `crowds`: large and overloaded rooms.
 
 mod crowds;
 mod host;
 mod mishaps;
 mod room;
 mod stale;
+mod successor;
 mod tally;
 
 use std::ops::Range;

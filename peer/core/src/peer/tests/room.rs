@@ -12,6 +12,7 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 use rand::RngExt;
 
+use super::successor::Successor;
 use super::tally::Tally;
 use crate::mesh::LinkId;
 use crate::peer::world::{SECOND, STEP, TOPIC, Tracker, World, document_keys, key};
@@ -29,7 +30,7 @@ const DISTRUST: Duration = Duration::from_secs(58);
 const REUNION: Duration = Duration::from_secs(10);
 
 /// The time that the first frames of a link take. A member that becomes the host later than that must have compared.
-const GREETING: Duration = Duration::from_millis(250);
+pub(super) const GREETING: Duration = Duration::from_millis(250);
 
 static HOME: LazyLock<InfoHash> = LazyLock::new(|| InfoHash::of_topic(TOPIC));
 
@@ -46,6 +47,9 @@ pub(super) struct Member {
     pub(super) seen: u64,
     /// The count that it had at the step before, and who wrote that.
     had: (u64, usize),
+    /// The version of its states at that step.
+    version: u64,
+    successor: Successor,
     /// Since when it has been the host.
     hosts_since: Option<Mono>,
     /// The line that was last printed for it.
@@ -157,7 +161,7 @@ impl Room {
 
     fn count_and_author(&self, at: usize) -> (u64, usize) {
         self.world.get(at, "count").map_or((0, at), |value| {
-            let (count, author) = value.split_once(" by ").unwrap();
+            let (count, author) = value.split_once(' ').unwrap();
             (count.parse().unwrap(), author.parse().unwrap())
         })
     }
@@ -218,9 +222,12 @@ impl Room {
                     self.trace(at);
                 }
                 if self.is_home(at) {
-                    self.note_author(at);
+                    let version = self.world.nodes[at].documents.lock().tables.version();
+                    if std::mem::replace(&mut self.members[at].version, version) != version {
+                        self.note_author(at);
+                        self.tally.check_member(&self.world, at);
+                    }
                     self.check(at);
-                    self.tally.check_member(&self.world, at);
                 }
             }
             self.tally.check_store(&self.world);
@@ -282,13 +289,18 @@ impl Room {
     }
 
     fn check(&mut self, at: usize) {
-        let (now, count, node) = (self.world.now, self.count(at), &self.world.nodes[at]);
+        let (now, count, node) = (
+            self.world.now,
+            self.members[at].had.0,
+            &self.world.nodes[at],
+        );
         let member = &mut self.members[at];
         let standing = node.documents.lock().standing(node.clocks(now).wall_ms);
         member.hosts_since = standing.is_host.then(|| member.hosts_since.unwrap_or(now));
+        (member.successor).check(&self.world, at, standing.is_host, &self.working);
         let has_entered = standing.is_in
             && std::mem::replace(&mut member.entered, standing.round) != standing.round;
-        let (is_linked, told) = (!node.links().is_empty(), node.client.told);
+        let (is_linked, told) = (node.mesh().up_links().next().is_some(), node.client.told);
         let (was_linked, told_before) = std::mem::replace(&mut member.before, (is_linked, told));
         if has_entered && !is_linked && !was_linked {
             let waited = node.client.since.map(|it| now - it);
@@ -375,7 +387,7 @@ impl Room {
         if self.forked.is_some_and(|it| now <= it + SECOND) {
             self.at_risk = self.highest;
         }
-        (self.world).set(at, "count", &format!("{} by {at}", count + 1));
+        (self.world).set(at, "count", &format!("{} {at}", count + 1));
         self.world.raise(at, Tally::KEY);
         count + 1
     }

@@ -1,0 +1,50 @@
+//! A rule without an excuse: a new host has every write of the count that its neighbours had when it came first in line.
+
+use std::collections::BTreeMap;
+
+use super::room::GREETING;
+use crate::members::rank;
+use crate::mesh::LinkId;
+use crate::peer::world::World;
+use crate::time::Mono;
+
+#[derive(Default)]
+pub(super) struct Successor {
+    /// While it is first in line and not yet the host: each link, since when that had worked, and the time of the count at its end.
+    owed: Option<Vec<(LinkId, Mono, u64)>>,
+}
+
+impl Successor {
+    /// `working` says since when both ends of each link have been awake.
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        at: usize,
+        is_host: bool,
+        working: &BTreeMap<LinkId, Mono>,
+    ) {
+        let time_at = |at: usize| world.nodes[at].documents.lock().read("board", "count").1;
+        let members = world.nodes[at].peer.members();
+        let mut others = members.writers().filter_map(|it| rank::of(it));
+        if !members.rank().is_some_and(|own| others.all(|it| own < it)) {
+            return self.owed = None;
+        }
+        let owed = self.owed.get_or_insert_with(|| {
+            let links = world.nodes[at].links().into_iter().filter_map(|link| {
+                let since = working
+                    .get(&link)
+                    .filter(|it| world.now >= **it + GREETING)?;
+                let other = world.ends.get(&link)?.iter().find(|it| **it != at)?;
+                (members.can_write(world.nodes[*other].me)).then(|| (link, *since, time_at(*other)))
+            });
+            links.collect()
+        });
+        for (link, since, time) in owed.extract_if(.., |_| is_host) {
+            assert!(
+                time_at(at) >= time || working.get(&link) != Some(&since),
+                "{:?}: {at} has become the host without the count of its neighbour",
+                world.now
+            );
+        }
+    }
+}
