@@ -43,7 +43,8 @@ impl Incoming {
         }
         let opened = self.acks.has_room(unread).then(|| sealer.open(sealed));
         let proof = opened.flatten().and_then(|(envelope, key)| {
-            let arrived = sealer.read(&envelope, (from, hops), now.wall_ms)?;
+            let (arrived, keys) = sealer.read(&envelope, (from, hops), now.wall_ms)?;
+            out.push_back(Output::Keys(from, keys));
             let is_whole = self.take(now, &arrived, Duration::MAX, out)?;
             Some(key.prove(&id, hops, is_whole))
         });

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::wire::frame::Addition;
 use easypeers_proto::{MessageId, PeerId};
 
@@ -119,4 +120,7 @@ pub enum Output {
     Finished(Ticket, Outcome),
     /// A message or an acknowledgement was refused.
     Rejected,
+    /// A sealed message has shown the keys of its sender. Without them, an answer would have to ask the whole room first.
+    #[doc(hidden)]
+    Keys(PeerId, PublicKeys),
 }

@@ -138,13 +138,13 @@ impl Sealer {
         seal::open(&sealed.body, &self.identity, sealed.from).ok()
     }
 
-    /// Checks that an envelope is recent, for us and signed by `from`.
+    /// Checks that an envelope is recent, for us and signed by `from`. Also returns the keys of `from`.
     pub(super) fn read<'a>(
         &self,
         bytes: &'a [u8],
         (from, hops): (PeerId, u8),
         wall_ms: u64,
-    ) -> Option<Arrived<'a>> {
+    ) -> Option<(Arrived<'a>, PublicKeys)> {
         let envelope = Envelope::decode_any(bytes).ok()?;
         let is_recent = wall_ms.abs_diff(envelope.time_ms()) <= ms(CLOCK);
         if envelope.from() != from || !envelope.recipients().eq([self.me]) || !is_recent {
@@ -170,7 +170,7 @@ impl Sealer {
         let sequence = envelope.sequence();
         let [a, b, c, d, behind @ ..] = *bytes.get(NONCE_AT..)?.first_chunk::<8>()?;
         let oldest = sequence.saturating_sub(u32::from_be_bytes(behind).into());
-        Some(Arrived {
+        let arrived = Arrived {
             run: (from, envelope.epoch(), stream),
             sequence,
             oldest: ([a, b, c, d] == MARK).then_some(oldest),
@@ -178,6 +178,7 @@ impl Sealer {
             content: envelope.content(),
             hops,
             part,
-        })
+        };
+        Some((arrived, *envelope.keys()))
     }
 }

@@ -101,7 +101,7 @@ impl Peer {
                     self.directs.on_keys(peer, keys);
                     has_new_keys = true;
                 }
-                Output::Mesh(_) => {}
+                Output::Mesh(_) | Output::Keys(..) => {}
                 Output::Deliver(message) => self.delivered.push(message),
                 Output::Finished(ticket, outcome) => {
                     assert_eq!(self.outcomes.insert(ticket, outcome), None);

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
+use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::wire::frame::{Addition, Capabilities, Latest};
 
 use super::{LinkId, Mesh, Output};
@@ -89,6 +90,10 @@ impl Mesh {
     /// How late this peer's timers have run recently.
     pub(crate) fn lateness(&self, now: Mono) -> Duration {
         self.neighbors.lateness(now)
+    }
+
+    pub(crate) fn learn_keys(&mut self, now: Mono, peer: PeerId, keys: PublicKeys) {
+        self.routing.learn_keys(now, peer, keys);
     }
 
     pub(crate) const fn forget_lateness(&mut self, now: Mono) {

@@ -215,6 +215,7 @@ impl Peer {
                 }
                 self.callers.answer_flushes(&mut self.out);
             }
+            direct::Output::Keys(peer, keys) => self.mesh.learn_keys(self.now.mono, peer, keys),
             direct::Output::Rejected => self.out.push_back(Output::Rejected),
         }
     }

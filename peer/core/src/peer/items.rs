@@ -58,6 +58,10 @@ impl Peer {
             return;
         }
         if self.awaits_join(origin.from) {
+            // The application never sees such a question, and in a crowd the viewer's record takes seconds to get here.
+            if origin.is_direct && self.room.is_viewers_question(body.as_bytes()) {
+                return self.deliver_items(origin, body);
+            }
             let is_gone = self.members.is_gone(origin.from);
             if (self.early).hold(self.now.mono, origin, body.as_bytes(), is_gone) {
                 return;

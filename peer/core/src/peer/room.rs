@@ -112,6 +112,11 @@ impl Room {
         items
     }
 
+    pub(super) fn is_viewers_question(&self, items: &[u8]) -> bool {
+        let rest = items.strip_prefix(&*self.mark);
+        !self.mark.is_empty() && rest.is_some_and(Exchange::is_viewers_question)
+    }
+
     pub(super) fn deadline(&self) -> Option<Mono> {
         let writes = (self.has_writes && self.broadcasts == 0).then_some(self.next_broadcast);
         let deadlines = [

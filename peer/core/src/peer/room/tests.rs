@@ -14,6 +14,9 @@ use super::{Exchange, Room};
 use crate::peer::world::{Arrival, SECOND, STEP, TOPIC, World, document_keys, key};
 use crate::peer::{Count, Encoded, Outgoing, Output};
 
+/// A viewer listens for two seconds before it asks the writer through the mesh.
+const SLOWEST_VIEWER: Duration = Duration::from_secs(3);
+
 const QUESTION: &str = "\"2 + 2?\"";
 
 /// How a member joins. The test chooses its links, so a viewer can be the only way to a writer.
@@ -326,8 +329,8 @@ fn writers_agree_across_viewers_and_a_viewer_gets_what_it_has_missed() {
 }
 
 /// Viewers join within a minute, while the writer changes a kept state of 100 KB every two seconds. Returns how many times its
-/// size the writer has sent.
-fn audience(viewers: usize) -> f64 {
+/// size the writer has sent, and the longest time until a viewer was current.
+fn audience(viewers: usize) -> (f64, Duration) {
     let mut world = World::room(8, 1);
     let keeping = |can_write, links| Join {
         can_write,
@@ -370,16 +373,29 @@ fn audience(viewers: usize) -> f64 {
     println!(
         "{viewers} viewers: {copies:.1} copies, current after {median:?}, at most {longest:?}"
     );
-    copies
+    (copies, longest)
+}
+
+#[test]
+fn a_writer_answers_a_distant_viewer_without_searching_the_room() {
+    let (mut world, [_, changed, viewer]) = line();
+    world.nodes[changed].peer.room.is_viewer = true;
+    let before = world.costs.flooded;
+    let new = join(&mut world, false, &[viewer]);
+    assert_intact(&world, &[new]);
+    // Only the viewer has to ask for the writer's keys, along the two links up to the writer's neighbour.
+    assert!(world.costs.flooded - before <= 2);
 }
 
 #[test]
 fn a_writer_sends_a_kept_state_to_few_of_its_viewers() {
-    assert!(audience(60) < 5.0);
+    let (copies, longest) = audience(60);
+    assert!(copies < 5.0 && longest <= SLOWEST_VIEWER);
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn a_thousand_viewers_become_current() {
-    assert!(audience(1000) <= 20.0);
+    let (copies, longest) = audience(1000);
+    assert!(copies <= 20.0 && longest <= SLOWEST_VIEWER);
 }

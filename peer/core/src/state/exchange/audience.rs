@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::frame::Roster;
-use easypeers_proto::wire::item::Item;
+use easypeers_proto::wire::item::{Item, ItemKind};
 
 use super::{
     ANSWER, ASK, Around, DIGEST, DONE, Exchange, Partner, RETRY, Tables, WRITES, fingerprints,
@@ -74,6 +74,13 @@ impl Exchange {
             questions.len() < QUESTIONS.0 && bytes.saturating_add(item.body.len()) <= QUESTIONS.1;
         questions.extend(fits.then(|| (from, fingerprints(item.body))));
         fits
+    }
+
+    /// Whether these items are a viewer's question and nothing else.
+    pub(crate) fn is_viewers_question(items: &[u8]) -> bool {
+        let is_question =
+            |it: Item<'_>| (it.kind, it.number, it.name) == (ItemKind::State, ASK, "");
+        Item::decode_all(items).all(|it| it.is_ok_and(is_question))
     }
 
     /// Whether this is the digest that a writer broadcasts. Other writers have their partners, and skip it.
