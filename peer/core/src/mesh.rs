@@ -349,6 +349,8 @@ impl Mesh {
     }
 
     fn topology_input(&mut self, now: Now, input: topology::Input) {
+        let busy = self.broadcast.busy_links(now.mono, &self.neighbors);
+        self.topology.set_busy_links(busy);
         let mut cx = topology::Context {
             neighbors: &self.neighbors,
             routes: self.routing.routes(),

@@ -48,6 +48,13 @@ impl Broadcast {
         self.on_new_ways(now, neighbors, None);
     }
 
+    /// The links of the tree, while the room is busy.
+    pub(crate) fn busy_links(&self, now: Mono, neighbors: &Neighbors) -> Vec<LinkId> {
+        let links = neighbors.mesh_links().map(|(id, _)| id);
+        let is_busy = self.traffic.is_busy(now);
+        links.filter(|id| is_busy && self.tree.has(*id)).collect()
+    }
+
     pub(crate) const fn set_room_size(&mut self, size: u32) {
         self.traffic.room_size = size;
     }

@@ -404,6 +404,11 @@ impl Topology {
         }
     }
 
+    /// These links carry a busy room's broadcasts, so others are exchanged first.
+    pub(crate) fn set_busy_links(&mut self, links: Vec<LinkId>) {
+        self.surplus.busy = links;
+    }
+
     fn look_for_links(&mut self, now: Mono, cx: &mut Context<'_>) {
         self.request_links(now, cx);
         if self.flips.is_time(now, cx.rng) {

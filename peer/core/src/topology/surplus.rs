@@ -137,6 +137,8 @@ pub(super) struct Surplus {
     kept: Option<Kept>,
     /// Splits that each peer has caused.
     guests: ExpiringMap<PeerId, u8>,
+    /// The links that carry a busy room's broadcasts. Exchanging one holds up the members behind it for a second.
+    pub(super) busy: Vec<LinkId>,
 }
 
 impl Surplus {
@@ -145,6 +147,7 @@ impl Surplus {
             links: Map::default(),
             kept: None,
             guests: ExpiringMap::new(GUESTS, GUEST_AGE),
+            busy: Vec::new(),
         }
     }
 
@@ -374,8 +377,8 @@ impl Surplus {
         Some((link, MessageId::new(cx.rng.random()), target, 0))
     }
 
-    /// A neighbour that could link to the target in place of us: one that has other links, an old one if there
-    /// is one.
+    /// A neighbour that could link to the target in place of us: one that has other links. If there is a choice,
+    /// its link is not busy, and old.
     pub(super) fn partner(
         &self,
         now: Mono,
@@ -385,7 +388,7 @@ impl Surplus {
         bulk: &BulkLinks,
         leaving: &[LinkId],
     ) -> Option<LinkId> {
-        let free: Vec<(LinkId, bool)> = (cx.neighbors.mesh_links())
+        let mut free: Vec<(LinkId, bool)> = (cx.neighbors.mesh_links())
             .filter(|(id, link)| {
                 *id != guest
                     && !is_old(cx.neighbors, *id)
@@ -398,6 +401,9 @@ impl Surplus {
             })
             .map(|(id, link)| (id, link.up_since().is_some_and(|at| now >= at + SETTLED)))
             .collect();
+        if free.iter().any(|(id, _)| !self.busy.contains(id)) {
+            free.retain(|(id, _)| !self.busy.contains(id));
+        }
         let old: Vec<LinkId> = (free.iter())
             .filter(|(_, old)| *old)
             .map(|(id, _)| *id)
