@@ -8,9 +8,11 @@ const game = peer.state('game', { keep: true }).on('error', () => {})
 const tell = report => process.connected && process.send(report)
 const increment = count => (count ?? 0) + 1
 
-let highest = 0
-game.on('change', ({ key, value }) => {
+let [highest, written] = [0, 0]
+game.on('saved', () => tell({ saved: written }))
+game.on('change', ({ key, value, from }) => {
   if (key !== 'count') return
+  if (from === peer.address) written = value
   if (value < highest) tell({ fault: `the count fell from ${highest} to ${value}` })
   highest = value
 })
@@ -32,9 +34,7 @@ const asking = setInterval(() => {
 process.on('message', async order => {
   if (order === 'unlink') return peer.peers().forEach(({ address }) => peer.disconnect(address))
   clearInterval(asking)
-  game.update?.('count', increment)
-  const count = game.get('count')
   await peer.close()
-  process.send({ saved: game.update && game.saved ? count : 0 }, () => process.exit())
+  process.disconnect()
 })
 process.on('disconnect', () => process.exit())

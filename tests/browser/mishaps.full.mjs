@@ -16,7 +16,8 @@ import { startStore } from './store.mjs'
 const MISHAPS = Number(process.env.MISHAPS ?? 12)
 const LONG = 180_000
 const packages = {}
-const outcomes = {}
+/** How the requests of today's members and of released ones have ended. */
+const outcomes = { today: {}, released: {} }
 let folder
 
 before(async () => {
@@ -83,10 +84,11 @@ async function play (t, seed, kinds) {
     const args = [packages[member.kind] ?? packages.today, topic, JSON.stringify(options)]
     member.child = fork(new URL('mishaps-member.mjs', import.meta.url), args, { stdio: ['ignore', 'inherit', 'ignore', 'ipc'] })
     member.isRunning = once(member.child, 'message')
-    member.child.on('exit', (code, signal) => { if (code) faults.push(`a member has ended with ${code ?? signal}`) })
+    member.child.on('exit', code => { if (code) faults.push(`a member has ended with the code ${code}`) })
     member.child.on('message', report => {
       if (report.fault) faults.push(report.fault)
-      if (report.outcome) outcomes[report.outcome] = (outcomes[report.outcome] ?? 0) + 1
+      const counts = outcomes[member.kind] ?? outcomes.today
+      if (report.outcome) counts[report.outcome] = (counts[report.outcome] ?? 0) + 1
       if (report.outcome === 'answered') member.answers++
       saved = Math.max(saved, report.saved ?? 0)
     })

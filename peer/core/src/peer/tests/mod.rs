@@ -20,7 +20,7 @@ use self::room::Room;
 use super::world::{SECOND, Tracker};
 
 /// The share of the seeds in which a host may lag behind because two parts of a room have just met.
-const EXCUSED_PERCENT: usize = 100;
+const EXCUSED_PERCENT: usize = 9;
 
 #[test]
 fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
