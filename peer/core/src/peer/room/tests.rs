@@ -15,7 +15,7 @@ use crate::peer::world::{Arrival, SECOND, STEP, TOPIC, World, document_keys, key
 use crate::peer::{Count, Encoded, Outgoing, Output};
 
 /// A viewer listens for two seconds before it asks the writer through the mesh.
-const SLOWEST_VIEWER: Duration = Duration::from_secs(3);
+const SLOWEST_VIEWER: Duration = Duration::from_millis(2500);
 
 const QUESTION: &str = "\"2 + 2?\"";
 
