@@ -14,6 +14,8 @@ use rand::RngExt;
 
 use super::successor::Successor;
 use super::tally::Tally;
+use crate::members::REFUTE;
+use crate::members::rank::Rank;
 use crate::mesh::LinkId;
 use crate::peer::world::{SECOND, STEP, TOPIC, Tracker, World, document_keys, key};
 use crate::peer::{Call, Encoded, Output};
@@ -50,8 +52,10 @@ pub(super) struct Member {
     /// The version of its states at that step.
     version: u64,
     successor: Successor,
-    /// Since when it has been the host.
-    hosts_since: Option<Mono>,
+    /// The rank with which it became the host, and when. A host that has kept its rank through a sleep has no such time.
+    tenure: Option<(Rank, Option<Mono>)>,
+    /// When it was last awake.
+    awake: Mono,
     /// The line that was last printed for it.
     trace: String,
     /// The last round of catching up in which it came in.
@@ -296,7 +300,14 @@ impl Room {
         );
         let member = &mut self.members[at];
         let standing = node.documents.lock().standing(node.clocks(now).wall_ms);
-        member.hosts_since = standing.is_host.then(|| member.hosts_since.unwrap_or(now));
+        let rank = node.peer.members().rank();
+        member.tenure.take_if(|it| Some(it.0) != rank);
+        let has_slept = now > std::mem::replace(&mut member.awake, now) + REFUTE + SECOND;
+        match &mut member.tenure {
+            Some((_, since)) if has_slept => *since = None,
+            None if standing.is_host => member.tenure = rank.map(|it| (it, Some(now))),
+            _ => {}
+        }
         (member.successor).check(&self.world, at, standing.is_host, &self.working);
         let has_entered = standing.is_in
             && std::mem::replace(&mut member.entered, standing.round) != standing.round;
@@ -393,10 +404,18 @@ impl Room {
     }
 
     /// Whether a new link or the store has just joined the part of the room that this member was already hosting to another part.
+    /// A meeting elsewhere may also be what has made it the host, if the other part's host has stepped down.
     fn has_met_another_part(&self, host: usize) -> bool {
-        let now = self.world.now;
-        let since = self.members[host].hosts_since.unwrap_or(now);
-        let mut meetings = self.working.values().chain(&self.crossed);
-        meetings.any(|met| since <= *met + GREETING && now < *met + REUNION)
+        let (now, member) = (self.world.now, &self.members[host]);
+        let since = member.tenure.and_then(|it| it.1);
+        let Some(since) = since.filter(|_| now <= member.awake + REFUTE + SECOND) else {
+            return false;
+        };
+        let links = self.working.iter().map(|(link, met)| {
+            let is_own = (self.world.ends.get(link)).is_some_and(|it| it.contains(&host));
+            (*met, if is_own { GREETING } else { SECOND })
+        });
+        let mut meetings = links.chain(self.crossed.map(|met| (met, GREETING)));
+        meetings.any(|(met, margin)| since <= met + margin && now < met + REUNION)
     }
 }
