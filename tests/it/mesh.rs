@@ -10,6 +10,7 @@ mod keys;
 mod membership;
 mod order;
 pub(crate) mod process;
+mod repeated;
 mod rogue;
 mod room;
 mod talk;

@@ -2,6 +2,7 @@
 //!
 //! The decisions are in [`easypeers_core::peer::keep`]. `task` carries them out, and `store` speaks to the tracker.
 
+mod repeat;
 mod store;
 mod task;
 
@@ -51,6 +52,7 @@ pub(crate) struct Keys {
     secret: Mutex<Option<Secret>>,
     trackers: Vec<TrackerUrl>,
     token: Option<Token>,
+    downloads: repeat::Downloads,
 }
 
 impl Keys {
@@ -62,6 +64,7 @@ impl Keys {
             secret: Mutex::default(),
             trackers: options.trackers.clone(),
             token: options.token.clone(),
+            downloads: repeat::Downloads::default(),
         }
     }
 

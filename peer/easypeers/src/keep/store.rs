@@ -8,6 +8,7 @@ use std::time::Duration;
 use easypeers_core::peer::keep::Trouble;
 use easypeers_proto::store::{PATH, SIGNED_MAGIC};
 
+use super::repeat::Repeater;
 use crate::model::{Token, TrackerUrl};
 use crate::rt;
 use crate::socket::Connector;
@@ -32,8 +33,21 @@ impl Store {
 
     /// The body of the store's answer. It may take longer than `time`, as long as a part of it arrives in each such period.
     pub(super) async fn post(&mut self, body: Vec<u8>, time: Duration) -> Result<Vec<u8>, Trouble> {
+        self.post_with(None, body, time).await
+    }
+
+    /// Like [`post`](Self::post). With a `repeater`, a request that hangs is sent again.
+    pub(super) async fn post_with(
+        &mut self,
+        mut repeater: Option<&mut Repeater<'_>>,
+        body: Vec<u8>,
+        time: Duration,
+    ) -> Result<Vec<u8>, Trouble> {
         if let (Some(url), Some(_)) = (&self.signed, &self.token) {
-            match self.post_to(url, body.clone(), time).await {
+            match self
+                .post_to(url, repeater.as_deref_mut(), &body, time)
+                .await
+            {
                 Err(it) if it.code == "bad_token" || it.code == "forbidden" => self.signed = None,
                 result => return result,
             }
@@ -41,18 +55,33 @@ impl Store {
         let url = Token::add(self.token.as_ref(), &self.url).await;
         let url = url.map_err(|words| Trouble::new("token_failed", &words))?;
         self.signed = Some(url.clone());
-        self.post_to(&url, body, time).await
+        self.post_to(&url, repeater, &body, time).await
     }
 
     async fn post_to(
         &self,
         url: &TrackerUrl,
+        repeater: Option<&mut Repeater<'_>>,
+        body: &[u8],
+        time: Duration,
+    ) -> Result<Vec<u8>, Trouble> {
+        let send = |time, has_progress| self.send(url, body.to_vec(), time, has_progress);
+        match repeater {
+            Some(repeater) => repeater.run(body.len(), time, send).await,
+            None => Box::pin(send(time, Arc::default())).await,
+        }
+    }
+
+    /// Sends the request once. `has_progress` is set whenever a part of the answer arrives.
+    async fn send(
+        &self,
+        url: &TrackerUrl,
         body: Vec<u8>,
         time: Duration,
+        has_progress: Arc<AtomicBool>,
     ) -> Result<Vec<u8>, Trouble> {
         let path = url.path_of(PATH.trim_start_matches('/'));
         let has_key = body.starts_with(&SIGNED_MAGIC);
-        let has_progress = Arc::new(AtomicBool::new(false));
         let mut post = pin!((self.connector).post(url, &path, body, Arc::clone(&has_progress)));
         let answer = loop {
             let answer = rt::timeout(time, &mut post).await;

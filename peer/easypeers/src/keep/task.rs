@@ -6,6 +6,7 @@ use easypeers_core::peer::Documents;
 use easypeers_core::peer::keep::{Job, Trouble};
 use easypeers_core::time::Mono;
 
+use super::repeat::Repeater;
 use super::store::Store;
 use super::{Handle, Setup};
 use crate::rt::{self, Clock};
@@ -31,6 +32,7 @@ impl Task {
             mut store,
         } = self;
         let (id, clock) = (handle.id, Clock::start());
+        let mut repeater = Repeater::new(&handle.keys.downloads);
         let look = |documents: &mut Documents| {
             let job = documents.poll_job(id, clock.both());
             let keeper = documents.keeper(id)?;
@@ -48,7 +50,9 @@ impl Task {
             tell(turn.news);
             let work = async {
                 match (turn.job, turn.due, &setup.document) {
-                    (Some(Job::Post(body, time)), ..) => Some(store.post(body, time).await),
+                    (Some(Job::Post(body, time)), ..) => {
+                        Some(store.post_with(Some(&mut repeater), body, time).await)
+                    }
                     (Some(Job::Ask(question)), _, Some(it)) => Some(it.ask(question).await),
                     (_, Some(due), _) => {
                         rt::sleep(due.saturating_sub(clock.now())).await;

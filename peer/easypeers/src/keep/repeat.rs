@@ -1,0 +1,218 @@
+//! Sends a request to the store again while it has no answer, and takes the first answer that arrives. These are the
+//! *hedged requests* of Dean and Barroso, "The Tail at Scale". A load balancer may pass the copy to a node that works.
+//!
+//! The first request stays in flight, so a slow store or network loses nothing. The store may carry out several copies, in
+//! any order. That is harmless, because a document takes a record any number of times, and a second compaction is refused.
+
+use std::future::{Future, poll_fn};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::task::Poll;
+use std::time::Duration;
+
+use easypeers_core::peer::keep::Trouble;
+
+use super::lock;
+use crate::rt::{self, Clock};
+
+/// The shortest wait before a copy is sent. A small request to a store that works takes a fraction of it.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// The wait is a second longer for so many bytes of the request, because a copy would slow down an upload that is still going on.
+const UPLOAD_RATE: usize = 2_000;
+
+/// An answer that took longer counts as this slow, so that one large transfer does not stop the repetition of later requests.
+const SLOWEST: Duration = Duration::from_secs(5);
+
+/// How often one request is sent at most. Browsers open six HTTP/1.1 connections to a host.
+const MAX_SENDS: usize = 5;
+
+/// The requests that one peer has in flight, each with a flag that is set when a part of its answer arrives.
+#[derive(Debug, Default)]
+pub(super) struct Downloads(Mutex<Vec<Weak<AtomicBool>>>);
+
+impl Downloads {
+    fn add(&self) -> Arc<AtomicBool> {
+        let (has_progress, mut all) = (Arc::default(), lock(&self.0));
+        all.retain(|it| it.strong_count() > 0);
+        all.push(Arc::downgrade(&has_progress));
+        has_progress
+    }
+
+    /// While a long answer is arriving, other requests are probably just queued behind it.
+    fn is_receiving(&self) -> bool {
+        let all = lock(&self.0);
+        (all.iter().filter_map(Weak::upgrade)).any(|it| it.load(Ordering::Relaxed))
+    }
+}
+
+/// Repeats the requests of one document.
+pub(super) struct Repeater<'a> {
+    downloads: &'a Downloads,
+    /// How long the slowest recent answer took. An overloaded store must not get each request several times.
+    slowest: Duration,
+}
+
+impl<'a> Repeater<'a> {
+    pub(super) const fn new(downloads: &'a Downloads) -> Self {
+        Self {
+            downloads,
+            slowest: Duration::ZERO,
+        }
+    }
+
+    /// Calls `send` with the rest of `time` and a flag for its progress, and again while the request of `size` bytes hangs.
+    /// A failure that may pass counts only if no other copy is in flight.
+    pub(super) async fn run<F: Future<Output = Result<Vec<u8>, Trouble>>>(
+        &mut self,
+        size: usize,
+        time: Duration,
+        send: impl Fn(Duration, Arc<AtomicBool>) -> F,
+    ) -> Result<Vec<u8>, Trouble> {
+        let upload = Duration::from_secs((size / UPLOAD_RATE) as u64);
+        let pause = PAUSE.max(2 * self.slowest) + upload;
+        let (clock, downloads) = (Clock::start(), self.downloads);
+        let start = |now| {
+            (
+                now,
+                Box::pin(send(time.saturating_sub(now), downloads.add())),
+            )
+        };
+        let mut in_flight = vec![start(Duration::ZERO)];
+        let (mut sends, mut due) = (1, pause);
+        loop {
+            let wait = due.saturating_sub(clock.now());
+            match rt::timeout(wait, first_of(&mut in_flight)).await {
+                Some((_, Err(trouble))) if trouble.is_passing() && !in_flight.is_empty() => {}
+                Some((began, result)) => {
+                    if result.is_ok() {
+                        let took = clock.now().saturating_sub(began).min(SLOWEST);
+                        self.slowest = took.max(self.slowest * 3 / 4);
+                    }
+                    return result;
+                }
+                None => {
+                    let now = clock.now();
+                    due = now + pause;
+                    if sends < MAX_SENDS && due <= time && !downloads.is_receiving() {
+                        in_flight.push(start(now));
+                        sends += 1;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Waits until one of the requests ends, and removes it. Each is paired with the time at which it was sent.
+async fn first_of<F: Future>(requests: &mut Vec<(Duration, Pin<Box<F>>)>) -> (Duration, F::Output) {
+    poll_fn(|context| {
+        for index in 0..requests.len() {
+            if let Poll::Ready(result) = requests[index].1.as_mut().poll(context) {
+                return Poll::Ready((requests.remove(index).0, result));
+            }
+        }
+        Poll::Pending
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    const TIME: u64 = 15;
+
+    /// What becomes of one copy of a request.
+    #[derive(Clone, Copy)]
+    enum Fate {
+        Hangs,
+        /// The answer arrives after so many seconds.
+        Answers(u64),
+        /// The answer begins at once, and ends after so many seconds.
+        Streams(u64),
+        Fails(&'static str),
+    }
+    use Fate::{Answers, Fails, Hangs, Streams};
+
+    /// Returns the result's code, the seconds until then, and how often the request was sent. The last fate repeats.
+    async fn post(
+        repeater: &mut Repeater<'_>,
+        size: usize,
+        fates: &[Fate],
+    ) -> (String, u64, usize) {
+        let (clock, sends) = (Clock::start(), Cell::new(0));
+        let send = |time, has_progress: Arc<AtomicBool>| {
+            let fate = fates[sends.replace(sends.get() + 1).min(fates.len() - 1)];
+            async move {
+                has_progress.store(matches!(fate, Streams(_)), Ordering::Relaxed);
+                match fate {
+                    Answers(seconds) | Streams(seconds) => {
+                        rt::sleep(Duration::from_secs(seconds)).await;
+                        Ok(Vec::new())
+                    }
+                    Hangs => {
+                        rt::sleep(time).await;
+                        Err(Trouble::unreachable())
+                    }
+                    Fails(code) => Err(Trouble::new(code, "")),
+                }
+            }
+        };
+        // This is the time that the keeper gives a write.
+        let time = Duration::from_secs(TIME + size as u64 / 20_000);
+        let result = repeater.run(size, time, send).await;
+        let code = result.map_or_else(|it| it.code, |_| "ok".to_owned());
+        (code, clock.now().as_secs(), sends.get())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_is_repeated_only_while_it_may_be_hanging() {
+        for (size, fates, (code, seconds, sends)) in [
+            (200, &[Answers(1)][..], ("ok", 1, 1)),
+            (200, &[Hangs, Answers(0)], ("ok", 2, 2)),
+            (
+                200,
+                &[Hangs, Hangs, Fails("busy"), Answers(1)],
+                ("ok", 7, 4),
+            ),
+            (200, &[Answers(5), Fails("unavailable")], ("ok", 5, 3)),
+            (200, &[Hangs, Fails("deleted")], ("deleted", 2, 2)),
+            (200, &[Fails("unreachable")], ("unreachable", 0, 1)),
+            (200, &[Hangs], ("unreachable", TIME, MAX_SENDS)),
+            // Large documents on slow networks have the bandwidth to themselves.
+            (200, &[Streams(300)], ("ok", 300, 1)),
+            (50_000, &[Answers(16)], ("ok", 16, 1)),
+            (16_000_000, &[Answers(800)], ("ok", 800, 1)),
+        ] {
+            let outcome = post(&mut Repeater::new(&Downloads::default()), size, fates).await;
+            assert_eq!(outcome, (code.to_owned(), seconds, sends));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_store_that_is_always_slow_soon_gets_each_request_once() {
+        let downloads = Downloads::default();
+        let mut repeater = Repeater::new(&downloads);
+        assert_eq!(post(&mut repeater, 200, &[Answers(5)]).await.2, 3);
+        for _ in 0..10 {
+            // A quick load comes before each write.
+            post(&mut repeater, 200, &[Answers(0)]).await;
+            assert_eq!(post(&mut repeater, 200, &[Answers(5)]).await.2, 1);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_that_waits_behind_another_document_is_not_repeated() {
+        let downloads = Downloads::default();
+        let [mut large, mut queued] = [(); 2].map(|()| Repeater::new(&downloads));
+        let (_, (_, _, sends)) = tokio::join!(
+            post(&mut large, 200, &[Streams(11)]),
+            post(&mut queued, 200, &[Answers(11)])
+        );
+        assert_eq!(sends, 1);
+    }
+}
