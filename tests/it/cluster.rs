@@ -5,6 +5,7 @@ mod engine;
 mod faults;
 mod hostile;
 mod nodes;
+mod readiness;
 pub(crate) mod redis;
 mod settings;
 mod together;

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::io::{ErrorKind, Write};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -285,6 +286,7 @@ fn serve(settings: Settings, warnings: &[String], start: Start) -> anyhow::Resul
         .context("cannot start the runtime")?;
     let result = runtime.block_on(async move {
         let format = settings.log_format;
+        let name = (settings.tls_self_signed.as_ref()).and(settings.tls_name.first().cloned());
         // First of all, because reading long lists takes a while, and a signal may arrive meanwhile.
         signals::ignore_others()?;
         let hangups = Signals::reload()?;
@@ -304,7 +306,7 @@ fn serve(settings: Settings, warnings: &[String], start: Start) -> anyhow::Resul
         {
             tracing::warn!("{text}");
         }
-        announce(&server, format, fd_limit);
+        announce(&server, name.as_deref(), format, fd_limit);
         supervisor::notify(State::Ready);
         let shutdown = async {
             stop.next().await;
@@ -353,8 +355,19 @@ fn has_port(listens: &[Listen], port: u16) -> bool {
     listens.iter().any(is_it)
 }
 
+/// Where the other devices of a LAN reach a tracker that listens on `address`. `name` is from `--tls-name`.
+fn network_host(name: Option<&str>, address: SocketAddr) -> Option<String> {
+    match name {
+        Some(name) if name.contains(':') => Some(format!("[{name}]:{}", address.port())),
+        Some(name) => Some(format!("{name}:{}", address.port())),
+        // Other devices cannot reach the address of a container.
+        None if container::is_inside() => None,
+        None => network_address(address).map(|it| it.to_string()),
+    }
+}
+
 /// Prints the addresses of the page and the WebSocket, or logs them.
-fn announce(server: &Server, format: LogFormat, fd_limit: Option<u64>) {
+fn announce(server: &Server, name: Option<&str>, format: LogFormat, fd_limit: Option<u64>) {
     let secure = if server.is_tls() { "s" } else { "" };
     let trust = server.trust();
     for listen in server.listens() {
@@ -383,8 +396,7 @@ fn announce(server: &Server, format: LogFormat, fd_limit: Option<u64>) {
             true => (Some(&root), format!("{root}easypeers/")),
             false => (None, root.clone()),
         };
-        // For the other devices of a LAN.
-        let network = network_address(address).filter(|_| server.domain().is_none());
+        let network = network_host(name, address).filter(|_| server.domain().is_none());
         let network = network.map(|host| format!("http{secure}://{host}/"));
         match format {
             LogFormat::Text => {
@@ -420,6 +432,13 @@ fn announce(server: &Server, format: LogFormat, fd_limit: Option<u64>) {
         (None, _) => {}
     }
     if let Some(trust) = trust {
+        if name.is_none() && container::is_inside() {
+            tracing::warn!(
+                "--tls-self-signed: a container does not know the name and IP address of its host, so \
+                 other devices will refuse the certificate; name them with --tls-name, unless the \
+                 container uses the host's network"
+            );
+        }
         let fingerprint = &trust.fingerprint;
         match format {
             LogFormat::Text => say(&format!("SHA-256    {fingerprint}")),

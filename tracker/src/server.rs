@@ -367,7 +367,7 @@ impl Server {
             // New connections then wait in the socket's queue for the next process, instead of getting 503.
             stop_accepting.cancel();
         }
-        shutdown::drain(&self.state, &stop, &sockets).await;
+        shutdown::drain(&self.state, &stop, &sockets, !self.are_inherited).await;
         alone.cancel();
         let _ = node.await;
         sweeping.cancel();
@@ -387,17 +387,13 @@ async fn keep(state: Arc<TrackerState>, stop: CancellationToken) {
 fn start_fallback(state: &TrackerState, max_sockets: usize, listens: &[SocketAddr]) -> Fallback {
     let settings = &state.settings;
     let own = state.node().and_then(|node| {
-        let reachable = |listen: &SocketAddr| match listen.ip().is_unspecified() {
-            true => listen::network_address(*listen),
-            false => Some(*listen),
-        };
-        let address = settings.cluster_advertise;
-        Some((node.id, address.or_else(|| reachable(listens.first()?))?))
+        let address = advertised(settings.cluster_advertise, listens.first().copied())?;
+        Some((node.id, address))
     });
     if state.node().is_some() && own.is_none() {
         tracing::warn!(
-            "this node has no private TCP address, so the other nodes cannot pass fallback links on \
-             to it; name one with --cluster-advertise"
+            "this node cannot tell its own IP address and port, so the other nodes cannot pass fallback \
+             links on to it; name them with --cluster-advertise"
         );
     }
     let nodes = fallback::Nodes::new(settings, own);
@@ -408,6 +404,20 @@ fn start_fallback(state: &TrackerState, max_sockets: usize, listens: &[SocketAdd
         &state.metrics.fallback,
         state.clock,
     )
+}
+
+/// Where the other nodes reach this one. Whatever the operator has not `named` is taken from `listen`.
+fn advertised(named: Option<SocketAddr>, listen: Option<SocketAddr>) -> Option<SocketAddr> {
+    match (named, listen) {
+        (Some(named), _) if named.port() != 0 => Some(named),
+        (Some(named), listen) => Some(SocketAddr::new(named.ip(), listen?.port())),
+        (None, Some(listen)) if listen.ip().is_unspecified() => {
+            let mut own = listen::outgoing_addresses();
+            let address = own.find(|address| address.is_ipv4() || listen.is_ipv6())?;
+            Some(SocketAddr::new(address, listen.port()))
+        }
+        (None, listen) => listen,
+    }
 }
 
 fn ice_pool(settings: &Settings) -> Result<IcePool, SecretError> {

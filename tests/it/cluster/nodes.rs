@@ -22,6 +22,32 @@ async fn leechers(tracker: &Tracker, swarm: u32) -> u32 {
     tracker.client().await.scrape(&[hash(swarm)]).await[0].incomplete
 }
 
+/// With as many offers as the view has peers, no offer is left over to make the node read the view again.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_peer_soon_learns_that_the_only_other_one_has_left_another_node() {
+    let redis = Redis::start(&[]);
+    let (a, b) = (redis.node(&[]), redis.node(&[]));
+    are_together(&[&a, &b]).await;
+    let nodes_with_peers = || redis.ask(&[&b"HLEN"[..], &swarm_key(hash(1))]);
+    let visitor = joined(&b, hash(1), 2).await;
+    until("B has written", || async { nodes_with_peers() == ":1\r\n" }).await;
+    let mut resident = joined(&a, hash(1), 1).await;
+    until("both are seen", || async { leechers(&a, 1).await == 2 }).await;
+    until("A has written", || async { nodes_with_peers() == ":2\r\n" }).await;
+    drop(visitor);
+    until("B has removed it", || async {
+        nodes_with_peers() == ":1\r\n"
+    })
+    .await;
+    let (announce, mut stale) = (Announce::new(hash(1), peer(1)).offers(1), 0);
+    while resident.announce(&announce).await != (0, 1) {
+        stale += 1;
+        // A peer without links announces once a second.
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    }
+    assert!(stale <= 5, "{stale} announces had the old count");
+}
+
 /// An offer to a node that was killed is dealt again at once, and its peers no longer count.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn offers_to_a_killed_node_go_to_others() {

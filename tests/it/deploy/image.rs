@@ -12,6 +12,7 @@ use rustix::process::{Signal, getuid};
 
 use super::{free_port, shipped};
 use crate::binary::process::{Tracker, run};
+use crate::hosts::namespace::Host;
 
 /// One stage of the Dockerfile. A temporary folder stands in for its file system.
 pub(super) struct Image {
@@ -198,6 +199,49 @@ fn a_store_outside_a_volume_gets_a_warning() {
     assert!(warns("/documents.db"));
     // This is a mount of its own, as a volume is.
     assert!(!warns("/dev/shm/documents.db"));
+}
+
+#[test]
+fn a_file_in_the_root_of_the_image_is_sent_to_the_volume() {
+    let image = Image::of("tracker");
+    for (flag, file) in [("--store", "documents.db"), ("--tls-self-signed", "ca.pem")] {
+        let mut command = image.command(&["--listen", "127.0.0.1:0", flag, file]);
+        command.current_dir("/");
+        let (status, _, stderr) = Tracker::spawn(command).end();
+        let has_cure = stderr.contains(&format!("use /state/{file} instead"));
+        assert!(
+            status == Some(1) && has_cure && !stderr.contains("chown"),
+            "{stderr}"
+        );
+    }
+}
+
+#[test]
+fn a_container_advertises_the_name_of_its_host_and_not_its_own_address() {
+    let (Some(container), Some(host)) = (Host::new(), Host::new()) else {
+        return;
+    };
+    container.plug("172.17.0.2/16", &host, "docker0", "172.17.0.1/16");
+    container.run("ip route add default via 172.17.0.1");
+    let image = Image::of("tracker");
+    let start = |flags: &[&str]| {
+        let line = [&["--tls-self-signed", "/state/ca.pem"], flags].concat();
+        let mut command = container.enter(&image.command(&line));
+        command.envs(image.variables.iter().cloned());
+        let tracker = Tracker::spawn(command);
+        tracker.wait_for_output("SHA-256");
+        tracker.wait_for_log("serving");
+        (tracker.stdout(), tracker.stderr())
+    };
+    let (output, log) = start(&[]);
+    assert!(!output.contains("172.17.0.2"), "{output}");
+    assert!(log.contains("name them with --tls-name"), "{log}");
+    let (output, log) = start(&["--tls-name", "192.168.1.20,nas.local"]);
+    assert!(
+        output.contains("network    https://192.168.1.20:3000/"),
+        "{output}"
+    );
+    assert!(!log.contains("--tls-name"), "{log}");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use super::sources::{Environment, Sources, variable};
 use crate::settings::{Protocol, Settings, StoreAddress};
 
 /// What SIGHUP applies.
-const RELOADED: [&str; 17] = [
+const RELOADED: [&str; 18] = [
     "config",
     "deny-file",
     "allow-file",
@@ -26,6 +26,7 @@ const RELOADED: [&str; 17] = [
     "tls-cert",
     "tls-key",
     "tls-self-signed",
+    "tls-name",
     "ice-server",
     "no-stun",
     "turn-secret-file",
@@ -57,6 +58,7 @@ fn lacks(long: &str, settings: &Settings) -> Option<String> {
         "public-address" => (has_turn, "--turn"),
         long if long.starts_with("turn-") => (has_turn, "--turn"),
         long if long.starts_with("store-") => (settings.store.store.is_some(), "--store"),
+        "tls-name" => (settings.tls_self_signed.is_some(), "--tls-self-signed"),
         "acme-directory" => (has_domain, "--domain"),
         "state-dir" => (has_domain || has_turn, "--domain or --turn"),
         "cluster-advertise" => (settings.cluster_url.is_some(), "--cluster-url"),

@@ -78,12 +78,29 @@ pub(super) async fn dial_owner(nodes: &Nodes, name: Name, ticket: &Ticket) -> Op
     None
 }
 
-async fn dial(
-    nodes: &Nodes,
-    entry: Entry,
-    name: Name,
-    ticket: &Ticket,
-) -> io::Result<BufReader<Box<dyn Io>>> {
+/// Whether one of the first few other nodes passes `/readyz?strict`.
+pub(super) async fn is_another_node_ready(nodes: &Nodes) -> bool {
+    for entry in nodes.others().into_iter().take(ATTEMPTS) {
+        let ask = async {
+            let mut io = connect(nodes, entry).await?;
+            let request = format!(
+                "GET /readyz?strict HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n",
+                entry.address
+            );
+            io.write_all(request.as_bytes()).await?;
+            io.flush().await?;
+            let mut status = String::new();
+            io.take(MAX_HEAD).read_line(&mut status).await?;
+            io::Result::Ok(status.starts_with("HTTP/1.1 200 "))
+        };
+        if matches!(timeout(DIAL_TIMEOUT, Box::pin(ask)).await, Ok(Ok(true))) {
+            return true;
+        }
+    }
+    false
+}
+
+async fn connect(nodes: &Nodes, entry: Entry) -> io::Result<BufReader<Box<dyn Io>>> {
     let mut stream = TcpStream::connect(entry.address).await?;
     keep_latency_low(&stream);
     if nodes.needs_proxy_header(stream.local_addr()?.ip()) {
@@ -96,7 +113,16 @@ async fn dial(
     } else {
         Box::new(stream)
     };
-    let mut io = BufReader::new(io);
+    Ok(BufReader::new(io))
+}
+
+async fn dial(
+    nodes: &Nodes,
+    entry: Entry,
+    name: Name,
+    ticket: &Ticket,
+) -> io::Result<BufReader<Box<dyn Io>>> {
+    let mut io = connect(nodes, entry).await?;
     let request = format!(
         "GET /{SEGMENT}?{} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
          Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {}\r\n{HOP_HEADER}: {}\r\n\r\n",

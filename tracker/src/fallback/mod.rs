@@ -127,6 +127,11 @@ impl Fallback {
         self.shared.metrics.other_nodes.set(count as i64);
     }
 
+    /// Whether another node of the cluster reaches the engine and takes new clients.
+    pub(crate) async fn is_another_node_ready(&self) -> bool {
+        hop::is_another_node_ready(&self.nodes).await
+    }
+
     /// Tells every link that the tracker is about to stop. Each closes a moment later.
     pub(crate) fn drain(&self) {
         self.shared.draining.cancel();

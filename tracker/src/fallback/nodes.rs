@@ -124,6 +124,11 @@ impl Nodes {
         others.len()
     }
 
+    /// The other nodes, as the engine last listed them.
+    pub(super) fn others(&self) -> Vec<Entry> {
+        lock(&self.others).iter().map(|(_, entry)| *entry).collect()
+    }
+
     /// The nodes that have a better claim to this name than this node, best first.
     pub(super) fn owners(&self, (info_hash, name): Name) -> Vec<Entry> {
         let score = |id: NodeId| -> [u8; 32] {

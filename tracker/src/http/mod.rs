@@ -10,6 +10,7 @@ pub(crate) mod healthcheck;
 mod ice;
 mod link;
 mod peerjs;
+mod ready;
 mod routes;
 mod scrape;
 mod site;

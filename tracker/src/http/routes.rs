@@ -15,6 +15,7 @@ use super::assets::{self, secure};
 use super::charts::charts;
 use super::client_address::{Peer, client_address};
 use super::ice::ice_json;
+use super::ready::readyz;
 use super::scrape::scrape;
 use super::site::{self, Site};
 use super::{peerjs, store, trust};
@@ -275,19 +276,6 @@ fn uptime(seconds: u64) -> String {
         60..3600 => format!("{minutes} min {} s", seconds % 60),
         3600..86_400 => format!("{hours} h {} min", minutes % 60),
         _ => format!("{days} d {} h", hours % 24),
-    }
-}
-
-/// 200 while new clients are welcome.
-async fn readyz(State(state): State<Arc<TrackerState>>) -> (StatusCode, &'static str) {
-    if state.is_draining() {
-        (StatusCode::SERVICE_UNAVAILABLE, "draining\n")
-    } else if state.is_full() {
-        (StatusCode::SERVICE_UNAVAILABLE, "full\n")
-    } else if state.node().is_some_and(|node| node.is_missed()) {
-        (StatusCode::SERVICE_UNAVAILABLE, "cluster away\n")
-    } else {
-        (StatusCode::OK, "ready\n")
     }
 }
 

@@ -5,24 +5,26 @@
 //! only once. The server's certificate is issued at every start and reload and once a day, for the names
 //! and addresses that the host has then. It is not stored.
 //!
-//! The authority is valid for private names and addresses only (RFC 5280, section 4.2.1.10). A
-//! stolen key is useless for other web sites.
+//! The authority is valid only for private names and addresses, and for those that this host had when
+//! the file was created (RFC 5280, section 4.2.1.10). A stolen key is useless for other web sites.
 
 use std::fs;
 use std::io::{self, Write as _};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use easypeers_cli::container;
 use easypeers_cli::platform::{disk, private_file, process};
 use pem::{EncodeConfig, LineEnding, Pem};
 use rcgen::{
     BasicConstraints, CertificateParams, CidrSubnet, DnType, ExtendedKeyUsagePurpose,
-    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, SanType,
+    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints,
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use sha2::{Digest as _, Sha256};
 
+use super::listen::{PRIVATE_NETWORKS, is_private, outgoing_addresses};
 use super::tls_error::TlsError;
 use super::{certificate, pem_file};
 use crate::clock::system_time;
@@ -34,18 +36,6 @@ const AUTHORITY_DAYS: u32 = 3650;
 
 /// Browsers accept no longer validity for a server's certificate.
 const SERVER_DAYS: u32 = 397;
-
-/// Private and local networks, which the authority may sign for in addition to the host's name.
-const NETWORKS: [(IpAddr, u8); 8] = [
-    (IpAddr::V4(Ipv4Addr::new(127, 0, 0, 0)), 8),
-    (IpAddr::V4(Ipv4Addr::new(10, 0, 0, 0)), 8),
-    (IpAddr::V4(Ipv4Addr::new(172, 16, 0, 0)), 12),
-    (IpAddr::V4(Ipv4Addr::new(192, 168, 0, 0)), 16),
-    (IpAddr::V4(Ipv4Addr::new(169, 254, 0, 0)), 16),
-    (IpAddr::V6(Ipv6Addr::LOCALHOST), 128),
-    (IpAddr::V6(Ipv6Addr::new(0xfc00, 0, 0, 0, 0, 0, 0, 0)), 7),
-    (IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0)), 10),
-];
 
 /// What people need to trust it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,17 +53,20 @@ pub(crate) struct Issued {
     pub(crate) trust: Trust,
 }
 
-/// Reads the authority from `path`, or makes it, and issues a certificate for this host.
-pub(crate) fn issue(path: &Path) -> Result<Issued, TlsError> {
-    issue_for(host_name().as_deref(), path)
+/// Reads the authority from `path`, or makes it, and issues a certificate. That is for the host names and
+/// IP addresses that the operator has `named`, or else for those of this host.
+pub(crate) fn issue(path: &Path, named: &[String]) -> Result<Issued, TlsError> {
+    let host = host_name().filter(|_| named.is_empty());
+    issue_for(host.as_deref(), named, path)
 }
 
-fn issue_for(host: Option<&str>, path: &Path) -> Result<Issued, TlsError> {
+fn issue_for(host: Option<&str>, named: &[String], path: &Path) -> Result<Issued, TlsError> {
+    let own: Vec<_> = named.iter().map(String::as_str).chain(host).collect();
     match fs::metadata(path) {
         // Earlier versions left an empty file when the disk was full.
-        Ok(file) if file.is_file() && file.len() == 0 => make(host, path)?,
+        Ok(file) if file.is_file() && file.len() == 0 => make(&own, path)?,
         Ok(_) => {}
-        Err(error) if error.kind() == io::ErrorKind::NotFound => make(host, path)?,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => make(&own, path)?,
         Err(error) => return Err(file_error(path, error)),
     }
     let certificate = pem_file::chain("--tls-self-signed", path)?.swap_remove(0);
@@ -86,11 +79,19 @@ fn issue_for(host: Option<&str>, path: &Path) -> Result<Issued, TlsError> {
         fingerprint: pairs.join(":"),
     };
     let server_key = KeyPair::generate()?;
-    let issuer = Issuer::new(authority(host, &key)?, key);
+    let issuer = Issuer::new(authority(&own, &key)?, key);
     let expires = certificate::expires(&certificate);
     // The authority may be older than the host's name. One name that it does not vouch for makes the
     // whole certificate invalid.
-    let mut names = vec!["localhost".to_owned()];
+    let mut names = ["127.0.0.1", "::1", "localhost"]
+        .map(str::to_owned)
+        .to_vec();
+    if named.is_empty() {
+        let private = outgoing_addresses().filter(|address| is_private(*address));
+        names.extend(private.map(|address| address.to_string()));
+    }
+    let certain = names.len();
+    names.extend_from_slice(named);
     names.extend(host.map(|host| format!("{host}.local")));
     names.extend(host.map(str::to_owned));
     let here = Ipv4Addr::LOCALHOST.into();
@@ -98,7 +99,7 @@ fn issue_for(host: Option<&str>, path: &Path) -> Result<Issued, TlsError> {
         let server = server(&names, expires)?.signed_by(&server_key, &issuer)?;
         match certificate::verify(server.der(), &here, &certificate, UnixTime::now()) {
             Ok(()) => break server,
-            Err(_) if names.len() > 1 => names.truncate(names.len() - 1),
+            Err(_) if names.len() > certain => names.truncate(names.len() - 1),
             Err(reason) => {
                 return Err(TlsError::Refused {
                     path: path.to_owned(),
@@ -107,7 +108,12 @@ fn issue_for(host: Option<&str>, path: &Path) -> Result<Issued, TlsError> {
             }
         }
     };
-    if let Some(host) = host
+    if let Some(name) = named.get(names.len() - certain) {
+        let (path, name) = (path.to_owned(), name.clone());
+        return Err(TlsError::NotCovered { path, name });
+    }
+    // Each new container has another name, which nobody uses.
+    if let Some(host) = host.filter(|_| !container::is_inside())
         && !names.iter().any(|name| name == host)
     {
         tracing::warn!(
@@ -115,7 +121,7 @@ fn issue_for(host: Option<&str>, path: &Path) -> Result<Issued, TlsError> {
              another name. Use https://{name}, or delete the file, restart the tracker, and install the new \
              authority on every device",
             path = path.display(),
-            name = names[names.len() - 1],
+            name = names[certain..].last().map_or("localhost", String::as_str),
         );
     }
     Ok(Issued {
@@ -139,9 +145,9 @@ fn file_error(path: &Path, error: io::Error) -> TlsError {
 
 /// Creates an authority in a file that only this user can read. The file appears under its name only when
 /// it is complete.
-fn make(host: Option<&str>, path: &Path) -> Result<(), TlsError> {
+fn make(own: &[&str], path: &Path) -> Result<(), TlsError> {
     let key = KeyPair::generate()?;
-    let certificate = authority(host, &key)?.self_signed(&key)?;
+    let certificate = authority(own, &key)?.self_signed(&key)?;
     let text = certificate.pem() + &key.serialize_pem();
     let mut draft = path.as_os_str().to_owned();
     draft.push(".new");
@@ -164,21 +170,29 @@ fn make(host: Option<&str>, path: &Path) -> Result<(), TlsError> {
 
 /// The name depends on the key, because the authorities of two trackers must not look the same in a
 /// browser's list.
-fn authority(host: Option<&str>, key: &KeyPair) -> Result<CertificateParams, TlsError> {
+fn authority(own: &[&str], key: &KeyPair) -> Result<CertificateParams, TlsError> {
     let digest = Sha256::digest(key.public_key_raw());
     let mut params = params(AUTHORITY_DAYS)?;
     let name = format!("Easypeers tracker {}", hex::encode(&digest[..2]));
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let mut permitted: Vec<_> = NETWORKS
+    let mut permitted: Vec<_> = PRIVATE_NETWORKS
         .iter()
         .map(|&(network, bits)| {
             GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(network, bits))
         })
         .collect();
-    let names = ["localhost", "local"].into_iter().chain(host);
-    permitted.extend(names.map(|name| GeneralSubtree::DnsName(name.to_owned())));
+    let names = ["localhost", "local"]
+        .into_iter()
+        .chain(own.iter().copied());
+    permitted.extend(names.map(|name| match name.parse::<IpAddr>() {
+        Ok(address) => {
+            let bits = if address.is_ipv4() { 32 } else { 128 };
+            GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(address, bits))
+        }
+        Err(_) => GeneralSubtree::DnsName(name.to_owned()),
+    }));
     params.name_constraints = Some(NameConstraints {
         permitted_subtrees: permitted,
         excluded_subtrees: Vec::new(),
@@ -186,7 +200,7 @@ fn authority(host: Option<&str>, key: &KeyPair) -> Result<CertificateParams, Tls
     Ok(params)
 }
 
-/// For these names of this host, and for its addresses. It expires no later than its authority.
+/// For these host names and IP addresses. It expires no later than its authority.
 fn server(names: &[String], authority: Option<SystemTime>) -> Result<CertificateParams, TlsError> {
     let mut params = params(SERVER_DAYS)?;
     if let Some(authority) = authority {
@@ -195,12 +209,7 @@ fn server(names: &[String], authority: Option<SystemTime>) -> Result<Certificate
     params
         .distinguished_name
         .push(DnType::CommonName, "Easypeers tracker");
-    for name in names {
-        let name = name.clone().try_into()?;
-        params.subject_alt_names.push(SanType::DnsName(name));
-    }
-    let addresses = addresses().into_iter().map(SanType::IpAddress);
-    params.subject_alt_names.extend(addresses);
+    params.subject_alt_names = CertificateParams::new(names)?.subject_alt_names;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;
@@ -224,32 +233,6 @@ fn host_name() -> Option<String> {
     (!name.is_empty() && name != "localhost" && name.chars().all(good)).then_some(name)
 }
 
-/// Loopback, and the private addresses that this host uses to reach others.
-pub(crate) fn addresses() -> Vec<IpAddr> {
-    let mut addresses = vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
-    // This only looks up a route and sends nothing. The networks are for documentation (RFC 5737,
-    // RFC 3849).
-    for (from, to) in [("0.0.0.0:0", "192.0.2.1:9"), ("[::]:0", "[2001:db8::1]:9")] {
-        let local = UdpSocket::bind(from).and_then(|socket| {
-            socket.connect(to)?;
-            socket.local_addr()
-        });
-        if let Ok(local) = local
-            && NETWORKS
-                .iter()
-                .any(|&network| contains(network, local.ip()))
-        {
-            addresses.push(local.ip());
-        }
-    }
-    addresses.dedup();
-    addresses
-}
-
-fn contains((network, bits): (IpAddr, u8), address: IpAddr) -> bool {
-    ipnet::IpNet::new(network, bits).is_ok_and(|network| network.contains(&address))
-}
-
 #[cfg(test)]
 mod tests {
     use rustls::pki_types::ServerName;
@@ -263,9 +246,9 @@ mod tests {
         fs::create_dir(&folder).unwrap();
         let path = folder.join("lan.pem");
         fs::write(&path, "").unwrap();
-        let first = issue_for(Some("old"), &path).unwrap();
-        let renamed = issue_for(Some("new"), &path).unwrap();
-        let strange = issue_for(Some("-.-"), &path).unwrap();
+        let first = issue_for(Some("old"), &[], &path).unwrap();
+        let renamed = issue_for(Some("new"), &[], &path).unwrap();
+        let strange = issue_for(Some("-.-"), &[], &path).unwrap();
         let files = fs::read_dir(&folder).unwrap().count();
         fs::remove_dir_all(&folder).unwrap();
         assert_eq!(files, 1, "no draft is left");
@@ -285,5 +268,37 @@ mod tests {
             let checked = certificate::verify(server, &name, authority, UnixTime::now());
             assert_eq!(checked.is_ok(), is_valid, "{name:?}: {checked:?}");
         }
+    }
+
+    #[test]
+    fn the_certificate_has_the_names_that_the_operator_gives() {
+        let path = std::env::temp_dir().join(format!("named-{}.pem", std::process::id()));
+        let named = |names: &[&str]| {
+            let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
+            issue(&path, &names)
+        };
+        let first = named(&["nas.example.org", "100.64.0.7"]).unwrap();
+        let later = named(&["192.168.1.20", "nas.local", "fd00::7"]).unwrap();
+        let refused = named(&["nas.local", "other.example.org", "10.0.0.1"]).err();
+        fs::remove_file(&path).unwrap();
+        for (issued, name, is_valid) in [
+            (&first, "nas.example.org", true),
+            (&first, "100.64.0.7", true),
+            (&first, "localhost", true),
+            (&first, "192.168.1.20", false),
+            (&later, "192.168.1.20", true),
+            (&later, "nas.local", true),
+            (&later, "fd00::7", true),
+        ] {
+            let name = ServerName::try_from(name).unwrap();
+            let (server, authority) = (&issued.chain[0], &first.chain[1]);
+            let checked = certificate::verify(server, &name, authority, UnixTime::now());
+            assert_eq!(checked.is_ok(), is_valid, "{name:?}: {checked:?}");
+        }
+        let refused = refused.unwrap().to_string();
+        assert!(
+            refused.starts_with("--tls-name other.example.org:"),
+            "{refused}"
+        );
     }
 }

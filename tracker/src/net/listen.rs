@@ -1,19 +1,31 @@
 //! Listening sockets: bound here, or inherited from a supervisor such as systemd.
 
 use std::io;
-use std::net::{self, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{self, IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use listenfd::ListenFd;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
 
 use crate::net::socket::{Listener, SocketFile};
-use crate::net::{authority, unix};
+use crate::net::unix;
 use crate::settings::Listen;
 
 /// Connections that may wait to be accepted. There are many after a restart, when all clients
 /// return at once. The kernel reduces this to `net.core.somaxconn`.
 const BACKLOG: i32 = 4096;
+
+/// Private and local networks, each with the length of its prefix.
+pub(super) const PRIVATE_NETWORKS: [(IpAddr, u8); 8] = [
+    (IpAddr::V4(Ipv4Addr::new(127, 0, 0, 0)), 8),
+    (IpAddr::V4(Ipv4Addr::new(10, 0, 0, 0)), 8),
+    (IpAddr::V4(Ipv4Addr::new(172, 16, 0, 0)), 12),
+    (IpAddr::V4(Ipv4Addr::new(192, 168, 0, 0)), 16),
+    (IpAddr::V4(Ipv4Addr::new(169, 254, 0, 0)), 16),
+    (IpAddr::V6(Ipv6Addr::LOCALHOST), 128),
+    (IpAddr::V6(Ipv6Addr::new(0xfc00, 0, 0, 0, 0, 0, 0, 0)), 7),
+    (IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0)), 10),
+];
 
 /// Why there is no listening socket.
 #[derive(Debug, thiserror::Error)]
@@ -108,10 +120,28 @@ pub fn network_address(listen: SocketAddr) -> Option<SocketAddr> {
     if !listen.ip().is_unspecified() {
         return None;
     }
-    let mut addresses = authority::addresses().into_iter();
-    let address = addresses
-        .find(|address| !address.is_loopback() && (address.is_ipv4() || listen.is_ipv6()))?;
+    let address = outgoing_addresses()
+        .find(|address| is_private(*address) && (address.is_ipv4() || listen.is_ipv6()))?;
     Some(SocketAddr::new(address, listen.port()))
+}
+
+/// The addresses from which this host reaches other hosts, with IPv4 first.
+pub(crate) fn outgoing_addresses() -> impl Iterator<Item = IpAddr> {
+    // This only looks up a route and sends nothing. The networks are for documentation (RFC 5737,
+    // RFC 3849).
+    let routes = [("0.0.0.0:0", "192.0.2.1:9"), ("[::]:0", "[2001:db8::1]:9")];
+    routes.into_iter().filter_map(|(from, to)| {
+        let socket = UdpSocket::bind(from).ok()?;
+        socket.connect(to).ok()?;
+        Some(socket.local_addr().ok()?.ip()).filter(|address| !address.is_loopback())
+    })
+}
+
+/// Whether an address can only belong to this host or to a local network.
+pub(super) fn is_private(address: IpAddr) -> bool {
+    PRIVATE_NETWORKS.iter().any(|&(network, bits)| {
+        ipnet::IpNet::new(network, bits).is_ok_and(|network| network.contains(&address))
+    })
 }
 
 /// Binds the addresses in `wanted`. If the process inherited sockets, uses those instead.

@@ -47,6 +47,8 @@ struct Current {
 #[derive(Clone)]
 struct OwnAuthority {
     path: PathBuf,
+    /// The values of `--tls-name`.
+    named: Vec<String>,
     trust: Arc<Trust>,
 }
 
@@ -83,7 +85,7 @@ impl Tls {
     /// Issues a new certificate if the tracker has an authority of its own.
     pub(crate) fn renew(&self) -> Result<(), TlsError> {
         if let Some(own) = self.current().own {
-            self.set(issue(&own.path, &self.tickets)?);
+            self.set(issue(&own.path, &own.named, &self.tickets)?);
         }
         Ok(())
     }
@@ -116,7 +118,7 @@ fn current(
     tickets: &Arc<dyn ProducesTickets>,
 ) -> Result<Option<Current>, TlsError> {
     if let Some(path) = &settings.tls_self_signed {
-        return issue(path, tickets).map(Some);
+        return issue(path, &settings.tls_name, tickets).map(Some);
     }
     let (Some(cert), Some(key)) = (&settings.tls_cert, &settings.tls_key) else {
         return Ok(None);
@@ -146,13 +148,18 @@ fn ordered(acme: &Arc<Acme>, tickets: &Arc<dyn ProducesTickets>) -> Result<Curre
 }
 
 /// A certificate of the authority in `path`.
-fn issue(path: &Path, tickets: &Arc<dyn ProducesTickets>) -> Result<Current, TlsError> {
-    let issued = authority::issue(path)?;
+fn issue(
+    path: &Path,
+    named: &[String],
+    tickets: &Arc<dyn ProducesTickets>,
+) -> Result<Current, TlsError> {
+    let issued = authority::issue(path, named)?;
     Ok(Current {
         expires: certificate::expires(&issued.chain[0]),
         acceptor: acceptor(issued.chain, issued.key, tickets)?,
         own: Some(OwnAuthority {
             path: path.to_owned(),
+            named: named.to_vec(),
             trust: Arc::new(issued.trust),
         }),
     })

@@ -42,6 +42,19 @@ pub enum TlsError {
         /// What clients say.
         reason: rustls::Error,
     },
+    /// The authority of `--tls-self-signed` may not sign for a name of `--tls-name`.
+    #[error(
+        "--tls-name {name}: the certificate authority in {path} was made without this name, and cannot sign for it. \
+         Use a private IP address or a name that ends in .local, or delete the file, restart the tracker, and install \
+         the new authority on every device",
+        path = path.display()
+    )]
+    NotCovered {
+        /// The file of the authority.
+        path: PathBuf,
+        /// The host name or IP address.
+        name: String,
+    },
     /// A private key needs a passphrase.
     #[error(
         "the private key in {path} is encrypted, and the tracker cannot ask for a passphrase: decrypt it with \

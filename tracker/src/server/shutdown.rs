@@ -3,6 +3,9 @@
 //! 1001, spread over half of it, because otherwise all clients would return to the next process at
 //! once. HTTP is served until they are closed, for `/readyz`, except on inherited sockets. All of it
 //! ends within the drain time, because supervisors kill what takes longer.
+//!
+//! A node of a cluster first spends a quarter of the drain time serving as usual while `/readyz` fails.
+//! Its load balancer has then stopped sending clients by the time that the node refuses them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +21,9 @@ use crate::telemetry::metrics::ClosedBy;
 /// time.
 const PACE: Duration = Duration::from_millis(100);
 
+/// The longest time for which a node only fails `/readyz`. Load balancers usually notice within this time.
+const LONGEST_NOTICE: Duration = Duration::from_secs(30);
+
 /// Time between two looks for missing answers.
 const LOOK: Duration = Duration::from_millis(20);
 
@@ -25,10 +31,19 @@ pub(super) async fn drain(
     state: &Arc<TrackerState>,
     stop: &CancellationToken,
     sockets: &TaskTracker,
+    is_listening: bool,
 ) {
+    let mut window = state.settings.drain_timeout;
+    if is_listening && state.node().is_some() {
+        let notice = (window / 4).min(LONGEST_NOTICE);
+        state.start_stopping();
+        tracing::info!(?notice, "stopping soon, and /readyz fails from now on");
+        sleep(notice).await;
+        window -= notice;
+    }
     state.start_draining();
     tracing::info!(connections = state.connections.len(), "draining");
-    let (begin, window) = (state.clock.elapsed(), state.settings.drain_timeout);
+    let begin = state.clock.elapsed();
     // The time until an eighth of the drain time has passed, the second, and so on.
     let until = |eighth: u32| {
         let end = begin.saturating_add(window / 8 * eighth);
@@ -39,19 +54,7 @@ pub(super) async fn drain(
         let _ = timeout(until(1), node.leave()).await;
     }
     wait_for_answers(state, until(2)).await;
-    let window = until(6);
-    // The oldest first.
-    let mut open: Vec<_> = state.connections.iter().map(|entry| *entry.key()).collect();
-    open.sort_unstable();
-    let pace = (window / open.len().max(1) as u32).min(PACE);
-    // Timers have a resolution of a millisecond, so many connections are closed in groups.
-    let group = (Duration::from_millis(5).as_nanos() / pace.as_nanos().max(1)).max(1) as usize;
-    for ids in open.chunks(group) {
-        for id in ids {
-            close(state, *id);
-        }
-        sleep((pace * ids.len() as u32).min(until(6))).await;
-    }
+    close_gradually(state, until(6)).await;
     // Those that were upgraded in the meantime.
     let late: Vec<_> = state.connections.iter().map(|entry| *entry.key()).collect();
     late.into_iter().for_each(|id| close(state, id));
@@ -64,6 +67,23 @@ pub(super) async fn drain(
     stop.cancel();
     sockets.close();
     let _ = timeout(until(8), sockets.wait()).await;
+}
+
+/// Closes the WebSockets that are open now, oldest first and spread over at most `window`.
+pub(super) async fn close_gradually(state: &TrackerState, window: Duration) {
+    let end = state.clock.elapsed().saturating_add(window);
+    let mut open: Vec<_> = state.connections.iter().map(|entry| *entry.key()).collect();
+    open.sort_unstable();
+    let pace = (window / open.len().max(1) as u32).min(PACE);
+    // Timers have a resolution of a millisecond, so many connections are closed in groups.
+    let group = (Duration::from_millis(5).as_nanos() / pace.as_nanos().max(1)).max(1) as usize;
+    for ids in open.chunks(group) {
+        for id in ids {
+            close(state, *id);
+        }
+        let left = end.saturating_sub(state.clock.elapsed());
+        sleep((pace * ids.len() as u32).min(left)).await;
+    }
 }
 
 /// Waits until every relayed offer is answered, or for `most`, because some never are.

@@ -73,6 +73,8 @@ pub(crate) struct TrackerState {
     /// As they were counted last.
     pub(super) distinct_peers: Arc<tokio::sync::Mutex<DistinctPeers>>,
     next_connection: AtomicU64,
+    /// `/readyz` fails. In a cluster, this begins before the draining does.
+    stopping: AtomicBool,
     draining: AtomicBool,
     /// `/metrics` as it was rendered last, and when.
     rendered: Mutex<Option<(Duration, String)>>,
@@ -116,6 +118,7 @@ impl TrackerState {
             store: OnceLock::new(),
             followers: Arc::default(),
             next_connection: AtomicU64::new(1),
+            stopping: AtomicBool::new(false),
             draining: AtomicBool::new(false),
             rendered: Mutex::new(None),
             history: Mutex::new(History::new()),
@@ -330,6 +333,14 @@ impl TrackerState {
 
     pub(crate) fn next_connection(&self) -> u64 {
         self.next_connection.fetch_add(1, Ordering::Relaxed)
+    }
+
+    pub(crate) fn start_stopping(&self) {
+        self.stopping.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Acquire) || self.is_draining()
     }
 
     pub(crate) fn start_draining(&self) {

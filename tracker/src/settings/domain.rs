@@ -1,6 +1,7 @@
-//! The values of `--domain` and `--acme-directory`, and the default of `--state-dir`.
+//! The values of `--domain`, `--tls-name` and `--acme-directory`, and the default of `--state-dir`.
 
 use std::ffi::OsStr;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use rustls::pki_types::DnsName;
@@ -38,6 +39,21 @@ pub(super) fn domain(text: &str) -> Result<String, String> {
         Err(format!("is a local name, {local}"))
     } else {
         Ok(name)
+    }
+}
+
+/// A host name or an IP address, as a certificate has it.
+pub(super) fn tls_name(text: &str) -> Result<String, String> {
+    let text = text.trim();
+    let text = text.strip_suffix('.').unwrap_or(text);
+    match (text.trim_matches(['[', ']']).parse::<IpAddr>(), Host::parse(text)) {
+        (Ok(address), _) if !address.is_unspecified() => Ok(address.to_string()),
+        (_, Ok(Host::Domain(name))) if DnsName::try_from(name.as_str()).is_ok() => Ok(name),
+        _ => Err(
+            "is not a host name or an IP address; use one such as nas.local or 192.168.1.20, without a \
+             scheme or a port"
+                .to_owned(),
+        ),
     }
 }
 

@@ -32,11 +32,16 @@ pub(super) fn budget(text: &str) -> Result<FallbackBudget, String> {
     }
 }
 
+/// An address without a port gets port 0, which stands for the port of `--listen`.
 pub(super) fn advertised(text: &str) -> Result<SocketAddr, String> {
-    match text.trim().parse::<SocketAddr>() {
-        Ok(address) if !address.ip().is_unspecified() && address.port() != 0 => Ok(address),
-        _ => Err("is not the IP address and port of a host; use one such as 10.0.0.7:3000".into()),
-    }
+    let text = text.trim();
+    let with_port = text.parse().ok().filter(|it: &SocketAddr| it.port() != 0);
+    let address = with_port.or_else(|| Some(SocketAddr::new(text.parse().ok()?, 0)));
+    address
+        .filter(|it| !it.ip().is_unspecified())
+        .ok_or_else(|| {
+            "is not the IP address of a host; use one such as 10.0.0.7 or 10.0.0.7:3000".into()
+        })
 }
 
 #[cfg(test)]
@@ -59,8 +64,10 @@ mod tests {
 
     #[test]
     fn an_advertised_address_can_be_dialled() {
-        assert!(advertised("[fd00::7]:3000").is_ok());
-        for bad in ["10.0.0.7", "0.0.0.0:3000", "10.0.0.7:0", "node:3000"] {
+        for (good, port) in [("[fd00::7]:3000", 3000), ("10.0.0.7", 0), ("fd00::7", 0)] {
+            assert_eq!(advertised(good).map(|it| it.port()), Ok(port), "{good}");
+        }
+        for bad in ["::", "0.0.0.0:3000", "10.0.0.7:0", "node:3000"] {
             assert!(advertised(bad).is_err(), "{bad}");
         }
     }

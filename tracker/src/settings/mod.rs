@@ -167,6 +167,14 @@ pub struct Settings {
     )]
     pub tls_self_signed: Option<PathBuf>,
 
+    /// Host name or IP address for the certificate of --tls-self-signed
+    ///
+    /// Repeatable. In a container, name the host that publishes the port. Default: the name and the
+    /// private addresses of this host
+    #[arg(long, env = "EASYPEERS_TLS_NAME", value_name = "NAME", value_delimiter = ',',
+          value_parser = domain::tls_name, global = true)]
+    pub tls_name: Vec<String>,
+
     /// Traffic that the tracker may carry in 30 days for peers that cannot use WebRTC
     ///
     /// Such as 500GiB, unlimited, or 0 to switch this WebSocket fallback off. An 80th of it can be used
@@ -321,9 +329,9 @@ pub struct Settings {
     #[arg(long, env = "EASYPEERS_CLUSTER_REQUIRED", value_parser = switch, global = true)]
     pub cluster_required: bool,
 
-    /// IP address and port at which the other nodes reach this one, to pass on links of the WebSocket
-    /// fallback. Default: the first TCP address of --listen, with this host's IP address in place of [::]
-    #[arg(long, env = "EASYPEERS_CLUSTER_ADVERTISE", value_name = "ADDRESS:PORT",
+    /// IP address at which the other nodes reach this one, to pass on links of the WebSocket fallback.
+    /// Default: the first TCP address and port of --listen, with this host's IP address in place of [::]
+    #[arg(long, env = "EASYPEERS_CLUSTER_ADVERTISE", value_name = "ADDRESS[:PORT]",
           value_parser = fallback::advertised, global = true)]
     pub cluster_advertise: Option<SocketAddr>,
 

@@ -11,6 +11,7 @@ mod sqlite;
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -40,6 +41,9 @@ const FIRST_ANSWER: Duration = Duration::from_secs(2);
 
 /// Between two looks at the size of the store, which other nodes change too.
 const LOOK: Duration = Duration::from_secs(5);
+
+/// If a look takes longer, load balancers should prefer other nodes.
+const SLOW_LOOK: Duration = Duration::from_secs(2);
 
 /// The longest time between two searches for documents that have expired.
 const EXPIRY_PAUSE: Duration = Duration::from_secs(600);
@@ -100,6 +104,7 @@ pub(crate) struct Store {
     clock: Clock,
     /// The last fault in the log, and when it was written.
     logged: Mutex<(String, Duration)>,
+    is_answering: AtomicBool,
 }
 
 /// Opens a file, which may create it. A Redis is connected later, so the tracker starts without it.
@@ -192,6 +197,7 @@ impl Store {
             metrics: Arc::clone(metrics),
             clock,
             logged: Mutex::default(),
+            is_answering: AtomicBool::new(true),
         }))
     }
 
@@ -321,7 +327,7 @@ impl Store {
             loop {
                 // A fault is in the log.
                 let _ = self.ask(self.database.look()).await;
-                if let Ok(Totals { documents, bytes }) = self.ask(self.database.totals()).await {
+                if let Ok(Totals { documents, bytes }) = self.totals().await {
                     self.metrics.documents.set(documents as i64);
                     self.metrics.bytes.set(bytes as i64);
                     if !std::mem::replace(&mut has_counted, true) {
@@ -360,6 +366,22 @@ impl Store {
             }
         };
         tokio::join!(measure, expire);
+    }
+
+    /// Whether the database has answered the last periodic look, and has done so promptly.
+    pub(crate) fn is_answering(&self) -> bool {
+        self.is_answering.load(Ordering::Relaxed)
+    }
+
+    /// Asks for the size of the store, and notes whether the database answers.
+    async fn totals(&self) -> Result<Totals, Failure> {
+        let mut question = std::pin::pin!(self.ask(self.database.totals()));
+        let prompt = timeout(SLOW_LOOK, &mut question).await;
+        (self.is_answering).store(matches!(prompt, Ok(Ok(_))), Ordering::Relaxed);
+        match prompt {
+            Ok(totals) => totals,
+            Err(_) => question.await,
+        }
     }
 
     /// A batch of documents that have expired, and the second before which they were last used.

@@ -2,7 +2,10 @@
 
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+/// The only folder that a program in our container images may write to.
+const VOLUME: &str = "/state";
 
 /// Waits until the file's bytes are stored.
 ///
@@ -47,6 +50,15 @@ pub fn user() -> String {
     "the current user".to_owned()
 }
 
+/// Where `path` belongs in an image, if it is not below any folder that the operator has mounted.
+fn in_volume(path: &Path) -> Option<PathBuf> {
+    let path = std::path::absolute(path).ok()?;
+    let folder = path.ancestors().find(|above| above.exists())?;
+    let rest = path.strip_prefix(folder).ok()?;
+    let is_astray = folder.parent().is_none() && !path.starts_with(VOLUME);
+    is_astray.then(|| Path::new(VOLUME).join(rest))
+}
+
 /// Advises the operator after `error` has kept this process from creating or writing `path`.
 ///
 /// Volumes of containers often belong to root, so the advice names both users by their ids.
@@ -56,6 +68,12 @@ pub fn user() -> String {
     expect(unused_variables, reason = "Windows has no user ids")
 )]
 pub fn write_advice(path: &Path, error: &io::Error) -> String {
+    if let Some(kept) = in_volume(path).filter(|_| crate::container::is_inside()) {
+        return format!(
+            "in a container, use {} instead, and mount a volume at {VOLUME}",
+            kept.display()
+        );
+    }
     let elsewhere = format!("choose a folder that {} may write to", user());
     #[cfg(unix)]
     if error.kind() == io::ErrorKind::PermissionDenied

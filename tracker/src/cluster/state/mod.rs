@@ -44,6 +44,10 @@ use crate::telemetry::metrics::{ClusterAnswerDropped, ClusterMetrics, ClusterOff
 /// How long views are used after the engine went away.
 const AWAY_MS: u64 = 10_000;
 
+/// A view with so few peers is read again after a second. If they have all left, a peer here is alone, and it holds its messages
+/// back until the count says so.
+const FEW_PEERS: u32 = 4;
+
 /// Shortest lifetime of an entry, even with a short announce interval. The flusher runs once a
 /// second, and the engine may be slow.
 const MIN_KEEP_MS: u64 = 60_000;
@@ -58,6 +62,8 @@ pub(crate) struct Node {
     /// How long an entry of the directory is valid, in milliseconds.
     pub(crate) keep_ms: u64,
     pub(crate) up: AtomicBool,
+    /// A load balancer has learned from `/readyz?strict` that the engine is away.
+    pub(crate) is_avoided: AtomicBool,
     /// When the engine went away.
     pub(crate) away_since_ms: AtomicU64,
     /// Seconds that the directory's clock is ahead of ours.
@@ -106,6 +112,7 @@ impl Node {
             required: settings.cluster_required,
             keep_ms: (2 * settings.announce_interval.end().as_millis() as u64).max(MIN_KEEP_MS),
             up: AtomicBool::new(false),
+            is_avoided: AtomicBool::new(false),
             away_since_ms: AtomicU64::new(0),
             ahead_s: AtomicI64::new(0),
             pong: AtomicU64::new(0),
@@ -138,12 +145,6 @@ impl Node {
 
     pub(crate) fn is_up(&self) -> bool {
         self.up.load(Ordering::Relaxed)
-    }
-
-    /// Whether new clients should go to another node, because the engine is required and cannot be
-    /// reached.
-    pub(crate) fn is_missed(&self) -> bool {
-        self.required && !self.is_up()
     }
 
     /// Whether peers here wait for answers from elsewhere.
@@ -217,9 +218,13 @@ impl Node {
         others.counts()
     }
 
-    /// Asks for an old view to be read again, even if this announce has no offers for other nodes.
+    /// Asks for an old view to be read again, even if no offer of this announce waits for it.
     pub(crate) fn look_at(&self, info_hash: InfoHash, others: &Others) {
-        if others.freshness == ViewFreshness::Aged {
+        let (complete, incomplete) = others.counts();
+        let has_few = (1..=FEW_PEERS).contains(&complete.saturating_add(incomplete));
+        if others.freshness == ViewFreshness::Aged
+            || (others.freshness == ViewFreshness::Seen && has_few)
+        {
             self.wanted.add(info_hash, None);
         }
     }
@@ -254,8 +259,10 @@ impl Node {
             })
             .collect();
         let left_over = limit - allocation.local() - remote.len();
-        if remote.is_empty() {
+        if remote.is_empty() || !wait {
             self.look_at(announce.info_hash, others);
+        }
+        if remote.is_empty() {
             return left_over;
         }
         // The other node gives a seeder's offers to its leechers first.

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use self::heartbeat::Heartbeats;
+use super::shutdown::close_gradually;
 use crate::cluster::model::{Engine, Relay, RelayError};
 use crate::cluster::signal::Signal;
 use crate::cluster::state::Node;
@@ -62,7 +63,10 @@ async fn connect_again_and_again(
     let address = state.settings.cluster_url.as_ref();
     let address = address.map(ToString::to_string).unwrap_or_default();
     let mut retry = FIRST_RETRY;
+    let mut has_handed_over = false;
     loop {
+        // Asking before the attempt rules out that the engine has merely come back in the meantime.
+        let may_hand_over = !has_handed_over && Box::pin(has_better_node(state, node)).await;
         let inbox = Arc::clone(&node.inbox);
         let connecting = engine.connect(node.id, Arc::new(move |frame| inbox.deliver(frame)));
         let connected = timeout(CONNECT_TIMEOUT, connecting).await;
@@ -73,6 +77,7 @@ async fn connect_again_and_again(
                 node.metrics.connects.inc(Connect::Ok);
                 let since = Instant::now();
                 let error = Box::pin(serve(state, node, &relay, &address, stop)).await;
+                has_handed_over &= !node.is_up();
                 node.fall(state.clock.now_ms());
                 if since.elapsed() > STABLE {
                     retry = FIRST_RETRY;
@@ -84,6 +89,10 @@ async fn connect_again_and_again(
             }
             Err(error) => {
                 node.metrics.connects.inc(Connect::Error);
+                if may_hand_over {
+                    has_handed_over = true;
+                    tokio::spawn(hand_over(Arc::clone(state)));
+                }
                 error
             }
         };
@@ -93,6 +102,25 @@ async fn connect_again_and_again(
         sleep(wait).await;
         retry = (retry * 2).min(LAST_RETRY);
     }
+}
+
+/// Whether clients that reconnect would get to another node, and that node reaches the engine.
+async fn has_better_node(state: &TrackerState, node: &Node) -> bool {
+    match state.fallback.get() {
+        Some(fallback) if node.is_avoided.load(Ordering::Relaxed) => {
+            fallback.is_another_node_ready().await
+        }
+        _ => false,
+    }
+}
+
+/// Makes the clients reconnect. New clients go to other nodes, and would not find them here.
+async fn hand_over(state: Arc<TrackerState>) {
+    tracing::warn!(
+        connections = state.connections.len(),
+        "another node reaches the cluster's engine and this one does not, so its clients are told to reconnect"
+    );
+    close_gradually(&state, state.settings.drain_timeout).await;
 }
 
 /// Serves until the engine is gone, which is an error, or until cancelled.
@@ -145,6 +173,7 @@ impl Node {
     fn fall(&self, now_ms: u64) {
         if self.up.swap(false, Ordering::Relaxed) {
             self.away_since_ms.store(now_ms, Ordering::Relaxed);
+            self.is_avoided.store(false, Ordering::Relaxed);
         }
         self.metrics.up.set(0);
         self.metrics.nodes.set(0);

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use redis::io::tcp::TcpSettings;
 use redis::{Client, ConnectionAddr, ConnectionInfo, IntoConnectionInfo, RedisError, RedisResult};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::tls_files::TlsFiles;
@@ -18,6 +20,13 @@ use crate::settings::cluster_address::{ClusterAddressError, mask};
 
 /// For a connection and its greeting.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a server gets to send a refusal, and how many bytes of it are read.
+const REFUSAL_TIMEOUT: Duration = Duration::from_millis(500);
+const MAX_REFUSAL: u64 = 200;
+
+const PROTECTED_MODE: &str = "the Redis answers DENIED, because it is in protected mode and serves only \
+    its own host; give it a password with `requirepass`, and put that into the URL";
 
 /// Where Sentinels listen.
 const SENTINEL_PORT: u16 = 26379;
@@ -199,23 +208,48 @@ pub(crate) async fn connecting<T>(
     step: impl Future<Output = RedisResult<T>>,
 ) -> Result<T, RelayError> {
     let step = async { Ok(step.await) };
-    bounded("connecting", step).await?.map_err(|error| {
-        let has_hung_up =
-            error.is_io_error() && !error.is_connection_refusal() && !error.is_timeout();
-        let text = error.to_string();
-        let hint = match client.get_connection_info().addr() {
-            _ if !has_hung_up || text.contains("lookup") => "",
-            ConnectionAddr::Tcp(..) => "; if the server speaks TLS, begin the URL with rediss",
-            ConnectionAddr::TcpTls { .. } if text.contains("UnknownIssuer") => {
-                "; to trust the server's authority, add ?ca=FILE to the URL"
-            }
-            ConnectionAddr::TcpTls { .. } if !text.contains("peer certificate") => {
-                "; if the server asks for a client certificate, add ?cert=FILE&key=FILE to the URL"
-            }
-            _ => "",
-        };
-        RelayError(format!("{text}{hint}"))
-    })
+    let error = match bounded("connecting", step).await? {
+        Ok(value) => return Ok(value),
+        Err(error) => error,
+    };
+    let text = error.to_string();
+    let has_hung_up = error.is_io_error()
+        && !(error.is_connection_refusal() || error.is_timeout() || text.contains("lookup"));
+    let address = client.get_connection_info().addr();
+    let refusal = match address {
+        ConnectionAddr::Tcp(host, port) if has_hung_up => Box::pin(refusal(host, *port)).await,
+        _ => None,
+    };
+    if refusal.as_ref().unwrap_or(&text).contains("protected mode") {
+        return Err(RelayError(PROTECTED_MODE.to_owned()));
+    }
+    if let Some(refusal) = refusal {
+        return Err(RelayError(format!("the server refuses: {refusal:?}")));
+    }
+    let hint = match address {
+        _ if !has_hung_up => "",
+        ConnectionAddr::Tcp(..) => "; if the server speaks TLS, begin the URL with rediss",
+        ConnectionAddr::TcpTls { .. } if text.contains("UnknownIssuer") => {
+            "; to trust the server's authority, add ?ca=FILE to the URL"
+        }
+        ConnectionAddr::TcpTls { .. } if !text.contains("peer certificate") => {
+            "; if the server asks for a client certificate, add ?cert=FILE&key=FILE to the URL"
+        }
+        _ => "",
+    };
+    Err(RelayError(format!("{text}{hint}")))
+}
+
+/// The error that a server sends unasked before it hangs up, as Redis does in protected mode or with too many
+/// clients. The client library reports only the broken connection, so this opens another and listens.
+async fn refusal(host: &str, port: u16) -> Option<String> {
+    let listen = async {
+        let stream = TcpStream::connect((host, port)).await.ok()?;
+        let (mut reader, mut line) = (BufReader::new(stream.take(MAX_REFUSAL)), String::new());
+        reader.read_line(&mut line).await.ok()?;
+        Some(line.strip_prefix('-')?.trim_end().to_owned())
+    };
+    timeout(REFUSAL_TIMEOUT, listen).await.ok()?
 }
 
 /// Waits for no longer than [`CONNECT_TIMEOUT`].

@@ -1,0 +1,35 @@
+//! `/readyz` tells a load balancer whether to send new clients to this tracker.
+//!
+//! A node without its Redis is still ready, because it is better than no node. `/readyz?strict` fails
+//! in that case too. It is for balancers that fall back to the other nodes when none passes.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use axum::extract::{RawQuery, State};
+use axum::http::StatusCode;
+
+use crate::session::state::TrackerState;
+
+pub(super) async fn readyz(
+    State(state): State<Arc<TrackerState>>,
+    RawQuery(query): RawQuery,
+) -> (StatusCode, &'static str) {
+    let is_strict = query.is_some_and(|query| query.split('&').any(|key| key == "strict"));
+    let cut_off = state.node().filter(|node| !node.is_up());
+    if let Some(node) = cut_off.filter(|_| is_strict) {
+        node.is_avoided.store(true, Ordering::Relaxed);
+    }
+    let reason = if state.is_stopping() {
+        "draining\n"
+    } else if state.is_full() {
+        "full\n"
+    } else if cut_off.is_some_and(|node| is_strict || node.required) {
+        "cluster away\n"
+    } else if is_strict && state.store.get().is_some_and(|store| !store.is_answering()) {
+        "store away\n"
+    } else {
+        return (StatusCode::OK, "ready\n");
+    };
+    (StatusCode::SERVICE_UNAVAILABLE, reason)
+}
