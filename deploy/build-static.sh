@@ -2,6 +2,7 @@
 # Builds tracker and peer as static binaries into a folder: build-static.sh OUTPUT [amd64|arm64]
 # [cargo options]. They link glibc 2.34 or newer, which needs no other toolchain than the host's. Names are resolved with
 # /etc/hosts and DNS alone (static-names.c). Random numbers need /dev/random and /dev/urandom.
+# With ONLY=tracker or ONLY=peer, it builds just that program.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -26,7 +27,7 @@ fi
 
 export RUSTFLAGS='-C target-feature=+crt-static'
 mkdir -p "$output"
-for binary in tracker peer; do
+for binary in ${ONLY:-tracker peer}; do
   # Separately. Together, cargo would build each with features that only the other needs.
   cargo rustc --profile dist --locked --target "$target" --package "$binary" --bin "$binary" "$@" -- \
     -C "link-arg=$PWD/deploy/static-names.c" -C link-arg=-Wl,--undefined=__nss_configure_lookup

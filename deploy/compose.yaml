@@ -146,8 +146,10 @@ services:
     profiles: [tls]
     image: caddy:2.8.4-alpine
     cap_add: [NET_BIND_SERVICE]
-    mem_limit: 512m
+    # Caddy needs about 85 KiB for each WebSocket, and refuses those beyond the maximum. Raise both limits together.
+    mem_limit: ${CADDY_MEMORY:-1g}
     environment:
+      CADDY_MAX_SOCKETS: ${CADDY_MAX_SOCKETS:-8000}
       EASYPEERS_DOMAIN: ${EASYPEERS_DOMAIN:-localhost}
       EASYPEERS_UPSTREAM: tracker:3000
     volumes:
@@ -187,8 +189,10 @@ services:
     profiles: [cluster]
     image: caddy:2.8.4-alpine
     cap_add: [NET_BIND_SERVICE]
-    mem_limit: 512m
+    # The maximum is for each of the two nodes.
+    mem_limit: ${CADDY_MEMORY:-2g}
     environment:
+      CADDY_MAX_SOCKETS: ${CADDY_MAX_SOCKETS:-8000}
       EASYPEERS_DOMAIN: http://
       EASYPEERS_UPSTREAM: tracker-1:3000 tracker-2:3000
     volumes: ["./caddy/Caddyfile:/etc/caddy/Caddyfile:ro"]

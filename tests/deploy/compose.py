@@ -14,6 +14,8 @@ text = yaml.safe_dump(written)
 # This library does not expand variables. With the variable unset, ${NAME:+TEXT} is empty.
 text = re.sub(r"\$\{\w+:\+[^}]*\}", "", text)
 
+text = re.sub(r"(mem_limit: )\$\{\w+:-([^}]*)\}", r"\1\2", text)
+
 compose = compose_spec.PyCompose.from_yaml(text)
 spec = compose.to_spec()
 compose.validate_networks()
@@ -45,6 +47,15 @@ for name, service in written["services"].items():
         assert address in ipaddress.ip_network(pool["subnet"]), f"{name} is outside of its network"
         automatic = ipaddress.ip_network(pool.get("ip_range", pool["subnet"]))
         assert address not in automatic, f"another container can take {address} before {name}"
+
+# Caddy must refuse WebSockets before it is killed for its memory. Each takes 85 KiB, and a quarter of the limit is left for the rest.
+for name, service in written["services"].items():
+    if service["image"].startswith("caddy:"):
+        variables = service["environment"]
+        per_node = int(re.fullmatch(r"\$\{\w+:-(\d+)\}", variables["CADDY_MAX_SOCKETS"])[1])
+        sockets = per_node * len(variables["EASYPEERS_UPSTREAM"].split())
+        gib = int(re.fullmatch(r"\$\{\w+:-(\d+)g\}", service["mem_limit"])[1])
+        assert 0 < sockets * 85 <= 0.75 * gib * 2**20, f"{name} has too little memory for {sockets} WebSockets"
 
 # Older ones relay to denied IPv4 addresses that are written as IPv6 (CVE-2026-27624).
 if "coturn" in raw:

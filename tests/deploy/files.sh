@@ -19,15 +19,30 @@ check() { echo "-- $1"; }
 
 check 'Dockerfile'
 hadolint deploy/Dockerfile
+if grep -nE '^# *syntax|--mount|--link|--chmod|--start-interval=|<<|[$]BUILDPLATFORM' deploy/Dockerfile; then
+  echo "Docker's older builder does not know this" && exit 1
+fi
+# The image compiles its dependencies from the skeleton, so that must choose the same crates and features.
+skeleton=$(mktemp -d)
+deploy/skeleton.sh "$skeleton"
+dependencies() { cargo tree --locked --package "$1" --edges normal,build --format '{p} {f}' | sed 's| (/[^)]*)||'; }
+for program in tracker peer; do
+  real=$(dependencies $program)
+  diff <(echo "$real") <(cd "$skeleton" && dependencies $program)
+done
+rm -r "$skeleton"
 
 check 'compose'
 python3 tests/deploy/compose.py deploy/compose.yaml
 python3 tests/deploy/compose.py deploy/server/compose.yaml
 
 check 'Kubernetes'
-for folder in base overlays/several-nodes; do
-  rendered=$tools/$(basename "$folder").yaml
+for folder in base overlays/several-nodes plain/one-node plain/several-nodes; do
+  rendered=$tools/${folder//\//-}.yaml
   kubectl kustomize "deploy/k8s/$folder" >"$rendered"
+  # A cluster without the Prometheus operator refuses a ServiceMonitor, and one with it must not lose its own.
+  [[ $folder == plain/* ]] && monitors=0 || monitors=1
+  [ "$(grep -c '^kind: ServiceMonitor' "$rendered")" = "$monitors" ] || { echo "$folder must have $monitors ServiceMonitors"; exit 1; }
   # The one kind that is not Kubernetes' own is checked below.
   kubernetes-validate --strict --quiet "$rendered" |
     { grep -v "Couldn't find schema for kind ServiceMonitor" || true; }

@@ -28,7 +28,13 @@ sed -n 's/^!//p' .dockerignore | while read -r path; do
   cp -rp "$path" "$context/$path"
 done
 export EASYPEERS_REVISION=0123456789ab CARGO_TARGET_DIR=$PWD/target/static
-"$context/deploy/build-static.sh" "$bare" "$(dpkg --print-architecture)"
+# As in the Dockerfile, the dependencies are compiled from the skeleton, and then the code replaces its placeholders.
+source=$PWD/target/static/source
+rm -rf "$source"
+"$context/deploy/skeleton.sh" "$source"
+"$source/deploy/build-static.sh" "$PWD/target/static/placeholder" ''
+cp -r "$context"/{shared,tracker,peer} "$source"
+"$source/deploy/build-static.sh" "$bare" "$(dpkg --print-architecture)"
 [ -z "$keep" ] || install -Dm 755 -t "$keep" "$bare/tracker" "$bare/peer"
 
 for binary in tracker peer; do

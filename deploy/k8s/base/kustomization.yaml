@@ -1,5 +1,5 @@
-# One tracker: kubectl apply -k deploy/k8s/base. ServiceMonitor needs the Prometheus operator. Without it,
-# remove servicemonitor.yaml below.
+# One tracker: kubectl apply -k deploy/k8s/base. Its ServiceMonitor needs the Prometheus operator. On a cluster
+# without that operator, use deploy/k8s/plain/one-node.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: easypeers

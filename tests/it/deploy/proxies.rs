@@ -327,6 +327,45 @@ async fn caddy_refuses_only_new_websockets_while_the_tracker_is_full() {
     member.fence().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Debian's caddy"]
+async fn caddy_refuses_the_websockets_for_which_it_has_no_memory() {
+    let (files, tracker) = (TempDir::new(), tracker());
+    let proxy = caddy(
+        &files,
+        &tracker,
+        &[("CADDY_MAX_SOCKETS:0", "CADDY_MAX_SOCKETS:3")],
+    )
+    .await;
+    answers(&proxy, "/readyz").await;
+    let mut members = [
+        proxy.client().await,
+        proxy.client().await,
+        proxy.client().await,
+    ];
+    let refused = Client::upgrade(proxy.connect().await.unwrap(), "/", &[]).await;
+    assert_eq!(refused.err().map(|answer| answer.status), Some(503));
+    assert_eq!(proxy.get("/stats.json").await.status, 200);
+    for member in &mut members {
+        member.fence().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Debian's caddy"]
+async fn caddy_serves_a_node_without_its_redis_if_there_is_no_other() {
+    let (files, redis) = (TempDir::new(), Redis::stopped(&[]));
+    let tracker = redis.node(&["--trusted-proxy=127.0.0.1"]);
+    let below = "redir /p2p /p2p/\n\thandle_path /p2p/* {";
+    let proxy = caddy(&files, &tracker, &[("handle_path /* {", below)]).await;
+    until("Caddy has seen that the node is not ready", || async {
+        let log = std::fs::read_to_string(files.path("program.log")).unwrap();
+        log.matches("status code out of tolerances").count() >= 2
+    })
+    .await;
+    serves_below_a_path(&proxy).await;
+}
+
 /// The balancer of compose's profile `cluster`: several nodes behind one Caddy are one tracker.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Debian's caddy"]

@@ -18,6 +18,11 @@ spec:
           env:
             - name: EASYPEERS_CLUSTER_URL
               value: redis://redis:6379
+            # The other nodes pass links of the WebSocket fallback on to this address.
+            - name: EASYPEERS_CLUSTER_ADVERTISE
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
           # A node that is full leaves new clients to the others.
           readinessProbe:
             httpGet:
