@@ -31,7 +31,7 @@ fi
 
 default_steps=(build format javascript wasm rust browser readme)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow reach lossy simulator-1000 viewers-1000 seeds large-room fuzz windows readme-release install static)
+full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds large-room fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator simulator-hostile)
 
@@ -62,6 +62,7 @@ declare -A about=(
   [semver]='the public API of the three libraries has all that the last release had'
   [wasm-build]='compiles and lints the browser package'
   [slow]='100 kills of the store, and tests/browser/*.full.mjs, which need more programs'
+  [faults]='each fault of a cluster behind Caddy, while rooms talk and save'
   [reach]='every pair of NATs and firewalls, with the built-in relay and coturn'
   [lossy]='latency and file rates of browsers on slow and lossy networks, and the round trips of a join'
   [simulator-1000]='the same meshes with 1,000 peers'
@@ -275,11 +276,12 @@ step_simulator() { bash tests/simulate.sh; }
 has_compose() { [[ $(docker-compose version --short 2>/dev/null) =~ ^[^1] ]]; }
 
 step_deploy() {
-  local chosen='test(deploy::)'
+  local chosen='test(deploy::) - test(deploy::faults::full::)'
   if can_run 'checks of the files' npm ensurepip promtool systemd-analyze; then
     part bash tests/deploy/files.sh
   fi
-  if can_run 'tests with real servers' /usr/sbin/nginx caddy curl faketime promtool systemd-analyze turnserver; then
+  if can_run 'tests with real servers' /usr/sbin/nginx caddy curl faketime promtool redis-server systemd-analyze turnserver; then
+    is_root || skipped 'faults of a cluster, because only root may make network namespaces'
     has_compose || ! has micromamba || micromamba create -y -q -p "$target/compose-tool" -c conda-forge docker-compose || true
     if ! has_compose; then
       skipped 'the resolved Compose files, for lack of docker-compose 2.24 or newer'
@@ -359,6 +361,12 @@ step_slow() {
   build --quiet
   node_modules tests/browser
   node_tests "${BROWSER_JOBS:-2}" tests/browser/*.full.mjs
+}
+
+step_faults() {
+  is_root || { skipped 'all, because only root may make network namespaces' && return; }
+  can_run all caddy ip nft redis-server || return 0
+  nextest --test it --run-ignored only -E 'test(deploy::faults::full::)'
 }
 
 step_reach() {

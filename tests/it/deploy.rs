@@ -8,6 +8,7 @@ mod acme;
 mod activation;
 mod clock;
 mod compose;
+mod faults;
 mod image;
 mod prometheus;
 mod proxies;
