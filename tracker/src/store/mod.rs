@@ -266,7 +266,7 @@ impl Store {
                 Loaded::Needs(bytes) => {
                     // With room for what is appended meanwhile.
                     load.room = bytes + FREE;
-                    lease.grow_to(load.room)?;
+                    lease.wait_for(load.room).await?;
                 }
                 Loaded::Records {
                     length,

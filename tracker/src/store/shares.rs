@@ -7,6 +7,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
 use super::model::Failure;
 use crate::core::address_limits::Client;
 use crate::core::site::Site;
@@ -22,6 +25,9 @@ const IN_FLIGHT: u64 = 2;
 /// How many sites it takes to use up the memory for all.
 const SITES: u64 = 4;
 
+/// How long a load waits for memory. Peers give a load up after 30 s without an answer.
+const TURN: Duration = Duration::from_secs(25);
+
 /// Sites whose bytes are remembered, in about 10 MB. Further ones may not write until there is room.
 const MAX_SITES: usize = 200_000;
 
@@ -31,6 +37,8 @@ pub(super) struct Shares {
     per_day: u64,
     memory_per_site: u64,
     used: Mutex<Used>,
+    /// Wakes the loads that wait for memory.
+    freed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -52,6 +60,7 @@ impl Shares {
             per_day,
             memory_per_site: IN_FLIGHT * max_document.max(16 << 20),
             used: Mutex::default(),
+            freed: Notify::new(),
         }
     }
 
@@ -111,6 +120,23 @@ impl Lease {
         }
     }
 
+    /// Like [`grow_to`](Self::grow_to), but waits for other requests to end. It gives its own memory
+    /// back first, so two that wait never block each other.
+    pub(super) async fn wait_for(&mut self, bytes: u64) -> Result<(), Failure> {
+        let shares = Arc::clone(&self.shares);
+        *self = Self::new(Arc::clone(&shares), self.site);
+        let grown = async {
+            loop {
+                let freed = shares.freed.notified();
+                if self.grow_to(bytes).is_ok() {
+                    return;
+                }
+                freed.await;
+            }
+        };
+        timeout(TURN, grown).await.map_err(|_| Failure::Busy)
+    }
+
     /// Makes sure that the request may hold this many bytes.
     pub(crate) fn grow_to(&mut self, bytes: u64) -> Result<(), Failure> {
         let more = bytes.saturating_sub(FREE + self.bytes);
@@ -144,6 +170,7 @@ impl Drop for Lease {
         {
             used.memory.insert(site, held - self.bytes);
         }
+        self.shares.freed.notify_waiters();
     }
 }
 
@@ -167,6 +194,29 @@ mod tests {
         shares.sweep(DAY * 2);
         assert_eq!(shares.used().paid_until.len(), 1);
         assert_eq!(shares.take(site(1), 5000, DAY * 9), 1000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_hundred_loads_of_a_megabyte_from_one_address_wait_for_their_turns() {
+        let (shares, mut loads) = (Arc::new(Shares::new(1000, 0)), Vec::new());
+        for _ in 0..200 {
+            let mut lease = Lease::new(Arc::clone(&shares), site(1));
+            loads.push(tokio::spawn(async move {
+                lease.wait_for(1_000_000).await.unwrap();
+                // The client reads 400 kB a second.
+                tokio::time::sleep(Duration::from_millis(2500)).await;
+            }));
+            tokio::time::sleep(Duration::from_millis(25)).await;
+            assert!(shares.used().all_memory <= shares.memory_per_site);
+        }
+        for load in loads {
+            load.await.unwrap();
+        }
+
+        // A load whose turn never comes is refused.
+        let mut leases = [1, 1].map(|last| Lease::new(Arc::clone(&shares), site(last)));
+        leases[0].grow_to(shares.memory_per_site).unwrap();
+        assert_eq!(leases[1].wait_for(1_000_000).await, Err(Failure::Busy));
     }
 
     #[test]
