@@ -63,7 +63,7 @@ groups:
       - alert: EasypeersFallbackFull
         expr: |
           sum by (instance) (rate(easypeers_tracker_fallback_throttled_seconds_total{limit="total"}[5m])) > 0
-          or sum by (instance) (rate(easypeers_tracker_fallback_refused_total{reason="limit"}[5m])) > 0
+          or sum by (instance) (rate(easypeers_tracker_fallback_refused_total{reason=~"limit|budget"}[5m])) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -11,9 +11,11 @@ mod sweep;
 
 use std::fmt;
 use std::future::Future;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use tokio::io::DuplexStream;
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -226,6 +228,15 @@ impl Server {
             tls,
             engine,
         })
+    }
+
+    /// Also serves the streams that are sent here, each as if it came from the given address. This
+    /// lets the peer's tests run a whole tracker in paused time.
+    #[doc(hidden)]
+    pub fn listen_in_memory(&mut self) -> mpsc::Sender<(DuplexStream, IpAddr)> {
+        let (sender, streams) = mpsc::channel(1);
+        self.listeners.push(Listener::Memory(streams.into()));
+        sender
     }
 
     /// Where it serves, with the ports that the system chose.

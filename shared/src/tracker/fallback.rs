@@ -131,6 +131,31 @@ impl Notice {
     }
 }
 
+/// A text message from the tracker that asks both ends of a link to pause their bulk data, because
+/// little is left of this limit. `None` ends the pause. Each change is told once.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Pause(pub Option<Limit>);
+
+impl Pause {
+    /// The message with this text, if there is one.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let all = [None, Some(Limit::Address), Some(Limit::Total)].map(Self);
+        all.into_iter().find(|it| it.as_str() == text)
+    }
+
+    /// The text of the WebSocket message.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self.0 {
+            Some(Limit::Address) => "pause address",
+            Some(_) => "pause total",
+            None => "resume",
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,6 +192,11 @@ mod tests {
         for (index, notice) in notices.into_iter().enumerate() {
             assert_eq!(all["notices"][index], notice.as_str());
             assert_eq!(Notice::parse(notice.as_str()), Some(notice));
+        }
+        let pauses = [Some(Limit::Address), Some(Limit::Total), None].map(Pause);
+        for (index, pause) in pauses.into_iter().enumerate() {
+            assert_eq!(all["pauses"][index], pause.as_str());
+            assert_eq!(Pause::parse(pause.as_str()), Some(pause));
         }
     }
 

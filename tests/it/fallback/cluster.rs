@@ -127,7 +127,7 @@ async fn the_owner_applies_the_quota_of_the_address_that_another_node_has_seen()
     for _ in 0..2 {
         let server = TestServer::with(|settings| {
             node("quota")(settings);
-            settings.fallback_budget = Some(FallbackBudget::Bytes(1 << 20));
+            settings.fallback_budget = Some(FallbackBudget::Bytes(100 << 10));
             settings.trusted_proxy = vec!["127.0.0.0/8".parse().unwrap()];
         });
         nodes.push(server.await);

@@ -164,7 +164,7 @@ async fn an_oversized_record_or_a_text_ends_the_link_and_is_not_forwarded() {
 #[tokio::test]
 async fn a_spent_budget_slows_links_and_says_so_while_signalling_goes_on() {
     let server = TestServer::with(|settings| {
-        settings.fallback_budget = Some(FallbackBudget::Bytes(1024));
+        settings.fallback_budget = Some(FallbackBudget::Bytes(100 << 10));
         settings.max_connections = 1;
     })
     .await;
@@ -173,13 +173,28 @@ async fn a_spent_budget_slows_links_and_says_so_while_signalling_goes_on() {
     for end in [&mut one, &mut two] {
         assert_eq!(end.next().await, Message::text("throttled total"));
     }
-    server.metric_becomes("fallback_allowance_bytes", 0.0).await;
+    // New sockets use up the rest, and then there is nothing left for another one.
+    let mut others = Vec::new();
+    let refusal = loop {
+        let name = path(2 + others.len() as u8);
+        match End::try_dial(&server, &name, &[]).await {
+            Ok(end) => others.push(paired(end, End::dial(&server, &name).await).await),
+            Err(refusal) => break refusal,
+        }
+        let [end, _] = others.last_mut().unwrap();
+        end.send(Message::binary(vec![0; MAX_RECORD])).await;
+        assert!(end.next().await.is_text());
+    };
+    assert!(refusal.0 == 429 && refusal.1.contains("--fallback-budget"));
+    let refused = server.metric("fallback_refused_total{reason=\"budget\"}");
+    assert_eq!(refused.await, 1.0);
     let mut client = server.client().await;
     assert_eq!(
         client.announce(&Announce::new(hash(1), peer(1))).await,
         (0, 1)
     );
-    assert_eq!(server.metric("fallback_links").await, 1.0);
+    let links = server.metric("fallback_links").await;
+    assert_eq!(links, 1.0 + others.len() as f64);
 }
 
 #[tokio::test]

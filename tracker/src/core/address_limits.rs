@@ -18,6 +18,9 @@ use crate::settings::Settings;
 /// Seconds' worth of upgrades that a client may make at once.
 const UPGRADE_BURST: f32 = 10.0;
 
+/// Links through the tracker that one client may have: six, and two more while it exchanges neighbours.
+pub(crate) const LINKS_PER_CLIENT: usize = 8;
+
 /// HTTP requests that a client may send for each upgrade. A browser that opens the page asks for about
 /// ten files.
 const REQUESTS_PER_UPGRADE: f32 = 10.0;
@@ -117,6 +120,7 @@ struct Use {
     /// By [`Phase`].
     open: [usize; 2],
     upgrades: TokenBucket,
+    links: TokenBucket,
     requests: TokenBucket,
     messages: TokenBucket,
     offers: TokenBucket,
@@ -131,6 +135,7 @@ pub(crate) struct AddressLimits {
     max_open: [usize; 2],
     max_peers: usize,
     upgrade_rate: Rate,
+    link_rate: Rate,
     request_rate: Rate,
     message_rate: Rate,
     offer_rate: Rate,
@@ -210,6 +215,7 @@ pub(crate) struct TooMany;
 impl AddressLimits {
     pub(crate) fn new(settings: &Settings) -> Self {
         let upgrades = settings.max_upgrades_per_second as f32;
+        let links = upgrades * LINKS_PER_CLIENT as f32;
         let requests = upgrades * REQUESTS_PER_UPGRADE;
         let messages = settings.max_messages_per_second;
         let messages = MessageRate::new(messages.saturating_mul(CONNECTIONS_AT_FULL_RATE));
@@ -222,6 +228,7 @@ impl AddressLimits {
             max_peers: (most.saturating_mul(PEERS_PER_CONNECTION))
                 .max(settings.max_swarms_per_connection),
             upgrade_rate: Rate::new(upgrades, upgrades * UPGRADE_BURST),
+            link_rate: Rate::new(links, links * UPGRADE_BURST),
             request_rate: Rate::new(requests, requests * UPGRADE_BURST),
             message_rate: messages.into(),
             offer_rate: messages.offers(),
@@ -289,6 +296,12 @@ impl AddressLimits {
         })
     }
 
+    /// Whether the address may open one more socket of a fallback link now.
+    pub(crate) fn may_link(&self, address: IpAddr, now_ms: u64) -> bool {
+        address.to_canonical().is_loopback()
+            || self.take_token(address, now_ms, self.link_rate, |used| &mut used.links)
+    }
+
     /// Whether the address may send one more HTTP request now.
     pub(crate) fn may_request(&self, address: IpAddr, now_ms: u64) -> bool {
         if address.to_canonical().is_loopback() {
@@ -329,6 +342,7 @@ impl AddressLimits {
         self.clients.entry(client).or_insert_with(|| Use {
             open: [0; 2],
             upgrades: TokenBucket::full(now, client.rate(self.upgrade_rate)),
+            links: TokenBucket::full(now, client.rate(self.link_rate)),
             requests: TokenBucket::full(now, client.rate(self.request_rate)),
             messages: TokenBucket::full(now, client.rate(self.message_rate)),
             offers: TokenBucket::full(now, client.rate(self.offer_rate)),
@@ -342,6 +356,7 @@ impl AddressLimits {
         self.clients.retain(|client, used| {
             used.open != [0; 2]
                 || !(used.upgrades).is_full(now, client.rate(self.upgrade_rate))
+                || !(used.links).is_full(now, client.rate(self.link_rate))
                 || !(used.requests).is_full(now, client.rate(self.request_rate))
                 || !(used.messages).is_full(now, client.rate(self.message_rate))
                 || !(used.offers).is_full(now, client.rate(self.offer_rate))

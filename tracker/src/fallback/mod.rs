@@ -5,9 +5,10 @@
 //! quotas and tasks of their own, and never count against the limits of signalling.
 //!
 //! `http::link` admits a socket. In a cluster, `hop` passes it on to the node that owns its name.
-//! There `splice` pairs it and forwards its records, at the pace that `quota` allows.
+//! There `splice` pairs it and forwards its records, at the pace that `quota` and `allowance` allow.
 //! docs/internals/protocol.md describes the wire.
 
+mod allowance;
 mod hop;
 mod nodes;
 mod quota;
@@ -23,9 +24,10 @@ use easypeers_proto::InfoHash;
 use easypeers_proto::cluster::NodeId;
 use tokio_util::sync::CancellationToken;
 
+use self::allowance::DEFAULT_BUDGET;
 pub(crate) use self::hop::HOP_HEADER;
 pub(crate) use self::nodes::Nodes;
-use self::quota::{DEFAULT_BUDGET, Quota, Rates};
+use self::quota::Quota;
 pub(crate) use self::socket::Io;
 use self::splice::Splices;
 use self::ticket::Shared;
@@ -33,6 +35,7 @@ pub(crate) use self::ticket::Ticket;
 use crate::clock::Clock;
 use crate::settings::{FallbackBudget, Protocol, Settings};
 use crate::telemetry::metrics::{FallbackMetrics, LinkRefused};
+use crate::telemetry::warnings::Warnings;
 
 /// The most sockets of links at once. The file descriptor limit may allow fewer.
 pub(crate) const MAX_SOCKETS: usize = 10_000;
@@ -86,7 +89,8 @@ impl Fallback {
     ) -> Self {
         metrics.sockets_limit.set(max_sockets as i64);
         let shared = Shared {
-            quota: Mutex::new(Quota::new(Rates::of(settings), max_sockets)),
+            quota: Mutex::new(Quota::new(settings, max_sockets)),
+            warnings: Warnings::new(settings.log_addresses, clock),
             metrics: Arc::clone(metrics),
             clock,
             draining: CancellationToken::new(),
@@ -137,14 +141,9 @@ impl Fallback {
         self.shared.draining.cancel();
     }
 
-    /// Frees the memory of addresses that have left.
-    pub(crate) fn sweep(&self) {
-        lock(&self.shared.quota).sweep(self.shared.clock.elapsed());
-    }
-
     /// Brings the gauges of the allowance up to date.
     pub(crate) fn measure(&self) {
-        let (left, most) = lock(&self.shared.quota).allowance(self.shared.clock.elapsed());
+        let (left, most) = lock(&self.shared.quota).measure(self.shared.clock.elapsed());
         self.shared.metrics.allowance.set(left);
         self.shared.metrics.allowance_limit.set(most);
     }

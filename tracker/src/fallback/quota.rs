@@ -1,294 +1,189 @@
 //! The quotas of the fallback: how many sockets may be open, and how fast each may send. Pure.
 //!
-//! The tracker as a whole and each IP address have an allowance of bytes that refills at a steady
-//! rate. In one second, a socket may use at most a sixteenth of what is left of either. Busy sockets
-//! therefore slow down as an allowance runs out, until they share its refill rate equally. A socket
-//! that needs less than that share never waits, so chats and probes pass while transfers crawl.
-//!
-//! An IPv6 /48 counts as one address. Loopback has no quota by address.
+//! In one second, a socket may use at most a sixteenth of the room that the [`Allowance`] gives its
+//! address. Busy sockets therefore slow down as that runs out, until they share the refill equally. A
+//! socket that needs less than that share never waits. No socket ever gets more than there is room for.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use easypeers_proto::tracker::fallback::Limit;
 
-use crate::settings::{FallbackBudget, Settings};
+use super::allowance::{Allowance, Rates, Site};
+use crate::core::address_limits::LINKS_PER_CLIENT;
+use crate::settings::Settings;
 use crate::telemetry::metrics::LinkRefused;
 
-/// The budget of a tracker that has neither `--fallback-budget` nor `--turn`.
-pub(super) const DEFAULT_BUDGET: u64 = 80 << 30;
-
-/// The 30 days of a budget, in seconds.
-const PERIOD: f64 = 30.0 * 86_400.0;
-
-/// The part of a budget that can be used at once. It is 1 GiB of the default.
-const BURST_SHARE: f64 = 1.0 / 80.0;
-
-/// The part of the total allowance, and of its refill rate, that one address gets.
-const ADDRESS_SHARE: f64 = 1.0 / 4.0;
-
-/// Bytes a second that one socket may send under a budget.
-const LINK_RATE: f64 = 1024.0 * 1024.0;
-
-/// A socket's rate is at most what is left of an allowance, divided by this many seconds.
+/// A socket's rate is at most the room of its address, divided by this many seconds.
 const SPREAD: f64 = 16.0;
 
 /// Bytes that a quiet socket can save up, however low its rate is. Two full records fit.
 const SAVINGS: f64 = 33.0 * 1024.0;
 
-/// Bytes that a new socket may send at once unless an allowance is overdrawn. A handshake fits.
-const FIRST_BYTES: f64 = 4096.0;
+/// Bytes that a new socket may send at once. A handshake fits, so with less room no link is admitted.
+const FIRST_BYTES: f64 = 2048.0;
 
-/// A socket is not read for fewer bytes than this, because each read costs a system call.
-const LEAST_READ: f64 = 256.0;
+/// What waits is not cut into pieces smaller than this, because each piece is charged for headers.
+const LEAST_PIECE: usize = 256;
 
-/// A throttled socket pauses until it has earned this many bytes, so that little is spent on headers.
-const NEXT_READ: f64 = 4096.0;
+/// A throttled socket waits until it has earned this many bytes, so that little is spent on headers.
+const NEXT_PIECE: usize = 4096;
 
-/// What a read costs on top of its bytes. It is about the size of the IP, TCP and TLS headers.
+/// What a piece costs on top of its bytes. It is about the size of the IP, TCP and TLS headers.
 const HEADERS: f64 = 64.0;
 
-/// Bounds for the pause of a throttled socket. Its rate may have changed after the longer one.
-const SHORTEST_PAUSE: f64 = 0.02;
-const LONGEST_PAUSE: f64 = 1.0;
+/// Bounds for the wait of a throttled socket. Its rate may have changed after the longer one.
+const SHORTEST_WAIT: f64 = 0.02;
+const LONGEST_WAIT: f64 = 1.0;
 
-/// Open sockets of one address, and how many of them may wait for their partner.
-const SOCKETS_PER_ADDRESS: usize = 500;
-const WAITING_PER_ADDRESS: usize = 64;
+/// An address may have this many times as many sockets as are still free. So one address alone gets
+/// three quarters of them, and there are always some left for the next.
+const SOCKET_SHARE: usize = 3;
 
-/// The size of an allowance in bytes, and how many it regains in a second.
-#[derive(Debug, Clone, Copy)]
-struct Refill {
-    most: f64,
-    per_second: f64,
-}
-
-/// The limits on bytes.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Rates {
-    link: f64,
-    address: Refill,
-    total: Refill,
-}
-
-impl Rates {
-    /// Returns `None` for an unlimited budget.
-    pub(super) fn of(settings: &Settings) -> Option<Self> {
-        let relay = &settings.relay;
-        match settings.fallback_budget {
-            Some(FallbackBudget::Unlimited) => None,
-            Some(FallbackBudget::Bytes(bytes)) => Some(Self::of_budget(bytes)),
-            None if relay.turn => {
-                let refill = |rate: usize| Refill {
-                    most: rate as f64 * SPREAD,
-                    per_second: rate as f64,
-                };
-                Some(Self {
-                    link: relay.turn_max_rate_per_address as f64,
-                    address: refill(relay.turn_max_rate_per_address),
-                    total: refill(relay.turn_max_rate),
-                })
-            }
-            None => Some(Self::of_budget(DEFAULT_BUDGET)),
-        }
-    }
-
-    fn of_budget(bytes: u64) -> Self {
-        let refill = |bytes: f64| Refill {
-            most: bytes * BURST_SHARE,
-            per_second: bytes * (1.0 - BURST_SHARE) / PERIOD,
-        };
-        Self {
-            link: LINK_RATE,
-            address: refill(bytes as f64 * ADDRESS_SHARE),
-            total: refill(bytes as f64),
-        }
-    }
-}
-
-/// A token bucket of bytes. The `f32` of `easypeers_proto::rate` would round small messages away
-/// in a bucket that holds gigabytes.
+/// What one socket may still send by its own rate. The `f32` of `easypeers_proto::rate` would round
+/// small messages away.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Bucket {
-    /// Negative after an overdraft.
     bytes: f64,
     at: Duration,
 }
 
-impl Bucket {
-    /// The first refill cuts this down to the bucket's size.
-    const FULL: Self = Self {
-        bytes: f64::INFINITY,
-        at: Duration::ZERO,
-    };
-
-    /// Adds what was earned until `now`, and returns the level.
-    fn refill(&mut self, now: Duration, refill: Refill) -> f64 {
-        let earned = now.saturating_sub(self.at).as_secs_f64() * refill.per_second;
-        self.bytes = (self.bytes + earned).min(refill.most);
-        self.at = self.at.max(now);
-        self.bytes
-    }
-}
-
-/// The sockets that share the quotas of one address. `None` is loopback.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Site(Option<IpAddr>);
-
-impl From<IpAddr> for Site {
-    fn from(address: IpAddr) -> Self {
-        Self(match address.to_canonical() {
-            address if address.is_loopback() => None,
-            IpAddr::V6(address) => Some(Ipv6Addr::from_bits(address.to_bits() >> 80 << 80).into()),
-            address => Some(address),
-        })
-    }
-}
-
-#[derive(Debug)]
-struct Usage {
-    sockets: usize,
+#[derive(Debug, Default)]
+struct Sockets {
+    open: usize,
+    /// Those that wait for their partner.
     waiting: usize,
-    allowance: Bucket,
 }
 
-/// A socket must not be read for a while.
+/// A socket's bytes have to wait.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Throttled {
     pub(super) by: Limit,
-    pub(super) pause: Duration,
+    pub(super) wait: Duration,
 }
 
 /// See the module.
 #[derive(Debug)]
 pub(super) struct Quota {
-    rates: Option<Rates>,
+    /// `None` for an unlimited budget.
+    allowance: Option<Allowance>,
     max_sockets: usize,
+    max_per_address: usize,
     sockets: usize,
-    allowance: Bucket,
     /// Has no entry for loopback.
-    sites: HashMap<Site, Usage>,
+    sites: HashMap<Site, Sockets>,
 }
 
 impl Quota {
-    pub(super) fn new(rates: Option<Rates>, max_sockets: usize) -> Self {
+    pub(super) fn new(settings: &Settings, max_sockets: usize) -> Self {
         Self {
-            rates,
+            allowance: Rates::of(settings).map(Allowance::new),
             max_sockets,
+            max_per_address: (settings.max_connections_per_address)
+                .saturating_mul(LINKS_PER_CLIENT),
             sockets: 0,
-            allowance: Bucket::FULL,
             sites: HashMap::new(),
         }
     }
 
+    /// The allowance as it is now.
+    fn allowance(&mut self, now: Duration) -> Option<&mut Allowance> {
+        let allowance = self.allowance.as_mut()?;
+        allowance.refill(now);
+        Some(allowance)
+    }
+
     /// Counts one more socket, and returns the bucket that limits its own rate.
     pub(super) fn open(&mut self, now: Duration, site: Site) -> Result<Bucket, LinkRefused> {
-        if self.sockets >= self.max_sockets {
+        let free = self.max_sockets - self.sockets;
+        let open = self.sites.get(&site).map_or(0, |it| it.open);
+        if open >= self.max_per_address {
+            return Err(LinkRefused::AddressLimit);
+        }
+        if open >= free.saturating_mul(SOCKET_SHARE) {
             return Err(LinkRefused::Limit);
         }
-        if site.0.is_some() {
-            let usage = self.sites.entry(site).or_insert(Usage {
-                sockets: 0,
-                waiting: 0,
-                allowance: Bucket::FULL,
-            });
-            if usage.sockets >= SOCKETS_PER_ADDRESS {
-                return Err(LinkRefused::AddressLimit);
+        let mut bytes = FIRST_BYTES;
+        if let Some(allowance) = self.allowance(now) {
+            let (room, _) = allowance.room(site);
+            if room < FIRST_BYTES {
+                return Err(LinkRefused::Budget);
             }
-            usage.sockets += 1;
+            bytes = bytes.max(allowance.rates.link.min(room / SPREAD));
         }
         self.sockets += 1;
-        let bytes = match self.rate(now, site) {
-            Some((rate, _)) if rate > 0.0 => rate.max(FIRST_BYTES),
-            _ => 0.0,
-        };
+        if !site.is_loopback() {
+            self.sites.entry(site).or_default().open += 1;
+        }
         Ok(Bucket { bytes, at: now })
     }
 
     /// Undoes one [`open`](Self::open).
     pub(super) fn close(&mut self, site: Site) {
         self.sockets -= 1;
-        if let Some(usage) = self.sites.get_mut(&site) {
-            usage.sockets -= 1;
+        if let Some(sockets) = self.sites.get_mut(&site) {
+            sockets.open -= 1;
+            if sockets.open == 0 {
+                self.sites.remove(&site);
+            }
         }
     }
 
-    /// Counts an open socket as waiting for its partner. Returns false if too many wait already.
+    /// Counts an open socket as waiting for its partner. Returns false if too many wait already. When
+    /// all links of an address are made at once, one end of each waits, which is half of its sockets.
     pub(super) fn start_waiting(&mut self, site: Site) -> bool {
-        self.sites.get_mut(&site).is_none_or(|usage| {
-            let has_room = usage.waiting < WAITING_PER_ADDRESS;
-            usage.waiting += usize::from(has_room);
+        self.sites.get_mut(&site).is_none_or(|sockets| {
+            let has_room = sockets.waiting < self.max_per_address / 2;
+            sockets.waiting += usize::from(has_room);
             has_room
         })
     }
 
     /// Undoes one [`start_waiting`](Self::start_waiting).
     pub(super) fn stop_waiting(&mut self, site: Site) {
-        if let Some(usage) = self.sites.get_mut(&site) {
-            usage.waiting -= 1;
+        if let Some(sockets) = self.sites.get_mut(&site) {
+            sockets.waiting -= 1;
         }
     }
 
-    /// The bytes a second that a socket may send now, and the limit that decides it.
-    fn rate(&mut self, now: Duration, site: Site) -> Option<(f64, Limit)> {
-        let rates = self.rates?;
-        let total = self.allowance.refill(now, rates.total);
-        let usage = self.sites.get_mut(&site);
-        let address = usage.map_or(f64::INFINITY, |it| it.allowance.refill(now, rates.address));
-        let limits = [
-            (rates.link, Limit::Link),
-            (total / SPREAD, Limit::Total),
-            (address / SPREAD, Limit::Address),
-        ];
-        let (rate, limit) = limits.into_iter().min_by(|a, b| a.0.total_cmp(&b.0))?;
-        Some((rate.max(0.0), limit))
-    }
-
-    /// How many bytes may be read now from the socket that has the bucket `own`.
-    pub(super) fn grant(
+    /// Pays for up to `wanted` bytes of the socket that has the bucket `own`, and returns how many.
+    pub(super) fn pay(
         &mut self,
         now: Duration,
         site: Site,
         own: &mut Bucket,
+        wanted: usize,
     ) -> Result<usize, Throttled> {
-        let Some((per_second, by)) = self.rate(now, site) else {
-            return Ok(usize::MAX);
+        let Some(allowance) = self.allowance(now) else {
+            return Ok(wanted);
         };
-        let most = per_second.max(SAVINGS);
-        let bytes = own.refill(now, Refill { most, per_second });
-        if bytes >= LEAST_READ {
-            return Ok(bytes as usize);
+        let (room, limit) = allowance.room(site);
+        let (rate, by) = match room / SPREAD {
+            rate if rate < allowance.rates.link => (rate, limit),
+            _ => (allowance.rates.link, Limit::Link),
+        };
+        let earned = now.saturating_sub(own.at).as_secs_f64() * rate;
+        (own.bytes, own.at) = ((own.bytes + earned).min(rate.max(SAVINGS)), now);
+        let paid = wanted.min((own.bytes.min(room) - HEADERS) as usize);
+        if paid < wanted.min(LEAST_PIECE) {
+            let lacking = wanted.min(NEXT_PIECE) as f64 + HEADERS - own.bytes.min(room);
+            let wait = Duration::from_secs_f64((lacking / rate).clamp(SHORTEST_WAIT, LONGEST_WAIT));
+            return Err(Throttled { by, wait });
         }
-        let pause = ((NEXT_READ - bytes) / per_second).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
-        let pause = Duration::from_secs_f64(pause);
-        Err(Throttled { by, pause })
-    }
-
-    /// Charges a read that [`grant`](Self::grant) has just allowed.
-    pub(super) fn charge(&mut self, site: Site, own: &mut Bucket, bytes: usize) {
-        let cost = bytes as f64 + HEADERS;
+        let cost = paid as f64 + HEADERS;
         own.bytes -= cost;
-        self.allowance.bytes -= cost;
-        if let Some(usage) = self.sites.get_mut(&site) {
-            usage.allowance.bytes -= cost;
-        }
+        allowance.charge(site, cost);
+        Ok(paid)
     }
 
-    /// What is left of the total allowance, and its size. Both are zero without a limit.
-    pub(super) fn allowance(&mut self, now: Duration) -> (i64, i64) {
-        self.rates.map_or((0, 0), |rates| {
-            let left = self.allowance.refill(now, rates.total).max(0.0);
-            (left as i64, rates.total.most as i64)
-        })
+    /// The limit because of which the peers of this address are to pause their bulk data.
+    pub(super) fn paused_by(&mut self, now: Duration, site: Site) -> Option<Limit> {
+        self.allowance(now)?.paused_by(site)
     }
 
-    /// Forgets the addresses that have no socket and whose allowance is full again.
-    pub(super) fn sweep(&mut self, now: Duration) {
-        let refill = self.rates.map(|rates| rates.address);
-        self.sites.retain(|_, usage| {
-            usage.sockets > 0 || refill.is_some_and(|it| usage.allowance.refill(now, it) < it.most)
-        });
+    /// What is left of the tracker's allowance, and its size. Both are zero without a limit.
+    pub(super) fn measure(&mut self, now: Duration) -> (i64, i64) {
+        (self.allowance(now)).map_or((0, 0), |it| (it.left() as i64, it.size() as i64))
     }
 }
 

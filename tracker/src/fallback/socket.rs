@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use easypeers_proto::tracker::fallback::{Limit, MAX_RECORD, Notice};
+use easypeers_proto::tracker::fallback::{Limit, MAX_RECORD, Notice, Pause};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
@@ -48,6 +48,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Io for S {}
 /// What an attempt to read came to.
 pub(super) enum Read {
     Bytes,
+    /// The client has sent bytes, which have to wait.
     Throttled(Limit),
 }
 
@@ -61,8 +62,12 @@ pub(super) struct Socket {
     written: usize,
     /// Since when the client has taken nothing, if something waits for it.
     blocked_since: Option<Instant>,
-    /// Runs while a quota forbids reading.
-    pause: Option<Pin<Box<Sleep>>>,
+    /// What was read and could not be paid for yet. The socket is not read while there is any.
+    unpaid: Vec<u8>,
+    /// Runs until the quota is asked again for `unpaid`.
+    wait: Option<Pin<Box<Sleep>>>,
+    /// What the client has last been told about its bulk data.
+    pause: Pause,
 }
 
 impl Socket {
@@ -74,7 +79,9 @@ impl Socket {
             queue: Vec::new(),
             written: 0,
             blocked_since: None,
-            pause: None,
+            unpaid: Vec::new(),
+            wait: None,
+            pause: Pause(None),
         }
     }
 
@@ -84,10 +91,27 @@ impl Socket {
         self.queue_if_room(&frames);
     }
 
-    fn queue_if_room(&mut self, frames: &[u8]) {
-        if self.queue.len() + frames.len() <= MAX_QUEUED {
+    /// Tells the client if the pause has begun or ended. If its queue is full, the next call does.
+    pub(super) fn set_pause(&mut self, pause: Pause) {
+        if pause != self.pause {
+            let mut frames = Vec::new();
+            frame::write(
+                &mut frames,
+                OpCode::Data(Data::Text),
+                pause.as_str().as_bytes(),
+            );
+            if self.queue_if_room(&frames) {
+                self.pause = pause;
+            }
+        }
+    }
+
+    fn queue_if_room(&mut self, frames: &[u8]) -> bool {
+        let has_room = self.queue.len() + frames.len() <= MAX_QUEUED;
+        if has_room {
             self.queue.extend_from_slice(frames);
         }
+        has_room
     }
 
     /// Whether the client has not taken all that is queued for it.
@@ -137,23 +161,30 @@ impl Socket {
         cx: &mut Context<'_>,
         partner: Option<&mut Self>,
     ) -> Poll<Result<Read, LinkClosed>> {
-        if let Some(pause) = &mut self.pause {
-            ready!(pause.as_mut().poll(cx));
-            self.pause = None;
+        if let Some(wait) = &mut self.wait {
+            ready!(wait.as_mut().poll(cx));
+            self.wait = None;
         }
-        let granted = match self.ticket.grant() {
-            Ok(bytes) => bytes.min(READ_SIZE),
-            Err(throttled) => {
-                self.pause = Some(Box::pin(sleep(throttled.pause)));
-                return Poll::Ready(Ok(Read::Throttled(throttled.by)));
-            }
-        };
+        let mut unpaid = std::mem::take(&mut self.unpaid);
+        if !unpaid.is_empty() {
+            return Poll::Ready(self.pay(&mut unpaid, partner));
+        }
         READ.with_borrow_mut(|buffer| {
-            let count = ready!(self.poll_fill(cx, &mut buffer[..granted]))?;
-            self.ticket.charge(count);
-            let received = self.receive(&mut buffer[..count], partner);
-            Poll::Ready(received.map(|()| Read::Bytes))
+            let count = ready!(self.poll_fill(cx, buffer))?;
+            Poll::Ready(self.pay(&mut buffer[..count], partner))
         })
+    }
+
+    /// Receives as many of these bytes as the quota allows, and keeps the rest.
+    fn pay(&mut self, bytes: &mut [u8], partner: Option<&mut Self>) -> Result<Read, LinkClosed> {
+        let paid = self.ticket.pay(bytes.len());
+        let (bytes, rest) = bytes.split_at_mut(paid.unwrap_or(0));
+        self.unpaid = rest.to_vec();
+        if let Err(throttled) = paid {
+            self.wait = Some(Box::pin(sleep(throttled.wait)));
+            return Ok(Read::Throttled(throttled.by));
+        }
+        self.receive(bytes, partner).map(|()| Read::Bytes)
     }
 
     fn poll_fill(
@@ -224,6 +255,12 @@ impl Socket {
         };
         let (code, text) = explain(reason);
         self.websocket.close(code, text, &mut self.queue);
+        // The frames that follow can only be parsed after these bytes.
+        let mut unpaid = std::mem::take(&mut self.unpaid);
+        if !unpaid.is_empty() && self.websocket.status() == Status::Closing {
+            let _ = self.receive(&mut unpaid, None);
+        }
+        drop(unpaid);
         let mut discarded = 0;
         let handshake = async {
             poll_fn(|cx| {

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use easypeers_proto::tracker::fallback::{Limit, Notice};
+use easypeers_proto::tracker::fallback::{Limit, Notice, Pause};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
@@ -150,7 +150,7 @@ async fn wait(
 /// Two sockets that are paired.
 struct Link {
     sockets: [Socket; 2],
-    /// When either client last sent something.
+    /// When either client last sent something, or had bytes that waited for a quota.
     heard: Instant,
     /// The limit that has slowed the link down since the last check.
     throttled: Option<Limit>,
@@ -193,7 +193,8 @@ impl Link {
                     break [LinkClosed::Shutdown; 2];
                 }
                 _ = checks.tick() => {
-                    if let Some(limit) = self.throttled.take() {
+                    let paused_by = self.tell_pause();
+                    if let Some(limit) = self.throttled.take().or(paused_by) {
                         shared.metrics.throttled_seconds.inc(limit);
                     }
                     if let Some(reasons) = self.fault() {
@@ -211,6 +212,15 @@ impl Link {
         for socket in &mut self.sockets {
             socket.notify(notice);
         }
+    }
+
+    /// Both ends pause while either has to, so that the receiver knows why nothing arrives.
+    fn tell_pause(&mut self) -> Option<Limit> {
+        let limit = self.sockets.iter().find_map(|it| it.ticket.paused_by());
+        for socket in &mut self.sockets {
+            socket.set_pause(Pause(limit));
+        }
+        limit
     }
 
     fn fault(&self) -> Option<[LinkClosed; 2]> {
@@ -239,10 +249,10 @@ impl Link {
                 match from.poll_read(cx, Some(to)) {
                     Poll::Pending => continue,
                     Poll::Ready(Err(reason)) => return Poll::Ready(ended_by(index, reason)),
-                    Poll::Ready(Ok(Read::Bytes)) => self.heard = Instant::now(),
+                    Poll::Ready(Ok(Read::Bytes)) => drop(self.tell_pause()),
                     Poll::Ready(Ok(Read::Throttled(limit))) => self.on_throttled(limit),
                 }
-                has_moved = true;
+                (has_moved, self.heard) = (true, Instant::now());
             }
             if !has_moved {
                 return Poll::Pending;

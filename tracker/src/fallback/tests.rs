@@ -27,6 +27,8 @@ impl Tracker {
     fn new(fallback_budget: Option<FallbackBudget>) -> Self {
         let settings = Settings {
             fallback_budget,
+            // 128 sockets, of which 64 may wait.
+            max_connections_per_address: 16,
             ..Settings::default()
         };
         let (nodes, metrics) = (Nodes::new(&settings, None), Metrics::new().fallback);
@@ -205,7 +207,7 @@ async fn a_throttled_link_loses_nothing_and_is_told_why_every_five_seconds() {
     for (budget, records, notice, seconds) in [
         (None, 800, "throttled link", 11..=13),
         (
-            Some(FallbackBudget::Bytes(80 << 20)),
+            Some(FallbackBudget::Bytes(5 << 20)),
             14,
             "throttled address",
             25..=40,
@@ -225,6 +227,7 @@ async fn a_throttled_link_loses_nothing_and_is_told_why_every_five_seconds() {
         let (mut received, mut notices) = (0, 0);
         while received < records {
             match receiver.next().await {
+                (TEXT, text) if text == b"pause address" => {}
                 (TEXT, text) => {
                     assert_eq!(text, notice.as_bytes());
                     notices += 1;
@@ -242,8 +245,62 @@ async fn a_throttled_link_loses_nothing_and_is_told_why_every_five_seconds() {
             "{notices}"
         );
         assert!(tracker.metrics.throttled_seconds.total().abs_diff(elapsed) <= 2);
-        assert_eq!(sending.await.unwrap().next().await, (TEXT, notice.into()));
+        let mut sender = sending.await.unwrap();
+        let told = [sender.next().await, sender.next().await];
+        assert!(told.contains(&(TEXT, notice.into())));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_ends_are_told_once_when_bulk_data_has_to_pause_and_when_it_may_resume() {
+    // The address has an allowance of 2 MiB, half of which is its reserve. It regains 14 bytes a second.
+    let tracker = Tracker::new(Some(FallbackBudget::Bytes(40 << 20)));
+    let [mut sender, mut receiver] = tracker.pair(1).await;
+    let mut records = 0;
+    loop {
+        sleep(SECOND).await;
+        sender.send(BINARY, &[7; 10_000]).await.unwrap();
+        match receiver.next().await {
+            (BINARY, _) => records += 1,
+            notice => break assert_eq!(notice, (TEXT, b"pause address".to_vec())),
+        }
+    }
+    assert!((100..=105).contains(&records), "{records}");
+    assert_eq!(sender.next().await, (TEXT, b"pause address".to_vec()));
+    assert_eq!(receiver.next().await, (BINARY, vec![7; 10_000]));
+
+    let probe = async {
+        loop {
+            sleep(50 * SECOND).await;
+            receiver.send(BINARY, b"probe").await.unwrap();
+        }
+    };
+    let resumed = async {
+        let mut next = sender.next().await;
+        while next == (BINARY, b"probe".to_vec()) {
+            next = sender.next().await;
+        }
+        next
+    };
+    tokio::select! {
+        () = probe => {}
+        notice = resumed => assert_eq!(notice, (TEXT, b"resume".to_vec())),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_whose_bytes_wait_for_the_budget_is_not_closed_as_idle() {
+    let tracker = Tracker::new(Some(FallbackBudget::Bytes(100 << 10)));
+    let [mut sender, mut receiver] = tracker.pair(1).await;
+    let start = Instant::now();
+    sender.send(BINARY, &[7; 5000]).await.unwrap();
+    tokio::spawn(async move { tokio::io::copy(&mut sender.0, &mut tokio::io::sink()).await });
+    let mut next = receiver.next().await;
+    while next.0 == TEXT {
+        next = receiver.next().await;
+    }
+    assert_eq!(next, (BINARY, vec![7; 5000]));
+    assert!(start.elapsed() > 120 * SECOND);
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,18 +4,28 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use easypeers_proto::tracker::fallback::Limit;
 use tokio_util::sync::CancellationToken;
 
+use super::allowance::Site;
 use super::lock;
-use super::quota::{Bucket, Quota, Site, Throttled};
+use super::quota::{Bucket, Quota, Throttled};
 use crate::clock::Clock;
 use crate::telemetry::metrics::{FallbackMetrics, LinkClosed, LinkRefused};
+use crate::telemetry::warnings::Warnings;
+
+/// What the log says about each limit.
+const ADDRESS_BUDGET: &str = "an address has used up its share of the fallback's budget, so its links are slow; raise --fallback-budget, and set --trusted-proxy if there is a proxy";
+const TOTAL_BUDGET: &str =
+    "the fallback's budget is used up, so its links are slow; raise --fallback-budget";
+const WAITING: &str = "a fallback link was closed because too many of its address wait for their other end; raise --max-connections-per-address";
 
 /// What the tasks of all links share.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) quota: Mutex<Quota>,
     pub(super) metrics: Arc<FallbackMetrics>,
+    pub(super) warnings: Warnings,
     pub(super) clock: Clock,
     /// Cancelled when the tracker is about to stop.
     pub(super) draining: CancellationToken,
@@ -70,6 +80,9 @@ impl Ticket {
     pub(super) fn start_waiting(&mut self) -> bool {
         self.is_waiting = lock(&self.shared.quota).start_waiting(self.site);
         self.shared.metrics.waiting.add(self.is_waiting.into());
+        if !self.is_waiting {
+            self.shared.warnings.warn(self.client, WAITING);
+        }
         self.is_waiting
     }
 
@@ -80,14 +93,26 @@ impl Ticket {
         }
     }
 
-    /// How many bytes may be read from the socket now.
-    pub(super) fn grant(&mut self) -> Result<usize, Throttled> {
+    /// Pays for up to `wanted` bytes that the client has sent, and returns how many.
+    pub(super) fn pay(&mut self, wanted: usize) -> Result<usize, Throttled> {
         let now = self.shared.clock.elapsed();
-        lock(&self.shared.quota).grant(now, self.site, &mut self.bucket)
+        let paid = lock(&self.shared.quota).pay(now, self.site, &mut self.bucket, wanted);
+        paid.inspect_err(|throttled| self.warn(throttled.by))
     }
 
-    pub(super) fn charge(&mut self, bytes: usize) {
-        lock(&self.shared.quota).charge(self.site, &mut self.bucket, bytes);
+    /// The limit because of which the client is to pause its bulk data.
+    pub(super) fn paused_by(&self) -> Option<Limit> {
+        let limit = lock(&self.shared.quota).paused_by(self.shared.clock.elapsed(), self.site);
+        limit.inspect(|limit| self.warn(*limit))
+    }
+
+    fn warn(&self, limit: Limit) {
+        let text = match limit {
+            Limit::Link => return,
+            Limit::Address => ADDRESS_BUDGET,
+            Limit::Total => TOTAL_BUDGET,
+        };
+        self.shared.warnings.warn(self.client, text);
     }
 }
 

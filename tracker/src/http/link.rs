@@ -113,6 +113,10 @@ fn check(
             let text = "too many links from your address";
             (refused, StatusCode::TOO_MANY_REQUESTS, text)
         }
+        LinkRefused::Budget => {
+            let text = "the tracker's --fallback-budget has nothing left for a new link";
+            (refused, StatusCode::TOO_MANY_REQUESTS, text)
+        }
         _ => {
             let text = "this tracker carries as many links as it may";
             (refused, StatusCode::SERVICE_UNAVAILABLE, text)
@@ -132,7 +136,7 @@ fn check_access(
         let text = "this tracker does not serve pages of your origin";
         return Err((LinkRefused::Origin, StatusCode::FORBIDDEN, text));
     }
-    if !state.addresses.may_upgrade(client, state.clock.now_ms()) {
+    if !state.addresses.may_link(client, state.clock.now_ms()) {
         let text = "too many new connections from your address; slow down";
         return Err((LinkRefused::Rate, StatusCode::TOO_MANY_REQUESTS, text));
     }

@@ -5,6 +5,7 @@ pub(crate) mod any_certificate;
 pub(crate) mod authority;
 pub(crate) mod certificate;
 pub(crate) mod listen;
+mod memory;
 mod pem_file;
 pub(crate) mod progress;
 pub(crate) mod proxy_header;

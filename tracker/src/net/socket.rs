@@ -1,4 +1,4 @@
-//! TCP and Unix sockets as one type.
+//! TCP sockets, Unix sockets and streams in memory as one type.
 
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr};
@@ -7,9 +7,11 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use socket2::SockRef;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, tcp};
+use tokio::sync::{Mutex, mpsc};
 
+use super::memory;
 use super::unix::{self, UnixListener, UnixStream};
 
 /// A listening socket.
@@ -21,6 +23,8 @@ pub(crate) enum Listener {
         /// Removes the file when the listener is dropped.
         _file: Option<SocketFile>,
     },
+    /// Each stream comes with the address of its client.
+    Memory(Mutex<mpsc::Receiver<(DuplexStream, IpAddr)>>),
 }
 
 /// The file of a Unix socket that was bound here; removed with the listener.
@@ -66,6 +70,11 @@ impl Listener {
                 let (stream, _) = listener.accept().await?;
                 Ok((Stream::Unix(stream), Ipv4Addr::LOCALHOST.into()))
             }
+            Self::Memory(streams) => {
+                let accepted = streams.lock().await.recv().await;
+                let (stream, peer) = accepted.ok_or(io::ErrorKind::NotConnected)?;
+                Ok((Stream::Memory(stream), peer))
+            }
         }
     }
 }
@@ -75,6 +84,7 @@ impl Listener {
 pub(crate) enum Stream {
     Tcp(TcpStream),
     Unix(UnixStream),
+    Memory(DuplexStream),
 }
 
 /// Its halves, for a reader and many writers.
@@ -82,6 +92,7 @@ pub(crate) enum Stream {
 pub(crate) enum ReadHalf {
     Tcp(tcp::OwnedReadHalf),
     Unix(unix::OwnedReadHalf),
+    Memory(memory::ReadHalf),
 }
 
 /// See [`ReadHalf`].
@@ -89,6 +100,7 @@ pub(crate) enum ReadHalf {
 pub(crate) enum WriteHalf {
     Tcp(tcp::OwnedWriteHalf),
     Unix(unix::OwnedWriteHalf),
+    Memory(Box<memory::WriteHalf>),
 }
 
 impl Stream {
@@ -116,6 +128,10 @@ impl Stream {
                 let (read, write) = stream.into_split();
                 (ReadHalf::Unix(read), WriteHalf::Unix(write))
             }
+            Self::Memory(stream) => {
+                let (read, write) = memory::split(stream);
+                (ReadHalf::Memory(read), WriteHalf::Memory(Box::new(write)))
+            }
         }
     }
 }
@@ -125,6 +141,7 @@ impl WriteHalf {
         match self {
             Self::Tcp(half) => half.try_write(bytes),
             Self::Unix(half) => half.try_write(bytes),
+            Self::Memory(half) => half.try_write(bytes),
         }
     }
 
@@ -132,6 +149,7 @@ impl WriteHalf {
         match self {
             Self::Tcp(half) => half.as_ref().poll_write_ready(cx),
             Self::Unix(half) => half.as_ref().poll_write_ready(cx),
+            Self::Memory(half) => half.poll_write_ready(cx),
         }
     }
 
@@ -139,16 +157,18 @@ impl WriteHalf {
         match self {
             Self::Tcp(half) => SockRef::from(half.as_ref()).shutdown(Shutdown::Write),
             Self::Unix(half) => SockRef::from(half.as_ref()).shutdown(Shutdown::Write),
+            Self::Memory(half) => half.shut_down(),
         }
     }
 }
 
-/// Calls the same function on either kind of socket.
+/// Calls the same function on each kind of socket.
 macro_rules! either {
     ($self:ident, $half:ident => $call:expr) => {
         match $self.get_mut() {
             Self::Tcp($half) => $call,
             Self::Unix($half) => $call,
+            Self::Memory($half) => $call,
         }
     };
 }

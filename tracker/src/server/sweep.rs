@@ -66,9 +66,6 @@ pub(crate) async fn run(state: Arc<TrackerState>, stop: CancellationToken) {
             changed.for_each(|info_hash| state.counts_changed(info_hash));
             state.addresses.tidy(now_ms);
             state.usage.tidy(now_ms);
-            if let Some(fallback) = state.fallback.get() {
-                fallback.sweep();
-            }
             state.measure_announces();
         }
         state.measure_cpu(state.clock.elapsed(), cpu_time());

@@ -177,8 +177,8 @@ pub struct Settings {
 
     /// Traffic that the tracker may carry in 30 days for peers that cannot use WebRTC
     ///
-    /// Such as 500GiB, unlimited, or 0 to switch this WebSocket fallback off. An 80th of it can be used
-    /// at once, and one address gets a quarter. Links slow down when it runs out. Default: 80GiB, or with
+    /// Such as 500GiB, unlimited, or 0 to switch this WebSocket fallback off. A tenth of it can be used
+    /// at once, and one address gets half of that. Links slow down when it runs out. Default: 80GiB, or with
     /// --turn the same rates as --turn-max-rate and --turn-max-rate-per-address
     #[arg(long, env = "EASYPEERS_FALLBACK_BUDGET", value_name = "SIZE|unlimited",
           value_parser = fallback::budget, global = true)]

@@ -5,3 +5,4 @@ pub mod log;
 pub(crate) mod metrics;
 pub(crate) mod refusals;
 pub(crate) mod usage;
+pub(crate) mod warnings;

@@ -78,6 +78,9 @@ pub(crate) fn setting(reason: &str) -> Option<&'static str> {
         "rate_limit" => "--max-messages-per-second",
         "swarm_limit" => "--max-swarms",
         "connection_swarm_limit" => "--max-swarms-per-connection",
+        "budget" => "--fallback-budget",
+        "address_full" => "--store-max-per-address",
+        "document_full" => "--store-max-document",
         _ => return None,
     })
 }

@@ -10,7 +10,7 @@ labels! {
     LinkRefused {
         BadRequest = "bad_request", Origin = "origin", Token = "token", Infohash = "infohash",
         Off = "off", Rate = "rate", Limit = "limit", AddressLimit = "address_limit",
-        Draining = "draining", Hop = "hop",
+        Draining = "draining", Hop = "hop", Budget = "budget",
     }
     /// Why a socket of a link was closed.
     LinkClosed {

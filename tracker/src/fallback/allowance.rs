@@ -1,0 +1,230 @@
+//! How many bytes the fallback may carry right now, in all and for each IP address. Pure.
+//!
+//! What an address sends becomes its *debt*. All debts together never exceed the tracker's allowance,
+//! and one address may have half of that. The budget refills at a steady rate, and pays the debts off
+//! in equal shares. So an address that is alone gets the whole refill.
+//!
+//! The last part of each allowance is a *reserve* for chat and for the probes that keep rooms whole.
+//! The tracker cannot tell those from bulk data, because all is encrypted. Instead it asks the peers
+//! of an address to *pause* their bulk data whenever that address draws on a reserve.
+
+use std::collections::HashMap;
+use std::net::{IpAddr, Ipv6Addr};
+use std::time::Duration;
+
+use easypeers_proto::tracker::fallback::Limit;
+
+use crate::settings::{FallbackBudget, Settings};
+
+/// The budget of a tracker that has neither `--fallback-budget` nor `--turn`.
+pub(super) const DEFAULT_BUDGET: u64 = 80 << 30;
+
+/// The 30 days of a budget, in seconds.
+const PERIOD: f64 = 30.0 * 86_400.0;
+
+/// The part of a budget that can be used at once.
+const BURST_SHARE: f64 = 1.0 / 10.0;
+
+/// Bytes a second that one socket may send under a budget.
+const LINK_RATE: f64 = 1024.0 * 1024.0;
+
+/// With `--turn`, an allowance holds this many seconds of its rate.
+const TURN_BURST: f64 = 16.0;
+
+/// An address's reserve is half of its allowance, up to this many bytes. That lasts a class of 30 for
+/// hours without any refill. The tracker's own reserve is twice as large.
+const LARGEST_RESERVE: f64 = 256.0 * 1024.0 * 1024.0;
+
+/// A pause ends when this many bytes of bulk data can be paid for. They take two seconds to refill
+/// under the default budget.
+const STEP: f64 = 64.0 * 1024.0;
+
+/// The shortest time between two payments, each of which looks at all debts.
+const PAYMENT_PAUSE: Duration = Duration::from_millis(250);
+
+/// The size of an allowance in bytes, and the most that it regains in a second.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Refill {
+    pub(super) most: f64,
+    pub(super) per_second: f64,
+}
+
+/// The limits on bytes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Rates {
+    pub(super) link: f64,
+    address: Refill,
+    total: Refill,
+    /// That of one address.
+    reserve: f64,
+}
+
+impl Rates {
+    /// Returns `None` for an unlimited budget.
+    pub(super) fn of(settings: &Settings) -> Option<Self> {
+        let relay = &settings.relay;
+        match settings.fallback_budget {
+            Some(FallbackBudget::Unlimited) => None,
+            Some(FallbackBudget::Bytes(bytes)) => Some(Self::of_budget(bytes)),
+            None if relay.turn => {
+                let refill = |rate: usize| Refill {
+                    most: rate as f64 * TURN_BURST,
+                    per_second: rate as f64,
+                };
+                Some(Self {
+                    link: relay.turn_max_rate_per_address as f64,
+                    address: refill(relay.turn_max_rate_per_address),
+                    total: refill(relay.turn_max_rate),
+                    // At these rates, a quiet link's share is always enough for chat.
+                    reserve: 0.0,
+                })
+            }
+            None => Some(Self::of_budget(DEFAULT_BUDGET)),
+        }
+    }
+
+    pub(super) fn of_budget(bytes: u64) -> Self {
+        let burst = bytes as f64 * BURST_SHARE;
+        let per_second = (bytes as f64 - burst) / PERIOD;
+        let refill = |most| Refill { most, per_second };
+        Self {
+            link: LINK_RATE,
+            address: refill(burst / 2.0),
+            total: refill(burst),
+            reserve: LARGEST_RESERVE.min(burst / 4.0),
+        }
+    }
+}
+
+/// The sockets that share the quotas of one address. An IPv6 /48 counts as one address, and `None`
+/// is loopback, which has no quota by address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Site(Option<IpAddr>);
+
+impl Site {
+    pub(super) const fn is_loopback(self) -> bool {
+        self.0.is_none()
+    }
+}
+
+impl From<IpAddr> for Site {
+    fn from(address: IpAddr) -> Self {
+        Self(match address.to_canonical() {
+            address if address.is_loopback() => None,
+            IpAddr::V6(address) => Some(Ipv6Addr::from_bits(address.to_bits() >> 80 << 80).into()),
+            address => Some(address),
+        })
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Debt {
+    bytes: f64,
+    /// The part of it that came from the tracker's reserve. It is paid off first.
+    borrowed: f64,
+    /// Recent payments, which the address may spend again however much the others have borrowed.
+    credit: f64,
+    paused_by: Option<Limit>,
+}
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Allowance {
+    pub(super) rates: Rates,
+    /// An address is forgotten when its debt is paid.
+    debts: HashMap<Site, Debt>,
+    /// The sum of all debts.
+    used: f64,
+    paid_at: Duration,
+}
+
+impl Allowance {
+    pub(super) fn new(rates: Rates) -> Self {
+        Self {
+            rates,
+            debts: HashMap::new(),
+            used: 0.0,
+            paid_at: Duration::ZERO,
+        }
+    }
+
+    /// Pays debts with what the budget has regained until `now`.
+    pub(super) fn refill(&mut self, now: Duration) {
+        if now < self.paid_at + PAYMENT_PAUSE {
+            return;
+        }
+        let seconds = (now - std::mem::replace(&mut self.paid_at, now)).as_secs_f64();
+        let rates = self.rates;
+        let mut income = rates.total.per_second * seconds;
+        // The smallest debts come first, so that what they do not need goes to the others.
+        let mut debts: Vec<_> = self.debts.iter_mut().collect();
+        debts.sort_unstable_by(|a, b| a.1.bytes.total_cmp(&b.1.bytes));
+        let (count, step) = (debts.len(), STEP.min(rates.reserve / 8.0));
+        self.used = 0.0;
+        for (index, (site, debt)) in debts.into_iter().enumerate() {
+            let mut payment = debt.bytes.min(income / (count - index) as f64);
+            if !site.is_loopback() {
+                payment = payment.min(rates.address.per_second * seconds);
+            }
+            income -= payment;
+            debt.bytes -= payment;
+            debt.borrowed = (debt.borrowed - payment).max(0.0);
+            debt.credit = STEP.min(debt.credit + payment);
+            self.used += debt.bytes;
+            if debt.borrowed == 0.0 && address_room(rates, *site, debt) >= rates.reserve + step {
+                debt.paused_by = None;
+            }
+        }
+        self.debts.retain(|_, debt| debt.bytes > 0.0);
+    }
+
+    /// The bytes that an address may send now, and the limit that decides it.
+    pub(super) fn room(&self, site: Site) -> (f64, Limit) {
+        let debt = self.debts.get(&site).copied().unwrap_or_default();
+        // No address may borrow more than stays free, so there is always something left for the next.
+        let total = (self.left() - debt.borrowed).max(debt.credit.min(self.left()));
+        let address = address_room(self.rates, site, &debt);
+        match address < total {
+            true => (address.max(0.0), Limit::Address),
+            false => (total.max(0.0), Limit::Total),
+        }
+    }
+
+    /// Counts bytes for which there is [`room`](Self::room).
+    pub(super) fn charge(&mut self, site: Site, bytes: f64) {
+        self.used += bytes;
+        let (rates, left) = (self.rates, self.left());
+        let debt = self.debts.entry(site).or_default();
+        debt.bytes += bytes;
+        if left - debt.borrowed < debt.credit {
+            debt.credit = (debt.credit - bytes).max(0.0);
+        }
+        debt.borrowed += (2.0 * rates.reserve - left).clamp(0.0, bytes);
+        if address_room(rates, site, debt) < rates.reserve {
+            debt.paused_by = Some(Limit::Address);
+        } else if debt.borrowed > STEP.min(rates.reserve / 8.0) {
+            debt.paused_by = Some(Limit::Total);
+        }
+    }
+
+    /// The limit because of which the peers of this address are to pause their bulk data.
+    pub(super) fn paused_by(&self, site: Site) -> Option<Limit> {
+        self.debts.get(&site)?.paused_by
+    }
+
+    /// What is left of the tracker's allowance.
+    pub(super) fn left(&self) -> f64 {
+        self.size() - self.used
+    }
+
+    pub(super) const fn size(&self) -> f64 {
+        self.rates.total.most
+    }
+}
+
+fn address_room(rates: Rates, site: Site, debt: &Debt) -> f64 {
+    match site.is_loopback() {
+        true => f64::INFINITY,
+        false => rates.address.most - debt.bytes,
+    }
+}

@@ -1,0 +1,61 @@
+//! Tells the operator that a client has reached a limit without being refused, and how to raise it.
+//!
+//! Clients can reach a limit thousands of times a second, so each text is logged at a limited rate.
+
+use std::net::IpAddr;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use crate::clock::Clock;
+use crate::settings::LogAddresses;
+
+/// The shortest time between two warnings with the same text.
+const PAUSE: Duration = Duration::from_secs(600);
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Warnings {
+    addresses: LogAddresses,
+    clock: Clock,
+    /// The texts that were logged lately, and when.
+    logged: Mutex<Vec<(&'static str, Duration)>>,
+}
+
+impl Warnings {
+    pub(crate) const fn new(addresses: LogAddresses, clock: Clock) -> Self {
+        Self {
+            addresses,
+            clock,
+            logged: Mutex::new(Vec::new()),
+        }
+    }
+
+    /// `text` names the limit and the flag that raises it. Returns whether it was logged.
+    pub(crate) fn warn(&self, client: IpAddr, text: &'static str) -> bool {
+        let now = self.clock.elapsed();
+        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        logged.retain(|(_, at)| now < *at + PAUSE);
+        let is_due = logged.iter().all(|(other, _)| *other != text);
+        if is_due {
+            logged.push((text, now));
+            tracing::warn!(client = self.addresses.show(client), "{text}");
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn each_text_is_logged_once_in_ten_minutes() {
+        let warnings = Warnings::new(LogAddresses::None, Clock::start());
+        let warn = |last, text| warnings.warn([192, 0, 2, last].into(), text);
+        assert!(warn(1, "one") && warn(1, "two"));
+        tokio::time::sleep(PAUSE / 2).await;
+        assert!(!warn(2, "one"));
+        tokio::time::sleep(PAUSE / 2).await;
+        assert!(warn(2, "one"));
+    }
+}
