@@ -43,6 +43,9 @@ const PAUSE: Duration = Duration::from_millis(120);
 /// A key that never pauses is sent reliably this often: for members that are not known here yet, and in case no datagram arrives.
 const REFRESH: Duration = Duration::from_secs(1);
 
+/// While the tracker has paused the bulk data of all links, each key sends one value in this time.
+const SLOWED: Duration = Duration::from_secs(10);
+
 /// Keys whose values are under way as datagrams. The values of further keys are sent reliably.
 const KEYS: usize = 256;
 
@@ -136,6 +139,8 @@ pub struct Values<C> {
     allowances: Map<LinkId, TokenBucket>,
     /// When waiting values are tried again.
     retry: Option<Mono>,
+    /// The tracker has paused the bulk data of all links.
+    pub(crate) is_slowed: bool,
     out: VecDeque<Output<C>>,
 }
 
@@ -149,6 +154,7 @@ impl<C> Values<C> {
             keys: Vec::new(),
             allowances: Map::default(),
             retry: None,
+            is_slowed: false,
             out: VecDeque::new(),
         }
     }
@@ -171,6 +177,16 @@ impl<C> Values<C> {
             caller,
         });
 
+        if self.is_slowed && has_room {
+            let due = copy.map_or_else(|| now.saturating_add(SLOWED), |(_, at)| at);
+            return self.keys.push(Key {
+                id,
+                value,
+                calls,
+                is_waiting: false,
+                copy: Some((due, due)),
+            });
+        }
         let near = receivers(value.to, around.near).count();
         let far = if value.to.is_some() { 0 } else { around.far };
         // Where most members are further away, datagrams would add much work for the gain of few.

@@ -531,6 +531,14 @@ impl Mesh {
         self.neighbors.note_heard(now, link, false);
     }
 
+    pub(crate) fn note_throttled(&mut self, now: Mono, link: LinkId) {
+        self.neighbors.note_throttled(now, link);
+    }
+
+    pub(crate) fn set_paused(&mut self, link: LinkId, is_paused: bool) {
+        self.neighbors.set_paused(link, is_paused);
+    }
+
     pub(crate) fn note_heartbeat(&mut self, since: Mono, link: LinkId) {
         self.neighbors.note_heartbeat(since, link);
     }

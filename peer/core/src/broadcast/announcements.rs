@@ -20,6 +20,9 @@ const GATHER_MUTED: Duration = Duration::from_millis(500);
 const TURN: Duration = Duration::from_millis(250);
 const LONGEST: Duration = Duration::from_millis(1500);
 
+/// How long a summary of a quiet room is gathered. It arrives before the link's probe is due, and takes its place.
+const GATHER_QUIET: Duration = Duration::from_secs(4);
+
 /// How a message is announced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Announced {
@@ -31,6 +34,8 @@ pub(super) enum Announced {
     Missed,
     /// In a summary.
     Busy,
+    /// In a summary that waits longer, because the room is quiet.
+    Quiet,
 }
 
 /// What waits for one link.
@@ -75,7 +80,7 @@ impl Announcements {
         match how {
             Announced::Lazy | Announced::Muted => waiting.ids.push(id),
             Announced::Missed => waiting.pulls.push(id),
-            Announced::Busy => waiting.prefixes.push(prefix_of(id.as_bytes())),
+            Announced::Busy | Announced::Quiet => waiting.prefixes.push(prefix_of(id.as_bytes())),
         }
         let is_full = waiting.ids.len().max(waiting.pulls.len()) >= MAX_MESSAGES
             || waiting.prefixes.len() >= Summary::MAX_IDS;
@@ -83,6 +88,7 @@ impl Announcements {
             _ if is_full => now,
             Announced::Lazy | Announced::Missed => now + GATHER,
             Announced::Muted => now + GATHER_MUTED,
+            Announced::Quiet => now + GATHER_QUIET,
             Announced::Busy if waiting.prefixes.len() > 1 => waiting.due,
             Announced::Busy => {
                 self.turn = (self.turn.max(now) + TURN).min(now + LONGEST);

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::count::add;
 use crate::message::{Class, LinkId, Signed};
-use crate::neighbors::Neighbors;
+use crate::neighbors::{Link, Neighbors};
 use crate::time::{Mono, Now};
 use crate::tree::pace::{Pace, Way};
 
@@ -27,6 +27,19 @@ const LAST_MS: u64 = 2000;
 
 /// In a larger room, carrying the names of a flood's receivers along the tree to everybody costs more than the copies that they save.
 const SMALL_ROOM: u32 = 64;
+
+/// Which neighbours outside the tree are sent a message in whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Flood {
+    None,
+    /// Those whose links do not go through a tracker. There, a second copy is hardly faster, and the operator pays for it.
+    Direct,
+    All,
+}
+
+fn is_through_tracker(neighbors: &Neighbors, link: LinkId) -> bool {
+    neighbors.get(link).is_some_and(Link::is_through_tracker)
+}
 
 /// The neighbours that a message is for.
 fn receivers<'a>(
@@ -51,13 +64,11 @@ impl Broadcast {
     /// Whether this message would be sent on in whole at once, if it were accepted.
     pub(crate) fn would_relay(&self, now: Mono, neighbors: &Neighbors, arrival: &Arrival) -> bool {
         let message = &arrival.message;
-        let floods = self.floods(now, message, false);
+        let flood = self.flood(now, neighbors, message, false);
         receivers(neighbors, message).any(|(id, peer)| {
             id != arrival.link
                 && !is_named(&arrival.has, peer)
-                && self
-                    .announced(now, neighbors, id, message, floods)
-                    .is_none()
+                && self.announced(now, neighbors, id, message, flood).is_none()
         })
     }
 
@@ -80,10 +91,23 @@ impl Broadcast {
         self.traffic.is_busy(now).then(|| way.into())
     }
 
-    /// Whether a message goes to all neighbours. An author's first one may have to, so that several neighbours speak for the author.
-    fn floods(&self, now: Mono, message: &Signed, is_first: bool) -> bool {
+    /// How widely a message is sent. An author's first one may have to go to all, so that several neighbours speak for the author.
+    fn flood(&self, now: Mono, neighbors: &Neighbors, message: &Signed, is_first: bool) -> Flood {
         let is_rare = matches!(message.kind, Kind::Beacon | Kind::Lookup);
-        !message.is_large() && (is_first || is_rare || !self.traffic.is_busy(now))
+        let has_direct = || {
+            neighbors
+                .mesh_links()
+                .any(|(_, it)| !it.is_through_tracker())
+        };
+        if message.is_large() {
+            Flood::None
+        } else if is_first || is_rare {
+            Flood::All
+        } else if !self.traffic.is_busy(now) && has_direct() {
+            Flood::Direct
+        } else {
+            Flood::None
+        }
     }
 
     /// How a neighbour hears of a message. `None` if it is sent in whole.
@@ -93,7 +117,7 @@ impl Broadcast {
         neighbors: &Neighbors,
         link: LinkId,
         message: &Signed,
-        floods: bool,
+        flood: Flood,
     ) -> Option<Announced> {
         let has_tree = has_tree(neighbors, link);
         if !has_tree && !message.is_large() {
@@ -101,25 +125,32 @@ impl Broadcast {
             let is_muted = may_mute && self.grafts.is_muted(now, link, message.origin);
             return is_muted.then_some(Announced::Muted);
         }
+        let floods = match flood {
+            Flood::None => false,
+            Flood::Direct => !is_through_tracker(neighbors, link),
+            Flood::All => true,
+        };
         if (has_tree && floods) || self.is_eager(link) {
             return None;
         }
-        Some(if self.is_summarized(now, neighbors, link, message) {
-            Announced::Busy
-        } else {
-            Announced::Lazy
-        })
+        (self.summarized(now, neighbors, link, message)).or(Some(Announced::Lazy))
     }
 
-    /// Whether this neighbour would hear of a message by a summary. A manifest that has to wait for room is known by its whole id.
-    fn is_summarized(
+    /// The kind of summary by which this neighbour would hear of a message, if any. A manifest that has to wait for room is known by its whole id.
+    fn summarized(
         &self,
         now: Mono,
         neighbors: &Neighbors,
         link: LinkId,
         message: &Signed,
-    ) -> bool {
-        has_tree(neighbors, link) && self.traffic.is_busy(now) && message.kind != Kind::Manifest
+    ) -> Option<Announced> {
+        if !has_tree(neighbors, link) || message.kind == Kind::Manifest {
+            None
+        } else if self.traffic.is_busy(now) {
+            Some(Announced::Busy)
+        } else {
+            is_through_tracker(neighbors, link).then_some(Announced::Quiet)
+        }
     }
 
     pub(super) fn publish(
@@ -202,10 +233,10 @@ impl Broadcast {
         message: &Arc<Signed>,
     ) {
         let large = message.is_large();
-        let floods = if let Some(source) = &source {
+        let flood = if let Some(source) = &source {
             self.from_parent = (self.tree.parent() == Some(source.link)).then_some(message.id);
             let is_first = source.is_first && self.authors.needs_witnesses(now);
-            self.floods(now, message, is_first)
+            self.flood(now, neighbors, message, is_first)
         } else {
             self.traffic.note(now, false);
             let is_first = self.spoke.is_none_or(|at| now >= at + PAUSE);
@@ -213,8 +244,18 @@ impl Broadcast {
                 .spoke
                 .max(Some(now).filter(|_| message.kind != Kind::Beacon));
             let is_direct = self.traffic.is_busy(now) && self.traffic.is_covered();
-            is_direct || self.floods(now, message, is_first)
+            // An author floods along all its links, which in a small room reaches everybody.
+            match self.flood(
+                now,
+                neighbors,
+                message,
+                is_first || !self.traffic.is_busy(now),
+            ) {
+                _ if is_direct => Flood::All,
+                flood => flood,
+            }
         };
+        let floods = flood != Flood::None;
         let asked = source.as_ref().is_some_and(|source| source.asked);
         let (mut whole, mut told) = (Vec::new(), Vec::new());
         for (id, peer) in receivers(neighbors, message) {
@@ -226,15 +267,15 @@ impl Broadcast {
                 let is_kept = message.kind != Kind::Beacon;
                 if is_kept
                     && !self.traffic.is_covered()
-                    && self.is_summarized(now, neighbors, id, message)
+                    && let Some(how) = self.summarized(now, neighbors, id, message)
                 {
-                    self.announce(now, id, message.id, Announced::Busy);
+                    self.announce(now, id, message.id, how);
                 }
                 continue;
             }
             // What was missed once is passed on to those that miss it too, and only to them.
             let missed = asked.then_some(Announced::Missed);
-            match missed.or_else(|| self.announced(now, neighbors, id, message, floods)) {
+            match missed.or_else(|| self.announced(now, neighbors, id, message, flood)) {
                 Some(how) => self.announce(now, id, message.id, how),
                 None => whole.push((id, peer)),
             }

@@ -247,6 +247,11 @@ impl Conversation {
         (oldest.way == Some(Way::Link)).then_some(due)
     }
 
+    /// Its frames wait for the end of a pause, which is no standstill.
+    pub(super) const fn on_paused(&mut self, now: Mono) {
+        self.moved = now;
+    }
+
     /// Sends DIRECT frames again if the oldest is overdue, or gives up.
     ///
     /// `is_queued` means that some of them still wait in the link's queue. Then the link is only slow,

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::wire::frame::{Direct, Receipt, Sealed};
 
@@ -134,6 +135,11 @@ impl Incoming {
             self.acks.deadline(),
         ];
         deadlines.into_iter().flatten().min()
+    }
+
+    /// Unfinished messages of these senders are not given up for the time until now.
+    pub(super) fn wait_for(&mut self, now: Mono, is_meant: impl Fn(PeerId) -> bool) {
+        self.parts.wait_for(now, is_meant);
     }
 
     pub(super) fn advance(&mut self, now: Mono, unread: usize, out: &mut Outputs) {

@@ -28,6 +28,8 @@ pub struct Outlet {
     pub queued: usize,
     /// Whether the link finds out by itself how much may be in flight, and keeps small messages from waiting for that.
     pub is_paced: bool,
+    /// A tracker has paused bulk data on the link, so large messages make no progress in either direction.
+    pub(crate) is_paused: bool,
 }
 
 impl Outlet {
@@ -38,6 +40,7 @@ impl Outlet {
             direct,
             queued,
             is_paced: false,
+            is_paused: false,
         }
     }
 

@@ -229,6 +229,9 @@ impl Outgoing {
             let link = outlet.and_then(|it| it.direct).map(|it| it.link);
             conversation.set_link(link);
             let is_queued = outlet.is_some_and(|it| it.queued > 0);
+            if is_queued && outlet.is_some_and(|it| it.is_paused) {
+                conversation.on_paused(now.mono);
+            }
             conversation.on_time(now.mono, is_queued, &mut ended);
             match conversation.keys {
                 // A lookup that fails now says nothing about the receiver.

@@ -170,6 +170,12 @@ impl Parts {
         }
     }
 
+    pub(super) fn wait_for(&mut self, now: Mono, is_meant: impl Fn(PeerId) -> bool) {
+        for (_, group) in self.groups.iter_mut().filter(|(id, _)| is_meant(id.0)) {
+            group.last = now;
+        }
+    }
+
     pub(super) fn expire(&mut self, now: Mono) {
         let given_up = &mut self.given_up;
         given_up.expire(now);

@@ -7,7 +7,7 @@ use easypeers_proto::{MessageId, PeerId};
 use super::{Counters, Mesh};
 use crate::broadcast::{Headline, Refusal};
 use crate::message::{LinkId, Signed};
-use crate::neighbors::NeighborView;
+use crate::neighbors::{Link, NeighborView};
 use crate::time::{Mono, Now};
 
 impl Mesh {
@@ -73,6 +73,17 @@ impl Mesh {
     /// Whether a link that can be replaced seems to have failed.
     pub(crate) fn is_in_doubt(&self, link: LinkId) -> bool {
         self.neighbors.is_in_doubt(link)
+    }
+
+    /// Whether a tracker has paused the bulk data of this link.
+    pub(crate) fn is_link_paused(&self, link: LinkId) -> bool {
+        self.neighbors.get(link).is_some_and(Link::is_paused)
+    }
+
+    /// Whether there are links, and trackers have paused the bulk data of all of them.
+    pub(crate) fn is_paused(&self) -> bool {
+        let mut links = self.neighbors.mesh_links();
+        self.neighbors.has_mesh_link() && links.all(|(_, link)| link.is_paused())
     }
 
     /// When a link that is up last brought something.

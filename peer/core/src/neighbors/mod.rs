@@ -33,7 +33,7 @@ use crate::stretch::Lateness;
 use crate::time::{Mono, Now, Short};
 use clock::WallClock;
 pub(crate) use clock::difference;
-use succession::{BUSY_IDLE, Succession};
+use succession::Succession;
 use survey::Survey;
 
 pub use interface::{Goodbye, Input, NeighborView, Output, Penalty, Reason};
@@ -146,14 +146,15 @@ impl Link {
     }
 
     fn deadline(&self) -> Mono {
-        match (&self.probe, self.up_since) {
+        let deadline = match (&self.probe, self.up_since) {
             // Easypeers 1 answers no probes. Its connection's own checks have to do.
             _ if self.is_v1() => Mono::MAX,
             (Some(probe), _) => probe.deadline.into(),
             (None, None) => Mono::from(self.admitted) + ACCEPT,
-            (None, Some(_)) if self.is_busy() => Mono::from(self.last_heard) + BUSY_IDLE,
-            (None, Some(_)) => Mono::from(self.last_heard) + IDLE,
-        }
+            (None, Some(_)) => Mono::from(self.last_heard) + self.idle(),
+        };
+        let excused_until = self.succession.and_then(|it| it.excused_until);
+        excused_until.map_or(deadline, |until| deadline.max(until.into()))
     }
 }
 

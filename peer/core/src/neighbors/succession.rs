@@ -7,9 +7,9 @@
 
 use std::time::Duration;
 
-use super::{Link, Neighbors, PROBE};
+use super::{IDLE, Link, Neighbors, PROBE};
 use crate::message::LinkId;
-use crate::time::Mono;
+use crate::time::{Mono, Short};
 
 /// The rank of a link that cannot be replaced, which is also the rank of a first WebRTC link.
 const DEFAULT_RANK: u32 = 1;
@@ -18,7 +18,16 @@ const DEFAULT_RANK: u32 = 1;
 ///
 /// A successor needs both ends. The sending end may notice a failure at any moment, so the receiving
 /// end must not wait for the usual idle time.
-pub(super) const BUSY_IDLE: Duration = Duration::from_millis(1500);
+const BUSY_IDLE: Duration = Duration::from_millis(1500);
+
+/// The offerer of a link through a tracker probes sooner than the other end, by a round trip and the
+/// first of these times, up to the second. Otherwise both ends would probe at the same moment, and the
+/// tracker would carry twice as much.
+const HEAD_START: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
+
+/// For this long after a tracker has said that it slows a link down, silence means nothing. The
+/// tracker repeats that every five seconds, and may be a second late.
+const EXCUSED: Duration = Duration::from_secs(7);
 
 /// What is known of a link that can be replaced.
 #[derive(Debug, Clone, Copy)]
@@ -27,11 +36,36 @@ pub(super) struct Succession {
     /// The link has brought data since it last answered a probe of ours.
     pub(super) is_busy: bool,
     pub(super) is_in_doubt: bool,
+    /// Its tracker has asked both ends to pause their bulk data.
+    is_paused: bool,
+    /// No probe is due or overdue before this time.
+    pub(super) excused_until: Option<Short>,
 }
 
 impl Link {
     pub(super) fn rank(&self) -> u32 {
         self.succession.map_or(DEFAULT_RANK, |it| it.rank)
+    }
+
+    /// Whether a tracker carries it, whose operator pays for every byte. Those links have even ranks.
+    pub(crate) fn is_through_tracker(&self) -> bool {
+        self.rank().is_multiple_of(2)
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.succession.is_some_and(|it| it.is_paused)
+    }
+
+    /// The silence after which it is probed.
+    pub(super) fn idle(&self) -> Duration {
+        if self.is_busy() {
+            BUSY_IDLE
+        } else if self.is_through_tracker() && self.offered {
+            let head_start = self.rtt().unwrap_or_default().saturating_add(HEAD_START.0);
+            IDLE.saturating_sub(head_start.min(HEAD_START.1))
+        } else {
+            IDLE
+        }
     }
 
     pub(super) fn is_busy(&self) -> bool {
@@ -54,7 +88,27 @@ impl Neighbors {
             rank,
             is_busy: false,
             is_in_doubt: false,
+            is_paused: false,
+            excused_until: None,
         });
+    }
+
+    fn succession(&mut self, id: LinkId) -> Option<&mut Succession> {
+        self.links.get_mut(&id)?.succession.as_mut()
+    }
+
+    /// The tracker that carries this link holds bytes of it back, which may be a probe or its answer.
+    pub(crate) fn note_throttled(&mut self, now: Mono, id: LinkId) {
+        self.note_heard(now, id, false);
+        if let Some(succession) = self.succession(id) {
+            succession.excused_until = Some((now + EXCUSED).into());
+        }
+    }
+
+    pub(crate) fn set_paused(&mut self, id: LinkId, is_paused: bool) {
+        if let Some(succession) = self.succession(id) {
+            succession.is_paused = is_paused;
+        }
     }
 
     pub(crate) fn is_in_doubt(&self, id: LinkId) -> bool {

@@ -155,7 +155,8 @@ impl Peer {
             let neighbor = mesh.direct_neighbor(peer);
             // Sealed messages do not show their stream.
             let source = own_source(me, if neighbor.is_some() { stream } else { 0 });
-            let outlet = Outlet::new(neighbor, around.queued(link, source));
+            let mut outlet = Outlet::new(neighbor, around.queued(link, source));
+            outlet.is_paused = mesh.is_link_paused(link);
             Some(outlet.paced(around.is_paced(link, source)))
         };
         self.directs.advance(self.now, around.unread(), outlet);

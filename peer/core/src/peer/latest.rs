@@ -34,6 +34,7 @@ impl Peer {
             far,
             backlog,
         };
+        self.values.is_slowed = self.mesh.is_paused();
         self.values.send(self.now.mono, value, call, around);
         self.carry_out_latest();
     }

@@ -202,7 +202,7 @@ impl Peer {
     }
 
     /// The driver can replace the link that it reports next as admitted. Of two links to one peer,
-    /// the one with the higher rank stays.
+    /// the one with the higher rank stays. Even ranks go through a tracker.
     pub const fn set_next_rank(&mut self, rank: u32) {
         self.mesh.set_next_rank(rank);
     }
@@ -216,6 +216,18 @@ impl Peer {
     /// The neighbour is alive, although no whole frame has arrived on this link.
     pub fn on_progress(&mut self, now: Now, link: LinkId) {
         self.mesh.note_progress(now.mono, link);
+    }
+
+    /// The tracker that carries this link holds bytes of it back, so its silence means nothing for a while.
+    #[doc(hidden)]
+    pub fn on_throttled(&mut self, now: Now, link: LinkId) {
+        self.mesh.note_throttled(now.mono, link);
+    }
+
+    /// The tracker that carries this link has asked both ends to pause their bulk data, or to resume.
+    #[doc(hidden)]
+    pub fn set_paused(&mut self, link: LinkId, is_paused: bool) {
+        self.mesh.set_paused(link, is_paused);
     }
 
     /// The connection of this link has had a heartbeat since this time, and everything that was sent along it is acknowledged.

@@ -33,7 +33,7 @@ use easypeers_proto::{MessageId, PeerId};
 use super::{Output, distinct, send};
 use crate::map::Map;
 use crate::message::{Class, LinkId, Signed};
-use crate::neighbors::Neighbors;
+use crate::neighbors::{Link, Neighbors};
 use crate::time::Mono;
 use held::Held;
 use message::{IDLE, KEEP, LEAST, LargeMessage, PATIENCE, Piece, TURN};
@@ -498,6 +498,11 @@ impl LargeMessages {
     pub(super) fn on_timeout(&mut self, now: Mono, neighbors: &Neighbors, out: &mut Vec<Output>) {
         let lost = self.queue.on_timeout(now) as u64;
         self.lost_count = self.lost_count.saturating_add(lost);
+        // No piece can pass a paused link, so nothing that waits there is given up.
+        let is_paused = |link| neighbors.get(link).is_some_and(Link::is_paused);
+        for (_, path) in self.paths.iter_mut().filter(|(link, _)| is_paused(**link)) {
+            (path.heard, path.served) = (now, now);
+        }
         let is_wanted = |held: &LargeMessage| held.is_wanted(now, &self.paths);
         let (mut old, mut idle) = (self.held.expired(now, is_wanted), Vec::new());
         for (id, held) in self.held.under_way.iter_mut() {
@@ -510,6 +515,9 @@ impl LargeMessages {
             }
             held.due = now + PATIENCE;
             let source = held.sources.front().copied();
+            if source.is_some_and(is_paused) {
+                held.moved = now;
+            }
             let path = source.and_then(|source| self.paths.get(&source));
             let is_moving = path.is_some_and(|path| now < path.heard + PATIENCE);
             let in_vain = held.asked > 0 && (!is_moving || now >= held.moved + TURN);
