@@ -31,7 +31,7 @@ fi
 
 default_steps=(build format javascript wasm rust browser readme)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds large-room fuzz windows readme-release install static)
+full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds workloads large-room fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator simulator-hostile)
 
@@ -68,6 +68,7 @@ declare -A about=(
   [simulator-1000]='the same meshes with 1,000 peers'
   [seeds]='20,000 rooms with mishaps in the core, and 200 with the driver, in virtual time'
   [viewers-1000]='1,000 viewers join one writer, in virtual time'
+  [workloads]='honest uses at their full size against the real tracker, in paused time'
   [large-room]='40 real peers join, broadcast and write at once, and then three tenths are killed'
   [fuzz]='every fuzz target for 15 s'
   [windows]='the programs compile for Windows'
@@ -402,6 +403,11 @@ step_seeds() {
   local first=$((20000 * (TEST_SEED - 1)))
   LIFE_SEEDS=$first..$((first + 20000)) part cargo test --locked --release -p easypeers-core --lib nothing_saved_is_lost
   DRIVER_SEEDS=200 part cargo test --locked --workspace --lib the_number_never_falls
+}
+
+step_workloads() {
+  install_nextest
+  WORKLOADS=full cargo nextest run --locked --release -p easypeers --lib --run-ignored all --no-capture workloads::
 }
 
 step_large-room() {

@@ -298,7 +298,7 @@ impl Easypeers {
     /// The number of links that this peer keeps.
     #[must_use]
     pub fn max_peers(&self) -> usize {
-        self.view(|view| view.max_peers)
+        self.view(|view| view.max_peers.unwrap_or(crate::DEFAULT_MAX_PEERS))
     }
 
     /// Sets the number of links to keep, at least [`MIN_MAX_PEERS`] and at most [`MAX_MAX_PEERS`].

@@ -43,6 +43,10 @@ pub(super) enum Action {
     Broken(LinkId),
     /// The neighbour is alive, although no whole frame has arrived.
     Progress(LinkId),
+    /// The tracker holds bytes of this link back.
+    Throttled(LinkId),
+    /// Whether the tracker has paused bulk data on this link.
+    Pause(LinkId, bool),
     /// The reason for the status may have changed.
     UpdateStatus,
     /// Announce at a tracker with these offers.

@@ -116,6 +116,7 @@ impl Ours {
             fallback: fallback.filter(|_| lines.is_some()),
             has_webrtc: lines.is_none_or(|(ours, theirs)| ours.has_webrtc && theirs.has_webrtc),
             tries: TRIES_AT_FIRST.into(),
+            has_been_direct: false.into(),
         }))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use easypeers_core::mesh::{Goodbye, Input, LinkId, Mesh, Reason};
@@ -12,13 +13,14 @@ use easypeers_core::session::{Credentials, SessionError};
 use easypeers_core::signal::{self, AttemptId};
 use easypeers_core::time::{Mono, Now};
 use easypeers_proto::PeerId;
-use easypeers_proto::tracker::fallback::{Limit, Notice};
+use easypeers_proto::tracker::fallback::{Limit, Notice, Pause};
 use easypeers_proto::wire::description::PeerKind;
 use easypeers_proto::wire::frame::Addition;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::action::{Action, Count};
 use super::frames;
+use super::link_target::Links;
 use super::pair::{FIRST_WEBRTC, KeyedLink, Origin};
 use crate::link::carrier::Carrier;
 use crate::link::framed::{
@@ -67,6 +69,8 @@ struct Entry {
     is_suspect: bool,
     /// Its place in its line of links, if it has a fallback.
     origin: Option<Origin>,
+    /// The limit because of which its tracker has paused bulk data.
+    paused_by: Option<Limit>,
     /// The neighbour has said goodbye, because another link takes over.
     is_replaced: bool,
     /// Its task has ended. The mesh is told at this time, unless a successor is up before.
@@ -172,6 +176,7 @@ impl LinkTable {
             relayed: false,
             is_suspect: false,
             origin: None,
+            paused_by: None,
             is_replaced: false,
             lingers_until: None,
             on_end: None,
@@ -214,7 +219,8 @@ impl LinkTable {
                     offered,
                     token,
                 });
-                watch.into_iter().chain([admitted]).collect()
+                let paused = entry.paused_by.map(|_| Action::Pause(link, true));
+                watch.into_iter().chain([admitted]).chain(paused).collect()
             }
             FromLink::V1 { peer, .. } if mesh.is_member(peer) => {
                 tracing::debug!(%peer, "claims the address of a member");
@@ -251,7 +257,20 @@ impl LinkTable {
             FromLink::Progress => vec![Action::Progress(link)],
             FromLink::Notice(Notice::Throttled(limit)) => {
                 self.throttled = Some((limit, now.mono + THROTTLED));
-                vec![Action::UpdateStatus]
+                // At the highest rate of a link, probes still pass.
+                let throttled = (limit != Limit::Link).then_some(Action::Throttled(link));
+                throttled
+                    .into_iter()
+                    .chain([Action::UpdateStatus])
+                    .collect()
+            }
+            FromLink::Pause(Pause(limit)) => {
+                if let Some(entry) = self.links.get_mut(&link) {
+                    // Pauses come and go every few seconds, and the status should not.
+                    let ended = std::mem::replace(&mut entry.paused_by, limit);
+                    self.throttled = limit.or(ended).map(|it| (it, now.mono + THROTTLED));
+                }
+                vec![Action::Pause(link, limit.is_some()), Action::UpdateStatus]
             }
             FromLink::Notice(Notice::Draining) => vec![Action::Broken(link)],
             FromLink::Notice(Notice::Paired) => Vec::new(),
@@ -337,7 +356,13 @@ impl LinkTable {
         let is_cut = |it: &SessionError| matches!(it, SessionError::Left | SessionError::Silent);
         error.take_if(|it| is_cut(it) && self.is_proven(link));
         let mut actions = Vec::new();
-        actions.extend(error.map(Action::LinkRefused));
+        actions.extend(error.map(|error| match error {
+            // Without a password there is nothing to guess, and visitors do leave during the handshake.
+            SessionError::Left if !self.credentials.secret.is_password() => {
+                Action::LinkFailed(error.to_string())
+            }
+            error => Action::LinkRefused(error),
+        }));
         let Some(entry) = self.links.remove(&link) else {
             return actions;
         };
@@ -369,7 +394,9 @@ impl LinkTable {
 
     /// Why the tracker slows links down, for the status.
     pub(super) fn throttling(&self) -> Option<&'static str> {
-        self.throttled.map(|(limit, _)| match limit {
+        let paused_by = self.links.values().find_map(|entry| entry.paused_by);
+        let limit = paused_by.or_else(|| self.throttled.map(|(limit, _)| limit));
+        limit.map(|limit| match limit {
             Limit::Link => "the WebSocket fallback runs at the tracker's highest rate for one link",
             Limit::Address => "the tracker slows the WebSocket fallback down, because this IP address has used up its share of --fallback-budget",
             Limit::Total => "the tracker slows the WebSocket fallback down, because its --fallback-budget is used up",
@@ -526,6 +553,23 @@ impl LinkTable {
     pub(super) async fn hand_over(&mut self, events: &mut mpsc::Receiver<(LinkId, FromLink)>) {
         let handed_over = async { while self.closed(events).await == Some(false) {} };
         rt::timeout(HAND_OVER, handed_over).await;
+    }
+
+    /// How many links of each kind are up.
+    pub(super) fn count(&self, mesh: &Mesh) -> Links {
+        let mut links = Links::default();
+        for (_, entry) in self
+            .links
+            .iter()
+            .filter(|(id, _)| mesh.up_peer(**id).is_some())
+        {
+            let origin = entry.origin.as_ref();
+            match origin.is_none_or(|it| it.pair.has_been_direct.load(Ordering::Relaxed)) {
+                true => links.direct += 1,
+                false => links.through_tracker += 1,
+            }
+        }
+        links
     }
 
     /// The link to a neighbour.

@@ -5,7 +5,7 @@
 //! an [`Action`](action::Action), and the loop carries that out.
 //!
 //! - `run_loop`: one membership of one swarm: its parts and the loop that runs them.
-//! - `link_table`: the links. `frames`: encodes what goes out on them.
+//! - `link_table`: the links. `link_target`: how many to keep. `frames`: encodes what goes out on them.
 //! - `dialer`: offers, answers and new connections. `keyed` gives each its topic key. `ice_list`: their servers.
 //! - `pair`: the line of links that one offer and answer make. `successors` and `upgrade` switch between the transports.
 //! - `calls`: the callers that wait. `handlers`: the tasks that answer requests.
@@ -26,6 +26,7 @@ mod ice_list;
 mod items;
 mod keyed;
 mod link_table;
+mod link_target;
 mod pair;
 mod report;
 mod run_loop;
@@ -280,7 +281,7 @@ impl Node {
     }
 
     /// `max_peers` and `timeout` as they are set now.
-    fn settings(&self) -> (usize, Duration) {
+    fn settings(&self) -> (Option<usize>, Duration) {
         let view = self.view.read().unwrap_or_else(PoisonError::into_inner);
         (view.max_peers, view.timeout)
     }

@@ -9,7 +9,7 @@
 //! a tracker, and odd ranks are WebRTC.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use easypeers_core::session::Channel;
 use easypeers_proto::PeerId;
@@ -42,6 +42,8 @@ pub(super) struct Pair {
     pub(super) has_webrtc: bool,
     /// How often WebRTC has been tried since it last worked.
     pub(super) tries: AtomicUsize,
+    /// A WebRTC link of this line has been admitted.
+    pub(super) has_been_direct: AtomicBool,
 }
 
 /// The place of a link in its line.

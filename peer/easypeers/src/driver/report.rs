@@ -29,7 +29,7 @@ const NO_SHARED_TOPIC: &str = "the last link was refused: one of the two peers k
 /// What the view shows of the other parts.
 #[derive(Debug)]
 pub(super) struct Snapshot {
-    pub(super) max_peers: usize,
+    pub(super) max_peers: Option<usize>,
     pub(super) peers: Vec<PeerInfo>,
     pub(super) mesh: Counters,
     /// WebRTC connections made so far.
@@ -339,7 +339,7 @@ mod tests {
 
     fn snapshot() -> Snapshot {
         Snapshot {
-            max_peers: 6,
+            max_peers: None,
             peers: Vec::new(),
             mesh: Counters {
                 duplicates: 5,

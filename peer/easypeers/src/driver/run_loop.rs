@@ -31,13 +31,14 @@ use super::dialer::{Dialer, Job};
 use super::handlers::{Handled, Handlers};
 use super::ice_list::IceList;
 use super::link_table::{Cause, LinkTable};
+use super::link_target::next_target;
 use super::report::{Report, Snapshot};
 use super::successors::{News, Successors};
 use super::v1_bridge::{self, V1Bridge};
 use crate::event_queue::EventSender;
 use crate::link::Transport;
 use crate::link::framed::{FromLink, Outbox};
-use crate::model::{Event, Options, PeerInfo, SendError, Shared, View};
+use crate::model::{DEFAULT_MAX_PEERS, Event, Options, PeerInfo, SendError, Shared, View};
 use crate::rt::{self, Clock};
 use crate::tracker::{TrackerEvent, Trackers};
 
@@ -87,7 +88,7 @@ pub(super) enum End {
 #[derive(Debug)]
 pub(super) struct Setup<'a> {
     pub(super) options: &'a Options,
-    pub(super) max_peers: usize,
+    pub(super) max_peers: Option<usize>,
     pub(super) timeout: Duration,
     pub(super) use_trackers: bool,
     pub(super) generation: u64,
@@ -166,6 +167,8 @@ pub(super) struct Membership {
     trackers: Trackers,
     dialer: Dialer,
     successors: Successors,
+    /// What the application has set.
+    max_peers: Option<usize>,
     calls: Calls,
     handlers: Handlers,
     pieces: mpsc::Sender<Pieces>,
@@ -197,6 +200,7 @@ impl Membership {
             shared,
         } = setup;
         let clock = Clock::start();
+        let (chosen, max_peers) = (max_peers, max_peers.unwrap_or(DEFAULT_MAX_PEERS));
         let me = credentials.address;
         let identity = &credentials.identity;
         let (mut trackers, tracker_events) = Trackers::spawn(
@@ -250,6 +254,7 @@ impl Membership {
             trackers,
             dialer,
             successors,
+            max_peers: chosen,
             calls: Calls::default(),
             handlers,
             pieces,
@@ -403,6 +408,7 @@ impl Membership {
             self.peer.recheck_members(self.clock.both(), &self.io);
         }
         self.end_broken_links();
+        self.adjust_link_target();
         self.peer.advance(self.clock.both(), &self.io);
         self.settle();
         (self.successors).advance(now, &self.peer, self.trackers.are_used());
@@ -411,6 +417,19 @@ impl Membership {
         (self.trackers).follow(&self.io.shared.states.lock().stores);
         if self.io.report.is_due(now) {
             self.write_view();
+        }
+    }
+
+    fn adjust_link_target(&mut self) {
+        let (mesh, listed) = (self.peer.mesh(), self.peer.members().digest().count);
+        let (current, links) = (mesh.max_peers(), self.io.links.count(mesh));
+        let room = mesh.swarm_size().max(listed as usize);
+        let target = (self.max_peers).unwrap_or_else(|| next_target(current, links, room));
+        if target != current {
+            self.tell_mesh(Input::SetMaxPeers(target));
+            self.settle();
+            self.tell_trackers_need();
+            self.tell_status();
         }
     }
 
@@ -488,6 +507,8 @@ impl Membership {
             }
             Action::Broken(link) => self.successors.on_broken(link),
             Action::Progress(link) => self.peer.on_progress(self.clock.both(), link),
+            Action::Throttled(link) => self.peer.on_throttled(self.clock.both(), link),
+            Action::Pause(link, is_paused) => self.peer.set_paused(link, is_paused),
             Action::UpdateStatus => self.tell_status(),
             Action::Announce { tracker, offers } => self.trackers.announce(tracker, offers),
             Action::Answer {
@@ -559,7 +580,7 @@ impl Membership {
         let traffic = self.io.links.traffic();
         mesh.rejected += traffic.datagrams_refused.get();
         self.io.report.write_view(Snapshot {
-            max_peers: self.peer.mesh().max_peers(),
+            max_peers: self.max_peers,
             peers: peers.collect(),
             mesh,
             connections: self.dialer.connections(),

@@ -101,6 +101,7 @@ impl Successors {
         if origin.rank == FIRST_WEBRTC {
             origin.pair.tries.store(0, Ordering::Relaxed);
         }
+        (origin.pair.has_been_direct).fetch_or(!origin.is_websocket(), Ordering::Relaxed);
         let is_wanted = origin.is_websocket() && origin.pair.has_webrtc;
         let upgrade = self.direct.clone().filter(|_| is_wanted).map(|direct| {
             // Only the latest offer or answer matters, and honest peers send one at a time.

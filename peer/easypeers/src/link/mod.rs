@@ -29,7 +29,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use easypeers_proto::crypto::admission::Role;
-use easypeers_proto::tracker::fallback::Notice;
+use easypeers_proto::tracker::fallback::{Notice, Pause};
 
 #[cfg(target_family = "wasm")]
 use self::browser::Datagrams;
@@ -139,6 +139,8 @@ pub(crate) enum Incoming {
     Recovered,
     /// The tracker that carries the connection has something to say about it.
     Notice(Notice),
+    /// That tracker asks for a pause of bulk data, or ends one.
+    Pause(Pause),
     /// A record did not decrypt or broke the rules. The connection ends after this.
     Altered,
 }

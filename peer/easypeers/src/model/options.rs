@@ -150,8 +150,12 @@ pub struct Options {
     pub profile: serde_json::Value,
     /// This peer links only to the members that it allows, and delivers nothing from others. Default: all are allowed.
     pub allow: Option<Allow>,
-    /// Links to keep, [`MIN_MAX_PEERS`](crate::MIN_MAX_PEERS) to [`MAX_MAX_PEERS`](crate::MAX_MAX_PEERS); default 6.
+    /// Links to keep, [`MIN_MAX_PEERS`](crate::MIN_MAX_PEERS) to [`MAX_MAX_PEERS`](crate::MAX_MAX_PEERS); default 6. With the
+    /// default, a peer in a room of more than seven keeps only about three links through the tracker. To keep six there too, call
+    /// [`Builder::max_peers`](crate::Builder::max_peers).
     pub max_peers: usize,
+    /// The application has chosen `max_peers`, even if it equals the default.
+    pub(crate) is_max_peers_set: bool,
     /// Time between two announces, unless the tracker asks for another; default 30 s. At least 1 s and
     /// at most 1 h; other values are adjusted.
     pub timeout: Duration,
@@ -214,6 +218,7 @@ impl Default for Options {
             profile: serde_json::Value::Null,
             allow: None,
             max_peers: DEFAULT_MAX_PEERS,
+            is_max_peers_set: false,
             timeout: DEFAULT_TIMEOUT,
             trackers: DEFAULT_TRACKER.parse().into_iter().collect(),
             token: None,

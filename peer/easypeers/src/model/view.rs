@@ -6,6 +6,7 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use super::event::Status;
 use super::info::{PeerInfo, Stats, TrackerInfo};
+use super::max_peers::DEFAULT_MAX_PEERS;
 use super::options::Options;
 use crate::rt::Clock;
 
@@ -14,7 +15,8 @@ use crate::rt::Clock;
 pub(crate) struct View {
     pub(crate) address: PeerId,
     pub(crate) identifier: InfoHash,
-    pub(crate) max_peers: usize,
+    /// `None` unless the application has set it.
+    pub(crate) max_peers: Option<usize>,
     pub(crate) timeout: Duration,
     pub(crate) status: Status,
     pub(crate) peers: Vec<PeerInfo>,
@@ -35,7 +37,8 @@ impl View {
         Self {
             address,
             identifier,
-            max_peers: options.max_peers,
+            max_peers: Some(options.max_peers)
+                .filter(|it| options.is_max_peers_set || *it != DEFAULT_MAX_PEERS),
             timeout: options.timeout,
             status,
             peers: Vec::new(),

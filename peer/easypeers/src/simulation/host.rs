@@ -1,6 +1,7 @@
 //! Simulated hosts, and reliable streams between them.
 
 use std::cell::{Cell, RefCell};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -13,6 +14,10 @@ const TCP_BUFFER: usize = 256 << 10;
 
 /// The most bytes that travel as one piece.
 const SEGMENT: usize = 4096;
+
+/// The payload of a full TCP packet, and the size of the IP and TCP headers.
+const PACKET: usize = 1448;
+const HEADERS: usize = 52;
 
 /// The most pieces in flight in one direction of a stream.
 const IN_FLIGHT: usize = 1024;
@@ -63,6 +68,7 @@ pub(crate) enum Udp {
 struct Conditions {
     udp: Udp,
     is_down: bool,
+    is_browser: bool,
     /// How often the host has moved. Streams from an earlier address fall silent for good.
     address: u32,
     /// How often its WebSockets were cut.
@@ -77,6 +83,9 @@ struct Inner {
     /// Until when the line is busy, upstream and downstream.
     busy: Mutex<[Instant; 2]>,
     tracker: mpsc::Sender<DuplexStream>,
+    tracker_bytes: AtomicUsize,
+    /// Held by the connection that a browser is opening.
+    opening: tokio::sync::Mutex<()>,
 }
 
 /// A machine on the simulated network.
@@ -93,6 +102,8 @@ impl Host {
             conditions: watch::Sender::default(),
             busy: Mutex::new([Instant::now(); 2]),
             tracker,
+            tracker_bytes: AtomicUsize::new(0),
+            opening: tokio::sync::Mutex::default(),
         }));
         HOSTS.with_borrow_mut(|hosts| hosts.push(host.clone()));
         host
@@ -108,8 +119,24 @@ impl Host {
         format!("ws://{}", self.0.name)
     }
 
+    /// The IP bytes between this host and the tracker, in both directions. Each piece is taken to
+    /// get an acknowledgement of its own.
+    pub(crate) fn tracker_bytes(&self) -> usize {
+        self.0.tracker_bytes.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_udp(&self, udp: Udp) {
         self.0.conditions.send_modify(|it| it.udp = udp);
+    }
+
+    /// From now on it opens one connection at a time, and each takes two more round trips, as for TLS
+    /// and the WebSocket upgrade.
+    pub(crate) fn become_browser(&self) {
+        self.0.conditions.send_modify(|it| it.is_browser = true);
+    }
+
+    pub(crate) fn is_browser(&self) -> bool {
+        self.conditions().is_browser
     }
 
     pub(super) fn udp(&self) -> Udp {
@@ -137,9 +164,18 @@ impl Host {
 
     /// Opens a TCP connection to the tracker.
     pub(crate) async fn connect_to_tracker(&self) -> Result<DuplexStream, String> {
+        if self.is_browser() {
+            let _opening = self.0.opening.lock().await;
+            sleep(6 * self.0.line.latency).await;
+            return self.hand_to_tracker(Path::new(&[self], false)).await;
+        }
         let path = Path::new(&[self], false);
         path.wait_until_open().await;
         sleep(2 * path.latency()).await;
+        self.hand_to_tracker(path).await
+    }
+
+    async fn hand_to_tracker(&self, path: Path) -> Result<DuplexStream, String> {
         let (ours, theirs) = path.stream(TCP_BUFFER);
         let accepted = self.0.tracker.send(theirs).await;
         accepted.map(|()| ours).map_err(|_| "refused".to_owned())
@@ -211,6 +247,10 @@ impl Path {
             loop {
                 // The end of the stream travels as an empty piece.
                 let length = from.read(&mut buffer).await.unwrap_or(0);
+                if !self.is_udp {
+                    let bytes = length + HEADERS * (length.div_ceil(PACKET) + 1);
+                    (self.hosts[0].0.0.tracker_bytes).fetch_add(bytes, Ordering::Relaxed);
+                }
                 let (sent_at, room_at) = self.reserve(length, direction);
                 let piece = (sent_at + self.latency(), buffer[..length].to_vec());
                 if sender.send(piece).await.is_err() || length == 0 {

@@ -173,6 +173,12 @@ fn call(object: &JsValue, method: &str) -> Option<JsValue> {
     method.call0(object).ok()
 }
 
+/// Whether WebSockets to this tracker wait for each other to open. They do in browsers, which have
+/// an origin, and not in Node.
+pub(crate) fn opens_one_at_a_time(_: &TrackerUrl) -> bool {
+    field(&js_sys::global(), "origin").is_some_and(|origin| origin.is_string())
+}
+
 /// Whether the browser says that this device has no network.
 fn is_offline() -> bool {
     let navigator = js_sys::Reflect::get(&js_sys::global(), &"navigator".into());

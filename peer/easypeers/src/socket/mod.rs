@@ -9,11 +9,11 @@ mod native;
 use std::time::Duration;
 
 #[cfg(target_family = "wasm")]
-pub(crate) use self::browser::Connector;
+pub(crate) use self::browser::{Connector, opens_one_at_a_time};
 #[cfg(target_family = "wasm")]
 pub(crate) use self::browser::{Socket, SocketReader, SocketWriter};
 #[cfg(not(target_family = "wasm"))]
-pub(crate) use self::native::{Connector, Stream};
+pub(crate) use self::native::{Connector, Stream, opens_one_at_a_time};
 #[cfg(not(target_family = "wasm"))]
 pub(crate) use self::native::{Socket, SocketReader, SocketWriter};
 

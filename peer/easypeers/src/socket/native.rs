@@ -186,6 +186,16 @@ impl Connector {
     }
 }
 
+/// Whether WebSockets to this tracker wait for each other to open. Only simulated browsers do.
+pub(crate) fn opens_one_at_a_time(url: &TrackerUrl) -> bool {
+    #[cfg(test)]
+    if let Some(host) = crate::simulation::Host::of(url.host()) {
+        return host.is_browser();
+    }
+    let _ = url;
+    false
+}
+
 /// A stream without a proxy.
 async fn direct(host: &str, port: u16) -> Result<Opened, Ended> {
     let stream = tcp::connect(host, port).await?;

@@ -39,7 +39,7 @@ pub(crate) use easypeers_core::schedule::Deficit;
 pub(crate) use easypeers_core::tracker::TrackerId;
 
 use crate::link::websocket::Fallback;
-use crate::model::{IceServer, Token};
+use crate::model::{IceServer, SignedUrl, Token};
 use crate::rt::{self, Clock};
 use crate::socket::{CONNECT, Connector};
 
@@ -214,8 +214,9 @@ impl Trackers {
             let (wish, mut wishes) = watch::channel(Wish::Use);
             let task = Task {
                 id: TrackerId::new(index),
-                url: url.clone(),
-                token: token.cloned(),
+                has_token: token.is_some(),
+                signed_url: SignedUrl::new(url.clone(), token.cloned()),
+                signed: None,
                 is_eager: false,
                 follows: false,
                 is_stale: false,

@@ -15,9 +15,9 @@ use serde_json::value::RawValue;
 use tokio::sync::mpsc;
 
 use super::routes::Routes;
-use super::{Command, STOP, TrackerEvent, TrackerId, TrackerUrl, Wish, Wishes};
+use super::{Command, STOP, TrackerEvent, TrackerId, Wish, Wishes};
 use crate::link::websocket::{Fallback, Refusal};
-use crate::model::Token;
+use crate::model::{Signed, SignedUrl};
 use crate::rt::{self, Clock};
 use crate::socket::{ACCESS_REFUSED, CONNECT, Connector, Ended, Received, Socket};
 use crate::text::visible;
@@ -75,13 +75,18 @@ const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 const TOKEN_EXPIRED: &str = "your access token is no longer valid";
 const TOKEN_FOR_ANOTHER_ROOM: &str = "your access token is not for this infohash";
 
+/// A token that a link has fetched serves the next connection too, if it is no older than this.
+const FRESH_TOKEN: Duration = Duration::from_secs(10);
+
 /// A token that has lasted this long is renewed at once, and the application hears nothing of it.
 const SHORTEST_TOKEN: Duration = Duration::from_secs(1);
 
 pub(super) struct Task {
     pub(super) id: TrackerId,
-    pub(super) url: TrackerUrl,
-    pub(super) token: Option<Token>,
+    pub(super) has_token: bool,
+    pub(super) signed_url: SignedUrl,
+    /// What the last connection has used. The next one gets another token.
+    pub(super) signed: Option<Signed>,
     pub(super) is_eager: bool,
     /// Announces ask for hints about kept documents.
     pub(super) follows: bool,
@@ -234,7 +239,11 @@ impl Task {
     /// One connection, from connecting to its end. Returns why it ended.
     async fn connection(&mut self, wishes: &mut Wishes) -> Result<Ended, Left> {
         let connect = async {
-            let url = Token::add(self.token.as_ref(), &self.url).await?;
+            let signed = self
+                .signed_url
+                .get(self.signed.as_ref(), FRESH_TOKEN)
+                .await?;
+            let url = Arc::clone(&self.signed.insert(signed).url);
             let clock = Clock::start();
             let connected = self.connector.connect(&url, self.patience).await;
             self.connect_time = clock.now();
@@ -352,7 +361,7 @@ impl Task {
                     match received {
                         Received::Text(text) => {
                             let message = ServerMessage::decode(&text);
-                            if let (Some(_), Ok(ServerMessage::Failure { reason, .. })) = (&self.token, &message)
+                            if let (true, Ok(ServerMessage::Failure { reason, .. })) = (self.has_token, &message)
                                 && reason == TOKEN_FOR_ANOTHER_ROOM
                             {
                                 return Ok([ACCESS_REFUSED, TOKEN_FOR_ANOTHER_ROOM].concat());
@@ -362,7 +371,7 @@ impl Task {
                         Received::Binary(_) | Received::Other => {}
                         Received::Closed(reason) => {
                             let has_lasted = self.clock.now() >= now + SHORTEST_TOKEN;
-                            self.is_stale = self.token.is_some() && reason == TOKEN_EXPIRED && has_lasted;
+                            self.is_stale = self.has_token && reason == TOKEN_EXPIRED && has_lasted;
                             return Ok(reason);
                         }
                     }
@@ -578,8 +587,7 @@ impl Task {
                 if let Some(id) = fallback::read(text) {
                     let fallback = Fallback {
                         id,
-                        url: self.url.clone(),
-                        token: self.token.clone(),
+                        url: self.signed_url.clone(),
                         info_hash,
                         connector: self.connector.clone(),
                         refusal: Refusal::default(),

@@ -1,6 +1,6 @@
 //! Hands the application's commands to the peer.
 
-use easypeers_core::mesh::{Delivered, Input};
+use easypeers_core::mesh::Delivered;
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::Content;
 
@@ -47,9 +47,8 @@ impl Membership {
                 reply,
             } => self.send_direct(to, data, to_v1, reply),
             Command::SetMaxPeers { max_peers, reply } => {
-                self.tell_mesh(Input::SetMaxPeers(max_peers));
-                self.settle();
-                self.tell_trackers_need();
+                self.max_peers = Some(max_peers);
+                self.adjust_link_target();
                 self.write_view();
                 let _ = reply.send(());
             }

@@ -7,7 +7,7 @@ use easypeers_core::mesh::LinkId;
 use easypeers_core::session::SessionError;
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::PublicKeys;
-use easypeers_proto::tracker::fallback::Notice;
+use easypeers_proto::tracker::fallback::{Notice, Pause};
 use easypeers_proto::wire::description::PeerKind;
 use tokio::sync::mpsc;
 
@@ -37,6 +37,8 @@ pub(crate) enum FromLink {
     Progress,
     /// What the tracker that carries the link says about it.
     Notice(Notice),
+    /// That tracker has paused bulk data on the link, or has ended the pause.
+    Pause(Pause),
     /// A record was altered on its way through the tracker. The link ends after this.
     Altered,
     Closed(Option<SessionError>),

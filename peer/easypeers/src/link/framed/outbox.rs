@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use easypeers_proto::wire::frame::Ping;
+use easypeers_proto::wire::frame::{Members, Ping};
 use easypeers_proto::wire::stream::write_extended;
 
 use easypeers_core::message::{Class, LinkId};
@@ -45,6 +45,9 @@ const TURN: usize = 64 << 10;
 
 /// Bytes that go before large messages at a stretch. Then a large one has a turn.
 const STRETCH: usize = 128 << 10;
+
+/// While a tracker has paused bulk data, frames above this size wait, and so do the later ones of their source.
+const UNPAUSED: usize = 4 << 10;
 
 /// What takes turns with others: the large messages of an author, the pieces of a large broadcast, or the direct
 /// messages of a member. `None` for frames that go first.
@@ -110,6 +113,8 @@ struct Queue {
     number: u8,
     /// All that waits is held for a later packet.
     is_held: bool,
+    /// The tracker that carries the link has asked for a pause of bulk data.
+    is_paused: bool,
     diverted: diverted::Diverted,
 }
 
@@ -166,6 +171,11 @@ impl Outbox {
     pub(crate) fn push_if_prompt(&self, frame: Arc<Vec<u8>>) -> bool {
         let has_room = self.lock().control_bytes < BATCH;
         has_room && self.push(Class::Control, None, frame) == 0
+    }
+
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        self.lock().is_paused = is_paused;
+        self.changed.notify_one();
     }
 
     pub(crate) fn is_held(&self) -> bool {
@@ -434,8 +444,20 @@ impl Queue {
         Some(frame)
     }
 
+    /// Whether a pause holds this source up. The member list passes, because newcomers need it.
+    fn is_paused(&self, bulk: &Bulk) -> bool {
+        let is_bulk = |frame: &[u8]| frame.len() > UNPAUSED && frame[0] != Members::KIND;
+        self.is_paused && bulk.frames.front().is_some_and(|(_, frame)| is_bulk(frame))
+    }
+
     /// The next large frame of the source whose turn it is.
     fn next_bulk(&mut self) -> Option<Arc<Vec<u8>>> {
+        // The goodbye must not wait for the end of a pause.
+        while self.closed
+            && let Some(paused) = self.bulk.iter().position(|it| self.is_paused(it))
+        {
+            self.take_bulk(paused, 0);
+        }
         self.turn_to_channel()?;
         let sources = self.bulk.len();
         let last = self.bulk.front()?.source;

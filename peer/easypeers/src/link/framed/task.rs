@@ -144,6 +144,10 @@ impl LinkTask {
                 Incoming::Suspect => Err(FromLink::Suspect(true)),
                 Incoming::Recovered => Err(FromLink::Suspect(false)),
                 Incoming::Notice(notice) => Err(FromLink::Notice(notice)),
+                Incoming::Pause(pause) => {
+                    self.ends.outbox.set_paused(pause.0.is_some());
+                    Err(FromLink::Pause(pause))
+                }
                 Incoming::Altered => Err(FromLink::Altered),
             };
             let data = match data {

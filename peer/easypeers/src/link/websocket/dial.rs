@@ -5,10 +5,10 @@ use std::time::Duration;
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::crypto::noise::{Handshake, Keys, prologue};
-use easypeers_proto::tracker::fallback::{self, Notice};
+use easypeers_proto::tracker::fallback::{self, Notice, Pause};
 
-use super::{Link, Refusal};
-use crate::model::{Token, TrackerUrl};
+use super::{Link, Refusal, turns};
+use crate::model::SignedUrl;
 use crate::rt::{self, Clock};
 use crate::socket::{Connector, Received, Socket};
 
@@ -24,8 +24,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(250), Duration::from
 pub(crate) struct Fallback {
     /// The name by which other peers recognise the tracker, whatever URL they use for it.
     pub(crate) id: [u8; 8],
-    pub(crate) url: TrackerUrl,
-    pub(crate) token: Option<Token>,
+    pub(crate) url: SignedUrl,
     pub(crate) info_hash: InfoHash,
     pub(crate) connector: Connector,
     pub(crate) refusal: Refusal,
@@ -45,23 +44,26 @@ impl Fallback {
         let query = fallback::query(&self.info_hash, &name);
         let prologue = prologue(&self.info_hash, &name);
         let mut patience = LEAST_PATIENCE.max(3 * self.connect_time);
-        let (mut url, mut pause) = (None, PAUSES.0);
+        let (mut spent, mut pause) = (None, PAUSES.0);
         loop {
-            if url.is_none() {
-                let with_token = Token::add(self.token.as_ref(), &self.url).await.ok();
-                url = with_token.map(|url| url.sibling(fallback::SEGMENT, &query));
-            }
-            if let Some(url) = &url {
+            if let Ok(signed) = self.url.get(spent.as_ref(), Duration::MAX).await {
+                let url = signed.url.sibling(fallback::SEGMENT, &query);
+                let turn = turns::take(&url, self.info_hash).await;
                 let clock = Clock::start();
-                if let Ok(mut socket) =
-                    (self.refusal).note(self.connector.connect(url, patience).await)
+                let connected = self.connector.connect(&url, patience).await;
+                drop(turn);
+                // A browser does not learn why it was refused, so any quick failure may mean that the token has expired.
+                if connected.is_err() && clock.now() < patience {
+                    spent.get_or_insert(signed);
+                }
+                if let Ok(mut socket) = self.refusal.note(connected)
                     && is_paired(&mut socket).await
                 {
                     on_paired();
                     // The other end may have a much slower path to the tracker than we have.
                     let handshake = shake_hands(&mut socket, &prologue, role);
-                    if let Some(Some(keys)) = rt::timeout(3 * patience, handshake).await {
-                        return Link::start(socket, keys, role);
+                    if let Some(Some((keys, pause))) = rt::timeout(3 * patience, handshake).await {
+                        return Link::start(socket, keys, role, pause);
                     }
                 }
                 if clock.now() >= patience {
@@ -86,7 +88,12 @@ async fn is_paired(socket: &mut Socket) -> bool {
     }
 }
 
-async fn shake_hands(socket: &mut Socket, prologue: &[u8], role: Role) -> Option<Keys> {
+async fn shake_hands(
+    socket: &mut Socket,
+    prologue: &[u8],
+    role: Role,
+) -> Option<(Keys, Option<Pause>)> {
+    let mut pause = None;
     let handshake = Handshake::new(prologue, rt::random());
     if role == Role::Offerer {
         let greeting = handshake.greeting().to_vec();
@@ -96,13 +103,14 @@ async fn shake_hands(socket: &mut Socket, prologue: &[u8], role: Role) -> Option
         match socket.receive().await {
             Received::Binary(message) => break message,
             Received::Closed(_) => return None,
-            Received::Text(_) | Received::Other => {}
+            Received::Text(text) => pause = Pause::parse(&text).or(pause),
+            Received::Other => {}
         }
     };
     if role == Role::Offerer {
-        return handshake.finish(&theirs).ok();
+        return Some((handshake.finish(&theirs).ok()?, pause));
     }
     let (response, keys) = handshake.respond(&theirs).ok()?;
     socket.send_binary(response).await.ok()?;
-    Some(keys)
+    Some((keys, pause))
 }

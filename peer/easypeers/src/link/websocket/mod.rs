@@ -12,6 +12,7 @@
 
 mod dial;
 mod refusal;
+mod turns;
 mod window;
 
 use std::collections::VecDeque;
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::crypto::noise::{Cipher, Keys};
-use easypeers_proto::tracker::fallback::Notice;
+use easypeers_proto::tracker::fallback::{Notice, Pause};
 use easypeers_proto::wire::fallback::{MAX_DATA, Record};
 use tokio::sync::Notify;
 
@@ -35,8 +36,7 @@ use crate::socket::{Received, Socket, SocketReader, SocketWriter};
 /// The most bytes that may wait to be read: the largest window, and the record that exceeds it.
 const MAX_UNREAD: usize = window::MOST + MAX_DATA;
 
-/// A link is given up if its window stays full for this long. At the lowest rate that a tracker
-/// gives to an address, one record takes two seconds, and the address may have many links.
+/// A link is given up if its window stays full for this long, unless the tracker is throttling it.
 const STALL: Duration = Duration::from_secs(60);
 
 /// Time to hand the last records to the socket.
@@ -57,12 +57,26 @@ struct State {
     /// An acknowledgement has arrived, which shows that the other side is alive.
     has_progress: bool,
     notice: Option<Notice>,
+    pause: Option<Pause>,
+    /// The tracker has throttled the link since a stall was last checked for.
+    was_throttled: bool,
     was_altered: bool,
     is_closing: bool,
     is_over: bool,
 }
 
 impl State {
+    fn on_text(&mut self, text: &str) {
+        if let Some(notice) = Notice::parse(text) {
+            self.was_throttled |= matches!(notice, Notice::Throttled(_));
+            self.notice = Some(notice);
+        } else if let Some(pause) = Pause::parse(text) {
+            // What is in flight at the next pause is taken from the reserve, so it should be little.
+            self.window.shrink();
+            self.pause = Some(pause);
+        }
+    }
+
     fn push(&mut self, bytes: &[u8], wants_ack: bool) {
         (self.outgoing).push_back(Record::Data { bytes, wants_ack }.encode());
     }
@@ -134,9 +148,7 @@ impl Shared {
                         return self.change(|state| state.was_altered = true);
                     }
                 }
-                Received::Text(text) => {
-                    self.change(|state| state.notice = Notice::parse(&text).or(state.notice));
-                }
+                Received::Text(text) => self.change(|state| state.on_text(&text)),
                 Received::Other => {}
                 Received::Closed(reason) => return tracing::debug!(reason, "fallback link ended"),
             }
@@ -175,13 +187,17 @@ impl fmt::Debug for Link {
 }
 
 impl Link {
-    fn start(socket: Socket, keys: Keys, role: Role) -> Self {
+    /// `pause` is what the tracker has last said about bulk data during the handshake.
+    fn start(socket: Socket, keys: Keys, role: Role, pause: Option<Pause>) -> Self {
         let mut fingerprints = [Role::Offerer, Role::Answerer].map(|it| keys.fingerprint(it));
         if role == Role::Answerer {
             fingerprints.reverse();
         }
         let shared = Arc::new(Shared {
-            state: Mutex::default(),
+            state: Mutex::new(State {
+                pause,
+                ..State::default()
+            }),
             changed: Notify::new(),
             clock: Clock::start(),
         });
@@ -210,11 +226,18 @@ impl Link {
         &self,
         mut step: impl FnMut(&mut State) -> Option<usize>,
     ) -> Result<usize, LinkError> {
-        let done = self.shared.step(|state| match step(state) {
-            Some(in_flight) => Some(Ok(in_flight)),
-            None => state.is_over.then_some(Err(LinkError::Closed)),
-        });
-        (rt::timeout(STALL, done).await).unwrap_or(Err(LinkError::Timeout))
+        loop {
+            let done = self.shared.step(|state| match step(state) {
+                Some(in_flight) => Some(Ok(in_flight)),
+                None => state.is_over.then_some(Err(LinkError::Closed)),
+            });
+            if let Some(result) = rt::timeout(STALL, done).await {
+                return result;
+            }
+            let was_throttled =
+                |it: &mut State| std::mem::take(&mut it.was_throttled).then_some(());
+            (self.shared.try_step(was_throttled)).ok_or(LinkError::Timeout)?;
+        }
     }
 
     /// Sends bytes, and waits while the window is full. Returns how many bytes are in flight.
@@ -257,6 +280,9 @@ impl Link {
         let next = self.shared.step(|state| {
             if let Some(notice) = state.notice.take() {
                 return Some(Some(Incoming::Notice(notice)));
+            }
+            if let Some(pause) = state.pause.take() {
+                return Some(Some(Incoming::Pause(pause)));
             }
             let has_progress = std::mem::take(&mut state.has_progress);
             if has_progress || state.is_ack_wanted || !state.unread.is_empty() {

@@ -55,6 +55,10 @@ impl Window {
         self.in_flight() < self.size
     }
 
+    pub(super) const fn shrink(&mut self) {
+        self.size = LEAST;
+    }
+
     /// Counts the bytes of a record. Returns whether it must ask for an acknowledgement.
     pub(super) fn on_sent(&mut self, now: Mono, bytes: usize) -> bool {
         self.sent += bytes as u64;

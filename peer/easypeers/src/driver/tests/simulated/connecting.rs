@@ -176,3 +176,20 @@ async fn members_that_took_newcomers_in_return_to_their_number_of_links() {
         assert_eq!(member.peer.members().len(), 10);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn all_sockets_of_a_member_share_one_token() {
+    let (tracker, calls) = (Tracker::start(), Arc::new(Mutex::new(0)));
+    let counted = Arc::clone(&calls);
+    let token = crate::Token::new(move |_| {
+        *counted.lock().unwrap() += 1;
+        std::future::ready(Ok::<_, String>("a.b".to_owned()))
+    });
+    let mut members = Vec::new();
+    for _ in 0..7 {
+        let with_token = |options: &mut Options| options.token = Some(token.clone());
+        members.push(Member::with(&tracker, Line::default(), Udp::Blocked, with_token).await);
+    }
+    linked(&members.iter().collect::<Vec<_>>(), Transport::WebSocket).await;
+    assert_eq!(*calls.lock().unwrap(), 7);
+}

@@ -6,6 +6,7 @@ mod connecting;
 mod slow;
 mod stale;
 mod switching;
+mod workloads;
 
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};

@@ -3,7 +3,7 @@
 use super::*;
 use crate::{ChannelOptions, FileError, FileSink, FileSource};
 
-struct Zeros;
+pub(super) struct Zeros;
 
 impl FileSource for Zeros {
     async fn read(&mut self, _: u64, length: usize) -> Result<Vec<u8>, FileError> {

@@ -159,7 +159,11 @@ impl Queue {
 
     /// Whether large frames wait for the data channel.
     pub(super) fn has_bulk(&self) -> bool {
-        (self.bulk.iter()).any(|it| self.diverted.way(it) == Way::Channel)
+        self.bulk.iter().any(|it| self.is_for_channel(it))
+    }
+
+    fn is_for_channel(&self, bulk: &Bulk) -> bool {
+        self.diverted.way(bulk) == Way::Channel && !self.is_paused(bulk)
     }
 
     /// Makes a frame the first of its source again.
@@ -182,8 +186,8 @@ impl Queue {
 
     /// Gives the turn to the first source that has a frame for the data channel, if there is one.
     pub(super) fn turn_to_channel(&mut self) -> Option<()> {
-        if self.diverted.is_on {
-            let at = (self.bulk.iter()).position(|it| self.diverted.way(it) == Way::Channel)?;
+        if self.diverted.is_on || self.is_paused {
+            let at = self.bulk.iter().position(|it| self.is_for_channel(it))?;
             let first = self.bulk.remove(at)?;
             self.bulk.push_front(first);
         }

@@ -1,0 +1,66 @@
+//! Decides how many links the mesh is to keep.
+//!
+//! Six links buy redundancy and speed on direct paths. Through one tracker they buy little, and its
+//! operator pays for each. So unless the application has set `max_peers`, a peer aims for only three
+//! links through the tracker in a room that is too large to link every pair.
+//!
+//! Invariant: no link that is up is closed for this. The first members of a room are all linked to
+//! each other, and four of them that kept only those links would be cut off from the rest.
+
+use crate::model::DEFAULT_MAX_PEERS;
+
+/// With fewer links for each member, a mesh is a ring, which any two losses cut in two.
+const THROUGH_TRACKER: usize = 3;
+
+/// The links that are up.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Links {
+    /// Those that use WebRTC or have used it. A rescued link is likely to return to it.
+    pub(super) direct: usize,
+    pub(super) through_tracker: usize,
+}
+
+/// The target that follows `current` in a room of this size, if the application has set none.
+pub(super) fn next_target(current: usize, links: Links, room: usize) -> usize {
+    let up = links.direct + links.through_tracker;
+    let wanted = match links.through_tracker {
+        _ if room <= DEFAULT_MAX_PEERS + 1 => DEFAULT_MAX_PEERS,
+        _ if up == 0 => current,
+        0 => DEFAULT_MAX_PEERS,
+        _ => DEFAULT_MAX_PEERS.min(links.direct + THROUGH_TRACKER),
+    };
+    // Links above the new target stay, but are not replaced when they are lost.
+    wanted.max(current.min(up))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn next(current: usize, (direct, through_tracker): (usize, usize), room: usize) -> usize {
+        let links = Links {
+            direct,
+            through_tracker,
+        };
+        next_target(current, links, room)
+    }
+
+    #[test]
+    fn only_a_large_room_on_the_fallback_gets_fewer_links() {
+        for room in [1, 2, 3, 7] {
+            assert_eq!(next(3, (0, 1), room), 6);
+        }
+        assert_eq!(next(6, (0, 0), 30), 6);
+        assert_eq!(next(3, (1, 0), 30), 6);
+        assert_eq!(next(6, (0, 1), 8), 3);
+        assert_eq!(next(6, (1, 1), 30), 4);
+        assert_eq!(next(6, (5, 1), 30), 6);
+    }
+
+    #[test]
+    fn links_that_are_up_stay_and_a_guest_does_not_raise_the_target() {
+        assert_eq!(next(6, (0, 6), 30), 6);
+        assert_eq!(next(6, (0, 5), 30), 5);
+        assert_eq!(next(3, (0, 4), 30), 3);
+    }
+}

@@ -1,0 +1,91 @@
+//! Two members stay, while others come and go.
+
+use std::convert::Infallible;
+
+use super::*;
+use crate::Identity;
+
+/// A visitor that is admitted takes a few round trips. One that has met a limit waits much longer.
+const AT_ONCE: Duration = seconds(2);
+
+async fn finish(room: &Room<'_>, members: &[Person]) {
+    sleep(seconds(60)).await;
+    room.assert_undisturbed(members);
+    assert_no_limit_was_met(room.tracker).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_developer_reloads_every_two_seconds_for_five_minutes() {
+    for identity in [None, Some(Arc::new(Identity::from_seed(&[7; 32])))] {
+        let tracker = RealTracker::start(|_| {});
+        let room = Room::new(&tracker, "developer", Udp::Works);
+        let members = room.fill(2, Duration::ZERO).await;
+        let tally = Tally::new(&members, "chat");
+        for reload in 0..150 {
+            let keep_identity = |it: &mut Options| it.identity.clone_from(&identity);
+            let tab = room.join_with(Line::default(), keep_identity).await;
+            sleep(AT_ONCE).await;
+            assert_eq!(tab.peer.members().len(), 2, "after reload {reload}");
+            let chat = tab.peer.channel_sender("chat").unwrap();
+            chat.send(&reload).await.unwrap();
+            room.close(&tab).await;
+        }
+        finish(&room, &members).await;
+        assert_eq!(tally.total(), 2 * 150);
+    }
+}
+
+/// Visitors join, write to a state or ask the host, and leave.
+async fn serve(per_second: u32, time_s: u32) {
+    let tracker = RealTracker::start(|_| {});
+    let room = Room::new(&tracker, "service", Udp::Works);
+    let members = room.fill(2, Duration::ZERO).await;
+    let double = |number: u32, _| async move { Ok::<_, Infallible>(2 * number) };
+    members[0].peer.handle("double", double).unwrap();
+    let states = members.iter().map(|it| it.peer.state("visits").unwrap());
+    let states: Vec<_> = states.collect();
+    let (visitors, room) = (per_second * time_s, &room);
+    paced(visitors, seconds(1) / per_second, |number| async move {
+        let visitor = room.join().await;
+        visitor.peer.joined().await.unwrap();
+        if number % 2 == 0 {
+            let state = visitor.peer.state("visits").unwrap();
+            state.loaded().await.unwrap();
+            state.set(&number.to_string(), &true).unwrap();
+        } else {
+            let answer = visitor.peer.request_host::<_, u32>("double", &number).await;
+            assert_eq!(answer.unwrap(), 2 * number);
+        }
+        room.close(&visitor).await;
+    })
+    .await;
+    finish(room, &members).await;
+    for state in states {
+        let writes = state.to_json().as_object().unwrap().len();
+        assert_eq!(writes, visitors.div_ceil(2) as usize);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_has_five_visitors_a_second() {
+    serve(5, size(30, 300)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lobby_of_two_sees_a_thousand_visitors() {
+    let tracker = RealTracker::start(|_| {});
+    let room = &Room::new(&tracker, "lobby", Udp::Works);
+    let members = room.fill(2, Duration::ZERO).await;
+    let (tally, visitors) = (Tally::new(&members, "chat"), size(100, 1000));
+    paced(visitors, seconds(1), |number| async move {
+        let visitor = room.join().await;
+        visitor.peer.joined().await.unwrap();
+        let chat = visitor.peer.channel_sender("chat").unwrap();
+        chat.send(&number).await.unwrap();
+        sleep(ms(500) * (number % 10)).await;
+        room.close(&visitor).await;
+    })
+    .await;
+    finish(room, &members).await;
+    assert_eq!(tally.total(), 2 * visitors as usize);
+}

@@ -1,0 +1,48 @@
+//! Decides which link opens its WebSocket next.
+//!
+//! A browser opens one WebSocket to a host at a time (RFC 6455, section 4.1). After a change of network,
+//! all links of all rooms want one at once. If they waited in the browser's own queue, their time
+//! would run out there, and the last room would get no link for many seconds. So they wait here, and
+//! the rooms take turns. One link is enough to keep a member in its room.
+
+use std::cell::RefCell;
+use std::sync::{Arc, Weak};
+
+use easypeers_proto::InfoHash;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::model::TrackerUrl;
+use crate::socket::opens_one_at_a_time;
+
+/// A tracker's host name, and a room unless the queue is for all rooms.
+type Key = (String, Option<InfoHash>);
+
+thread_local! {
+    /// The queues in which somebody waits or has the turn.
+    static QUEUES: RefCell<Vec<(Key, Weak<Semaphore>)>> = const { RefCell::new(Vec::new()) };
+}
+
+fn queue(key: Key) -> Arc<Semaphore> {
+    QUEUES.with_borrow_mut(|queues| {
+        queues.retain(|(_, queue)| queue.strong_count() > 0);
+        let known = queues.iter().find(|(other, _)| *other == key);
+        known.and_then(|(_, it)| it.upgrade()).unwrap_or_else(|| {
+            let queue = Arc::new(Semaphore::new(1));
+            queues.push((key, Arc::downgrade(&queue)));
+            queue
+        })
+    })
+}
+
+/// Waits for a turn, which lasts until the result is dropped.
+pub(super) async fn take(url: &TrackerUrl, room: InfoHash) -> Vec<OwnedSemaphorePermit> {
+    let mut turn = Vec::new();
+    if opens_one_at_a_time(url) {
+        // Only the first in the queue of its room enters the common one.
+        for room in [Some(room), None] {
+            let queue = queue((url.host().to_owned(), room));
+            turn.extend(queue.acquire_owned().await);
+        }
+    }
+    turn
+}

@@ -1,0 +1,145 @@
+//! The tracker that we ship, on the simulated network. All hosts reach it from one IP address that
+//! is not loopback, as the devices of a school or an office do, so all its limits apply.
+
+use std::cell::Cell;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+use tracker::settings::StoreAddress;
+use tracker::{Server, Settings};
+
+use super::host::{Host, Line};
+
+const CLIENTS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+
+type Listener = mpsc::Sender<(DuplexStream, IpAddr)>;
+
+/// What stops a running tracker when it is dropped, and its task.
+type Process = (oneshot::Sender<()>, JoinHandle<()>);
+
+pub(crate) struct RealTracker {
+    settings: Settings,
+    connections: mpsc::Sender<DuplexStream>,
+    /// That of the process that runs now.
+    listener: Arc<Mutex<Listener>>,
+    process: Cell<Option<Process>>,
+    _store: Option<Folder>,
+}
+
+/// A temporary folder, which is removed when it is dropped.
+struct Folder(PathBuf);
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+fn run(settings: &Settings) -> (Listener, Process) {
+    let mut server = Server::bind(settings.clone()).unwrap();
+    let (listener, (stop, stopped)) = (server.listen_in_memory(), oneshot::channel());
+    let running = tokio::spawn(server.run(async { drop(stopped.await) }));
+    (listener, (stop, running))
+}
+
+impl RealTracker {
+    /// Starts a tracker with the default settings, apart from what `change` does to them.
+    pub(crate) fn start(change: impl FnOnce(&mut Settings)) -> Self {
+        // The number of file descriptors decides how many links a tracker carries.
+        let mut limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
+        limit.current = limit.maximum;
+        let _ = rustix::process::setrlimit(rustix::process::Resource::Nofile, limit);
+
+        let mut settings = Settings::default();
+        settings.listen.clear();
+        change(&mut settings);
+        let (listener, process) = run(&settings);
+        let listener = Arc::new(Mutex::new(listener));
+        let (connections, mut accepted) = mpsc::channel(64);
+        let current = Arc::clone(&listener);
+        tokio::spawn(async move {
+            while let Some(stream) = accepted.recv().await {
+                let listener = current.lock().unwrap().clone();
+                // While the tracker is down, the stream is dropped.
+                let _ = listener.send((stream, CLIENTS)).await;
+            }
+        });
+        Self {
+            settings,
+            connections,
+            listener,
+            process: Some(process).into(),
+            _store: None,
+        }
+    }
+
+    /// Starts a tracker with a store. SQLite works on real threads, which paused time would not wait
+    /// for. So from now on, time passes at most five times as fast as real time.
+    #[expect(clippy::disallowed_methods, reason = "it couples the two clocks")]
+    pub(crate) fn with_store() -> Self {
+        let name = format!(
+            "easypeers-store-{}",
+            u64::from_ne_bytes(crate::rt::random())
+        );
+        let folder = Folder(std::env::temp_dir().join(name));
+        std::fs::create_dir(&folder.0).unwrap();
+        tokio::spawn(async {
+            const STEP: Duration = Duration::from_millis(20);
+            loop {
+                let start = std::time::Instant::now();
+                sleep(STEP).await;
+                std::thread::sleep((STEP / 5).saturating_sub(start.elapsed()));
+            }
+        });
+        let file = StoreAddress::File(folder.0.join("documents.db"));
+        Self {
+            _store: Some(folder),
+            ..Self::start(|settings| settings.store.store = Some(file))
+        }
+    }
+
+    /// Adds a host to the network.
+    pub(crate) fn host(&self, line: Line) -> Host {
+        Host::new(line, self.connections.clone())
+    }
+
+    /// Stops the tracker as SIGTERM does, and starts a new one a second later.
+    pub(crate) async fn restart(&self) {
+        let (stop, running) = self.process.take().unwrap();
+        drop(stop);
+        running.await.unwrap();
+        sleep(Duration::from_secs(1)).await;
+        let (listener, process) = run(&self.settings);
+        self.process.set(Some(process));
+        *self.listener.lock().unwrap() = listener;
+    }
+
+    /// Each series of `/metrics` without its prefix, and its value.
+    pub(crate) async fn metrics(&self) -> Vec<(String, f64)> {
+        // The page is cached for a moment.
+        sleep(Duration::from_secs(1)).await;
+        let ((mut ours, theirs), mut page) = (duplex(1 << 20), String::new());
+        let listener = self.listener.lock().unwrap().clone();
+        let local = Ipv4Addr::LOCALHOST.into();
+        listener.send((theirs, local)).await.unwrap();
+        let request = "GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+        ours.write_all(request.as_bytes()).await.unwrap();
+        ours.read_to_string(&mut page).await.unwrap();
+        let series = page.lines().filter_map(|line| {
+            let (name, value) = line.strip_prefix("easypeers_tracker_")?.rsplit_once(' ')?;
+            Some((name.to_owned(), value.parse().ok()?))
+        });
+        series.collect()
+    }
+
+    pub(crate) async fn metric(&self, name: &str) -> f64 {
+        let found = self.metrics().await.into_iter().find(|it| it.0 == name);
+        found.unwrap_or_else(|| panic!("no metric {name}")).1
+    }
+}
