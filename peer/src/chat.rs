@@ -322,7 +322,7 @@ impl Chat {
             return Ok(());
         }
         self.printed = Some(status.clone());
-        self.output.state(status, self.peer.max_peers())?;
+        self.output.state(status)?;
         self.may_hint &= status.trackers == 0;
         if self.may_hint {
             self.hint_at_tracker();

@@ -129,14 +129,14 @@ impl Output {
         }
     }
 
-    pub(crate) fn state(&self, status: &Status, max_peers: usize) -> io::Result<()> {
+    pub(crate) fn state(&self, status: &Status) -> io::Result<()> {
         self.print(
             || Line::State {
                 state: status.state.as_str(),
                 reason: status.reason.clone(),
                 links: status.links,
             },
-            || format!("* {}", status_text(status, max_peers)),
+            || format!("* {}", status_text(status)),
         )
     }
 
@@ -275,14 +275,15 @@ impl Output {
 
 /// A status for people. The library's state is `connecting` until there is a link, even in an empty room, and its reason
 /// compares the links with `max_peers`, even if the room has no more members. Both would read like a fault.
-fn status_text(status: &Status, max_peers: usize) -> String {
+fn status_text(status: &Status) -> String {
     let state = match status.code {
         "alone" => "alone",
         _ => status.state.as_str(),
     };
     let (links, reason) = (status.links, visible(&status.reason));
-    match reason.strip_prefix(&format!("{links} of {max_peers} links")) {
-        Some(rest) => {
+    let counted = reason.strip_prefix(&format!("{links} of "));
+    match counted.and_then(|rest| rest.split_once(" links")) {
+        Some((_, rest)) => {
             let peers = if links == 1 { "peer" } else { "peers" };
             let lack = match status.code {
                 "few_links" => ", looking for more",
@@ -377,7 +378,7 @@ fn info_text(topic: &str, peer: &Easypeers, status: &Status, stats: &Stats) -> S
         peer.address(),
         peer.identifier(),
         trackers.join("\n            "),
-        status_text(status, peer.max_peers()),
+        status_text(status),
         status.links,
         peer.max_peers(),
         stats.messages_sent,

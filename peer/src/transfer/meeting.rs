@@ -127,7 +127,9 @@ pub(super) async fn watch<T>(peer: &Easypeers, member: PeerId) -> anyhow::Result
     let mut heard = Instant::now();
     while heard.elapsed() < RELINK {
         sleep(ALIVE).await;
-        if is_alive(peer, member).await {
+        // On a slow link the request waits behind the data. A link is only up while bytes arrive on it.
+        let is_linked = peer.peers().iter().any(|it| it.address == member);
+        if is_linked || is_alive(peer, member).await {
             heard = Instant::now();
         }
     }

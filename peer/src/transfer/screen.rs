@@ -287,8 +287,11 @@ impl Screen {
     }
 
     pub(super) fn clear(&self) {
+        // Finishing moves the bar to its end, and the next event would report that as progress.
+        let position = self.bar.position();
         self.bar.finish_and_clear();
         self.bar.set_draw_target(ProgressDrawTarget::hidden());
+        self.bar.set_position(position);
     }
 
     fn lock(&self) -> MutexGuard<'_, Progress> {
