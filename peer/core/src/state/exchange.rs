@@ -60,7 +60,8 @@ const LONGEST: Duration = Duration::from_secs(15);
 /// Time for an answer, before another partner is asked.
 const ANSWER: Duration = Duration::from_secs(30);
 
-/// Time for all neighbours of the earliest member to answer. Those of older releases do not.
+/// Time for the neighbours of the earliest member to answer. Those of older releases do not. It begins again for those that a silent
+/// one has kept from being asked.
 const POLL: Duration = Duration::from_secs(2);
 
 /// Viewers do not answer. The earliest writer waits this long for them to pass on the record of one that came at the same moment.
@@ -358,6 +359,15 @@ impl Exchange {
                 let has_viewers =
                     (around.neighbors.iter()).any(|it| !around.members.can_write(it.peer));
                 *end = (*end).min(if has_viewers { now + CROSSING } else { now });
+            }
+            let asked = self.asked.map(|it| it.0).filter(|_| now >= *end);
+            let is_unasked = |(address, it): (&PeerId, &Partner)| {
+                it.rank.is_some() && !it.has_answered && Some(*address) != asked
+            };
+            if self.partners.iter().any(is_unasked)
+                && let Some(silent) = asked.and_then(|it| self.partners.get_mut(&it))
+            {
+                (silent.has_answered, self.asked, *end) = (true, None, now + POLL);
             }
             self.is_loaded = !self.polls || now >= *end;
         }

@@ -120,3 +120,19 @@ fn a_successor_has_the_writes_that_it_missed_when_it_hears_that_the_host_has_lef
     assert!(room.world.is_host(line[1]));
     assert_eq!(room.count(line[1]), count);
 }
+
+#[test]
+fn a_neighbour_that_has_just_fallen_asleep_does_not_keep_the_successor_from_asking_the_others() {
+    for sleeper in [2, 3] {
+        let mut room = Room::new(1, 4, false);
+        let line = room.line();
+        room.world.nodes[line[1]].is_deaf = true;
+        room.run(3 * SECOND);
+        let count = room.count(line[0]);
+        room.suspend(line[sleeper]);
+        room.world.leave(line[0]);
+        room.is_counting = false;
+        room.until(|it| it.world.is_host(line[1]));
+        assert_eq!(room.count(line[1]), count);
+    }
+}
