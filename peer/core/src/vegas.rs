@@ -24,6 +24,11 @@ impl<const LEAST: usize, const MOST: usize> Vegas<LEAST, MOST> {
         self.size
     }
 
+    /// Goes back to the smallest window.
+    pub const fn shrink(&mut self) {
+        self.size = LEAST;
+    }
+
     /// `bytes` were acknowledged after `took` seconds. In a round trip, a window that `was_used` grows or shrinks by half.
     pub fn on_ack(&mut self, bytes: usize, took: f32, was_used: bool) {
         self.fastest = self.fastest.min(took);

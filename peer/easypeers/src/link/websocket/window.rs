@@ -5,9 +5,9 @@
 //! window grows only while acknowledgements come back without extra delay, as in TCP Vegas.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use easypeers_core::time::Mono;
+use easypeers_core::vegas::Vegas;
 
 /// The smallest and first window. A sender may exceed the window by one record.
 const LEAST: usize = 16 << 10;
@@ -18,30 +18,25 @@ pub(super) const MOST: usize = 2 << 20;
 /// Bytes after which a record asks for an acknowledgement. Small messages share one.
 const ACK_EVERY: u64 = LEAST as u64 / 2;
 
-/// An acknowledgement that takes this much longer than the fastest one has waited in a queue.
-const QUEUEING: Duration = Duration::from_millis(50);
-
 #[derive(Debug)]
 pub(super) struct Window {
-    size: usize,
+    vegas: Vegas<LEAST, MOST>,
     sent: u64,
     acknowledged: u64,
     /// The value of `sent` at the last request for an acknowledgement.
     asked: u64,
     /// For each unanswered request, the value of `sent` and the time.
     requests: VecDeque<(u64, Mono)>,
-    fastest: Duration,
 }
 
 impl Default for Window {
     fn default() -> Self {
         Self {
-            size: LEAST,
+            vegas: Vegas::new(LEAST),
             sent: 0,
             acknowledged: 0,
             asked: 0,
             requests: VecDeque::new(),
-            fastest: Duration::from_secs(60),
         }
     }
 }
@@ -52,11 +47,11 @@ impl Window {
     }
 
     pub(super) const fn has_room(&self) -> bool {
-        self.in_flight() < self.size
+        self.in_flight() < self.vegas.size()
     }
 
     pub(super) const fn shrink(&mut self) {
-        self.size = LEAST;
+        self.vegas.shrink();
     }
 
     /// Counts the bytes of a record. Returns whether it must ask for an acknowledgement.
@@ -80,7 +75,7 @@ impl Window {
         if total < self.acknowledged || total > self.sent {
             return false;
         }
-        let was_used = 2 * self.in_flight() >= self.size;
+        let was_used = 2 * self.in_flight() >= self.vegas.size();
         let bytes = (total - self.acknowledged) as usize;
         self.acknowledged = total;
         let mut asked_at = None;
@@ -89,16 +84,7 @@ impl Window {
             self.requests.pop_front();
         }
         if let Some(took) = asked_at.map(|at| now.saturating_sub(at)) {
-            self.fastest = self.fastest.min(took);
-            if took > self.fastest + QUEUEING {
-                self.size = LEAST.max(self.size.saturating_sub(bytes / 2));
-                if self.size == LEAST {
-                    // So few bytes can hardly be the cause. The path may have become longer.
-                    self.fastest += QUEUEING / 16;
-                }
-            } else if was_used {
-                self.size = MOST.min(self.size + bytes / 2);
-            }
+            self.vegas.on_ack(bytes, took.as_secs_f32(), was_used);
         }
         true
     }
@@ -106,6 +92,8 @@ impl Window {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     /// Sends as fast as allowed along a path with this rate and a round trip of 100 ms. Returns the
