@@ -3780,6 +3780,7 @@ var require_websocket_server = __commonJS({
 
 // peer/js/node-thread.js
 var import_node_fs = require("node:fs");
+var import_node_net = require("node:net");
 var import_promises = require("node:timers/promises");
 var import_node_worker_threads2 = require("node:worker_threads");
 
@@ -4706,16 +4707,6 @@ function initSync(module2) {
   return __wbg_finalize_init(instance, module2);
 }
 
-// deploy/js/node_modules/ws/wrapper.mjs
-var import_stream = __toESM(require_stream(), 1);
-var import_extension = __toESM(require_extension(), 1);
-var import_permessage_deflate = __toESM(require_permessage_deflate(), 1);
-var import_receiver = __toESM(require_receiver(), 1);
-var import_sender = __toESM(require_sender(), 1);
-var import_subprotocol = __toESM(require_subprotocol(), 1);
-var import_websocket = __toESM(require_websocket(), 1);
-var import_websocket_server = __toESM(require_websocket_server(), 1);
-
 // peer/js/node-line.js
 var import_node_worker_threads = require("node:worker_threads");
 var [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELLS] = [0, 1, 2, 3, 4];
@@ -4732,6 +4723,50 @@ function receive(port, cells2, counter, patience) {
     if (received || Atomics.wait(cells2, counter, seen, patience) === "timed-out") return received?.message;
   }
 }
+
+// deploy/js/node_modules/ws/wrapper.mjs
+var import_stream = __toESM(require_stream(), 1);
+var import_extension = __toESM(require_extension(), 1);
+var import_permessage_deflate = __toESM(require_permessage_deflate(), 1);
+var import_receiver = __toESM(require_receiver(), 1);
+var import_sender = __toESM(require_sender(), 1);
+var import_subprotocol = __toESM(require_subprotocol(), 1);
+var import_websocket = __toESM(require_websocket(), 1);
+var import_websocket_server = __toESM(require_websocket_server(), 1);
+
+// peer/js/node-socket.js
+var PROXY = "the headers Upgrade and Connection";
+function reasonOf({ code = "", message }) {
+  const [, status] = /^Unexpected server response: (\d+)/.exec(message) ?? [];
+  if (["401", "403"].includes(status)) return "";
+  if (["200", "400", "426"].includes(status)) return `HTTP error: ${status} instead of a WebSocket (check that a proxy passes on ${PROXY})`;
+  if (status === "404") return `HTTP error: 404 (check the URL, and that a proxy forwards its path with ${PROXY})`;
+  if (status) return `HTTP error: ${status}`;
+  if (code === "ECONNREFUSED") return "connection refused";
+  if (code === "EPROTO") return "it does not answer with TLS: check the port, and whether it needs ws://";
+  if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code)) {
+    return "its certificate is not trusted: name the file of its authority in NODE_EXTRA_CA_CERTS, because Node ignores SSL_CERT_FILE";
+  }
+  return message || code;
+}
+var Socket = class extends import_websocket.default {
+  #failure = "";
+  /** @param {string} url */
+  constructor(url) {
+    super(url, { perMessageDeflate: false, maxPayload: 1 << 20 });
+    let hasOpened = false;
+    this.on("open", () => {
+      hasOpened = true;
+    });
+    this.on("error", (error) => {
+      if (!hasOpened) this.#failure = reasonOf(error);
+    });
+  }
+  /** @param {string | symbol} name @param {any[]} values */
+  emit(name, ...values) {
+    return name === "close" && this.#failure ? super.emit(name, values[0], this.#failure) : super.emit(name, ...values);
+  }
+};
 
 // peer/js/errors.js
 var failure = (code, message, options) => Object.assign(new Error(message, options), { code });
@@ -4828,16 +4863,8 @@ var [ANSWER, FINISH, GOODBYE] = [2e3, 5e3, 500];
 var MAX_UNREAD = 16 << 20;
 var { cells, calls, events } = import_node_worker_threads2.workerData;
 process.on("exit", () => Atomics.store(cells, HAS_ENDED, 1));
-Object.defineProperty(globalThis, "WebSocket", {
-  value: class extends import_websocket.default {
-    /** @param {string} url */
-    constructor(url) {
-      super(url, { perMessageDeflate: false, maxPayload: 1 << 20 });
-      this.on("error", () => {
-      });
-    }
-  }
-});
+(0, import_node_net.setDefaultAutoSelectFamilyAttemptTimeout)(3e3);
+Object.defineProperty(globalThis, "WebSocket", { value: Socket });
 initSync({ module: (0, import_node_fs.readFileSync)(require.resolve("./easypeers.wasm")) });
 var Addon = wasmAddon(Peer, (isAnswered) => {
   const end = performance.now() + ANSWER;

@@ -131,12 +131,21 @@ function bytesOf(data) {
   if (kind === "ArrayBuffer") return new Uint8Array(data);
   return kind === "Blob" || kind === "File" ? data : void 0;
 }
-var kindOf;
+var kindOf, readBlob;
 var init_checks = __esm({
   "peer/js/checks.js"() {
     init_errors();
     init_warnings();
     kindOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
+    readBlob = (blob) => blob.arrayBuffer?.() ?? new Promise((resolve, reject) => {
+      const reader = new FileReader();
+      reader.onload = () => resolve(
+        /** @type {ArrayBuffer} */
+        reader.result
+      );
+      reader.onerror = () => reject(reader.error);
+      reader.readAsArrayBuffer(blob);
+    });
   }
 });
 
@@ -311,15 +320,9 @@ var init_listeners = __esm({
 });
 
 // peer/js/values.js
-function strict(key, value) {
-  const kind = kindOf(ArrayBuffer.isView(this[key]) ? this[key] : value);
-  if (PLAIN.includes(kind) || Number.isFinite(value)) return value;
-  const advice = bytesOf(this[key]) ? '. Send bytes as the value itself, and the rest as "meta"' : "";
-  throw new Error(`${key === "" ? "it" : JSON.stringify(key)} is ${kind === "Number" ? value : `of type ${kind}`}${advice}`);
-}
-function jsonOf(name, value) {
+function jsonOf(name, value, replacer = inField) {
   try {
-    const json = JSON.stringify(value, strict);
+    const json = JSON.stringify(value, replacer);
     if (json === void 0) throw new Error("it is undefined");
     return json;
   } catch (cause) {
@@ -329,19 +332,30 @@ function jsonOf(name, value) {
 }
 function encode(value) {
   const data = bytesOf(value);
-  if (data === void 0) return { format: "json", data: jsonOf("the value", value) };
+  if (data === void 0) return { format: "json", data: jsonOf("the value", value, inMessage) };
   return { format: ArrayBuffer.isView(data) ? "bytes" : { blob: data.type }, data };
 }
 function decode({ binary, type, message, data }) {
   if (!binary) return JSON.parse(message);
   return type === void 0 ? data : new Blob([data], { type });
 }
-var PLAIN;
+var PLAIN, strict, inField, inMessage;
 var init_values = __esm({
   "peer/js/values.js"() {
     init_checks();
     init_errors();
     PLAIN = ["Object", "Array", "String", "Boolean", "Null", "Undefined"];
+    strict = (cure2) => (
+      /** @this {any} @param {string} key @param {unknown} value */
+      function(key, value) {
+        const kind = kindOf(ArrayBuffer.isView(this[key]) ? this[key] : value);
+        if (PLAIN.includes(kind) || Number.isFinite(value)) return value;
+        const advice = bytesOf(this[key]) ? `. ${cure2}` : "";
+        throw new Error(`${key === "" ? "it" : JSON.stringify(key)} is ${kind === "Number" ? value : `of type ${kind}`}${advice}`);
+      }
+    );
+    inField = strict("Shared states, profiles and meta hold no bytes. Put bytes into a Yjs document, or send them as a message or file");
+    inMessage = strict('Send bytes as the value itself, and the rest as "meta"');
   }
 });
 
@@ -422,13 +436,12 @@ function storeOf(keep) {
   if (kindOf(keep) === "URL" || typeof keep === "string" && keep !== "") return String(keep);
   throw invalid(`keep must be true or the URL of a tracker, not ${shown(keep)}`);
 }
-var NOTICE_PAUSE, COMPACT_TRIES, lastNumber, errorOf, Kept;
+var NOTICE_PAUSE, lastNumber, errorOf, Kept;
 var init_kept = __esm({
   "peer/js/kept.js"() {
     init_checks();
     init_errors();
     NOTICE_PAUSE = 1e3;
-    COMPACT_TRIES = 8;
     lastNumber = 0;
     errorOf = (error) => error && failure(...error);
     Kept = class {
@@ -446,8 +459,8 @@ var init_kept = __esm({
       /** The same for changes of other members. */
       #isNoticed = false;
       #noticedAt = 0;
-      /** How it has ended. */
-      #last = [false, false, false, false];
+      /** How it has ended. @type {Status} */
+      #last = { isLoaded: false, isSaved: false, isRead: false, isCurrent: false };
       #isChangedSince = false;
       #isDeleted = false;
       /** The last call of `erase`. @type {Promise<unknown> | undefined} */
@@ -481,15 +494,15 @@ var init_kept = __esm({
         this.#isReported = this.#isNoticed = false;
         this.changed();
       }
-      /** @returns {boolean[]} */
+      /** @returns {Status} */
       get #status() {
         return this.#closed ? this.#last : this.#call("status");
       }
       get isLoaded() {
-        return this.#status[0];
+        return this.#status.isLoaded;
       }
       get isSaved() {
-        return !this.#isDeleted && this.#status[1];
+        return !this.#isDeleted && this.#status.isSaved;
       }
       /** Nothing is left to save: the changes are in the store, or the document has been erased. */
       get isSettled() {
@@ -500,11 +513,11 @@ var init_kept = __esm({
       }
       /** The store was read since the peer last began to catch up. */
       get isRead() {
-        return this.#status[2];
+        return this.#status.isRead;
       }
       /** Waiting for the store would bring nothing more. */
       get isCurrent() {
-        return this.#status[3];
+        return this.#status.isCurrent;
       }
       async loaded() {
         const error = this.#closed ? !this.isLoaded && failure("closed", "the peer is closed") : errorOf(await this.#call("loaded"));
@@ -512,10 +525,10 @@ var init_kept = __esm({
       }
       /** There is a local change. The call keeps a Node process running until it was tried. */
       changed() {
-        if (this.#closed) [this.#last[1], this.#isChangedSince] = [false, true];
-        if (this.#closed || this.#isDeleted) return;
+        if (this.#closed) [this.#last.isSaved, this.#isChangedSince] = [false, true];
+        if (this.#isDeleted) return;
         this.#registry.onChanged();
-        if (this.#isReported) return;
+        if (this.#closed || this.#isReported) return;
         this.#isReported = true;
         if (this.#kind === "yjs") return void this.#call("changed");
         this.#call("check").then((error) => {
@@ -551,14 +564,8 @@ var init_kept = __esm({
         this.#isDeleted = true;
         this.#owner.onError(error, !this.#erasing);
       }
-      /** The store keeps the records that its last snapshot replaced, so it takes two snapshots in a row to be rid of them. */
-      async compact() {
-        for (let tries = 0, inARow = 0; inARow < 2; tries++) {
-          if (tries === COMPACT_TRIES) throw failure("busy", `other members keep making snapshots of "${this.#name}". Try again later`);
-          const compactions = this.#status[4];
-          await this.#order("compact");
-          inARow = this.#status[4] === compactions ? 0 : inARow + 1;
-        }
+      compact() {
+        return this.#order("compact");
       }
       /** The page is online or shown again. @param {boolean} isLeaving or it may be gone in a moment */
       hurry(isLeaving) {
@@ -568,12 +575,12 @@ var init_kept = __esm({
       close() {
         if (this.#closed) return this.#closed;
         this.#last = this.#status;
-        const wasSaved = this.#last[1];
+        const wasSaved = this.#last.isSaved;
         const closing = this.#erasing?.then(() => this.#call("close")) ?? this.#call("close");
         return this.#closed = closing.then((error) => {
           const wasDeleted = this.#isDeleted;
           this.#isDeleted ||= error?.[0] === "deleted";
-          this.#last[1] = !error && !this.#isChangedSince;
+          this.#last.isSaved = !error && !this.#isChangedSince;
           this.#registry.onClosed();
           if (wasDeleted) return false;
           if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}`));
@@ -598,13 +605,14 @@ var init_kept = __esm({
 });
 
 // peer/js/documents.js
-var DOCUMENTS, Documents;
+var DOCUMENTS, keyOf2, Documents;
 var init_documents = __esm({
   "peer/js/documents.js"() {
     init_errors();
     init_kept();
     init_warnings();
     DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
+    keyOf2 = (kind, name, url) => JSON.stringify([kind, name, url]);
     Documents = class {
       /** @type {Set<Open>} */
       #open = /* @__PURE__ */ new Set();
@@ -629,6 +637,11 @@ var init_documents = __esm({
       /** The peer is not saved until this has settled. It replaces what had the same key. @param {unknown} key @param {Unsaved} unsaved */
       waitFor(key, unsaved) {
         this.#unsaved.set(key, unsaved);
+      }
+      /** A Yjs document that has never been connected has a change, which stays unsaved until it is. @param {string} name @param {unknown} keep */
+      waitForConnection(name, keep) {
+        const url = storeOf(keep);
+        if (url !== void 0) this.waitFor(keyOf2("yjs", name, url), { isSettled: false });
       }
       /** Something may have settled. */
       checkSaved() {
@@ -667,7 +680,7 @@ var init_documents = __esm({
       keep(kind, name, keep, owner) {
         const url = storeOf(keep);
         if (url === void 0) return void 0;
-        const key = JSON.stringify([kind, name, url]);
+        const key = keyOf2(kind, name, url);
         const kept2 = new Kept(this.#peer, kind, name, url, owner, {
           onChanged: () => this.waitFor(key, kept2),
           onClosed: () => {
@@ -709,7 +722,7 @@ var init_documents = __esm({
 });
 
 // peer/js/failures.js
-var PATIENCE, FAILURES, WELL, Failures;
+var PATIENCE, FAILURES, HAS_CURE, WELL, Failures;
 var init_failures = __esm({
   "peer/js/failures.js"() {
     init_errors();
@@ -722,9 +735,9 @@ var init_failures = __esm({
       identity_in_use: [PATIENCE],
       wrong_clock: [PATIENCE],
       no_network: [PATIENCE],
-      // Single attempts often fail. This one is reported when the peer gives up waiting for its room.
-      link_failed: [Infinity, "Open the tracker's /check on both devices."]
+      link_failed: [PATIENCE, "Open the tracker's /check on both devices."]
     };
+    HAS_CURE = { no_tracker: /certificate|TLS|header|has moved/, password_mismatch: /identifier/ };
     WELL = ["connected", "alone", "few_links"];
     Failures = class {
       #report;
@@ -748,20 +761,20 @@ var init_failures = __esm({
         clearTimeout(this.#timer);
         if (!status) return;
         if (WELL.includes(status.code)) this.#reported.clear();
-        const [patience = Infinity] = FAILURES[status.code] ?? [];
+        if (!FAILURES[status.code]) return;
+        const [patience] = FAILURES[status.code];
         if (patience === 0) return this.#tell();
-        if (patience === Infinity) return;
         this.#timer = setTimeout(() => this.#tell(), patience);
         this.#timer.unref?.();
       }
-      /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why. */
+      /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why at once. */
       onHost() {
         if (this.#status?.code === "link_failed" || this.#status?.code === "no_network") this.#tell();
       }
       #tell() {
         if (!this.#status || this.#reported.has(this.#status.code)) return;
         const { code, reason } = this.#status;
-        const [, cure2] = FAILURES[code];
+        const cure2 = !HAS_CURE[code]?.test(reason) && FAILURES[code][1];
         this.#reported.add(code);
         this.#report(failure(code, cure2 ? `${reason}. ${cure2}` : `${reason}.`, code === "token_failed" ? { cause: this.tokenError } : {}));
       }
@@ -772,7 +785,7 @@ var init_failures = __esm({
 // peer/js/files.js
 async function storedBlob(parts, type) {
   const blob = new Blob(parts, { type });
-  await blob.slice(-1).arrayBuffer().catch(() => {
+  await readBlob(blob.slice(-1)).catch(() => {
     throw new DOMException("the browser has no room for the file. Close other tabs, leave the private window, or make room on the disk", "QuotaExceededError");
   });
   return blob;
@@ -793,6 +806,11 @@ function transferOf(peer, known, start, forget) {
       listeners.add(name, callback, false);
       return this;
     },
+    /** @param {string} name @param {Function} callback */
+    once(name, callback) {
+      listeners.add(name, callback, true);
+      return this;
+    },
     /** @param {string} name @param {Function} [callback] */
     off(name, callback) {
       listeners.remove(name, callback);
@@ -803,6 +821,7 @@ function transferOf(peer, known, start, forget) {
       peer.call("stopFile", id);
     }
   };
+  Object.assign(transfer, { addListener: transfer.on, removeListener: transfer.off });
   const watch = async () => {
     const started = start();
     const about = "id" in started ? started : await started;
@@ -846,7 +865,7 @@ var init_files = __esm({
         const known = isPath ? { name: name ?? "" } : { name: name ?? file.name ?? "file", size: file.size, type: file.type };
         return transferOf(this.#peer, known, () => {
           const about = this.#peer.call("sendFile", isPath ? { to, name, path: file } : { to, ...known });
-          if (!isPath) this.#served.set(about.id, ({ offset, length }) => file.slice(offset, offset + length).arrayBuffer());
+          if (!isPath) this.#served.set(about.id, ({ offset, length }) => readBlob(file.slice(offset, offset + length)));
           return about;
         }, this.#forget);
       }
@@ -931,6 +950,7 @@ var init_heard = __esm({
 var MOST2, UNDER_WAY, SHORT, IN_ONE_PIECE, atOnce, isContent, sizeOf, read, kept, Outbox;
 var init_outbox = __esm({
   "peer/js/outbox.js"() {
+    init_checks();
     init_errors();
     init_warnings();
     MOST2 = 2 ** 24;
@@ -940,7 +960,7 @@ var init_outbox = __esm({
     atOnce = (size) => Math.max(1, Math.min(128, Math.floor(4 * MOST2 / (size || 1))));
     isContent = (data) => typeof data === "string" || ArrayBuffer.isView(data);
     sizeOf = (data) => isContent(data) ? data.length : data.size;
-    read = (data) => isContent(data) ? data : data.arrayBuffer().then((buffer) => new Uint8Array(buffer));
+    read = (data) => isContent(data) ? data : readBlob(data).then((buffer) => new Uint8Array(buffer));
     kept = (data) => ArrayBuffer.isView(data) ? data.slice() : data;
     Outbox = class {
       #peer;
@@ -1046,7 +1066,7 @@ function withValue(value, send) {
   const { format, data } = encode(value ?? null);
   const isRead = typeof data === "string" || ArrayBuffer.isView(data);
   if ((isRead ? data.length : data.size) > MOST3) throw failure("too_long", "the value is larger than 16 MiB");
-  return isRead ? send(format, data) : data.arrayBuffer().then((buffer) => send(format, new Uint8Array(buffer)));
+  return isRead ? send(format, data) : readBlob(data).then((buffer) => send(format, new Uint8Array(buffer)));
 }
 function causeOf(error) {
   const fields = ["code", "data"].flatMap((name) => {
@@ -1107,18 +1127,24 @@ var init_requests = __esm({
           throwIfAborted(options.signal);
           return peer.call("request", { ...head, id, format }, data);
         });
-        const answer = await abortable(options.signal, start, (id) => peer.call("abort", id));
-        if (answer.code) throw failure(answer.code, answer.message, { cause: answer.cause });
-        return decode(answer);
+        try {
+          const answer = await abortable(options.signal, start, (id) => peer.call("abort", id));
+          if (answer.code) throw failure(answer.code, answer.message, { cause: answer.cause });
+          return decode(answer);
+        } catch (error) {
+          if (error?.code === "handler_failed") error.reason = error.message.replace(/^the handler failed: /, "");
+          throw error;
+        }
       }
       /**
        * Runs the handler of a request that arrived.
-       * @param {{ id: number, name: string, from: string, canWrite: boolean } & import('./values.js').Arrived} request
+       * @param {{ id: number, name: string, from: string, canWrite: boolean, isForHost: boolean } & import('./values.js').Arrived} request
        * @param {boolean} isAllowed
        */
       async run(request, isAllowed) {
         const { id, name, from, canWrite } = request;
         const peer = this.#peer();
+        if (request.isForHost && peer.call("host") !== peer.call("address")) return peer.call("decline", id);
         const running = new AbortController();
         this.#running.set(id, running);
         try {
@@ -1144,6 +1170,32 @@ var init_requests = __esm({
   }
 });
 
+// peer/js/health.js
+function createHealth(isLoaded) {
+  const health = {
+    isLoaded,
+    /** The last failure, until it is over. @type {(Error & { code?: string }) | null} */
+    error: null,
+    /** @type {Set<() => void>} */
+    watchers: /* @__PURE__ */ new Set(),
+    /** @param {Error | null} error */
+    set(error) {
+      health.error = error;
+      for (const watcher of [...health.watchers]) watcher();
+    },
+    /** The document may be loaded now. @param {boolean} isWell whether that also ends the last failure */
+    progress: (isWell) => health.set(isWell && !LASTING.includes(health.error?.code ?? "") ? null : health.error)
+  };
+  return health;
+}
+var HEALTH, LASTING;
+var init_health = __esm({
+  "peer/js/health.js"() {
+    HEALTH = /* @__PURE__ */ Symbol.for("easypeers health");
+    LASTING = ["bad_record", "diverged", "too_long"];
+  }
+});
+
 // peer/js/state.js
 function openState(name, peer, onOpen) {
   const listeners = new Listeners(["change", "current", "saved", "error"]);
@@ -1153,6 +1205,7 @@ function openState(name, peer, onOpen) {
   let hasWritten = false;
   let loaded2;
   let kept2;
+  const health = createHealth(() => !kept2 || kept2.isLoaded || ["no_store", "deleted"].includes(health.error?.code ?? ""));
   const call = (verb, key = "", after = 0, body) => peer().call("state", [verb, name, key, after], body);
   function look() {
     const isReporting = unreported.length > 0;
@@ -1170,20 +1223,38 @@ function openState(name, peer, onOpen) {
     return isLoaded ? loaded2?.catch(() => {
     }) : void 0;
   }
-  function write(key, json) {
-    if (!call("write", text("a key", key), 0, json)) throw failure("closed", "the peer is closed");
+  function write(verb, key, json) {
+    if (!call(verb, text("a key", key), 0, json)) throw failure("closed", "the peer is closed");
     hasWritten = true;
     kept2?.changed();
     look();
+  }
+  function update(key, change) {
+    callable("the second argument of update", change);
+    const read3 = call("read", text("a key", key));
+    if (!read3) throw failure("closed", "the peer is closed");
+    const old = parsed(read3[0]);
+    const oldJson = JSON.stringify(old);
+    const value = change(old);
+    if (typeof value?.then === "function") {
+      value.then(void 0, () => {
+      });
+      throw failure("bad_value", "the function of update has returned a promise. It must not be async: await what it needs first");
+    }
+    if (value === void 0) throw failure("bad_value", "the function of update has returned undefined. Return the new value, or call delete to remove the key");
+    const json = jsonOf("the value", value);
+    if (json !== oldJson) write({ update: read3[1] }, key, json);
+    return value;
   }
   const state = {
     name,
     /** @param {string} key */
     get: (key) => parsed(call("get", text("a key", key))),
     /** @param {string} key @param {unknown} value */
-    set: (key, value) => write(key, jsonOf("the value", value)),
+    set: (key, value) => write("write", key, jsonOf("the value", value)),
+    update,
     /** @param {string} key */
-    delete: (key) => write(key),
+    delete: (key) => write("write", key),
     async erase() {
       if (!kept2) throw invalid(`erase() works on the tracker's copy, so it needs the option "keep"`);
       await kept2.erase();
@@ -1206,6 +1277,7 @@ function openState(name, peer, onOpen) {
     }
   };
   Object.assign(state, { addListener: state.on, removeListener: state.off });
+  Object.defineProperty(state, HEALTH, { get: () => health });
   Object.defineProperty(state, "loaded", { get: () => loaded2 ??= load2() });
   Object.defineProperty(state, "current", { get: () => call("status")[0] });
   Object.defineProperty(state, "saved", { get: () => kept2?.isSaved ?? false });
@@ -1220,10 +1292,12 @@ function openState(name, peer, onOpen) {
   function keep(documents, option) {
     if (kept2) return;
     kept2 = documents.keep("state", name, option, {
-      onProgress: () => {
+      onProgress() {
+        health.progress(!!kept2?.isSaved);
         if (kept2?.isSaved) listeners.emit(state, "saved", { saved: true });
       },
-      onError: (error, isLoss = true) => {
+      onError(error, isLoss = true) {
+        health.set(error);
         if (!listeners.emit(state, "error", error) && isLoss) warnOnce(error.message);
       }
     });
@@ -1249,10 +1323,39 @@ var init_state = __esm({
   "peer/js/state.js"() {
     init_checks();
     init_errors();
+    init_health();
     init_listeners();
     init_values();
     init_warnings();
     parsed = (json) => json === null ? void 0 : JSON.parse(json);
+  }
+});
+
+// peer/js/unawaited.js
+function warnUnlessAwaited(sent) {
+  const result = new Watched((resolve, reject) => sent.then(resolve, (error) => {
+    Promise.prototype.then.call(result, void 0, () => {
+    });
+    reject(error);
+    setTimeout(() => awaited.has(result) || warn(`a message was not sent. ${error.code}: ${error.message}`));
+  }));
+  return result;
+}
+var Watched, awaited;
+var init_unawaited = __esm({
+  "peer/js/unawaited.js"() {
+    init_warnings();
+    Watched = class extends Promise {
+      static get [Symbol.species]() {
+        return Promise;
+      }
+      /** @type {Promise<T>['then']} */
+      then(onFulfilled, onRejected) {
+        awaited.add(this);
+        return super.then(onFulfilled, onRejected);
+      }
+    };
+    awaited = /* @__PURE__ */ new WeakSet();
   }
 });
 
@@ -1275,8 +1378,11 @@ function listen() {
     if (event.persisted) living.forEach((life) => life.comeBack());
   });
   addEventListener("online", () => living.forEach((life) => life.retry()));
+  const resume = () => living.forEach((life) => life.resume());
+  globalThis.document?.addEventListener("resume", resume);
   globalThis.document?.addEventListener("visibilitychange", () => {
     if (document.hidden) leaveLast();
+    else resume();
     living.forEach((life) => document.hidden ? life.hide() : life.retry());
   });
 }
@@ -1398,6 +1504,8 @@ function define(Peer2, defaultTracker) {
         this.#documents.takeOver(old);
         for (const { takeOver } of this.#states.values()) takeOver(old);
       },
+      // A frozen tab may have missed members that went on without it. Safari freezes hidden tabs without an event.
+      resume: () => this.#peer.call("resume"),
       // A phone may end a hidden page without another event.
       hide: () => this.#documents.hurry(true),
       // The network may be back, and timers run on time again.
@@ -1451,7 +1559,7 @@ function define(Peer2, defaultTracker) {
       const peer = this.#peer;
       this.#failures.tokenError = void 0;
       try {
-        peer.call("answer", { id, format: "bytes" }, Uint8Array.from(text("a token", await this.#token(url)), (sign) => Math.min(sign.charCodeAt(0), 127)));
+        peer.call("answer", { id, format: "bytes" }, Uint8Array.from(text("a token", await this.#token(url, { topic: this.#topic, address: this.address })), (sign) => Math.min(sign.charCodeAt(0), 127)));
       } catch (error) {
         this.#failures.tokenError = error;
         peer.call("fail", { id, reason: String(error?.message ?? error) });
@@ -1514,6 +1622,9 @@ function define(Peer2, defaultTracker) {
       return this.off(name);
     }
     send(...args) {
+      return warnUnlessAwaited(this.#send(args));
+    }
+    #send(args) {
       const [first, second, third] = args;
       if (args.length < 2 || areOptions(first, second)) {
         const latest = second?.latest === void 0 ? void 0 : text("latest", second.latest);
@@ -1733,6 +1844,7 @@ var init_api = __esm({
     init_outbox();
     init_requests();
     init_state();
+    init_unawaited();
     init_values();
     init_warnings();
     living = /* @__PURE__ */ new Set();
@@ -1761,7 +1873,7 @@ var init_api = __esm({
       "allow",
       "token"
     ];
-    EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host", "saved", "error"];
+    EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host", "role", "saved", "error"];
     SEEN = 1024;
     NO_ID = "0".repeat(40);
     SELF = /* @__PURE__ */ Symbol("easypeers");
@@ -1799,10 +1911,14 @@ function ignoreHelpers({ prototype }) {
     };
   }
 }
-var isHelper;
+var HELPERS, isHelper;
 var init_node_events = __esm({
   "peer/js/node-events.js"() {
-    isHelper = (name, listener) => name === "error" && /^error(Listener|Handler)$/.test(listener?.name) && /\b(once|eventTargetAgnosticAddListener) \(node:events/.test(String(new Error().stack));
+    HELPERS = [
+      [/^error(Listener|Handler)$/, /\b(once|eventTargetAgnosticAddListener) \((node:events|ext:deno_node\/_events)/],
+      [/^rejectHandler$/, /[\\/]p-event[\\/]/]
+    ];
+    isHelper = (name, listener) => name === "error" && HELPERS.some(([own, frame]) => own.test(listener?.name) && frame.test(String(new Error().stack)));
   }
 });
 

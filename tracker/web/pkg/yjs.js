@@ -2,6 +2,27 @@
 import Easypeers from "easypeers";
 import { Awareness } from "y-protocols/awareness";
 
+// peer/js/health.js
+var HEALTH = /* @__PURE__ */ Symbol.for("easypeers health");
+var LASTING = ["bad_record", "diverged", "too_long"];
+function createHealth(isLoaded) {
+  const health = {
+    isLoaded,
+    /** The last failure, until it is over. @type {(Error & { code?: string }) | null} */
+    error: null,
+    /** @type {Set<() => void>} */
+    watchers: /* @__PURE__ */ new Set(),
+    /** @param {Error | null} error */
+    set(error) {
+      health.error = error;
+      for (const watcher of [...health.watchers]) watcher();
+    },
+    /** The document may be loaded now. @param {boolean} isWell whether that also ends the last failure */
+    progress: (isWell) => health.set(isWell && !LASTING.includes(health.error?.code ?? "") ? null : health.error)
+  };
+  return health;
+}
+
 // peer/js/yjs-log.js
 import * as Y2 from "yjs";
 
@@ -176,7 +197,24 @@ var YjsLog = class {
     const update = Y2.diffUpdate(merge(updates), Y2.encodeStateVector(this.#clocks));
     const { structs, ds } = Y2.decodeUpdate(update);
     const isNew = structs.some(({ id }) => id.clock < Y2.getState(this.#doc.store, id.client)) || sizeOf(union(this.#deletions, ds.clients)) > sizeOf(this.#deletions);
-    return this.#sent = isNew ? update : NOTHING;
+    if (!isNew) return NOTHING;
+    return this.#sent = structs.length > 0 && ds.clients.size > 0 && !wasRefused ? this.#withoutDeletedContent(update) : update;
+  }
+  /**
+   * An update still has the text that a later one has deleted. Another member may have compacted the log to be rid of that text, so
+   * the items are taken from the document, which has dropped it.
+   * @param {Uint8Array} update
+   */
+  #withoutDeletedContent(update) {
+    const [doc, clocks] = [this.#doc, Y2.encodeStateVector(this.#doc)];
+    const whole = Y2.encodeStateAsUpdate(doc, Y2.encodeStateVector(this.#clocks));
+    if (doc.store.pendingStructs ?? doc.store.pendingDs) return whole;
+    const items = whole.subarray(0, whole.length - Y2.encodeStateAsUpdate(doc, clocks).length + 1);
+    const deletions = Y2.diffUpdate(update, clocks).subarray(1);
+    const result = new Uint8Array(items.length + deletions.length);
+    result.set(items);
+    result.set(deletions, items.length);
+    return result;
   }
 };
 
@@ -814,6 +852,7 @@ var lastAwareness = /* @__PURE__ */ new WeakMap();
 var ignore2 = () => {
 };
 var failure = (code, message) => Object.assign(new Error(message), { code });
+var invalid = (message) => Object.assign(new TypeError(message), { code: "invalid_argument" });
 function continueClock(doc, awareness) {
   const [last, own] = [lastAwareness.get(doc), awareness].map((one) => one?.meta.get(awareness.clientID));
   if (last && own) own.clock = Math.max(own.clock, last.clock);
@@ -867,6 +906,9 @@ var EasypeersProvider = class {
     const { clientID } = this.doc;
     if (local && this.#followsRemote && origin === null && beforeState.get(clientID) === afterState.get(clientID)) return;
     this.#hasOfflineEdits ||= !this.#session && origin !== this;
+    if (!this.#kept && !this.#session && typeof this.#source !== "string" && this.#source.canWrite) {
+      documentsOf(this.#source).waitForConnection(this.#channel, this.#keep);
+    }
     if (!this.#warnViewer || !local || origin === this) return;
     this.#hasStrayEdits = true;
     const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`;
@@ -877,6 +919,7 @@ var EasypeersProvider = class {
   #hasStoreFailed = false;
   #wasCurrent = false;
   #isLoaded = false;
+  #health = createHealth(() => this.#isLoaded);
   /** Why it cannot be loaded now. @type {Error & { code?: string } | undefined} */
   #refusal;
   /** @type {{ promise: Promise<void>, resolve: () => void, reject: (error: Error) => void } | undefined} */
@@ -884,9 +927,9 @@ var EasypeersProvider = class {
   /** @param {string | Easypeers} topicOrPeer @param {import('yjs').Doc} doc @param {Options} [options] */
   constructor(topicOrPeer, doc, { awareness, channel = "yjs", keep, connect = true, ...options } = {}) {
     if (typeof topicOrPeer !== "string" && typeof topicOrPeer?.channel !== "function") {
-      throw new TypeError("the first argument of EasypeersProvider must be a topic or an Easypeers");
+      throw invalid("the first argument of EasypeersProvider must be a topic or an Easypeers");
     }
-    if (typeof doc?.clientID !== "number") throw new TypeError("the second argument of EasypeersProvider must be a Y.Doc");
+    if (typeof doc?.clientID !== "number") throw invalid("the second argument of EasypeersProvider must be a Y.Doc");
     if (typeof topicOrPeer !== "string" && Object.keys(options).length > 0) {
       documentsOf(topicOrPeer).warnOnce(`EasypeersProvider ignores ${Object.keys(options).join(", ")}, because it was given a peer. Pass options to new Easypeers.`);
     }
@@ -913,6 +956,9 @@ var EasypeersProvider = class {
   // Vue puts objects of the type `Object` behind a Proxy. That would hide the private fields, and wrap the document too, which breaks Yjs.
   get [Symbol.toStringTag]() {
     return "EasypeersProvider";
+  }
+  get [HEALTH]() {
+    return this.#health;
   }
   get connected() {
     return this.#session !== null;
@@ -946,7 +992,7 @@ var EasypeersProvider = class {
   }
   /** Throws unless this provider may change the store's copy. @param {string} method */
   #stored(method) {
-    if (!this.#keep) throw Object.assign(new TypeError(`${method}() works on the tracker's copy, so it needs the option "keep"`), { code: "invalid_argument" });
+    if (!this.#keep) throw invalid(`${method}() works on the tracker's copy, so it needs the option "keep"`);
     if (this.#warnViewer) throw failure("read_only", `${method}() needs the edit key, and this peer has a view key`);
     if (!this.#kept || !this.#log) throw failure("closed", `${method}() needs a provider that is connected`);
     return { kept: this.#kept, log: this.#log };
@@ -959,6 +1005,7 @@ var EasypeersProvider = class {
     const onError = (error, isLoss = true) => {
       if (REFUSALS.includes(error.code ?? "")) this.#refusal = error;
       this.#settleLoaded();
+      this.#health.set(error);
       if (!this.#emit("error", error) && isLoss) documents.warnOnce(error.message);
     };
     this.#warnViewer = peer.canWrite ? void 0 : documents.warnOnce;
@@ -985,6 +1032,7 @@ var EasypeersProvider = class {
     this.#unwatchSubdocs = watchSubdocs(this.doc, (subdoc) => lastAwareness.has(subdoc), documents.warnOnce);
     this.#hasOfflineEdits = false;
     this.#refusal = void 0;
+    this.#health.set(null);
     queueMicrotask(() => {
       if (this.connected) this.#emit("status", { connected: true, status: "connected" });
     });
@@ -997,6 +1045,7 @@ var EasypeersProvider = class {
       if (kept?.isRead && !wasRead) this.#session?.compare();
       wasRead = !!kept?.isRead;
       this.#session?.look();
+      this.#health.progress(!!kept?.isSaved);
       if (this.saved) this.#emit("saved", { saved: true });
     };
     const onFailure = (error, isLoss = true) => {
@@ -1025,7 +1074,9 @@ var EasypeersProvider = class {
     const synced = kept ? isRead() : session.isSynced;
     this.#isLoaded ||= kept ? synced && (current || documents.standing().isStranded) : synced || current;
     if (this.#refusal?.code === "too_long" && !session.isTooLong) this.#refusal = void 0;
+    if (this.#health.error?.code === "too_long" && !session.isTooLong) this.#health.error = null;
     this.#settleLoaded();
+    this.#health.progress(!kept && synced && !this.synced);
     this.#setSynced(synced);
     this.#setCurrent(this.current);
   }
@@ -1059,17 +1110,31 @@ var EasypeersProvider = class {
     for (const name of this.#listeners.keys()) if (name !== "error") this.#listeners.delete(name);
     return closed;
   }
+  // Unlike those of our other objects, these return nothing. Effects of React return their results, and would break on anything else.
   /** @param {keyof Events} name @param {Function} listener */
   on(name, listener) {
-    this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once: false }]);
+    this.#add(name, listener, false);
   }
   /** @param {keyof Events} name @param {Function} listener */
   once(name, listener) {
-    this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once: true }]);
+    this.#add(name, listener, true);
+  }
+  /** @param {keyof Events} name @param {Function} [listener] */
+  off(name, listener) {
+    this.#listeners.set(name, this.#listeners.get(name)?.filter((other) => !!listener && other.listener !== listener) ?? []);
   }
   /** @param {keyof Events} name @param {Function} listener */
-  off(name, listener) {
-    this.#listeners.set(name, this.#listeners.get(name)?.filter((other) => other.listener !== listener) ?? []);
+  addListener(name, listener) {
+    this.on(name, listener);
+  }
+  /** @param {keyof Events} name @param {Function} listener */
+  removeListener(name, listener) {
+    this.off(name, listener);
+  }
+  /** @param {keyof Events} name @param {Function} listener @param {boolean} once */
+  #add(name, listener, once) {
+    if (typeof listener !== "function") throw invalid("a listener must be a function");
+    this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once }]);
   }
   /** Returns whether there was a listener. @template {keyof Events} Name @param {Name} name @param {Events[Name]} value */
   #emit(name, value) {
@@ -1077,7 +1142,7 @@ var EasypeersProvider = class {
     this.#listeners.set(name, all.filter(({ once }) => !once));
     for (const { listener } of all) {
       try {
-        listener(value);
+        listener.call(this, value);
       } catch (error) {
         this.#onThrown(error, name === "error");
       }
