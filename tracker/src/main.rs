@@ -286,7 +286,8 @@ fn serve(settings: Settings, warnings: &[String], start: Start) -> anyhow::Resul
         .context("cannot start the runtime")?;
     let result = runtime.block_on(async move {
         let format = settings.log_format;
-        let name = (settings.tls_self_signed.as_ref()).and(settings.tls_name.first().cloned());
+        let name =
+            (settings.tls_self_signed.as_ref()).and_then(|_| settings.tls_name.first().cloned());
         // First of all, because reading long lists takes a while, and a signal may arrive meanwhile.
         signals::ignore_others()?;
         let hangups = Signals::reload()?;
