@@ -101,6 +101,7 @@ impl<'a> Room<'a> {
             sleep(time / count).await;
         }
         know_each_other(&people).await;
+        self.assert_whole(&people);
         people
     }
 
