@@ -101,6 +101,10 @@ impl<'a> Room<'a> {
             sleep(time / count).await;
         }
         know_each_other(&people).await;
+        until("the host", || {
+            people.iter().all(|it| it.peer.host().is_some())
+        })
+        .await;
         self.assert_whole(&people);
         people
     }
@@ -170,8 +174,9 @@ async fn assert_no_limit_was_met(tracker: &RealTracker) {
     let mut metrics = tracker.metrics().await;
     assert!(metrics.iter().any(|(name, _)| name.contains("refused")));
     metrics.retain(|(name, value)| *value > 0.0 && SIGNS.iter().any(|it| name.contains(it)));
-    // The first members of a room make more offers than there are others to take them.
-    metrics.retain(|(name, _)| !name.contains("no_receiver"));
+    // No limit causes these. The first members of a room make more offers than there are others to take them, and an answer
+    // may be on its way to somebody who is just leaving.
+    metrics.retain(|(name, _)| !name.contains("no_receiver") && !name.contains("receiver_gone"));
     assert_eq!(metrics, []);
 }
 
