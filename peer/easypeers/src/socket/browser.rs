@@ -316,6 +316,14 @@ impl Socket {
         self.shared.receive().await
     }
 
+    /// A socket that is closing would drop the message and print an error on the console. The reader is about to learn why it closes.
+    fn write(&self, send: impl FnOnce(&WebSocket) -> Result<(), JsValue>) -> Result<(), String> {
+        if self.socket.ready_state() > WebSocket::OPEN {
+            return Ok(());
+        }
+        send(&self.socket).map_err(|error| words(&error))
+    }
+
     /// The two directions. The socket stays open until both are dropped.
     pub(crate) fn split(self) -> (SocketWriter, SocketReader) {
         let socket = Rc::new(self);
@@ -324,8 +332,7 @@ impl Socket {
 
     #[expect(clippy::unused_async, reason = "a native socket waits")]
     pub(crate) async fn send_binary(&mut self, bytes: Vec<u8>) -> Result<(), String> {
-        let sent = self.socket.send_with_u8_array(&bytes);
-        sent.map_err(|error| words(&error))
+        self.write(|socket| socket.send_with_u8_array(&bytes))
     }
 
     /// Browsers close such connections themselves.
@@ -344,8 +351,7 @@ impl Socket {
         if self.socket.buffered_amount() > UNSENT {
             return Err("it does not read".to_owned());
         }
-        let sent = self.socket.send_with_str(&text);
-        sent.map_err(|error| words(&error))
+        self.write(|socket| socket.send_with_str(&text))
     }
 
     /// Asks for a sign of life.
@@ -401,8 +407,7 @@ pub(crate) struct SocketWriter(Rc<Socket>);
 )]
 impl SocketWriter {
     pub(crate) async fn send(&mut self, bytes: Vec<u8>) -> Result<(), String> {
-        let sent = self.0.socket.send_with_u8_array(&bytes);
-        sent.map_err(|error| words(&error))
+        self.0.write(|socket| socket.send_with_u8_array(&bytes))
     }
 
     pub(crate) async fn close(&mut self) {
