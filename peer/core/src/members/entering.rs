@@ -27,12 +27,24 @@ pub struct Census {
     pub is_linked: bool,
 }
 
+/// How much of the member list a newcomer has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fetched {
+    NotYet,
+    /// It has the lists of all neighbours, and these name a member that is in, but no neighbour is in itself. One of an older
+    /// release never is, and has the whole list. Another newcomer may have only a part of it, without the host.
+    SecondHand,
+    /// It has the list of a member that is in.
+    Whole,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Entering {
     pub(super) is_in: bool,
     pub(super) due: Option<Mono>,
     alone_since: Option<Mono>,
     linked_since: Option<Mono>,
+    second_hand_since: Option<Mono>,
     /// For a member that has been in: what it waits in place of [`NOBODY_IS_IN`].
     patience: Option<Duration>,
 }
@@ -45,7 +57,7 @@ impl Members {
         }
         let mono = self.clock.read(now.mono);
         let now = Now { mono, ..now };
-        let has_list = self.fetch_list(now.mono);
+        let fetched = self.fetch_list(now.mono);
         let is_covered = self.links.is_empty()
             || (self.links.values().all(|it| it.fetched.is_some())
                 && census.others <= Some(self.list.digest.count as usize));
@@ -65,8 +77,15 @@ impl Members {
         };
         let alone = since(&mut self.entering.alone_since, census.others == Some(0));
         let linked = since(&mut self.entering.linked_since, census.is_linked);
-        let due = [alone.map(|it| it + grace), linked.map(|it| it + patience)];
+        let is_second_hand = fetched == Fetched::SecondHand;
+        let second_hand = since(&mut self.entering.second_hand_since, is_second_hand);
+        let due = [
+            alone.map(|it| it + grace),
+            linked.map(|it| it + patience),
+            second_hand.map(|it| it + NOBODY_IS_IN),
+        ];
         let due = due.into_iter().flatten().min();
+        let has_list = fetched == Fetched::Whole || (is_second_hand && is_covered);
         if has_list || due.is_some_and(|due| due <= now.mono) {
             return self.rank_last(now);
         }
@@ -100,8 +119,8 @@ impl Members {
         (self.list).sweep(now, Some(Mono::MAX), is_neighbor, &mut self.out);
     }
 
-    /// Asks one neighbour after the other. Returns whether the list is complete.
-    fn fetch_list(&mut self, now: Mono) -> bool {
+    /// Asks one neighbour after the other.
+    fn fetch_list(&mut self, now: Mono) -> Fetched {
         let digests = [self.digest(), self.list.digest];
         let is_anybody_in = self.list().any(|it| rank::of(it).is_some());
         for link in self.links.values_mut() {
@@ -116,18 +135,18 @@ impl Members {
             }
         }
         let links = || self.links.values();
-        // A neighbour of an older release is never in, but has the list.
-        if links().any(|it| it.fetched == Some((true, true)))
-            || (is_anybody_in && !self.links.is_empty() && links().all(|it| it.fetched.is_some()))
-        {
-            return true;
+        if links().any(|it| it.fetched == Some((true, true))) {
+            return Fetched::Whole;
+        }
+        if is_anybody_in && !self.links.is_empty() && links().all(|it| it.fetched.is_some()) {
+            return Fetched::SecondHand;
         }
         let may_ask = now >= self.next_index || !links().any(|it| it.is_awaited);
         let next = self.links.iter().find(|(_, it)| may_ask && it.is_unasked());
         if let Some(id) = next.map(|(id, _)| *id) {
             self.ask(now, id);
         }
-        false
+        Fetched::NotYet
     }
 
     /// This peer is in, after all members that it knows.

@@ -267,3 +267,25 @@ fn a_full_list_says_that_it_is_partial_and_invented_members_miss_the_roll_call()
     assert_eq!((graph.count(0), graph.count(1)), (1, 1));
     assert!(!graph.nodes[0].is_partial());
 }
+
+#[test]
+fn a_list_from_a_neighbour_that_is_not_in_counts_at_once_only_if_nobody_is_missing() {
+    for (counted, least, most) in [(3, Duration::ZERO, SECOND), (20, 2 * SECOND, 3 * SECOND)] {
+        let mut graph = Graph::chain(3);
+        graph.nodes[0].rank_last(clocks(graph.now));
+        graph.run(5 * SECOND);
+        let (new, start) = (graph.add(), graph.now);
+        graph.link(2, new);
+        let census = Census {
+            others: Some(counted),
+            is_complete: true,
+            is_linked: true,
+        };
+        while !graph.nodes[new].is_in() {
+            graph.run(STEP);
+            graph.nodes[new].enter(clocks(graph.now), census);
+            assert!(graph.now < start + most, "{counted} are counted");
+        }
+        assert!(graph.now >= start + least, "{counted} are counted");
+    }
+}
