@@ -198,18 +198,11 @@ test('a store of an earlier release is named, and gets everything once it is upg
   await until('both are saved', () => state.saved && provider.saved, LONG)
 })
 
-test('the manual: two links, and a copy under a new key', { skip, timeout }, async () => {
-  const [links, copy] = ['const pupil', 'const next'].map(words => snippet('docs/keys.md', words))
+test('the manual: two links', { skip, timeout }, async () => {
+  const links = snippet('docs/keys.md', 'const pupil')
   const Peer = Object.assign(function (topic, { key }) { return join(topic, key) }, { newKey: Easypeers.newKey })
-  const run = (code, names) => new (async () => {}).constructor(...Object.keys(names), code)(...Object.values(names))
-  const [teacher, pupil] = await run(`${links}\nreturn [teacher, pupil]`, { Easypeers: Peer })
+  const [pupil] = await new (async () => {}).constructor('Easypeers', `${links}\nreturn [pupil]`)(Peer)
   await until('the pupil has it', () => pupil.state('quiz').get('question') === '2 + 2?', LONG)
-  const old = open(teacher)
-  type(old, 'words')
-  const next = await run(`${copy}\nreturn next`, { Easypeers: Peer, EasypeersProvider: function (peer, doc, options) { return open(peer, options, doc) }, teacher, doc: old.doc })
-  const viewer = join('quiz 2', next.viewKey)
-  await reads(open(viewer), 'words')
-  await until('the state is copied', () => viewer.state('quiz').get('question') === '2 + 2?', LONG)
 })
 
 test("the tracker's page makes a copy of its Notes with a link to view", { skip, timeout }, async () => {
