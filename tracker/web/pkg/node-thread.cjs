@@ -3784,7 +3784,7 @@ var import_node_net = require("node:net");
 var import_promises = require("node:timers/promises");
 var import_node_worker_threads2 = require("node:worker_threads");
 
-// tracker/web/pkg/wasm.js
+// ../../tmp/pkg/wasm.js
 var Peer = class {
   __destroy_into_raw() {
     const ptr = this.__wbg_ptr;
@@ -4283,6 +4283,10 @@ function __wbg_get_imports() {
     },
     __wbg_queueMicrotask_4a1a000000000000: function(arg0) {
       queueMicrotask(arg0);
+    },
+    __wbg_readyState_039b000000000000: function(arg0) {
+      const ret = arg0.readyState;
+      return ret;
     },
     __wbg_readyState_9363000000000000: function(arg0) {
       const ret = arg0.readyState;

@@ -113,7 +113,7 @@ async function fetch(address, request) {
 // peer/js/testing.js
 var import_node_fs = require("node:fs");
 
-// tracker/web/pkg/wasm.js
+// ../../tmp/pkg/wasm.js
 var Peer = class {
   __destroy_into_raw() {
     const ptr = this.__wbg_ptr;
@@ -612,6 +612,10 @@ function __wbg_get_imports() {
     },
     __wbg_queueMicrotask_4a1a000000000000: function(arg0) {
       queueMicrotask(arg0);
+    },
+    __wbg_readyState_039b000000000000: function(arg0) {
+      const ret = arg0.readyState;
+      return ret;
     },
     __wbg_readyState_9363000000000000: function(arg0) {
       const ret = arg0.readyState;

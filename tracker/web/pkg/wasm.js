@@ -467,6 +467,10 @@ function __wbg_get_imports() {
         __wbg_queueMicrotask_4a1a000000000000: function(arg0) {
             queueMicrotask(arg0);
         },
+        __wbg_readyState_039b000000000000: function(arg0) {
+            const ret = arg0.readyState;
+            return ret;
+        },
         __wbg_readyState_9363000000000000: function(arg0) {
             const ret = arg0.readyState;
             return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
