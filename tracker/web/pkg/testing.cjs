@@ -113,7 +113,7 @@ async function fetch(address, request) {
 // peer/js/testing.js
 var import_node_fs = require("node:fs");
 
-// ../../tmp/pkg/wasm.js
+// tracker/web/pkg/wasm.js
 var Peer = class {
   __destroy_into_raw() {
     const ptr = this.__wbg_ptr;
