@@ -282,6 +282,8 @@ fn a_list_from_a_neighbour_that_is_not_in_counts_at_once_only_if_nobody_is_missi
             is_linked: true,
         };
         while !graph.nodes[new].is_in() {
+            // The graph does not call `enter`, which would end this timer.
+            graph.nodes[new].entering.due = None;
             graph.run(STEP);
             graph.nodes[new].enter(clocks(graph.now), census);
             assert!(graph.now < start + most, "{counted} are counted");
