@@ -8,6 +8,7 @@ async fn a_lecture_loads_a_document_of_a_megabyte_votes_and_leaves_together() {
     let tracker = RealTracker::with_store();
     let room = &Room::new(&tracker, "lecture", Udp::Works);
     let lecturer = [room.join().await];
+    lecturer[0].peer.joined().await.unwrap();
     let slides = lecturer[0].peer.state("slides").unwrap();
     let kept = slides.keep().unwrap();
     kept.loaded().await.unwrap();
