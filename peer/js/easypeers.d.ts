@@ -510,7 +510,7 @@ export interface EasypeersError extends Error {
   code: ErrorCode
   /** With `handler_failed`, the `code` and `data` of the error that the handler threw, if they are JSON. Above 4 KiB it has only `code`. */
   cause?: any
-  /** With `handler_failed`, the message of the error that the handler threw, without any words of ours. */
+  /** With `handler_failed`, the message of the error that the handler threw, without the library's prefix. */
   reason?: string
 }
 
