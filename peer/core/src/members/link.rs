@@ -41,6 +41,8 @@ pub(super) struct Link {
     pub(super) records: Vec<Arc<Record>>,
     pub(super) lost: Vec<(PeerId, u64)>,
     pub(super) present: Present,
+    /// The neighbour's reports about members whose records we do not have yet. The oldest is forgotten.
+    early_reports: Vec<(PeerId, u64)>,
     checks: TokenBucket,
     reports: TokenBucket,
 }
@@ -58,6 +60,7 @@ impl Link {
             records: Vec::new(),
             lost: Vec::new(),
             present: Present::default(),
+            early_reports: Vec::new(),
             checks: TokenBucket::full(now, RECORDS),
             reports: TokenBucket::full(now, REPORTS),
         }
@@ -69,6 +72,20 @@ impl Link {
 
     pub(super) fn may_report(&mut self, now: Mono) -> bool {
         self.reports.take(now, REPORTS)
+    }
+
+    /// Keeps a report until its record arrives. A newcomer may be the only way on which the report can reach its member.
+    pub(super) fn keep_report(&mut self, address: PeerId, incarnation: u64) {
+        if self.early_reports.len() == MAX_RECORDS {
+            self.early_reports.remove(0);
+        }
+        self.early_reports.push((address, incarnation));
+    }
+
+    /// The incarnation of this member that the neighbour had reported before we knew the member.
+    pub(super) fn take_report(&mut self, address: PeerId) -> Option<u64> {
+        let at = self.early_reports.iter().position(|it| it.0 == address)?;
+        Some(self.early_reports.remove(at).1)
     }
 
     /// When to ask this neighbour for the records that we lack. Our list last `changed` and `shrunk` at these times.

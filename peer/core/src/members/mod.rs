@@ -297,21 +297,31 @@ impl Members {
             } else if let Some(link) = self.links.get_mut(&from) {
                 link.asked = None;
             }
+            while let Some((link, incarnation)) = self.take_early_report(record.address()) {
+                self.on_report(now, link, record.address(), incarnation);
+            }
         }
         for (address, incarnation) in frame.lost {
             self.on_report(now, from, address, incarnation);
         }
     }
 
+    fn take_early_report(&mut self, address: PeerId) -> Option<(LinkId, u64)> {
+        let mut links = self.links.iter_mut();
+        links.find_map(|(id, link)| Some((*id, link.take_report(address)?)))
+    }
+
     fn on_report(&mut self, now: Mono, from: LinkId, address: PeerId, incarnation: u64) {
         if (address, incarnation) == (self.own.address(), self.own.incarnation()) {
             return self.outdate(incarnation);
         }
-        let alive = (self.list.get(address)).filter(|it| it.status == Status::Alive);
-        let (Some(entry), Some(link)) = (alive, self.links.get_mut(&from)) else {
+        let Some(link) = self.links.get_mut(&from) else {
             return;
         };
-        if !link.may_report(now) {
+        let Some(entry) = self.list.get(address) else {
+            return link.keep_report(address, incarnation);
+        };
+        if entry.status != Status::Alive || !link.may_report(now) {
             return;
         }
         if incarnation < entry.record.incarnation() {

@@ -187,6 +187,19 @@ fn a_false_report_is_refuted_and_a_replaced_link_is_no_leave() {
 }
 
 #[test]
+fn a_report_reaches_its_member_through_a_newcomer_that_gets_the_record_only_later() {
+    let mut graph = Graph::chain(3);
+    graph.isolate(2);
+    graph.run(SECOND);
+    let new = graph.add();
+    graph.link(0, new);
+    graph.run(SECOND);
+    graph.link(new, 2);
+    graph.run(60 * SECOND);
+    assert_eq!(graph.events[..3], [["+3"]; 3]);
+}
+
+#[test]
 fn a_report_about_an_old_record_is_answered_with_the_present_one() {
     let mut graph = Graph::chain(3);
     let old = Arc::clone(&graph.nodes[2].own);
