@@ -6,7 +6,7 @@ use easypeers_proto::wire::frame::{self, Index};
 
 use super::link::send_members;
 use super::list::Status;
-use super::{Members, Output};
+use super::{Members, Output, rank};
 use crate::mesh::LinkId;
 use crate::time::Mono;
 
@@ -52,6 +52,9 @@ impl Members {
         self.next_index = now + COMPARE;
         if let Some(link) = self.links.get_mut(&id) {
             (link.asked, link.is_awaited) = (Some(now), true);
+            // If the neighbour has another record by now, its answer includes that one.
+            link.was_in =
+                (self.list.get(link.peer)).is_some_and(|it| rank::of(&it.record).is_some());
         }
     }
 
@@ -64,6 +67,11 @@ impl Members {
     }
 
     pub(super) fn on_index(&mut self, from: LinkId, mut theirs: Index) {
+        // The answer leaves out suspects, or newcomers would hand a dead member on to each other for ever. The neighbour has to
+        // have their reports by then, because one of them may be the host.
+        if let Some(link) = self.links.get_mut(&from).filter(|it| !it.lost.is_empty()) {
+            link.flush(from, &mut self.out);
+        }
         theirs.fingerprints.sort_unstable();
         let alive = self.list.listed().filter(|it| it.status == Status::Alive);
         let all = alive.map(|it| &it.record).chain([&self.own]);

@@ -44,7 +44,8 @@ pub(super) struct Entering {
     pub(super) due: Option<Mono>,
     alone_since: Option<Mono>,
     linked_since: Option<Mono>,
-    second_hand_since: Option<Mono>,
+    /// Since when it has had a list, which may lack the host.
+    fetched_since: Option<Mono>,
     /// For a member that has been in: what it waits in place of [`NOBODY_IS_IN`].
     patience: Option<Duration>,
 }
@@ -77,21 +78,30 @@ impl Members {
         };
         let alone = since(&mut self.entering.alone_since, census.others == Some(0));
         let linked = since(&mut self.entering.linked_since, census.is_linked);
-        let is_second_hand = fetched == Fetched::SecondHand;
-        let second_hand = since(&mut self.entering.second_hand_since, is_second_hand);
+        let fetched_since = since(&mut self.entering.fetched_since, fetched != Fetched::NotYet);
         let due = [
             alone.map(|it| it + grace),
             linked.map(|it| it + patience),
-            second_hand.map(|it| it + NOBODY_IS_IN),
+            fetched_since.map(|it| it + NOBODY_IS_IN),
         ];
         let due = due.into_iter().flatten().min();
-        let has_list = fetched == Fetched::Whole || (is_second_hand && is_covered);
-        if has_list || due.is_some_and(|due| due <= now.mono) {
+        let has_list = fetched == Fetched::Whole || (fetched == Fetched::SecondHand && is_covered);
+        if (has_list && !self.lacks_reported_host()) || due.is_some_and(|due| due <= now.mono) {
             return self.rank_last(now);
         }
         let is_unasked = self.links.values().any(|it| it.is_unasked());
-        let ask = is_unasked.then_some(self.next_index);
+        let ask = (is_unasked && fetched == Fetched::NotYet).then_some(self.next_index);
         self.entering.due = due.into_iter().chain(ask).min();
+    }
+
+    /// Whether a neighbour has reported a member that we do not know, and that ranks before all that we do know. If that member is
+    /// alive, its new record is about to arrive.
+    fn lacks_reported_host(&self) -> bool {
+        let first = self.writers().filter_map(|it| rank::of(it)).min();
+        let mut reported = self.links.values().flat_map(|it| &it.early_reports);
+        reported.any(|&(address, incarnation)| {
+            rank::of_incarnation(address, incarnation).is_some_and(|it| Some(it) < first)
+        })
     }
 
     /// This peer gives up its rank, and has to enter again.
@@ -127,7 +137,8 @@ impl Members {
             let entry = self.list.get(link.peer).filter(|it| it.is_listed());
             let is_in = entry.is_some_and(|it| rank::of(&it.record).is_some());
             let agrees = link.roster.is_some_and(|(it, _)| digests.contains(&it));
-            if std::mem::take(&mut link.has_answered) || agrees {
+            let has_answered = std::mem::take(&mut link.has_answered) && (link.was_in || !is_in);
+            if has_answered || agrees {
                 (link.fetched, link.is_awaited) = (Some((is_in, is_anybody_in)), false);
             } else if link.fetched != Some((is_in, is_anybody_in)) {
                 // It has met the others since, and knows more now.

@@ -7,7 +7,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame::{MAX_MEMBERS, MAX_RECORDS, Members, Present, Roster};
 
-use super::{Output, Outputs};
+use super::{Output, Outputs, rank};
 use crate::mesh::LinkId;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
@@ -36,13 +36,15 @@ pub(super) struct Link {
     /// The answer to our INDEX has not ended yet, or has just ended.
     pub(super) is_awaited: bool,
     pub(super) has_answered: bool,
+    /// Whether the neighbour was in when it made that answer. The record with which it comes in may overtake the answer.
+    pub(super) was_in: bool,
     /// While we are not in: we have the neighbour's list, and whether the neighbour and whether anybody was in then.
     pub(super) fetched: Option<(bool, bool)>,
     pub(super) records: Vec<Arc<Record>>,
     pub(super) lost: Vec<(PeerId, u64)>,
     pub(super) present: Present,
     /// The neighbour's reports about members whose records we do not have yet. The oldest is forgotten.
-    early_reports: Vec<(PeerId, u64)>,
+    pub(super) early_reports: Vec<(PeerId, u64)>,
     checks: TokenBucket,
     reports: TokenBucket,
 }
@@ -56,6 +58,7 @@ impl Link {
             asked: None,
             is_awaited: false,
             has_answered: false,
+            was_in: false,
             fetched: None,
             records: Vec::new(),
             lost: Vec::new(),
@@ -102,6 +105,16 @@ impl Link {
             self.asked
                 .map_or(ready, |asked| ready.max(asked + ASK_AGAIN)),
         )
+    }
+
+    /// A frame of the answer to our INDEX has arrived.
+    pub(super) fn on_answer(&mut self, records: &[Arc<Record>]) {
+        if let Some(own) = records.iter().find(|it| it.address() == self.peer) {
+            self.was_in |= rank::of(own).is_some();
+        }
+        if records.len() < MAX_RECORDS {
+            self.has_answered = std::mem::take(&mut self.is_awaited);
+        }
     }
 
     pub(super) const fn is_unasked(&self) -> bool {

@@ -256,9 +256,8 @@ impl Members {
         frame: frame::Members,
         verify: impl Fn(&Record) -> bool,
     ) {
-        let is_end = !frame.is_news && frame.records.len() < frame::MAX_RECORDS;
-        if let Some(link) = self.links.get_mut(&from).filter(|_| is_end) {
-            link.has_answered = std::mem::take(&mut link.is_awaited);
+        if let Some(link) = self.links.get_mut(&from).filter(|_| !frame.is_news) {
+            link.on_answer(&frame.records);
         }
         for record in frame.records {
             if !self.is_new(now, from, &record) {
@@ -280,6 +279,9 @@ impl Members {
                 continue;
             }
             let known = self.list.get(record.address());
+            if known.is_none() {
+                self.exodus.on_join();
+            }
             let is_join =
                 known.is_none_or(|it| it.status == Status::Alive && rank::of(&it.record).is_none());
             self.list.put(now, &record, &mut self.out);
@@ -312,8 +314,11 @@ impl Members {
     }
 
     fn on_report(&mut self, now: Mono, from: LinkId, address: PeerId, incarnation: u64) {
-        if (address, incarnation) == (self.own.address(), self.own.incarnation()) {
-            return self.outdate(incarnation);
+        if address == self.own.address() {
+            if incarnation == self.own.incarnation() {
+                self.outdate(incarnation);
+            }
+            return;
         }
         let Some(link) = self.links.get_mut(&from) else {
             return;

@@ -25,8 +25,11 @@ pub(crate) type Rank = (u64, PeerId);
 
 /// `None` for a member that is not in yet, or of an older release.
 pub(crate) fn of(record: &Record) -> Option<Rank> {
-    let incarnation = record.incarnation();
-    is_ranked(incarnation).then(|| (incarnation >> SHIFT, record.address()))
+    of_incarnation(record.address(), record.incarnation())
+}
+
+pub(super) fn of_incarnation(address: PeerId, incarnation: u64) -> Option<Rank> {
+    is_ranked(incarnation).then_some((incarnation >> SHIFT, address))
 }
 
 const fn is_ranked(incarnation: u64) -> bool {

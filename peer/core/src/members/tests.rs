@@ -304,3 +304,56 @@ fn a_list_from_a_neighbour_that_is_not_in_counts_at_once_only_if_nobody_is_missi
         assert!(graph.now >= start + least, "{counted} are counted");
     }
 }
+
+/// Lets a newcomer enter through node 2. Returns the host that it names first.
+fn first_host(graph: &mut Graph, mut each_step: impl FnMut(&mut Graph)) -> Option<PeerId> {
+    let (new, end) = (graph.add(), graph.now + 3 * SECOND);
+    graph.link(2, new);
+    let census = Census {
+        others: Some(new),
+        is_complete: true,
+        is_linked: true,
+    };
+    while !graph.nodes[new].is_in() && graph.now < end {
+        graph.nodes[new].entering.due = None;
+        graph.run(STEP);
+        graph.nodes[new].enter(clocks(graph.now), census);
+        each_step(graph);
+    }
+    graph.nodes[new].host(|_| true)
+}
+
+#[test]
+fn a_newcomer_waits_a_moment_for_a_host_that_has_been_reported() {
+    for is_alive in [true, false] {
+        let mut graph = Graph::chain(3);
+        for at in 0..3 {
+            graph.nodes[at].rank_last(clocks(graph.now));
+            graph.run(SECOND);
+        }
+        graph.isolate(0);
+        graph.run(SECOND);
+        let back_at = graph.now + SECOND;
+        let host = first_host(&mut graph, |graph| {
+            if is_alive && graph.now == back_at {
+                graph.link(0, 1);
+            }
+        });
+        assert_eq!(host, Some(identity(usize::from(!is_alive)).address()));
+    }
+}
+
+#[test]
+fn visitors_that_come_and_go_cause_no_report_about_those_who_stay() {
+    let mut graph = Graph::chain(3);
+    let incarnation = graph.nodes[0].own.incarnation();
+    for _ in 0..20 {
+        let visitor = graph.add();
+        graph.link(2, visitor);
+        graph.run(SECOND / 4);
+        graph.nodes[visitor].leave();
+        graph.run(2 * STEP);
+        graph.isolate(visitor);
+    }
+    assert_eq!(graph.nodes[0].own.incarnation(), incarnation);
+}
