@@ -163,7 +163,7 @@ impl Peer {
                 if self.members.is_lost(record.address()) {
                     self.room.on_vanished();
                 } else {
-                    self.signal.on_goodbye(record.address());
+                    self.signal.on_goodbye(self.now.mono, record.address());
                 }
                 self.hide(record.address());
             }

@@ -4,6 +4,9 @@
 //! knows it from our proof, whether it answers or leaves. Peers that were admitted before are known and
 //! not kept waiting. An address can be forged until admission, so a known peer that is not admitted is a
 //! stranger again.
+//!
+//! A visitor whose process ends during one of its handshakes looks like a guess too. Its signed goodbye, which
+//! arrives through another member, gives that one guess back.
 
 use std::time::Duration;
 
@@ -27,6 +30,8 @@ const KNOWN_AGE: Duration = Duration::from_secs(24 * 3600);
 #[derive(Debug)]
 pub(super) struct Guesses {
     left: TokenBucket,
+    /// The addresses under which the latest guesses were made, as many as the burst.
+    charged: Vec<PeerId>,
     /// Peers that were admitted, and whether they are still trusted to be who they say.
     known: ExpiringMap<PeerId, bool>,
 }
@@ -35,6 +40,7 @@ impl Default for Guesses {
     fn default() -> Self {
         Self {
             left: TokenBucket::full(Mono::ZERO, GUESSES),
+            charged: Vec::new(),
             known: ExpiringMap::new(KNOWN, KNOWN_AGE),
         }
     }
@@ -59,6 +65,16 @@ impl Guesses {
         }
         // Links that were made at the same time may overdraw it, which the next ones wait for.
         self.left.charge(now, GUESSES, 1.0);
+        self.charged.insert(0, peer);
+        self.charged.truncate(GUESSES.burst as usize);
+    }
+
+    /// This member has said goodbye.
+    pub(super) fn on_goodbye(&mut self, now: Mono, peer: PeerId) {
+        if self.charged.contains(&peer) {
+            self.charged.retain(|it| *it != peer);
+            self.left.charge(now, GUESSES, -1.0);
+        }
     }
 
     /// This peer was admitted.
@@ -97,6 +113,21 @@ mod tests {
         }
         assert!(!guesses.allow(Duration::from_secs(10 * 30), STRANGER));
         assert!(guesses.allow(Duration::from_secs(12 * 30), STRANGER));
+    }
+
+    #[test]
+    fn a_goodbye_gives_back_one_guess_that_was_made_under_its_address() {
+        let (mut guesses, now) = (Guesses::default(), Mono::ZERO);
+        while guesses.allow(now, STRANGER) {
+            guesses.note_guess(now, MEMBER);
+        }
+        guesses.on_goodbye(now, PeerId::new([3; 20]));
+        assert!(!guesses.allow(now, STRANGER));
+        guesses.on_goodbye(now, MEMBER);
+        guesses.on_goodbye(now, MEMBER);
+        assert!(guesses.allow(now, STRANGER));
+        guesses.note_guess(now, STRANGER);
+        assert!(!guesses.allow(now, STRANGER));
     }
 
     /// Anybody can use the address of a member until it has to prove it.

@@ -101,8 +101,11 @@ impl Signal {
     }
 
     /// This member has said goodbye. Its attempts would otherwise keep newcomers waiting until their deadlines.
-    pub(crate) fn on_goodbye(&mut self, peer: PeerId) {
+    pub(crate) fn on_goodbye(&mut self, now: Mono, peer: PeerId) {
         self.answers.note_success(peer);
+        if let Some(guesses) = &mut self.guesses {
+            guesses.on_goodbye(now, peer);
+        }
         for attempt in self.attempts.through_trackers(peer) {
             self.attempts.remove(attempt);
             self.out.push_back(Output::Drop { attempt });

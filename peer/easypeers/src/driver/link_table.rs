@@ -158,7 +158,7 @@ impl LinkTable {
             entry.origin = Some(link.origin).filter(|it| it.pair.fallback.is_some());
             entry.on_end = on_end;
         }
-        rt::spawn(task.run(link.link, link.channel, datagrams));
+        task.spawn(link.link, link.channel, datagrams);
     }
 
     fn insert(&mut self, attempt: Option<AttemptId>, peer: PeerId) -> (LinkId, Arc<Outbox>) {

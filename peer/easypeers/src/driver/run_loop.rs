@@ -626,6 +626,7 @@ impl Membership {
             mut inbox,
             io: Io { mut links, .. },
             trackers,
+            dialer,
             ..
         } = self;
         if has_unsent {
@@ -633,5 +634,19 @@ impl Membership {
         }
         let rest = async { while links.closed(&mut inbox.links).await.is_some() {} };
         rt::timeout(LEAVE, async { tokio::join!(rest, trackers.stop()) }).await;
+        // Connections that are still opening get our proof before they are closed. The task ends with the last of them.
+        let (mut jobs, extras) = (inbox.jobs, dialer.extras());
+        rt::spawn(async move {
+            while let Some(job) = jobs.recv().await {
+                if let Job::Opened {
+                    attempt,
+                    result: Ok(link),
+                } = job
+                {
+                    links.open(Cause::Attempt(attempt), link, Arc::clone(&extras));
+                    links.leave();
+                }
+            }
+        });
     }
 }

@@ -63,8 +63,17 @@ enum Wrote {
 }
 
 impl LinkTask {
+    /// Queues our proof and starts the task. The proof goes out even if the link is closed at once, because the other side
+    /// has to take a link without one for a guess at the password.
+    pub(crate) fn spawn(self, link: Carrier, channel: Channel, datagrams: DatagramQueue) {
+        let (role, mut proof) = (channel.role, Vec::new());
+        let session = Session::start(Arc::clone(&self.credentials), channel, &mut proof);
+        self.ends.outbox.push_raw(proof);
+        rt::spawn(self.run(link, role, session, datagrams));
+    }
+
     /// Runs until the link is closed by either side. [`FromLink::Closed`] is the last report.
-    pub(crate) async fn run(self, link: Carrier, channel: Channel, datagrams: DatagramQueue) {
+    async fn run(self, link: Carrier, role: Role, session: Session, datagrams: DatagramQueue) {
         let datagrams = match &link {
             Carrier::WebRtc(link) => (link.datagrams().await)
                 .map(|it| rt::spawn_guarded(datagrams.carry(it, self.ends.clone()))),
@@ -77,16 +86,10 @@ impl LinkTask {
             link.quic.take_if(|_| !self.uses_quic);
         }
         let is_page = self.credentials.kind == PeerKind::Browser;
-        let (link, side) = SideChannel::split_off(
-            link,
-            channel.role,
-            &self.ends,
-            self.limits,
-            &self.extras,
-            is_page,
-        );
+        let (link, side) =
+            SideChannel::split_off(link, role, &self.ends, self.limits, &self.extras, is_page);
         let (sender, receiver) = link.split();
-        let mut read = Box::pin(self.read(channel, receiver, side));
+        let mut read = Box::pin(self.read(role, session, receiver, side));
         let closed = tokio::select! {
             closed = &mut read => closed,
             wrote = self.write(&sender) => match wrote {
@@ -108,15 +111,13 @@ impl LinkTask {
 
     async fn read(
         &self,
-        channel: Channel,
+        role: Role,
+        mut session: Session,
         mut receiver: Receiver,
         mut side: SideChannel,
     ) -> Option<SessionError> {
         let mut out = Vec::new();
-        let credentials = Arc::clone(&self.credentials);
-        let offered = channel.role == Role::Offerer;
-        let mut session = Session::start(credentials, channel, &mut out);
-        self.ends.outbox.push_raw(std::mem::take(&mut out));
+        let offered = role == Role::Offerer;
         let mut admitted = false;
         let deadline = rt::sleep(ADMISSION);
         tokio::pin!(deadline);

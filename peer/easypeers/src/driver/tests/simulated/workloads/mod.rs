@@ -40,6 +40,7 @@ struct Room<'a> {
     tracker: &'a RealTracker,
     topic: String,
     udp: Udp,
+    password: Option<String>,
     reports: Arc<Mutex<Reports>>,
 }
 
@@ -55,6 +56,7 @@ impl<'a> Room<'a> {
             tracker,
             topic: topic.to_owned(),
             udp,
+            password: None,
             reports: Arc::default(),
         }
     }
@@ -71,6 +73,7 @@ impl<'a> Room<'a> {
         host.set_udp(self.udp);
         let builder = Easypeers::topic(&self.topic).tracker(&host.tracker_url());
         let builder = builder.options(|it| it.bind = vec![Ipv4Addr::LOCALHOST.into()]);
+        let builder = builder.options(|it| it.password.clone_from(&self.password));
         let peer = builder.options(change).join().await.unwrap();
         let (mut events, me) = (peer.events(), peer.address());
         let reports = Arc::clone(&self.reports);

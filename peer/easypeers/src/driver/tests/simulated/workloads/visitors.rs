@@ -36,9 +36,10 @@ async fn a_developer_reloads_every_two_seconds_for_five_minutes() {
 }
 
 /// Visitors join, write to a state or ask the host, and leave.
-async fn serve(per_second: u32, time_s: u32) {
+async fn serve(per_second: u32, time_s: u32, password: Option<&str>) {
     let tracker = RealTracker::start(|_| {});
-    let room = Room::new(&tracker, "service", Udp::Works);
+    let mut room = Room::new(&tracker, "service", Udp::Works);
+    room.password = password.map(str::to_owned);
     let members = room.fill(2, Duration::ZERO).await;
     let double = |number: u32, _| async move { Ok::<_, Infallible>(2 * number) };
     members[0].peer.handle("double", double).unwrap();
@@ -68,7 +69,12 @@ async fn serve(per_second: u32, time_s: u32) {
 
 #[tokio::test(start_paused = true)]
 async fn a_service_has_five_visitors_a_second() {
-    serve(5, size(30, 300)).await;
+    serve(5, size(30, 300), None).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn visitors_that_know_the_password_are_not_taken_for_guesses() {
+    serve(5, size(30, 300), Some("secret")).await;
 }
 
 #[tokio::test(start_paused = true)]
