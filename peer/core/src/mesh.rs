@@ -165,7 +165,8 @@ impl Mesh {
             Input::BrokenRule(link) => self.penalize(now, link, Penalty::BrokenRule),
             Input::Frame { link, frame } => self.on_frame(now, link, frame),
             Input::Gossip(arrival) => {
-                if self.neighbors.heard(now.mono, arrival.link) {
+                let is_data = arrival.message.kind != Kind::Beacon;
+                if self.neighbors.note_heard(now.mono, arrival.link, is_data) {
                     self.broadcast_input(now, broadcast::Input::Gossip(arrival));
                 }
             }

@@ -1,6 +1,7 @@
 //! The ids of broadcasts that neighbours are not sent in whole, gathered into IHAVE and SUMMARY.
 //!
-//! The links take turns with their summaries. So a member sends about four a second, and gets about as many.
+//! The links take turns with their summaries. So a member sends about four a second in a busy room and one in a quiet room, and
+//! gets about as many.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ const GATHER_MUTED: Duration = Duration::from_millis(500);
 const TURN: Duration = Duration::from_millis(250);
 const LONGEST: Duration = Duration::from_millis(1500);
 
-/// How long a summary of a quiet room is gathered. It arrives before the link's probe is due, and takes its place.
+/// The longest that a summary of a quiet room is gathered. It arrives before the link's probe is due, and takes its place.
 const GATHER_QUIET: Duration = Duration::from_secs(4);
 
 /// How a message is announced.
@@ -36,6 +37,8 @@ pub(super) enum Announced {
     Busy,
     /// In a summary that waits longer, because the room is quiet.
     Quiet,
+    /// In a summary that waits as long as it may, because the room is quiet and a tracker carries the link.
+    ThroughTracker,
 }
 
 /// What waits for one link.
@@ -80,7 +83,7 @@ impl Announcements {
         match how {
             Announced::Lazy | Announced::Muted => waiting.ids.push(id),
             Announced::Missed => waiting.pulls.push(id),
-            Announced::Busy | Announced::Quiet => waiting.prefixes.push(prefix_of(id.as_bytes())),
+            _ => waiting.prefixes.push(prefix_of(id.as_bytes())),
         }
         let is_full = waiting.ids.len().max(waiting.pulls.len()) >= MAX_MESSAGES
             || waiting.prefixes.len() >= Summary::MAX_IDS;
@@ -88,8 +91,12 @@ impl Announcements {
             _ if is_full => now,
             Announced::Lazy | Announced::Missed => now + GATHER,
             Announced::Muted => now + GATHER_MUTED,
-            Announced::Quiet => now + GATHER_QUIET,
-            Announced::Busy if waiting.prefixes.len() > 1 => waiting.due,
+            Announced::ThroughTracker => now + GATHER_QUIET,
+            _ if waiting.prefixes.len() > 1 => waiting.due,
+            Announced::Quiet => {
+                self.turn = (self.turn.max(now) + TURN * 4).min(now + GATHER_QUIET);
+                self.turn
+            }
             Announced::Busy => {
                 self.turn = (self.turn.max(now) + TURN).min(now + LONGEST);
                 self.turn

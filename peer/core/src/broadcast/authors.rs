@@ -112,9 +112,9 @@ impl Authors {
 
     /// Whether a new author's first message should reach each member along several links, which then speak for the author. When
     /// hundreds begin to speak at once, that costs five times the traffic, so it is left out while no member needs it.
-    pub(super) fn needs_witnesses(&self, now: Mono) -> bool {
+    pub(super) fn needs_witnesses(&self, now: Mono, is_busy: bool) -> bool {
         const FEW: usize = 24;
-        self.by_run.len() <= FEW || self.strangers.is_nearly_full(now)
+        (is_busy && self.by_run.len() <= FEW) || self.strangers.is_nearly_full(now)
     }
 
     /// Whether the mesh has room for the answer to a lookup.

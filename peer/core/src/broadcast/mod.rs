@@ -1,5 +1,5 @@
-//! Broadcast: each message is passed on once. In a quiet room, small messages go to all neighbours, except through a tracker. All others go along one tree,
-//! and the other neighbours only hear of them.
+//! Broadcast: each message is passed on once. In a quiet room that is not large, small messages go to all neighbours, except through
+//! a tracker. All others go along one tree, and the other neighbours only hear of them.
 //!
 //! - `publisher`: our own messages that wait.
 //! - `handover`: our own messages that no neighbour is known to have yet.

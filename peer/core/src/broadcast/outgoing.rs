@@ -94,16 +94,11 @@ impl Broadcast {
     /// How widely a message is sent. An author's first one may have to go to all, so that several neighbours speak for the author.
     fn flood(&self, now: Mono, neighbors: &Neighbors, message: &Signed, is_first: bool) -> Flood {
         let is_rare = matches!(message.kind, Kind::Beacon | Kind::Lookup);
-        let has_direct = || {
-            neighbors
-                .mesh_links()
-                .any(|(_, it)| !it.is_through_tracker())
-        };
         if message.is_large() {
             Flood::None
         } else if is_first || is_rare {
             Flood::All
-        } else if !self.traffic.is_busy(now) && has_direct() {
+        } else if self.traffic.may_flood(now) && neighbors.has_direct_link() {
             Flood::Direct
         } else {
             Flood::None
@@ -148,8 +143,10 @@ impl Broadcast {
             None
         } else if self.traffic.is_busy(now) {
             Some(Announced::Busy)
+        } else if is_through_tracker(neighbors, link) {
+            Some(Announced::ThroughTracker)
         } else {
-            is_through_tracker(neighbors, link).then_some(Announced::Quiet)
+            (!self.traffic.may_flood(now) && !message.is_large()).then_some(Announced::Quiet)
         }
     }
 
@@ -235,7 +232,8 @@ impl Broadcast {
         let large = message.is_large();
         let flood = if let Some(source) = &source {
             self.from_parent = (self.tree.parent() == Some(source.link)).then_some(message.id);
-            let is_first = source.is_first && self.authors.needs_witnesses(now);
+            let is_first =
+                source.is_first && self.authors.needs_witnesses(now, self.traffic.is_busy(now));
             self.flood(now, neighbors, message, is_first)
         } else {
             self.traffic.note(now, false);

@@ -14,6 +14,10 @@ const MEMORY_S: f32 = 2.0;
 const BUSY_RATE: f32 = 8.0;
 const BUSY_FOR: Duration = Duration::from_secs(15);
 
+/// A room with more members uses the tree even while it is quiet. Flooding would save about a quarter of the latency, and cost
+/// each member five copies.
+const LARGE_ROOM: u32 = 250;
+
 /// Our links nearly cover a room in which less than this share of the broadcasts is by members that are no neighbours.
 const FAR_SHARE: f32 = 0.3;
 
@@ -51,6 +55,11 @@ impl Traffic {
 
     pub(super) fn is_busy(&self, now: Mono) -> bool {
         now < self.busy_until
+    }
+
+    /// Whether small broadcasts go along every direct link, which is fastest.
+    pub(super) fn may_flood(&self, now: Mono) -> bool {
+        !self.is_busy(now) && self.room_size <= LARGE_ROOM
     }
 
     /// Whether our own links reach nearly everybody who speaks.

@@ -161,12 +161,12 @@ impl Mesh {
     fn on_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
         let is_data = !matches!(
             frame,
-            Addition::Members(_) | Addition::Roster(_) | Addition::Present(_) | Addition::Tree(_)
+            Addition::Members(_)
+                | Addition::Roster(_)
+                | Addition::Present(_)
+                | Addition::Tree(_)
+                | Addition::Summary(_)
         );
-        // Through a tracker, a summary is a sign of life in place of a probe, and must not cause one.
-        let is_data = is_data
-            && !(matches!(frame, Addition::Summary(_))
-                && (self.neighbors.get(link)).is_some_and(|it| it.is_through_tracker()));
         if !self.neighbors.note_heard(now.mono, link, is_data) {
             return;
         }

@@ -93,6 +93,11 @@ impl Neighbors {
         });
     }
 
+    /// Whether any link to a member does not go through a tracker.
+    pub(crate) fn has_direct_link(&self) -> bool {
+        self.mesh_links().any(|(_, it)| !it.is_through_tracker())
+    }
+
     fn succession(&mut self, id: LinkId) -> Option<&mut Succession> {
         self.links.get_mut(&id)?.succession.as_mut()
     }

@@ -411,10 +411,11 @@ impl Topology {
 
     fn look_for_links(&mut self, now: Mono, cx: &mut Context<'_>) {
         self.request_links(now, cx);
-        if self.flips.is_time(now, cx.rng) {
+        // Flips and shuffles prepare the mesh for healing without a tracker, which links through a tracker cannot do.
+        if self.flips.is_time(now, cx.rng) && cx.neighbors.has_direct_link() {
             self.start_flip(now, cx);
         }
-        if self.passive.is_time(now, cx.rng) {
+        if self.passive.is_time(now, cx.rng) && cx.neighbors.has_direct_link() {
             self.start_shuffle(now, cx);
         }
     }

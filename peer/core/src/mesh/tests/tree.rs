@@ -57,6 +57,34 @@ fn a_message_takes_one_way_to_everybody() {
     );
 }
 
+#[test]
+fn a_quiet_room_floods_unless_it_is_large_and_then_summaries_repair_what_a_crash_loses() {
+    for (size, copies) in [(16, 25..50), (300, 15..21)] {
+        let mut world = grown(61);
+        world.drops_walks = true;
+        (0..16).for_each(|at| world.input(at, Input::SwarmSize(size)));
+        world.run(Duration::from_secs(6));
+        let inner = (0..16).max_by_key(|at| eager(&world, *at).len()).unwrap();
+        let deliveries = |world: &mut World| {
+            let from = (inner + 8) % 16;
+            let (message, chunks) = (world.message(from, Kind::Broadcast, b"hi"), Vec::new());
+            let id = message.id;
+            world.input(from, Input::Publish { message, chunks });
+            world.run(Duration::from_secs(5));
+            (0..16).map(|at| world.delivered(at, id)).sum::<usize>()
+        };
+        world.costs.copies = 0;
+        assert_eq!(deliveries(&mut world), 15);
+        assert!(
+            copies.contains(&world.costs.copies),
+            "{}",
+            world.costs.copies
+        );
+        world.sleep(inner);
+        assert_eq!(deliveries(&mut world), 14);
+    }
+}
+
 /// The links of the tree. Both ends of each must agree.
 fn tree(world: &World) -> Vec<LinkId> {
     let mut ends: Vec<LinkId> = (0..world.nodes.len())
