@@ -64,6 +64,8 @@ struct Sending {
     tries: u32,
     /// The neighbour that it went to the last time.
     along: Option<LinkId>,
+    /// That neighbour has answered this try with a route error.
+    has_error: bool,
     /// There was a way to its receiver.
     reachable: bool,
     /// How much longer it waits when one before it was acknowledged.
@@ -162,6 +164,7 @@ impl Receipts {
             tried: now,
             tries: 0,
             along: None,
+            has_error: false,
             reachable: false,
             pause: RETRY,
             receipt: None,
@@ -275,7 +278,7 @@ impl Receipts {
     /// Notes where a message goes now.
     pub(super) fn note_way(&mut self, id: MessageId, way: Option<LinkId>, end: End) {
         if let Some(send) = self.sends.get_mut(&id) {
-            send.along = way;
+            (send.along, send.has_error) = (way, false);
             send.pause = RETRY;
             send.reachable |= end != End::Unknown;
             if end == End::Receiver && send.sealed.body.len() > LARGE {
@@ -286,7 +289,7 @@ impl Receipts {
     }
 
     /// A neighbour says that the way of our message leads nowhere. Its receiver, if that is news; `None`
-    /// if there is no such message.
+    /// if there is no such message, or if the error is honest but changes nothing.
     pub(super) fn on_route_error(
         &mut self,
         now: Mono,
@@ -294,9 +297,12 @@ impl Receipts {
         link: LinkId,
     ) -> Option<Result<PeerId, Stale>> {
         let send = self.sends.get_mut(&id)?;
-        // A late error tells nothing, and no neighbour may have a message flooded again and again.
-        if send.along != Some(link) || send.tries > WAYS || send.next <= now {
+        if send.along != Some(link) || std::mem::replace(&mut send.has_error, true) {
             return Some(Err(Stale));
+        }
+        // A late error tells nothing, and no neighbour may have a message flooded again and again.
+        if send.tries > WAYS || send.next <= now {
+            return None;
         }
         send.next = now;
         send.reachable = false;

@@ -237,7 +237,7 @@ fn neighbours_that_end_every_way_have_a_message_flooded_once() {
     // Two ways; then a question and the message to all, and the message along another way.
     assert_eq!(world.costs.frames - before, 2 + 2 * 3 + 1);
     let rejected = world.nodes[0].rejected() - rejected;
-    assert_eq!(rejected, 3 * 500 - 2, "each way ended once");
+    assert_eq!(rejected, 3 * 500 - 3, "each way ended once");
 }
 
 #[test]
