@@ -1,4 +1,4 @@
-//! Broadcast: each message is passed on once. In a quiet room that is not large, small messages go to all neighbours, except through
+//! Broadcast: each message is passed on once. While there are few, small messages go to all neighbours, except through
 //! a tracker. All others go along one tree, and the other neighbours only hear of them.
 //!
 //! - `publisher`: our own messages that wait.

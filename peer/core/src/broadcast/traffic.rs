@@ -14,9 +14,10 @@ const MEMORY_S: f32 = 2.0;
 const BUSY_RATE: f32 = 8.0;
 const BUSY_FOR: Duration = Duration::from_secs(15);
 
-/// A room with more members uses the tree even while it is quiet. Flooding would save about a quarter of the latency, and cost
-/// each member five copies.
+/// A quiet room with more members uses the tree from this many broadcasts a second on, when several share each summary. Flooding
+/// saves about a third of the latency, and costs each member five copies.
 const LARGE_ROOM: u32 = 250;
+const LARGE_ROOM_RATE: f32 = 2.0;
 
 /// Our links nearly cover a room in which less than this share of the broadcasts is by members that are no neighbours.
 const FAR_SHARE: f32 = 0.3;
@@ -37,6 +38,8 @@ pub(super) struct Traffic {
     far: f32,
     sample: u16,
     busy_until: Mono,
+    /// Until when a large room does not flood.
+    tree_until: Mono,
     pub(super) saturation: Saturation,
 }
 
@@ -48,6 +51,9 @@ impl Traffic {
         self.sample = self.sample.saturating_add(1).min(SAMPLE);
         self.far += (f32::from(is_far) - self.far) / f32::from(self.sample);
         self.at = now;
+        if self.rate >= LARGE_ROOM_RATE && self.room_size > LARGE_ROOM {
+            self.tree_until = now + BUSY_FOR;
+        }
         if self.rate >= BUSY_RATE {
             self.busy_until = now + BUSY_FOR;
         }
@@ -59,7 +65,7 @@ impl Traffic {
 
     /// Whether small broadcasts go along every direct link, which is fastest.
     pub(super) fn may_flood(&self, now: Mono) -> bool {
-        !self.is_busy(now) && self.room_size <= LARGE_ROOM
+        now >= self.busy_until.max(self.tree_until)
     }
 
     /// Whether our own links reach nearly everybody who speaks.

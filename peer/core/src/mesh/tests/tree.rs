@@ -63,7 +63,10 @@ fn a_quiet_room_floods_unless_it_is_large_and_then_summaries_repair_what_a_crash
         let mut world = grown(61);
         world.drops_walks = true;
         (0..16).for_each(|at| world.input(at, Input::SwarmSize(size)));
-        world.run(Duration::from_secs(6));
+        for from in 0..16 {
+            world.say(from, 50, None);
+            world.run(Duration::from_millis(400));
+        }
         let inner = (0..16).max_by_key(|at| eager(&world, *at).len()).unwrap();
         let deliveries = |world: &mut World| {
             let from = (inner + 8) % 16;
