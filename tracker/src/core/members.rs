@@ -9,6 +9,8 @@
 //! One connection may have many peer ids in a swarm, but only a few of them are drawn. The others are
 //! *spare*: they count and can make offers, and their socket gets offers through the ids that are drawn.
 
+mod visitors;
+
 use std::ops::Range;
 
 use easypeers_proto::PeerId;
@@ -39,6 +41,7 @@ const BIG: usize = 16;
 pub(crate) struct Peer<C> {
     pub(crate) connection: C,
     pub(crate) announced_ms: u64,
+    joined_ms: u64,
 }
 
 /// The spare peers of a swarm, by [`Role`].
@@ -167,6 +170,7 @@ impl<C: Handle> Swarm<C> {
         let peer = Peer {
             connection: connection.clone(),
             announced_ms: now_ms,
+            joined_ms: now_ms,
         };
         self.add_receiver(peer_id, to, peer);
         if presence.just_completed && from != Some(Role::Complete) {

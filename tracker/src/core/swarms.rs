@@ -176,6 +176,9 @@ impl<H: Handle> Swarms<H> {
         let receivers = allocation.map_or(request.receivers, |allocation| allocation.local());
         if receivers > 0 {
             swarm.choose(&peer_id, leechers_first, receivers, rng, chosen);
+            if joined {
+                swarm.include_lasting_peer(now_ms, rng, chosen);
+            }
         }
         let (complete, incomplete) = swarm.counts();
         Outcome::Accepted {

@@ -296,3 +296,20 @@ fn a_site_has_four_shares_of_a_big_swarm() {
     }
     assert_eq!(campus.shares(), shares(0, 16));
 }
+
+#[test]
+fn a_newcomer_among_visitors_is_introduced_to_a_peer_that_stays() {
+    let (mut swarm, mut rng) = (swarm(2, 0), StdRng::seed_from_u64(seed()));
+    for visitor in 2..40 {
+        swarm.announce(id(visitor), &visitor, LEECH, 60_000);
+    }
+    let mut receivers = |now_ms, drawn: &[usize]| {
+        let mut chosen: Vec<_> = drawn.iter().map(|it| (id(*it), *it)).collect();
+        swarm.include_lasting_peer(now_ms, &mut rng, &mut chosen);
+        Vec::from_iter(chosen.into_iter().map(|it| it.1))
+    };
+    assert!(matches!(receivers(60_500, &[5, 6, 7])[..], [5, 6, 0 | 1]));
+    assert_eq!(receivers(60_500, &[5, 1, 7]), [5, 1, 7]);
+    assert_eq!(receivers(60_500, &[5]), [5]);
+    assert_eq!(receivers(70_000, &[5, 6, 7]), [5, 6, 7]);
+}
