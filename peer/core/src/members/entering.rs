@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::{Members, rank};
-use crate::time::{Mono, Now};
+use crate::time::{Mono, Now, ms};
 
 /// Time for the other trackers to answer, after one has said that nobody is there.
 const OTHER_TRACKERS: Duration = Duration::from_secs(1);
@@ -15,6 +15,10 @@ const NOBODY_IS_IN: Duration = Duration::from_secs(2);
 
 /// The same while members are missing. They may be out of reach, or have another password.
 const SOME_ARE_MISSING: Duration = Duration::from_secs(10);
+
+/// A neighbour that has been in for less than this may be a visitor that is about to leave. If it were a newcomer's only way to the
+/// room, the newcomer's first messages would leave with it. So the newcomer waits up to this long for another neighbour.
+const VISIT: Duration = Duration::from_secs(1);
 
 /// What a newcomer knows besides its list.
 #[derive(Debug, Clone, Copy, Default)]
@@ -53,6 +57,11 @@ pub(super) struct Entering {
 impl Members {
     /// Call it after each [`advance`](Self::advance). A peer that never does is listed, but is never the host.
     pub fn enter(&mut self, now: Now, census: Census) {
+        self.enter_expecting(now, census, false);
+    }
+
+    /// The same for a peer that knows whether it `expects_link`: one of its offers may still bring another neighbour.
+    pub(crate) fn enter_expecting(&mut self, now: Now, census: Census, expects_link: bool) {
         if self.entering.is_in {
             return;
         }
@@ -79,19 +88,31 @@ impl Members {
         let alone = since(&mut self.entering.alone_since, census.others == Some(0));
         let linked = since(&mut self.entering.linked_since, census.is_linked);
         let fetched_since = since(&mut self.entering.fetched_since, fetched != Fetched::NotYet);
+        let has_list = (fetched == Fetched::Whole
+            || (fetched == Fetched::SecondHand && is_covered))
+            && !self.lacks_reported_host();
+        let may_wait = has_list && expects_link && self.entering.patience.is_none();
+        let wait = VISIT * u32::from(may_wait && !self.has_lasting_neighbor(now.wall_ms));
         let due = [
+            fetched_since.filter(|_| has_list).map(|it| it + wait),
             alone.map(|it| it + grace),
             linked.map(|it| it + patience),
             fetched_since.map(|it| it + NOBODY_IS_IN),
         ];
         let due = due.into_iter().flatten().min();
-        let has_list = fetched == Fetched::Whole || (fetched == Fetched::SecondHand && is_covered);
-        if (has_list && !self.lacks_reported_host()) || due.is_some_and(|due| due <= now.mono) {
+        if due.is_some_and(|due| due <= now.mono) {
             return self.rank_last(now);
         }
         let is_unasked = self.links.values().any(|it| it.is_unasked());
         let ask = (is_unasked && fetched == Fetched::NotYet).then_some(self.next_index);
         self.entering.due = due.into_iter().chain(ask).min();
+    }
+
+    /// Whether a neighbour is the earliest member, or has been in for longer than a [`VISIT`].
+    fn has_lasting_neighbor(&self, wall_ms: u64) -> bool {
+        let first = self.list().filter_map(|it| rank::of(it)).min();
+        let mut ranks = (self.links.values()).filter_map(|it| rank::of(self.get(it.peer)?));
+        ranks.any(|it| Some(it) == first || it.0.abs_diff(wall_ms) >= ms(VISIT))
     }
 
     /// Whether a neighbour has reported a member that we do not know, and that ranks before all that we do know. If that member is

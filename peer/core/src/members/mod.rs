@@ -64,6 +64,9 @@ pub enum Output {
     Update(Arc<Record>),
     /// A member is off the list. This is its last record.
     Leave(Arc<Record>),
+    /// A member has signed its goodbye. It need not have been on the list.
+    #[doc(hidden)]
+    Goodbye(PeerId),
     /// This neighbour passed on a record with a wrong signature.
     BrokenRule(LinkId),
 }
@@ -287,6 +290,7 @@ impl Members {
             self.list.put(now, &record, &mut self.out);
             self.batches.on_record(now);
             if record.has_left() {
+                self.out.push_back(Output::Goodbye(record.address()));
                 self.roll_call.want();
                 self.exodus.on_goodbye(now);
                 for link in self.links.values_mut() {
@@ -363,7 +367,8 @@ impl Members {
                 false
             }
             Some(known) if known.is_listed() => true,
-            _ if record.has_left() => false,
+            // The goodbye of a short visit overtakes its join, or takes its place in a batch.
+            known if record.has_left() => known.is_none() && !self.list.is_full(),
             _ => {
                 self.is_partial |= self.list.is_full();
                 !self.list.is_full() || record.has_proof()

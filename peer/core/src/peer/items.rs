@@ -148,7 +148,7 @@ impl Peer {
                 self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
             }
             members::Output::Join(record) => {
-                self.signal.on_listed(record.address());
+                self.signal.on_admitted(record.address());
                 self.sender.is_deserted = false;
                 self.show(record, around);
             }
@@ -162,11 +162,10 @@ impl Peer {
                 self.hidden.retain(|it| *it != record.address());
                 if self.members.is_lost(record.address()) {
                     self.room.on_vanished();
-                } else {
-                    self.signal.on_goodbye(self.now.mono, record.address());
                 }
                 self.hide(record.address());
             }
+            members::Output::Goodbye(address) => self.signal.on_goodbye(self.now.mono, address),
             members::Output::BrokenRule(link) => self.broken_rule(link),
         }
     }

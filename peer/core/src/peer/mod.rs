@@ -188,6 +188,14 @@ impl Peer {
     /// Takes a checked frame, news of a link, or a setting.
     pub fn handle(&mut self, now: Now, input: Input) {
         self.set_time(now);
+        if let Input::LinkAdmitted {
+            peer,
+            keys: Some(_),
+            ..
+        } = input
+        {
+            self.signal.on_admitted(peer);
+        }
         self.mesh.handle(now, input);
     }
 
@@ -262,11 +270,20 @@ impl Peer {
             }
             _ => false,
         };
-        let mesh = &self.mesh;
+        // A goodbye can overtake what its member has sent over the mesh. One that returns comes through a tracker.
+        let is_from_mesh = matches!(
+            input,
+            signal::Input::Offer {
+                via: signal::Via::Mesh,
+                ..
+            } | signal::Input::Invite { .. }
+        );
+        let (mesh, members) = (&self.mesh, &self.members);
         self.signal.handle(now.mono, input, |peer| {
             mesh.is_neighbor(*peer)
                 || mesh.is_banned(*peer)
                 || !around.allows(*peer)
+                || (is_from_mesh && members.is_gone(*peer) && !members.is_lost(*peer))
                 || (is_from_v1 && mesh.is_v1_neighbor(*peer))
         });
     }

@@ -306,7 +306,7 @@ impl Peer {
             is_complete: count.is_complete || count.is_off,
             is_linked: facts.is_linked,
         };
-        self.members.enter(self.now, census);
+        (self.members).enter_expecting(self.now, census, self.signal.expects_link());
         if self.members.is_in() {
             self.on_entered(facts);
         }

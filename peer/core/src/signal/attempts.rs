@@ -131,10 +131,10 @@ impl Attempts {
         overdue.map(|(id, _)| *id).collect()
     }
 
-    /// The attempts with this peer for which a tracker carries the descriptions.
-    pub(super) fn through_trackers(&self, peer: PeerId) -> Vec<AttemptId> {
+    /// The attempts with this peer.
+    pub(super) fn with(&self, peer: PeerId) -> Vec<AttemptId> {
         let all = self.attempts.iter();
-        let found = all.filter(|(_, it)| it.peer == peer && it.exchange.is_none());
+        let found = all.filter(|(_, it)| it.peer == peer);
         found.map(|(id, _)| *id).collect()
     }
 

@@ -95,9 +95,14 @@ impl Signal {
         self.due = self.next_due();
     }
 
-    /// This peer is on the member list, so another member has admitted it. A visitor often leaves before its other attempts end.
-    pub(crate) fn on_listed(&mut self, peer: PeerId) {
+    /// We or another member have admitted this peer. A visitor often leaves before all its links are up.
+    pub(crate) fn on_admitted(&mut self, peer: PeerId) {
         self.answers.note_success(peer);
+    }
+
+    /// Whether an offer or an attempt may still bring a link.
+    pub(crate) fn expects_link(&self) -> bool {
+        self.attempts.len() > 0 || self.offers.next_deadline().is_some()
     }
 
     /// This member has said goodbye. Its attempts would otherwise keep newcomers waiting until their deadlines.
@@ -106,8 +111,9 @@ impl Signal {
         if let Some(guesses) = &mut self.guesses {
             guesses.on_goodbye(now, peer);
         }
-        for attempt in self.attempts.through_trackers(peer) {
-            self.attempts.remove(attempt);
+        for attempt in self.attempts.with(peer) {
+            let exchange = self.attempts.remove(attempt).and_then(|it| it.exchange);
+            self.out.extend(exchange.map(Output::ExchangeDeclined));
             self.out.push_back(Output::Drop { attempt });
         }
     }

@@ -211,7 +211,7 @@ fn visitors_that_leave_before_their_second_link_is_up_cost_nothing() {
     for number in 1..200 {
         let (now, peer) = (s(1) * number.into() / 20, peer(number));
         let attempt = answering(&signal.offer(now, peer, number));
-        signal.on_listed(peer);
+        signal.on_admitted(peer);
         signal.on_goodbye(Mono::ZERO, peer);
         assert_eq!(signal.poll_output(), Some(Output::Drop { attempt }));
     }

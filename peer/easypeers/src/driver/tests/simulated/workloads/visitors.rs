@@ -45,6 +45,8 @@ async fn serve(per_second: u32, time_s: u32, password: Option<&str>) {
     members[0].peer.handle("double", double).unwrap();
     let states = members.iter().map(|it| it.peer.state("visits").unwrap());
     let states: Vec<_> = states.collect();
+    // The tracker tells members from visitors by how long they have been there.
+    sleep(seconds(10)).await;
     let (visitors, room) = (per_second * time_s, &room);
     paced(visitors, seconds(1) / per_second, |number| async move {
         let visitor = room.join().await;
@@ -89,6 +91,35 @@ async fn a_lobby_of_two_sees_a_thousand_visitors() {
         let chat = visitor.peer.channel_sender("chat").unwrap();
         chat.send(&number).await.unwrap();
         sleep(ms(500) * (number % 10)).await;
+        room.close(&visitor).await;
+    })
+    .await;
+    finish(room, &members).await;
+    assert_eq!(tally.total(), 2 * visitors as usize);
+}
+
+/// The visitors are calls of one backend. They link to each other long before they reach the members, and leave at once.
+#[tokio::test(start_paused = true)]
+async fn visitors_that_are_close_to_each_other_do_not_leave_their_messages_with_each_other() {
+    let tracker = RealTracker::start(|_| {});
+    let room = &Room::new(&tracker, "lobby", Udp::Works);
+    let line = |latency| Line {
+        latency,
+        ..Line::default()
+    };
+    let mut members = Vec::new();
+    for _ in 0..2 {
+        let member = room.join_with(line(ms(40)), |_| {}).await;
+        member.peer.joined().await.unwrap();
+        members.push(member);
+    }
+    sleep(seconds(10)).await;
+    let (tally, visitors) = (Tally::new(&members, "chat"), size(100, 1000));
+    paced(visitors, ms(200), |number| async move {
+        let visitor = room.join_with(line(ms(1)), |_| {}).await;
+        visitor.peer.joined().await.unwrap();
+        let chat = visitor.peer.channel_sender("chat").unwrap();
+        chat.send(&number).await.unwrap();
         room.close(&visitor).await;
     })
     .await;
