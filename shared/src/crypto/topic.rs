@@ -8,7 +8,7 @@
 
 use std::fmt;
 
-use argon2::{Algorithm, Argon2, Params, Version};
+use argon2::{Algorithm, Argon2, Block, Params, Version};
 use hmac::Mac;
 use zeroize::Zeroizing;
 
@@ -22,6 +22,13 @@ pub const ARGON2_MEMORY_KIB: u32 = 19 * 1024;
 pub const ARGON2_PASSES: u32 = 2;
 /// Lanes of Argon2id: one, because WebAssembly has one thread.
 pub const ARGON2_LANES: u32 = 1;
+
+/// The address space that is reserved for that memory. glibc always returns more than 32 MiB to the system. Smaller aligned blocks
+/// fragment its heap, so a process would keep megabytes for each password that it has hashed.
+const RESERVED_KIB: usize = match cfg!(target_env = "gnu") {
+    true => 33 * 1024,
+    false => ARGON2_MEMORY_KIB as usize,
+};
 /// Length of an HMAC-SHA256 in bytes.
 pub const MAC_LEN: usize = 32;
 
@@ -80,9 +87,18 @@ impl TopicKey {
         }
         let salt = hkdf_sha256::<16>(&[], info_hash.as_bytes(), &[SALT_LABEL]);
         let mut hash = Zeroizing::new([0; 32]);
+        let mut memory = Vec::with_capacity(RESERVED_KIB);
+        memory.resize(ARGON2_MEMORY_KIB as usize, Block::default());
         Params::new(ARGON2_MEMORY_KIB, ARGON2_PASSES, ARGON2_LANES, Some(32))
             .map(|params| Argon2::new(Algorithm::Argon2id, Version::V0x13, params))
-            .and_then(|argon2| argon2.hash_password_into(password.as_bytes(), &*salt, &mut *hash))
+            .and_then(|argon2| {
+                argon2.hash_password_into_with_memory(
+                    password.as_bytes(),
+                    &*salt,
+                    &mut *hash,
+                    memory,
+                )
+            })
             .map_err(|_| TopicError::Argon2)?;
         Ok(Self(hkdf_sha256(
             info_hash.as_bytes(),

@@ -257,7 +257,7 @@ impl Node {
             (Some(key), _) => key.topic_key(&info_hash).into(),
             // Argon2 takes a good part of a second, by intention.
             (_, Some(password)) => {
-                rt::blocking(move || Secret::from_password(&password, &info_hash)).await?
+                rt::computing(move || Secret::from_password(&password, &info_hash)).await?
             }
             _ if info_hash == InfoHash::of_topic(&self.topic) => {
                 TopicKey::from_topic(&self.topic).into()

@@ -222,7 +222,7 @@ impl Kept {
         let kept = Self(Arc::new(Owner(Arc::clone(&handle))));
         rt::spawn(async move {
             let (keys, kind, name) = (Arc::clone(&setup.keys), setup.kind, setup.name.clone());
-            let keys = rt::blocking(move || keys.of(kind, &name)).await;
+            let keys = rt::computing(move || keys.of(kind, &name)).await;
             if let Some(keeper) = handle.states.lock().keeper(handle.id) {
                 keeper.set_keys(InfoHash::of_topic(&setup.keys.topic), keys);
             }

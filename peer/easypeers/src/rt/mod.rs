@@ -16,10 +16,12 @@ use rand::Rng;
 use tokio::sync::oneshot;
 
 #[cfg(target_family = "wasm")]
-pub(crate) use self::browser::{Boxed, Clock, MaybeSend, blocking, is_throttled, sleep, spawn};
+pub(crate) use self::browser::{
+    Boxed, Clock, MaybeSend, blocking, blocking as computing, is_throttled, sleep, spawn,
+};
 #[cfg(not(target_family = "wasm"))]
 pub(crate) use self::native::{
-    Boxed, Clock, MaybeSend, blocking, is_throttled, sleep, spawn, warn_once,
+    Boxed, Clock, MaybeSend, blocking, computing, is_throttled, sleep, spawn, warn_once,
 };
 
 /// Whether the application runs in the same task of the platform as we do, so that it has had its turn after a sleep of no time.

@@ -2,10 +2,12 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::thread::available_parallelism;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use easypeers_core::time::Now;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 /// Anything that may move to another thread.
@@ -94,6 +96,19 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
     }
 }
 
+/// Runs work that fills a core, such as hashing a password, after waiting for a free one. Otherwise a process that opens hundreds
+/// of rooms at once would starve the tasks of its running peers, and need gigabytes for the hashes.
+pub(crate) async fn computing<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    static CORES: LazyLock<Semaphore> =
+        LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, usize::from)));
+    let core = CORES.acquire().await;
+    blocking(move || {
+        let _core = core;
+        work()
+    })
+    .await
+}
+
 /// Logs a warning, unless it is among the last 64. For what each peer of a process would repeat every few minutes.
 pub(crate) fn warn_once(text: String) {
     static SAID: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -107,7 +122,24 @@ pub(crate) fn warn_once(text: String) {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use futures_util::FutureExt;
+
+    #[tokio::test]
+    async fn no_more_passwords_are_hashed_at_once_than_there_are_cores() {
+        static RUNNING: AtomicUsize = AtomicUsize::new(0);
+        let hash = || {
+            let running = RUNNING.fetch_add(1, Ordering::SeqCst) + 1;
+            let topic = easypeers_proto::InfoHash::of_topic("a topic");
+            easypeers_proto::crypto::Secret::from_password("a password", &topic).unwrap();
+            RUNNING.fetch_sub(1, Ordering::SeqCst);
+            running
+        };
+        let cores = super::available_parallelism().unwrap().get();
+        let all = futures_util::future::join_all((0..4 * cores).map(|_| super::computing(hash)));
+        assert!(all.await.iter().all(|running| *running <= cores));
+    }
 
     #[test]
     fn blocking_work_does_not_panic_while_the_runtime_shuts_down() {
