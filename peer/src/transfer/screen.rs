@@ -317,3 +317,17 @@ pub(super) fn amount(files: usize, size: Option<u64>) -> String {
         |size| format!("{files} {noun}, {}", DecimalBytes(size)),
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transfer_that_fails_does_not_report_its_full_size_as_progress() {
+        let screen = Screen::new(true, false);
+        screen.start(Some(100));
+        screen.bar.set_position(85);
+        screen.clear();
+        assert_eq!(screen.bar.position(), 85);
+    }
+}
