@@ -10,9 +10,9 @@ const doomed = new Set()
 let [falseLeaves, latencies, turn] = [0, [], 0]
 
 const functions = {
-  join (topic, tracker) {
+  join (topic, tracker, options) {
     const started = now()
-    const peer = new Easypeers(topic, { trackers: tracker, iceServers: [] })
+    const peer = new Easypeers(topic, { trackers: tracker, iceServers: [], ...options })
     const member = { peer, channel: peer.channel('news'), board: peer.state('board'), listed: 0, keys: 0 }
     peer.on('join', () => { member.listed++ })
     peer.on('leave', ({ address }) => {

@@ -19,6 +19,9 @@ export function enterNamespace () {
 /** Packets that have gone over loopback. */
 export const packets = () => Number(readFileSync('/proc/net/dev', 'utf8').match(/lo:\s*\d+\s+(\d+)/)[1])
 
+/** The IP bytes of those packets. */
+export const ipBytes = () => Number(readFileSync('/proc/net/dev', 'utf8').match(/lo:\s*(\d+)/)[1])
+
 /** Milliseconds of CPU time that the living threads of a process have used. */
 export const cpuMs = pid => sum(readdirSync(`/proc/${pid}/task`).map(thread => {
   try {
@@ -52,7 +55,7 @@ export class Crowd {
   /** `folder` has the package in its node_modules. */
   constructor (folder, processes) {
     this.workers = Array.from({ length: processes }, () => startWorker(folder))
-    process.on('exit', () => this.close())
+    process.on('exit', this.close)
   }
 
   /** The results of a function in all processes. Lists are joined. */
@@ -89,5 +92,8 @@ export class Crowd {
     for (const worker of doomed) worker.kill()
   }
 
-  close () { for (const worker of this.workers) worker.kill() }
+  close = () => {
+    process.off('exit', this.close)
+    for (const worker of this.workers) worker.kill()
+  }
 }
