@@ -31,7 +31,7 @@ fi
 
 default_steps=(build format javascript wasm rust browser readme)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds workloads large-room fuzz windows readme-release install static)
+full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds workloads workloads-real large-room fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator simulator-hostile)
 
@@ -69,6 +69,7 @@ declare -A about=(
   [seeds]='20,000 rooms with mishaps in the core, and 200 with the driver, in virtual time'
   [viewers-1000]='1,000 viewers join one writer, in virtual time'
   [workloads]='honest uses at their full size against the real tracker, in paused time'
+  [workloads-real]='the same uses with real programs, for half a minute each'
   [large-room]='40 real peers join, broadcast and write at once, and then three tenths are killed'
   [fuzz]='every fuzz target for 15 s'
   [windows]='the programs compile for Windows'
@@ -408,6 +409,15 @@ step_seeds() {
 step_workloads() {
   install_nextest
   WORKLOADS=full cargo nextest run --locked --release -p easypeers --lib --run-ignored all --no-capture workloads::
+}
+
+step_workloads-real() {
+  is_root || { skipped 'all, because only root may make network namespaces' && return; }
+  can_run all npm ip "${browsers[0]}" || return 0
+  node_modules tests/browser
+  cargo build --locked --release -p tracker -p easypeers-node
+  TRACKER_BIN=$target/release/tracker NODE_ADDON=$target/release/libeasypeers_node.so \
+    node tests/bench/browser/workloads.mjs developer service lobby lecture office rooms lesson school
 }
 
 step_large-room() {
