@@ -287,6 +287,9 @@ impl Members {
             }
             let is_join =
                 known.is_none_or(|it| it.status == Status::Alive && rank::of(&it.record).is_none());
+            // An answer can overtake the news of a refutation, which would then end here.
+            let is_refutation =
+                known.is_some_and(|it| matches!(it.status, Status::Suspect | Status::Gone));
             self.list.put(now, &record, &mut self.out);
             self.batches.on_record(now);
             if record.has_left() {
@@ -297,10 +300,11 @@ impl Members {
                     link.is_leaving |= link.peer == record.address();
                 }
             }
-            if frame.is_news {
+            if frame.is_news || is_refutation {
                 self.batches.is_urgent |= !is_join || record.has_left();
                 self.pass_on(Some(from), |link| link.add_record(&record));
-            } else if let Some(link) = self.links.get_mut(&from) {
+            }
+            if let Some(link) = self.links.get_mut(&from).filter(|_| !frame.is_news) {
                 link.asked = None;
             }
             while let Some((link, incarnation)) = self.take_early_report(record.address()) {

@@ -51,7 +51,7 @@ const FROM_AFAR: &str = "afar";
 /// From the last change to its digest. Broadcasts have arrived by then, so digests agree. In a large room it is longer.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// From an answer that brought something to the digest. No broadcast takes that to the others.
+/// From an answer or a load that brought something to the digest. No broadcast takes that to the others.
 const REPAIRED: Duration = Duration::from_millis(50);
 
 /// From the first change to a digest, if changes never pause.
@@ -159,7 +159,8 @@ pub struct Exchange {
     digest: u64,
     /// When the digest is told, and when at the latest.
     tell: Option<(Mono, Mono)>,
-    was_repaired: bool,
+    /// An answer or a store has brought something since the last turn.
+    pub(crate) was_repaired: bool,
     /// Own writes up to this version are broadcast.
     published: u64,
     audience: Audience,
@@ -355,15 +356,16 @@ impl Exchange {
                     || (self.partners.get(&it.peer)).is_some_and(|it| it.has_answered)
             };
             let end = self.poll_end.get_or_insert(now + POLL);
-            if around.neighbors.iter().all(has_answered) {
+            let is_awaited = |it: &Partner| it.rank.is_some() && !it.has_answered;
+            if around.neighbors.iter().all(has_answered) && !self.partners.values().any(is_awaited)
+            {
                 let has_viewers =
                     (around.neighbors.iter()).any(|it| !around.members.can_write(it.peer));
                 *end = (*end).min(if has_viewers { now + CROSSING } else { now });
             }
             let asked = self.asked.map(|it| it.0).filter(|_| now >= *end);
-            let is_unasked = |(address, it): (&PeerId, &Partner)| {
-                it.rank.is_some() && !it.has_answered && Some(*address) != asked
-            };
+            let is_unasked =
+                |(address, it): (&PeerId, &Partner)| is_awaited(it) && Some(*address) != asked;
             if self.partners.iter().any(is_unasked)
                 && let Some(silent) = asked.and_then(|it| self.partners.get_mut(&it))
             {
@@ -401,6 +403,10 @@ impl Exchange {
             self.is_first = afar.is_none();
             let has_gaps = self.has_older || members.writers().count() < members.list().count();
             let is_needed = has_gaps || (self.searches && !self.is_loaded);
+            // The earliest writer learns nothing from a poll of viewers, so it polls the next writer instead.
+            let polls_afar = self.polls && !self.is_loaded && chosen.is_empty();
+            let later = members.writers().filter_map(|it| rank::of(it));
+            let afar = afar.or_else(|| later.filter(|it| polls_afar && allows(it.1)).min());
             chosen.extend(afar.filter(|_| is_needed && !neighbors.is_empty()));
         }
         self.has_earlier = chosen.iter().any(|it| *it < own);

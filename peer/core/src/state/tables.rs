@@ -121,6 +121,8 @@ impl Table {
 /// All states of one peer, whether its application has opened them or not.
 #[derive(Debug, Clone)]
 pub struct Tables {
+    /// A store has brought writes that were missing here, and that the neighbours may lack too.
+    pub(crate) has_news_from_store: bool,
     tables: Vec<Table>,
     version: u64,
     written: u64,
@@ -134,6 +136,7 @@ impl Tables {
     #[must_use]
     pub const fn new(is_json: fn(&str) -> bool) -> Self {
         Self {
+            has_news_from_store: false,
             tables: Vec::new(),
             version: 0,
             written: 0,

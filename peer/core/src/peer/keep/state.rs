@@ -35,12 +35,15 @@ impl KeptState {
                 if is_whole {
                     self.stored = Self::new().stored;
                 }
+                let version = tables.version();
                 let take = |content: &Vec<u8>| {
                     // The tables have the last word on what is valid.
                     let _ = self.stored.merge(name, content, wall_ms);
                     u8::from(tables.merge(name, content, wall_ms) == Ok(0))
                 };
-                contents.iter().map(take).collect()
+                let taken = contents.iter().map(take).collect();
+                tables.has_news_from_store |= tables.version() != version;
+                taken
             }
             Question::Unsaved { .. } => {
                 self.sent = tables.lacking_in(name, &self.stored);

@@ -47,6 +47,7 @@ impl Peer {
             has_listened: (documents.listened).is_none_or(|it| it >= documents.standing.serial),
         };
         let tables = documents.tables_of(room.generation);
+        room.exchange.was_repaired |= std::mem::take(&mut tables.has_news_from_store);
         room.exchange.hold(!room.life.is_serving(now));
         let mut digest = Vec::new();
         // Most rooms have no states, and this runs for each message.

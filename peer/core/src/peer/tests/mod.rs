@@ -54,6 +54,15 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
     assert!(excused <= 10 + results.len() * EXCUSED_PERCENT / 100);
 }
 
+/// In these seeds, a report or its refutation ended at one member, a new host had only viewers to compare with, or a write came only
+/// through the store.
+#[test]
+fn a_host_does_not_lag_behind_after_another_member_was_offline() {
+    for seed in [14067, 1312, 1672, 1769] {
+        live(seed);
+    }
+}
+
 /// The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and the speed of the network. Returns whether it has
 /// needed the excuse for parts that meet.
 fn live(seed: u64) -> bool {
