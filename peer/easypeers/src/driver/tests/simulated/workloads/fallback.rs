@@ -139,7 +139,7 @@ async fn a_thousand_people_share_one_address() {
     school(&[7; 143]).await;
 }
 
-/// The figures of docs/internals/fallback.md come from this test.
+/// The simulated network counts an acknowledgement for every packet, so real TCP needs less.
 #[tokio::test(start_paused = true)]
 async fn a_class_costs_the_tracker_few_sockets_and_bytes() {
     let tracker = RealTracker::start(|_| {});
@@ -164,5 +164,5 @@ async fn a_class_costs_the_tracker_few_sockets_and_bytes() {
     println!("{sockets} sockets, {at_rest} bytes a second at rest, {for_a_line} bytes for a line");
     room.assert_undisturbed(&people);
     assert_eq!(tally.total(), expected);
-    assert!(sockets <= 150.0 && at_rest < 20_000 && for_a_line < 40_000);
+    assert!(sockets <= 150.0 && at_rest < 14_000 && for_a_line < 40_000);
 }
