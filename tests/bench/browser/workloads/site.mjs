@@ -22,6 +22,8 @@ export const paced = (count, pauseMs, start) => Promise.all(Array.from({ length:
 export class Site {
   #faults = new Map()
   #peers = new Set()
+  /** Once the tracker has been stopped, peers are right to report that they miss it. */
+  #hasStopped = false
   /** The addresses that may be reported as gone. */
   gone = new Set()
 
@@ -42,6 +44,7 @@ export class Site {
     const metrics = await (await fetch(`${this.tracker.http}metrics`)).text()
     if (!metrics.includes('refused')) this.fault('the tracker has no metrics')
     for (const counter of metrics.match(LIMITS) ?? []) this.fault(counter)
+    this.#hasStopped = true
     await this.tracker.stop()
   }
 
@@ -54,7 +57,7 @@ export class Site {
     peer.on('leave', ({ address }) => this.gone.has(address) || fault('a living member was reported as gone'))
     peer.on('host', address => !room.host || address === room.host || fault('a second host'))
     peer.on('lagged', () => fault('messages were dropped'))
-    peer.on('error', ({ code, message }) => fault(`${code}: ${message}`))
+    peer.on('error', ({ code, message }) => (code === 'no_tracker' && this.#hasStopped) || fault(`${code}: ${message}`))
     this.#peers.add(peer)
     return peer
   }
