@@ -88,10 +88,12 @@ impl Members {
         let alone = since(&mut self.entering.alone_since, census.others == Some(0));
         let linked = since(&mut self.entering.linked_since, census.is_linked);
         let fetched_since = since(&mut self.entering.fetched_since, fetched != Fetched::NotYet);
+        // A member that resynchronises waits for neither a host nor a lasting neighbour, because the next host may need its states.
+        let is_newcomer = self.entering.patience.is_none();
         let has_list = (fetched == Fetched::Whole
             || (fetched == Fetched::SecondHand && is_covered))
-            && !self.lacks_reported_host();
-        let may_wait = has_list && expects_link && self.entering.patience.is_none();
+            && !(is_newcomer && self.lacks_reported_host());
+        let may_wait = has_list && expects_link && is_newcomer;
         let wait = VISIT * u32::from(may_wait && !self.has_lasting_neighbor(now.wall_ms));
         let due = [
             fetched_since.filter(|_| has_list).map(|it| it + wait),

@@ -54,11 +54,11 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
     assert!(excused <= 10 + results.len() * EXCUSED_PERCENT / 100);
 }
 
-/// In these seeds, a report or its refutation ended at one member, a new host had only viewers to compare with, or a write came only
-/// through the store.
+/// In these seeds, a report or its refutation ended at one member, a new host had only viewers to compare with, a write came only
+/// through the store, or the member that had it was slow to come in.
 #[test]
 fn a_host_does_not_lag_behind_after_another_member_was_offline() {
-    for seed in [14067, 1312, 1672, 1769] {
+    for seed in [14067, 1312, 1672, 1769, 8918] {
         live(seed);
     }
 }
