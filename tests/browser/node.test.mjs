@@ -338,3 +338,18 @@ easypeers.on('message', async ({ message }) => {
   await program.ends()
   assert.deepEqual([delivered, program.output], [count, ''])
 })
+
+test("a peer's first events reach a program whose thread is slower than the peer's", { skip, timeout: 120_000 }, async () => {
+  const program = await run('first-events.mjs', `
+    import { once } from 'node:events'
+    import { setPriority } from 'node:os'
+    import Easypeers from 'easypeers'
+    for (let round = 0; round < 30; round++) {
+      const peer = new Easypeers(process.argv[2] + round, { iceServers: [] })
+      // On Linux, this affects only the calling thread. The threads of the peers exist by now.
+      setPriority(5)
+      await Promise.all([once(peer, 'state'), once(peer, 'host')])
+      await peer.close()
+    }`, hex20())
+  await program.ends()
+})

@@ -71,7 +71,29 @@ impl Easypeers {
     ///
     /// # Errors
     /// [`JoinError`] for options that cannot work. An unreachable tracker is not an error.
-    pub async fn join(topic: &str, mut options: Options) -> Result<Self, JoinError> {
+    pub async fn join(topic: &str, options: Options) -> Result<Self, JoinError> {
+        Self::start(topic, options, EventSender::new()).await
+    }
+
+    /// Joins, and returns all events from the very first. The peer may run on another thread, so a stream that is opened
+    /// after [`join`](Self::join) can miss some.
+    #[cfg(feature = "javascript")]
+    pub(crate) async fn join_with_events(
+        topic: &str,
+        options: Options,
+    ) -> Result<(Self, Events), JoinError> {
+        use crate::event_queue::Wanted;
+
+        let sender = EventSender::new();
+        let events = Events::new(sender.downgrade().subscribe_to(Wanted::All));
+        Ok((Self::start(topic, options, sender).await?, events))
+    }
+
+    async fn start(
+        topic: &str,
+        mut options: Options,
+        events: EventSender,
+    ) -> Result<Self, JoinError> {
         if !(MIN_MAX_PEERS..=MAX_MAX_PEERS).contains(&options.max_peers) {
             return Err(JoinError::MaxPeers(options.max_peers));
         }
@@ -105,7 +127,6 @@ impl Easypeers {
         states.lock().key.clone_from(&key);
         let shared = Shared::new(state, options.allow.clone(), files, states);
         let keeping = Arc::new(Keeping::new(topic, &options, key));
-        let events = EventSender::new();
         let weak = events.downgrade();
         let view =
             driver::spawn(topic.to_owned(), options, receiver, events, shared.clone()).await?;

@@ -32,11 +32,12 @@ pub struct Entries {
 impl Entries {
     pub(super) fn new(
         peer: &Easypeers,
+        events: Events,
         requests: mpsc::Receiver<Entry>,
         transfers: Transfers,
     ) -> Self {
         Self {
-            events: peer.all_events(),
+            events,
             requests,
             transfers,
             ready: VecDeque::new(),

@@ -61,9 +61,9 @@ impl Binding {
         options.identity = Some(identity(seed)?);
         options.allow = allow;
         let compat = options.compat;
-        let peer = Easypeers::join(topic, options).await?;
+        let (peer, events) = Easypeers::join_with_events(topic, options).await?;
         let transfers = Transfers::new(requests.clone());
-        let entries = Entries::new(&peer, for_handlers, transfers.clone());
+        let entries = Entries::new(&peer, events, for_handlers, transfers.clone());
         Ok((
             Self {
                 peer,
