@@ -28,6 +28,10 @@ const BURST_SHARE: f64 = 1.0 / 10.0;
 /// Bytes a second that one socket may send under a budget.
 const LINK_RATE: f64 = 1024.0 * 1024.0;
 
+/// Bytes that it may send at once. All photos that a class posts together may cross one link, and this
+/// is five times as much.
+const LINK_BURST: f64 = 64.0 * 1024.0 * 1024.0;
+
 /// With `--turn`, an allowance holds this many seconds of its rate.
 const TURN_BURST: f64 = 16.0;
 
@@ -53,6 +57,7 @@ pub(super) struct Refill {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Rates {
     pub(super) link: f64,
+    pub(super) link_burst: f64,
     address: Refill,
     total: Refill,
     /// That of one address.
@@ -73,6 +78,7 @@ impl Rates {
                 };
                 Some(Self {
                     link: relay.turn_max_rate_per_address as f64,
+                    link_burst: relay.turn_max_rate_per_address as f64,
                     address: refill(relay.turn_max_rate_per_address),
                     total: refill(relay.turn_max_rate),
                     // At these rates, a quiet link's share is always enough for chat.
@@ -89,6 +95,7 @@ impl Rates {
         let refill = |most| Refill { most, per_second };
         Self {
             link: LINK_RATE,
+            link_burst: LINK_BURST,
             address: refill(burst / 2.0),
             total: refill(burst),
             reserve: LARGEST_RESERVE.min(burst / 4.0),

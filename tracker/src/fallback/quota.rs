@@ -109,7 +109,7 @@ impl Quota {
             if room < FIRST_BYTES {
                 return Err(LinkRefused::Budget);
             }
-            bytes = bytes.max(allowance.rates.link.min(room / SPREAD));
+            bytes = bytes.max(burst(allowance, room));
         }
         self.sockets += 1;
         if !site.is_loopback() {
@@ -163,7 +163,8 @@ impl Quota {
             _ => (allowance.rates.link, Limit::Link),
         };
         let earned = now.saturating_sub(own.at).as_secs_f64() * rate;
-        (own.bytes, own.at) = ((own.bytes + earned).min(rate.max(SAVINGS)), now);
+        let most = burst(allowance, room).max(SAVINGS);
+        (own.bytes, own.at) = ((own.bytes + earned).min(most), now);
         let paid = wanted.min((own.bytes.min(room) - HEADERS) as usize);
         if paid < wanted.min(LEAST_PIECE) {
             let lacking = wanted.min(NEXT_PIECE) as f64 + HEADERS - own.bytes.min(room);
@@ -185,6 +186,11 @@ impl Quota {
     pub(super) fn measure(&mut self, now: Duration) -> (i64, i64) {
         (self.allowance(now)).map_or((0, 0), |it| (it.left() as i64, it.size() as i64))
     }
+}
+
+/// The bytes that a socket may send at once while its address has this much room.
+fn burst(allowance: &Allowance, room: f64) -> f64 {
+    allowance.rates.link_burst.min(room / SPREAD)
 }
 
 #[cfg(test)]

@@ -205,7 +205,8 @@ async fn a_slow_reader_gets_every_record_although_the_sender_has_gone() {
 #[tokio::test(start_paused = true)]
 async fn a_throttled_link_loses_nothing_and_is_told_why_every_five_seconds() {
     for (budget, records, notice, seconds) in [
-        (None, 800, "throttled link", 11..=13),
+        // The first 4,096 records are the burst of a link.
+        (None, 4096 + 750, "throttled link", 11..=13),
         (
             Some(FallbackBudget::Bytes(5 << 20)),
             14,

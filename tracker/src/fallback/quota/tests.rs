@@ -86,7 +86,7 @@ fn a_transfer_gets_the_rate_of_a_link_and_then_the_whole_refill() {
     let mut one = [Sender::open(&mut quota, Duration::ZERO, "192.0.2.1")];
     assert_about(flood(&mut quota, &mut one, 0..4000), 4000 * MIB);
     assert_eq!(one[0].throttled, Some(Limit::Link));
-    assert_about(flood(&mut quota, &mut one, 4000..5000), 240 * MIB);
+    assert_about(flood(&mut quota, &mut one, 4000..5000), 170 * MIB);
     assert_about(flood(&mut quota, &mut one, 5000..5100), 100 * REFILL);
     assert_eq!(one[0].throttled, Some(Limit::Address));
 
@@ -97,6 +97,16 @@ fn a_transfer_gets_the_rate_of_a_link_and_then_the_whole_refill() {
         ["192.0.2.1", "192.0.2.2"].map(|it| Sender::open(&mut quota, now, it));
     assert!(!same.send(&mut quota, now, 64 * KIB));
     assert!(other.send(&mut quota, now, MIB / 2));
+}
+
+#[test]
+fn five_times_the_photos_of_a_class_cross_one_link_without_a_wait() {
+    let mut quota = default_quota();
+    let mut link = Sender::open(&mut quota, Duration::ZERO, "192.0.2.1");
+    for now in [0, 60].map(Duration::from_secs) {
+        assert!(link.send(&mut quota, now, 5 * 30 * 400_000));
+    }
+    assert!(!link.send(&mut quota, Duration::from_secs(60), 8 * MIB));
 }
 
 #[test]
