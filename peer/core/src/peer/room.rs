@@ -230,7 +230,9 @@ impl Peer {
     /// A neighbour has sent the digest of its list.
     pub(super) fn on_roster(&mut self, from: PeerId, roster: Roster) {
         let is_in = (self.members.get(from)).is_some_and(|it| rank::of(it).is_some());
-        if self.room.life.meet(is_in && roster.count > 1) {
+        // A newcomer may have come in through us, over a link that was replaced before we read anything from it.
+        let lists_only_us = roster == self.members.digest() && roster.count == 2;
+        if (self.room.life).meet(is_in && roster.count > 1 && !lists_only_us) {
             self.catch_up(false);
         }
     }

@@ -92,6 +92,38 @@ fn of_two_writers_that_join_a_room_of_viewers_together_only_one_finds_it_empty()
     assert_eq!((waiting.len(), fills), (0, 1));
 }
 
+/// That happens when their offers cross. The newcomer may be in by then, although the founder has heard nothing from it.
+#[test]
+fn the_founder_stays_the_host_if_its_first_link_is_replaced_at_once() {
+    let mut world = World::room(8, 1);
+    let founder = join(&mut world, true, &[]);
+    let newcomer = add(
+        &mut world,
+        Join {
+            can_write: true,
+            keeps: false,
+            links: &[founder],
+        },
+    );
+    while world.degree(founder) == 0 {
+        world.run(Duration::from_millis(1));
+    }
+    world.sleep(founder);
+    world.run(SECOND / 2);
+    assert_eq!(world.host(newcomer), Some(founder));
+    world.nodes[founder].unread.clear();
+    world.wake(founder, Duration::ZERO);
+    let first = world.nodes[newcomer].links()[0];
+    world.nodes[newcomer].peer.on_goodbye(first);
+    world.cut(first);
+    world.link(founder, newcomer);
+    run(&mut world, 3 * SECOND);
+    assert_eq!(
+        [founder, newcomer].map(|at| world.host(at)),
+        [Some(founder); 2]
+    );
+}
+
 /// A line of a writer, a viewer with changed code and an honest viewer.
 fn line() -> (World, [usize; 3]) {
     let mut world = World::room(8, 1);
