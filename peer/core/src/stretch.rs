@@ -124,8 +124,8 @@ impl Stretch {
         self.crossing() * 3 / 20
     }
 
-    /// What is added to the waits of a member without links. When a large room loses many members at once, a new link takes a while
-    /// because everybody wants one.
+    /// What is added to the waits of a member without links, or with links only to newcomers. When a large room gains or loses
+    /// many members at once, a new link takes a while because everybody wants one.
     pub(crate) fn relinking(self) -> Duration {
         self.crossing().saturating_sub(crossing(SMALL_ROOM))
     }

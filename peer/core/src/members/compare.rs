@@ -6,7 +6,7 @@ use easypeers_proto::wire::frame::{self, Index};
 
 use super::link::send_members;
 use super::list::Status;
-use super::{Members, Output, rank};
+use super::{Members, Output};
 use crate::mesh::LinkId;
 use crate::time::Mono;
 
@@ -45,17 +45,20 @@ impl Members {
     }
 
     pub(super) fn ask(&mut self, now: Mono, id: LinkId) {
+        let Some(link) = self.links.get_mut(&id) else {
+            return;
+        };
+        (link.asked, link.is_awaited) = (Some(now), true);
+        // A newcomer leaves the neighbour's own record out, so that the answer shows whether the neighbour was in when it answered.
+        let wanted = (!self.entering.is_in).then_some(link.peer);
+        let known = self.list().filter(|it| Some(it.address()) != wanted);
         let mut index = Index::default();
-        let all = self.list().chain([&self.own]);
-        index.fingerprints = all.map(|it| it.fingerprint()).collect();
+        index.fingerprints = known
+            .chain([&self.own])
+            .map(|it| it.fingerprint())
+            .collect();
         self.out.push_back(Output::Send(id, index.into()));
         self.next_index = now + COMPARE;
-        if let Some(link) = self.links.get_mut(&id) {
-            (link.asked, link.is_awaited) = (Some(now), true);
-            // If the neighbour has another record by now, its answer includes that one.
-            link.was_in =
-                (self.list.get(link.peer)).is_some_and(|it| rank::of(&it.record).is_some());
-        }
     }
 
     pub(super) fn next_to_ask(&self) -> Option<(Mono, LinkId)> {

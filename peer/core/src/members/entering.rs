@@ -95,11 +95,15 @@ impl Members {
             && !(is_newcomer && self.lacks_reported_host());
         let may_wait = has_list && expects_link && is_newcomer;
         let wait = VISIT * u32::from(may_wait && !self.has_lasting_neighbor(now.wall_ms));
+        // While a crowd joins, the host's record may take long to reach a newcomer whose neighbours are newcomers too.
+        let is_in_crowd =
+            is_newcomer && !is_covered && fetched != Fetched::Whole && self.is_anybody_in();
+        let longer = self.stretch.relinking() * u32::from(is_in_crowd);
         let due = [
             fetched_since.filter(|_| has_list).map(|it| it + wait),
             alone.map(|it| it + grace),
-            linked.map(|it| it + patience),
-            fetched_since.map(|it| it + NOBODY_IS_IN),
+            linked.map(|it| it + patience + longer),
+            fetched_since.map(|it| it + NOBODY_IS_IN + longer),
         ];
         let due = due.into_iter().flatten().min();
         if due.is_some_and(|due| due <= now.mono) {
@@ -108,6 +112,10 @@ impl Members {
         let is_unasked = self.links.values().any(|it| it.is_unasked());
         let ask = (is_unasked && fetched == Fetched::NotYet).then_some(self.next_index);
         self.entering.due = due.into_iter().chain(ask).min();
+    }
+
+    fn is_anybody_in(&self) -> bool {
+        self.list().any(|it| rank::of(it).is_some())
     }
 
     /// Whether a neighbour is the earliest member, or has been in for longer than a [`VISIT`].
@@ -136,7 +144,7 @@ impl Members {
         };
         for link in self.links.values_mut() {
             (link.fetched, link.roster) = (None, None);
-            (link.is_awaited, link.has_answered) = (false, false);
+            (link.is_awaited, link.has_answered, link.was_in) = (false, false, false);
         }
         if was_in {
             let outdated = self.outdated.take().unwrap_or(0);
@@ -155,7 +163,7 @@ impl Members {
     /// Asks one neighbour after the other.
     fn fetch_list(&mut self, now: Mono) -> Fetched {
         let digests = [self.digest(), self.list.digest];
-        let is_anybody_in = self.list().any(|it| rank::of(it).is_some());
+        let is_anybody_in = self.is_anybody_in();
         for link in self.links.values_mut() {
             let entry = self.list.get(link.peer).filter(|it| it.is_listed());
             let is_in = entry.is_some_and(|it| rank::of(&it.record).is_some());

@@ -110,7 +110,7 @@ impl Link {
     /// A frame of the answer to our INDEX has arrived.
     pub(super) fn on_answer(&mut self, records: &[Arc<Record>]) {
         if let Some(own) = records.iter().find(|it| it.address() == self.peer) {
-            self.was_in |= rank::of(own).is_some();
+            self.was_in = rank::of(own).is_some();
         }
         if records.len() < MAX_RECORDS {
             self.has_answered = std::mem::take(&mut self.is_awaited);

@@ -17,6 +17,7 @@ mod clock;
 mod compare;
 mod entering;
 mod exodus;
+mod incoming;
 mod link;
 mod list;
 pub(crate) mod rank;
@@ -32,7 +33,7 @@ use std::time::Duration;
 use easypeers_proto::crypto::key::Key;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, Signature};
-use easypeers_proto::wire::frame::{self, Addition, Present, Roster};
+use easypeers_proto::wire::frame::{Addition, Present, Roster};
 use easypeers_proto::{InfoHash, PeerId};
 
 use crate::map::Map;
@@ -98,6 +99,7 @@ pub struct Members {
     has_forgotten: bool,
     links: Map<LinkId, Link>,
     clock: Clock,
+    stretch: Stretch,
     batches: Batches,
     next_index: Mono,
     /// The digest at the last turn, and since when.
@@ -135,6 +137,7 @@ impl Members {
             has_forgotten: false,
             links: Map::default(),
             clock: Clock::default(),
+            stretch: Stretch::default(),
             batches: Batches::default(),
             next_index: Mono::ZERO,
             digest: (Roster::default(), Mono::ZERO),
@@ -250,138 +253,6 @@ impl Members {
             Addition::Present(present) => self.on_present(now, from.link, &present),
             _ => {}
         }
-    }
-
-    fn on_members(
-        &mut self,
-        now: Mono,
-        from: LinkId,
-        frame: frame::Members,
-        verify: impl Fn(&Record) -> bool,
-    ) {
-        if let Some(link) = self.links.get_mut(&from).filter(|_| !frame.is_news) {
-            link.on_answer(&frame.records);
-        }
-        for record in frame.records {
-            if !self.is_new(now, from, &record) {
-                continue;
-            }
-            let key = self.key.as_ref().filter(|_| record.has_proof());
-            if !key.map_or_else(
-                || verify(&record),
-                |it| record.verify_writer(&self.topic, it),
-            ) {
-                return self.out.push_back(Output::BrokenRule(from));
-            }
-            if record.address() == self.own.address() {
-                // An earlier run signed it, with a clock that was ahead.
-                self.outdate(record.incarnation());
-                continue;
-            }
-            if !self.list.make_room(now, &record, &mut self.out) {
-                continue;
-            }
-            let known = self.list.get(record.address());
-            if known.is_none() {
-                self.exodus.on_join();
-            }
-            let is_join =
-                known.is_none_or(|it| it.status == Status::Alive && rank::of(&it.record).is_none());
-            // An answer can overtake the news of a refutation, which would then end here.
-            let is_refutation =
-                known.is_some_and(|it| matches!(it.status, Status::Suspect | Status::Gone));
-            self.list.put(now, &record, &mut self.out);
-            self.batches.on_record(now);
-            if record.has_left() {
-                self.out.push_back(Output::Goodbye(record.address()));
-                self.roll_call.want();
-                self.exodus.on_goodbye(now);
-                for link in self.links.values_mut() {
-                    link.is_leaving |= link.peer == record.address();
-                }
-            }
-            if frame.is_news || is_refutation {
-                self.batches.is_urgent |= !is_join || record.has_left();
-                self.pass_on(Some(from), |link| link.add_record(&record));
-            }
-            if let Some(link) = self.links.get_mut(&from).filter(|_| !frame.is_news) {
-                link.asked = None;
-            }
-            while let Some((link, incarnation)) = self.take_early_report(record.address()) {
-                self.on_report(now, link, record.address(), incarnation);
-            }
-        }
-        for (address, incarnation) in frame.lost {
-            self.on_report(now, from, address, incarnation);
-        }
-    }
-
-    fn take_early_report(&mut self, address: PeerId) -> Option<(LinkId, u64)> {
-        let mut links = self.links.iter_mut();
-        links.find_map(|(id, link)| Some((*id, link.take_report(address)?)))
-    }
-
-    fn on_report(&mut self, now: Mono, from: LinkId, address: PeerId, incarnation: u64) {
-        if address == self.own.address() {
-            if incarnation == self.own.incarnation() {
-                self.outdate(incarnation);
-            }
-            return;
-        }
-        let Some(link) = self.links.get_mut(&from) else {
-            return;
-        };
-        let Some(entry) = self.list.get(address) else {
-            return link.keep_report(address, incarnation);
-        };
-        if entry.status != Status::Alive || !link.may_report(now) {
-            return;
-        }
-        if incarnation < entry.record.incarnation() {
-            // The member would not refute a report about an old record, so the neighbour needs the record that it has missed.
-            link.add_record(&entry.record);
-            self.batches.is_urgent = true;
-        } else {
-            self.report(now, Some(from), address, incarnation);
-        }
-    }
-
-    /// Whether a record is worth a check. A neighbour that brings one of a member that is gone is corrected.
-    fn is_new(&mut self, now: Mono, from: LinkId, record: &Record) -> bool {
-        let (address, incarnation) = (record.address(), record.incarnation());
-        let Some(link) = self.links.get_mut(&from) else {
-            return false;
-        };
-        link.forget_records(record);
-        let is_new = match self.list.get(address) {
-            _ if address == self.own.address() => incarnation > self.own.incarnation(),
-            Some(known) if incarnation <= known.record.incarnation() => {
-                if address == link.peer && incarnation < known.record.incarnation() {
-                    // It has restarted, and has to sign above its earlier run.
-                    link.records.push(Arc::clone(&known.record));
-                    self.batches.is_urgent = true;
-                } else if known.status == Status::Gone && !record.has_left() {
-                    self.batches.is_urgent = true;
-                    if known.record.has_left() {
-                        link.records.push(Arc::clone(&known.record));
-                    } else {
-                        link.lost.push((address, incarnation));
-                    }
-                }
-                false
-            }
-            Some(known) if known.is_listed() => true,
-            // The goodbye of a short visit overtakes its join, or takes its place in a batch.
-            known if record.has_left() => known.is_none() && !self.list.is_full(),
-            _ => {
-                self.is_partial |= self.list.is_full();
-                !self.list.is_full() || record.has_proof()
-            }
-        };
-        // A batch has a limit, however often a neighbour repeats what is out of date.
-        link.records.truncate(frame::MAX_MEMBERS);
-        link.lost.truncate(frame::MAX_MEMBERS);
-        is_new && link.may_check(now)
     }
 
     fn report(&mut self, now: Mono, from: Option<LinkId>, address: PeerId, incarnation: u64) {
@@ -527,6 +398,7 @@ impl Members {
     /// Says how long the neighbours take to answer at present, and what else stretches the waits. Call it before
     /// [`advance`](Self::advance).
     pub(crate) fn set_pace(&mut self, round_trip: Duration, stretch: Stretch) {
+        self.stretch = stretch;
         (self.clock).set_speed(round_trip, stretch.round_trip(), self.list.digest.count);
     }
 

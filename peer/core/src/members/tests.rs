@@ -284,12 +284,22 @@ fn a_full_list_says_that_it_is_partial_and_invented_members_miss_the_roll_call()
 
 #[test]
 fn a_list_from_a_neighbour_that_is_not_in_counts_at_once_only_if_nobody_is_missing() {
-    for (counted, least, most) in [(3, Duration::ZERO, SECOND), (20, 2 * SECOND, 3 * SECOND)] {
+    for (counted, least, most) in [
+        (3, Duration::ZERO, SECOND),
+        (20, 2 * SECOND, 3 * SECOND),
+        (100, 10 * SECOND, 11 * SECOND),
+        (2000, 20 * SECOND, 21 * SECOND),
+    ] {
         let mut graph = Graph::chain(3);
         graph.nodes[0].rank_last(clocks(graph.now));
         graph.run(5 * SECOND);
         let (new, start) = (graph.add(), graph.now);
         graph.link(2, new);
+        let stretch = Stretch {
+            counted,
+            ..Stretch::default()
+        };
+        graph.nodes[new].set_pace(Duration::ZERO, stretch);
         let census = Census {
             others: Some(counted),
             is_complete: true,
@@ -357,4 +367,51 @@ fn visitors_that_come_and_go_cause_no_report_about_those_who_stay() {
         graph.isolate(visitor);
     }
     assert_eq!(graph.nodes[0].own.incarnation(), incarnation);
+}
+
+#[test]
+fn a_list_that_a_neighbour_sent_before_it_came_in_does_not_count_as_whole() {
+    let mut graph = Graph::chain(2);
+    let (host, new) = (graph.add(), graph.add());
+    graph.nodes[host].rank_last(clocks(graph.now));
+    graph.link(1, new);
+    let census = Census {
+        others: Some(3),
+        is_complete: true,
+        is_linked: true,
+    };
+    let mut answers = Vec::new();
+    for step in 0..200 {
+        // The first answer waits in a queue, while the neighbour meets the host and comes in.
+        match step {
+            10 => drop(graph.link(1, host)),
+            20 => graph.nodes[1].rank_last(clocks(graph.now)),
+            80 => graph.frames.append(&mut answers),
+            _ => {}
+        }
+        graph.nodes[new].entering.due = None;
+        graph.run(STEP);
+        for (link, to, frame) in graph.frames.iter_mut().filter(|it| it.1 == new) {
+            let Addition::Members(members) = frame else {
+                continue;
+            };
+            if !members.is_news && step < 80 {
+                answers.push((*link, *to, members.clone().into()));
+                (members.is_news, members.records) = (true, Vec::new());
+            } else if members.is_news {
+                // The record of a host that is further away is no news.
+                members
+                    .records
+                    .retain(|it| it.address() != identity(host).address());
+            }
+        }
+        graph.nodes[new].enter(clocks(graph.now), census);
+        if graph.nodes[new].is_in() {
+            break;
+        }
+    }
+    assert_eq!(
+        graph.nodes[new].host(|_| true),
+        Some(identity(host).address())
+    );
 }
