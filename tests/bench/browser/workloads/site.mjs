@@ -37,7 +37,9 @@ export class Site {
   }
 
   async startTracker () {
-    this.tracker = await startTracker({ host: ADDRESS, port: 3000, args: ['--no-stun', '--store', `${this.data}/documents.db`] })
+    // Where open files are scarce, the fallback gets those that the lower --max-connections leaves.
+    const args = ['--no-stun', '--store', `${this.data}/documents.db`, '--max-connections', '5000']
+    this.tracker = await startTracker({ host: ADDRESS, port: 3000, args })
   }
 
   async stopTracker () {
@@ -55,7 +57,7 @@ export class Site {
     const peer = new this.Easypeers(room.topic, { ...this.options, ...room.options, ...options })
     const fault = text => this.#peers.has(peer) && this.fault(text)
     peer.on('leave', ({ address }) => this.gone.has(address) || fault('a living member was reported as gone'))
-    peer.on('host', address => !room.host || address === room.host || fault('a second host'))
+    peer.on('host', address => !room.host || address === room.host || fault('a member has named another host'))
     peer.on('lagged', () => fault('messages were dropped'))
     peer.on('error', ({ code, message }) => (code === 'no_tracker' && this.#hasStopped) || fault(`${code}: ${message}`))
     this.#peers.add(peer)
