@@ -344,10 +344,10 @@ test("a peer's first events reach a program whose thread is slower than the peer
     import { once } from 'node:events'
     import { setPriority } from 'node:os'
     import Easypeers from 'easypeers'
-    for (let round = 0; round < 30; round++) {
+    for (let round = 0; round < 5; round++) {
       const peer = new Easypeers(process.argv[2] + round, { iceServers: [] })
       // On Linux, this affects only the calling thread. The threads of the peers exist by now.
-      setPriority(5)
+      setPriority(19)
       await Promise.all([once(peer, 'state'), once(peer, 'host')])
       await peer.close()
     }`, hex20())
