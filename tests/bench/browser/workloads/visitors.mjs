@@ -31,17 +31,21 @@ export async function developer (site) {
   showTimes(times)
 }
 
-/** This many visitors a second write to a state or ask the host. */
+/** This many visitors a second write to a state or ask the host. They reuse 200 keys, so that a late visit costs as much as an early one. */
 export async function service (site, rate = 5) {
   const [room, count] = [await site.open(2), rate * site.seconds]
-  const states = room.members.map(peer => peer.state('visits'))
+  const arrived = room.members.map(peer => {
+    const numbers = new Set()
+    peer.state('visits').on('change', ({ value }) => numbers.add(value))
+    return numbers
+  })
   room.members[0].handle('double', number => 2 * number)
   showTimes(await paced(count, 1000 / rate, number => visit(site, room, async peer => {
     if (number % 2) return assert.equal(await peer.request('host', 'double', number), 2 * number)
     await peer.state('visits').loaded
-    peer.state('visits').set(String(number), true)
+    peer.state('visits').set(String(number % 400), number)
   })))
-  const written = () => Math.min(...states.map(state => Object.keys(state.toJSON()).length))
+  const written = () => Math.min(...arrived.map(numbers => numbers.size))
   await until('every write arrives', () => written() === Math.ceil(count / 2)).finally(() => show('writes that have arrived', written()))
 }
 
