@@ -199,7 +199,12 @@ impl Broadcast {
         if refusal == Refusal::NoRoom && self.large.is_queued(link, &message.id) {
             return;
         }
-        add(&mut self.counters.rejected, 1);
+        // A newcomer pulls all that its neighbours keep, and the oldest of that may expire on the way.
+        let has_just_expired = refusal == Refusal::OtherTime
+            && self.was_asked_for(message)
+            && message.time_ms < now.wall_ms
+            && is_timely(now.wall_ms, message, WAITED_MS);
+        add(&mut self.counters.rejected, u64::from(!has_just_expired));
         if refusal == Refusal::Repeated
             && message.kind != Kind::Bridged
             && self.was_asked_for(message)
