@@ -2,7 +2,7 @@
 //! `faketime`.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use e2e::{Announce, TempDir, TestServer, hash, peer, until};
@@ -13,9 +13,17 @@ use crate::binary::process::{Tracker, command};
 use crate::mesh::process::Process;
 use crate::program;
 
+/// Replaces the file with the clock's offset in one step, because a program that found it empty would see the true time.
+fn set_offset(files: &TempDir, offset: &str) -> PathBuf {
+    let path = files.path("offset");
+    fs::rename(files.write("offset.new", offset), &path).unwrap();
+    path
+}
+
 /// Gives a program a wall clock that is off by what the file says, while it runs. Its monotonic clock is true.
 fn fake_wall_clock(command: &mut Command, offset: &Path) {
-    let library = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
+    // The library without "MT" can return a wrong time when two threads read a clock at once.
+    let library = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
     assert!(fs::exists(library).unwrap(), "Debian's faketime is missing");
     command
         .env("LD_PRELOAD", library)
@@ -48,7 +56,7 @@ const BEHIND: &str = "10 min behind the other peer's clock";
 #[ignore = "needs Debian's faketime"]
 async fn a_clock_that_jumps_is_counted_and_harms_nobody() {
     let files = TempDir::new();
-    let offset = files.write("offset", "+0");
+    let offset = set_offset(&files, "+0");
     let mut command = command(&["--listen", "127.0.0.1:0", "--ping-interval", "1s"]);
     fake_wall_clock(&mut command, &offset);
     let tracker = Tracker::spawn(command);
@@ -56,7 +64,7 @@ async fn a_clock_that_jumps_is_counted_and_harms_nobody() {
     one.announce(&Announce::new(hash(1), peer(1))).await;
     assert_eq!(tracker.metric("clock_jumps_total").await, 0.0);
     for (jumps, offset) in [(1.0, "+400d"), (2.0, "-400d"), (3.0, "+0")] {
-        files.write("offset", offset);
+        set_offset(&files, offset);
         until("the jump is counted", || async {
             tracker.metric("clock_jumps_total").await == jumps
         })
@@ -74,7 +82,7 @@ async fn a_clock_that_jumps_is_counted_and_harms_nobody() {
 async fn a_peer_whose_clock_is_wrong_says_so_and_is_heard_once_it_is_set() {
     let server = TestServer::start().await;
     let files = TempDir::new();
-    let offset = files.write("offset", "-10m");
+    let offset = set_offset(&files, "-10m");
     let late = peer_with_clock(&server, "clocks", &offset);
     let right = Process::start(&server, "clocks", &["--json"]);
     let address = late.address().await;
@@ -88,7 +96,7 @@ async fn a_peer_whose_clock_is_wrong_says_so_and_is_heard_once_it_is_set() {
         std::future::ready(lines.iter().any(says))
     })
     .await;
-    files.write("offset", "+0");
+    set_offset(&files, "+0");
     until("it says no more", || async {
         let last = late
             .lines()
@@ -114,14 +122,14 @@ async fn a_peer_whose_clock_is_wrong_says_so_and_is_heard_once_it_is_set() {
 async fn a_peer_that_slept_for_minutes_is_heard_without_a_restart() {
     let server = TestServer::start().await;
     let files = TempDir::new();
-    let offset = files.write("offset", "+0");
+    let offset = set_offset(&files, "+0");
     let [sleeper, other] = [(); 2].map(|()| peer_with_clock(&server, "sleep", &offset));
     let address = sleeper.address().await;
     let connect = json!({"event": "connect", "peer": address});
     other.event(connect).await;
     sleeper.signal(Signal::STOP);
     // For both: they agree on the time before and after.
-    files.write("offset", "+6m");
+    set_offset(&files, "+6m");
     let gone = json!({"event": "disconnect", "peer": address});
     other.event(gone).await;
     sleeper.signal(Signal::CONT);
@@ -153,7 +161,7 @@ fn the_doctor_finds_a_wrong_clock() {
     let (files, tracker) = (TempDir::new(), Tracker::start(&[]));
     let url = format!("ws://{}", tracker.address());
     let mut doctor = program::command("peer", &["--doctor", "--tracker", &url]);
-    fake_wall_clock(&mut doctor, &files.write("offset", "-10m"));
+    fake_wall_clock(&mut doctor, &set_offset(&files, "-10m"));
     let (status, stdout, _) = crate::binary::process::run(doctor);
     assert_eq!(status.code(), Some(1), "{stdout}");
     let line = "FAILED   clock    It is 10 min behind the tracker's.";
