@@ -14,7 +14,7 @@ use super::{Exchange, Room};
 use crate::peer::world::{Arrival, SECOND, STEP, TOPIC, World, document_keys, key};
 use crate::peer::{Count, Encoded, Outgoing, Output};
 
-/// A viewer listens for two seconds before it asks the writer through the mesh.
+/// A viewer may listen for two seconds before it asks the writer. Among 1,000, a round trip along the broadcast tree takes as long.
 const SLOWEST_VIEWER: Duration = Duration::from_millis(2500);
 
 const QUESTION: &str = "\"2 + 2?\"";
