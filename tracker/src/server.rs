@@ -337,6 +337,8 @@ impl Server {
                 Fallback::describe(&self.state.settings)
             );
         }
+        let sweeping = CancellationToken::new();
+        let sweeper = sweep::start(Arc::clone(&self.state), sweeping.clone());
         let stop = CancellationToken::new();
         let stop_accepting = stop.child_token();
         let sockets = TaskTracker::new();
@@ -356,8 +358,6 @@ impl Server {
             let state = Arc::clone(&self.state);
             sockets.spawn(admin::run(state, listener, sockets.clone(), stop.clone()));
         }
-        let sweeping = CancellationToken::new();
-        let sweeper = tokio::spawn(sweep::run(Arc::clone(&self.state), sweeping.clone()));
         if let Some(tls) = self.tls {
             let metrics = Arc::clone(&self.state.metrics);
             if let Some(acme) = tls.acme.clone() {

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
@@ -30,14 +31,19 @@ const SWARM_SWEEP_MS: u64 = 30_000;
 /// an announce may wait for two of them: for the interval, and for the end of ICE gathering.
 const HIDDEN_TAB_MS: u64 = 120_000;
 
-/// Sweeps until cancelled.
-pub(crate) async fn run(state: Arc<TrackerState>, stop: CancellationToken) {
+/// Starts a task that sweeps until it is cancelled.
+pub(crate) fn start(state: Arc<TrackerState>, stop: CancellationToken) -> JoinHandle<()> {
+    // The task may first run after clients have been served, and would miss a jump of the clock until then.
+    let jumps = Jumps::start(state.clock);
+    tokio::spawn(run(state, jumps, stop))
+}
+
+async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken) {
     let ping_ms = state.settings.ping_interval.as_millis() as u64;
     let period = Duration::from_millis((ping_ms / 6).clamp(50, 5_000));
     let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut swept_ms = 0;
-    let mut jumps = Jumps::start(state.clock);
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
