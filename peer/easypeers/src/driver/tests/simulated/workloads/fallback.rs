@@ -106,8 +106,7 @@ async fn with_a_hundredth_of_the_budget_a_lesson_is_slow_and_its_room_stays_whol
 }
 
 /// Rooms of these sizes fill within half a minute, and then each person says something.
-async fn school(sizes: &[u32]) {
-    let tracker = RealTracker::start(|_| {});
+async fn school(tracker: RealTracker, sizes: &[u32]) {
     let rooms = (0..sizes.len()).map(|it| Room::new(&tracker, &format!("room {it}"), Udp::Blocked));
     let rooms: Vec<_> = rooms.collect();
     let classes = join_all(rooms.iter().zip(sizes).map(async |(room, size)| {
@@ -130,13 +129,16 @@ async fn school(sizes: &[u32]) {
 #[tokio::test(start_paused = true)]
 async fn a_school_has_rooms_of_seven_and_of_thirty_behind_one_address() {
     let (groups, classes) = size((13, 1), (30, 3));
-    school(&[vec![7; groups], vec![CLASS; classes]].concat()).await;
+    let sizes = [vec![7; groups], vec![CLASS; classes]].concat();
+    school(RealTracker::start(|_| {}), &sizes).await;
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "a measurement that takes minutes"]
 async fn a_thousand_people_share_one_address() {
-    school(&[7; 143]).await;
+    // On a machine with a low limit of open files, the default would leave the fallback too few of them.
+    let tracker = RealTracker::start(|it| it.max_connections = 5000);
+    school(tracker, &[vec![7; 142], vec![6]].concat()).await;
 }
 
 /// The simulated network counts an acknowledgement for every packet, so real TCP needs less.
