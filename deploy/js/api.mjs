@@ -13,14 +13,15 @@ const root = new URL('../../', import.meta.url)
 const read = file => readFileSync(new URL(file, root), 'utf8')
 
 const ENTRIES = {
-  easypeers: 'easypeers', 'easypeers/react': 'react', 'easypeers/yjs': 'yjs', 'easypeers/yjs/react': 'yjs-react', 'easypeers/media': 'media', 'easypeers/testing': 'testing'
+  easypeers: 'easypeers', 'easypeers/react': 'react', 'easypeers/yjs': 'yjs', 'easypeers/yjs/react': 'yjs-react', 'easypeers/media': 'media',
+  'easypeers/server': 'server', 'easypeers/testing': 'testing'
 }
 /** These stand in for types of the DOM, and get their names. @type {Record<string, string>} */
 const STAND_INS = { BlobLike: 'Blob', PlatformBlob: 'Blob', Signal: 'AbortSignal', PlatformSignal: 'AbortSignal', WritableLike: 'WritableStream' }
 /** What headings call an object of each type that has methods. @type {Record<string, string>} */
 const OBJECTS = {
   Easypeers: 'peer', Channel: 'channel', SharedState: 'state', Transfer: 'transfer', FileOffer: 'offer', LoadErrorEvent: 'event', EasypeersProvider: 'provider', Media: 'media',
-  TestNetwork: 'network'
+  Issuer: 'issuer', TestNetwork: 'network'
 }
 /** Without an example of their own, these are only named below `on`, whose arguments they take. */
 const LIKE_ON = ['once', 'off', 'addListener', 'removeListener']

@@ -33,6 +33,8 @@ const bundles = {
   'testing.cjs': ['testing.js', { ...forNode, ...withBytes, external: ['./easypeers.wasm'], inject: ['peer/js/testing-globals.js'] }],
   'node.mjs': ['node.mjs', { format: 'esm', external: ['./node.cjs'] }],
   'testing.mjs': ['testing.mjs', { format: 'esm', external: ['./testing.cjs'] }],
+  'server.mjs': ['server.js', { format: 'esm' }],
+  'server.cjs': ['server.js', forNode],
   'yjs.js': ['yjs.js', { format: 'esm', packages: 'external' }]
 }
 

@@ -2,6 +2,7 @@
 
 declare const Easypeers: typeof import('easypeers').Easypeers
 declare const EasypeersProvider: typeof import('easypeers/yjs').EasypeersProvider
+declare const Issuer: typeof import('easypeers/server').Issuer
 declare const Media: typeof import('easypeers/media').Media
 declare const Y: typeof import('yjs')
 declare const usePeer: typeof import('easypeers/react').usePeer
@@ -19,6 +20,7 @@ declare const peer: import('easypeers').Easypeers
 declare const teacher: import('easypeers').Easypeers
 declare const provider: import('easypeers/yjs').EasypeersProvider
 declare const media: import('easypeers/media').Media
+declare const issuer: import('easypeers/server').Issuer
 declare const network: import('easypeers/testing').TestNetwork
 declare const doc: import('yjs').Doc
 declare const address: string

@@ -44,6 +44,7 @@ browser_tests_of() { # FILE
     peer/js/yjs*) printf '%s\n' yjs documents ;;
     peer/js/kept.js | peer/js/documents.js) printf '%s\n' keep documents ;;
     peer/js/state.js) printf '%s\n' room keep ;;
+    peer/js/server*) echo server ;;
     peer/js/testing*) echo testing ;;
     peer/js/node*) echo node ;;
     peer/js/failures.js | peer/js/files.js | peer/js/media.js | peer/js/backlog.js) basename "$1" .js ;;

@@ -1,0 +1,178 @@
+// `easypeers/server`: a backend signs passes for its users, and posts removals to the tracker. docs/authentication.md has the formats.
+// Errors show no argument's value, because a secret may have been passed in the wrong place.
+import { kindOf, warnOfUnknown } from './checks.js'
+import { failure, invalid } from './errors.js'
+import { infohashOf, keyFor, keyPair, newEditKey, readPem, signJwt, utf8 } from './server-keys.js'
+
+// Peers refuse a pass that is above one of these three limits.
+const MAX_TTL = 3600
+const MAX_USER_BYTES = 512
+const MAX_PUBLIC_KEYS = 8
+
+/** Milliseconds that the tracker has to accept a removal. */
+const TIMEOUT = 10_000
+/** The tracker refuses a removal whose time is more milliseconds off than this. */
+const MAX_SKEW = 60_000
+const REFUSALS = ['bad_removal', 'too_many_removals', 'unavailable']
+
+/** @type {Record<symbol, any>} */
+const shared = globalThis
+
+/** The latest pass or removal of this process, in which a bundler may have put several copies of this module. */
+const latest = shared[Symbol.for('easypeers issuer clock')] ??= { time: 0, isRemoval: false }
+
+/**
+ * The time of a new pass or removal, in milliseconds. A removal voids the passes up to its own time, so a pass that follows it in the
+ * same millisecond gets the next one. Time never goes back here, unless the clock was too far off for the tracker anyway.
+ * @param {'pass' | 'removal'} kind
+ */
+function stamp (kind) {
+  const now = Date.now()
+  const earliest = latest.time + Number(latest.isRemoval && kind === 'pass')
+  const time = earliest - now < MAX_SKEW ? Math.max(now, earliest) : now
+  Object.assign(latest, { time, isRemoval: kind === 'removal' })
+  return time
+}
+
+/** @param {string} name @param {string} wanted @param {unknown} value */
+function wrongType (name, wanted, value) {
+  const kind = kindOf(value)
+  return invalid(`${name} must be ${wanted}, not a value of type ${kind}${kind === 'Promise' ? '. Await it first.' : ''}`)
+}
+
+/** @template {object} T @param {T} options @param {string[]} known */
+function checkOptions (options, known) {
+  if (kindOf(options) !== 'Object') throw wrongType('the argument', `an object like { ${known.join(', ')} }`, options)
+  warnOfUnknown(options, known)
+  return options
+}
+
+/** @param {string} name @param {unknown} value @returns {asserts value is string} */
+function checkText (name, value) {
+  if (typeof value !== 'string') throw wrongType(name, 'a string', value)
+}
+
+/** @param {string} name @param {unknown} id */
+function checkId (name, id) {
+  checkText(name, id)
+  if (id === '' || /\p{Surrogate}/u.test(id)) throw invalid(`${name} must be valid Unicode, and not empty`)
+}
+
+/** Returns the user as members will see it. @param {unknown} given @returns {{ id: string }} */
+function checkUser (given) {
+  if (kindOf(given) !== 'Object') throw wrongType('user', "an object like { id: '7', name: 'Anna' }", given)
+  let json
+  try {
+    json = JSON.stringify(given) ?? 'null'
+  } catch (cause) {
+    throw failure('bad_value', 'user cannot be written as JSON. Give it only strings, numbers, booleans, arrays and plain objects.', { cause })
+  }
+  const user = JSON.parse(json)
+  checkId('user.id', user?.id)
+  const { length } = utf8(json)
+  if (length <= MAX_USER_BYTES) return user
+  throw failure('too_long', `user has ${length} bytes as JSON, but at most ${MAX_USER_BYTES} fit into a pass. Keep a short id, a name and a role, and look up the rest by the id.`)
+}
+
+/** Peers find the store in the same way, as a relative link. That also drops a token in the query. @param {unknown} tracker */
+function removalsUrl (tracker) {
+  checkText('tracker', tracker)
+  const base = tracker.trim().replace(/^ws/i, 'http')
+  try {
+    if (/^https?:\/\/[^/@]+(\/|$)/i.test(base)) return new URL('easypeers/removals', base).href
+  } catch {
+    // The parser's own error would quote the URL.
+  }
+  throw invalid('tracker must be a URL like wss://peers.example.org, without a user name or a password')
+}
+
+/** @param {string} url @param {string} body @returns {Promise<{ status: number, answer?: any }>} */
+async function post (url, body) {
+  const inMemory = shared[Symbol.for('easypeers test removals')]?.(url, body)
+  if (inMemory) return inMemory
+  const signal = AbortSignal.timeout(TIMEOUT)
+  let status, text
+  try {
+    // Most redirects would turn the request into a GET.
+    const response = await fetch(url, { method: 'POST', body, signal, redirect: 'manual' })
+    status = response.status
+    text = await response.text()
+  } catch (cause) {
+    const [code, fault] = signal.aborted ? ['timeout', `did not answer within ${TIMEOUT / 1000} s`] : ['unreachable', 'cannot be reached']
+    throw failure(code, `${url} ${fault}, so the user may still have access. Check that the tracker runs there, and call remove again.`, { cause })
+  }
+  try {
+    return { status, answer: JSON.parse(text) }
+  } catch {
+    return { status }
+  }
+}
+
+/** @param {string} url @param {number} status @param {any} answer */
+function notRemoved (url, status, answer) {
+  if (REFUSALS.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`)
+  const fault = `${url} answered with status ${status} and did not confirm the removal`
+  if (status === 408 || status === 429 || status >= 500) return failure('unavailable', `${fault}. Check the tracker and its proxy, and call remove again.`)
+  return failure('no_removals', `${fault}. Check the option "tracker", upgrade the tracker if it is older than this package, and let a proxy forward that path.`)
+}
+
+export class Issuer {
+  #seed
+  #publicKeys
+  #url
+  /** @type {ReturnType<typeof keyPair> | undefined} */
+  #keyPair
+
+  /** @param {import('easypeers/server').IssuerOptions} options */
+  constructor (options) {
+    const { privateKey, tracker, publicKeys = [] } = checkOptions(options, ['privateKey', 'tracker', 'publicKeys'])
+    const seeds = readPem('privateKey', privateKey, 'PRIVATE')
+    if (seeds.length > 1) throw failure('bad_key', `privateKey has ${seeds.length} keys. Pass only the one that signs, and list the public halves of the others in publicKeys.`)
+    this.#seed = seeds[0]
+    if (!Array.isArray(publicKeys)) throw wrongType('publicKeys', 'an array of PEM texts', publicKeys)
+    this.#publicKeys = new Set(publicKeys.flatMap((pem, at) => readPem(`publicKeys[${at}]`, pem, 'PUBLIC')))
+    if (this.#publicKeys.size >= MAX_PUBLIC_KEYS) throw invalid(`publicKeys may have at most ${MAX_PUBLIC_KEYS - 1} keys. Drop those that no longer sign.`, RangeError)
+    this.#url = removalsUrl(tracker)
+  }
+
+  static newKey () { return newEditKey() }
+
+  #keys () { return this.#keyPair ??= keyPair(this.#seed) }
+
+  /** @param {import('easypeers/server').PassOptions} options */
+  async pass (options) {
+    const { topic, address, key, canWrite: write = false, ttl = MAX_TTL } = checkOptions(options, ['topic', 'address', 'key', 'user', 'canWrite', 'ttl'])
+    for (const [name, value] of Object.entries({ topic, address, key })) checkText(name, value)
+    if (!/^[\da-f]{40}$/i.test(address)) throw invalid('address must be 40 hex digits. Use the one that the peer gives to its function "pass".')
+    if (typeof write !== 'boolean') throw wrongType('canWrite', 'true or false', write)
+    if (typeof ttl !== 'number') throw wrongType('ttl', 'a number of seconds', ttl)
+    if (!(ttl >= 1 && ttl <= MAX_TTL)) throw invalid(`ttl must be from 1 to ${MAX_TTL} seconds, not ${ttl}`, RangeError)
+    const user = checkUser(options.user)
+
+    // Nothing is awaited before this, so a later call of `remove` also voids a pass that is still being signed.
+    const now = stamp('pass')
+    const times = { iat: now / 1000, exp: Math.round(now + 1000 * ttl) / 1000 }
+    const [{ privateKey, publicKey }, infohash, roomKey] = await Promise.all([this.#keys(), infohashOf(topic), keyFor(key, write)])
+    return JSON.stringify({
+      version: 1,
+      key: roomKey,
+      issuers: [...new Set([publicKey, ...this.#publicKeys])],
+      token: await signJwt(privateKey, { ...times, infohashes: [infohash], easypeers: { user: user.id, write } }),
+      pass: await signJwt(privateKey, { aud: 'easypeers-pass', ...times, infohash, address: address.toLowerCase(), write, user })
+    })
+  }
+
+  /** @param {import('easypeers/server').RemoveOptions} options */
+  async remove (options) {
+    const { topic, userId } = checkOptions(options, ['topic', 'userId'])
+    if (topic !== undefined) checkText('topic', topic)
+    checkId('userId', userId)
+    checkUser({ id: userId })
+
+    const iat = stamp('removal') / 1000
+    const infohash = topic === undefined ? undefined : await infohashOf(topic)
+    const { privateKey } = await this.#keys()
+    const { status, answer } = await post(this.#url, await signJwt(privateKey, { aud: 'easypeers-removal', iat, sub: userId, infohash }))
+    if (status !== 200 || answer?.accepted !== true) throw notRemoved(this.#url, status, answer)
+  }
+}
