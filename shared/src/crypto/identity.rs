@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use super::busy_key::BusyKey;
 use super::hkdf_sha256;
-use crate::PeerId;
+use crate::{InfoHash, PeerId};
 
 /// Length of a seed in bytes.
 pub const SEED_LEN: usize = 32;
@@ -31,6 +31,7 @@ const BUSY: u8 = 16;
 
 const TEXT_PREFIX: &str = "easypeers-identity-1:";
 const SIGNING_LABEL: &[u8] = b"easypeers/2 identity ed25519";
+const ROOM_LABEL: &[u8] = b"easypeers/2 identity in a room";
 const AGREEMENT_LABEL: &[u8] = b"easypeers/2 identity x25519";
 
 /// An Ed25519 signature (RFC 8032), 64 bytes.
@@ -72,6 +73,14 @@ impl Identity {
             agreement,
             public: PublicKeys(public),
         }
+    }
+
+    /// Derives an identity for one room. A broadcast's signature names no room, so with one identity for all rooms, a user's
+    /// messages could be replayed from one into another.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_room(&self, room: &InfoHash) -> Self {
+        Self::from_seed(&hkdf_sha256(room.as_bytes(), &*self.seed, &[ROOM_LABEL]))
     }
 
     /// Reads the text form. White space around it is ignored.

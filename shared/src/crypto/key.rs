@@ -19,6 +19,7 @@ const CHECK_LABEL: &[u8] = b"easypeers/2 check of a key";
 const SIGNING_LABEL: &[u8] = b"easypeers/2 edit key ed25519";
 const SECRET_LABEL: &[u8] = b"easypeers/2 edit key secret";
 const TOPIC_LABEL: &[u8] = b"easypeers/2 topic key from key";
+const PASS_LABEL: &[u8] = b"easypeers/2 topic key with passes";
 const ROOM_LABEL: &[u8] = b"easypeers/2 room of a key";
 const PROOF_LABEL: &[u8] = b"easypeers/2 writer";
 
@@ -71,6 +72,12 @@ impl Key {
     #[must_use]
     pub fn topic_key(&self, topic: &InfoHash) -> TopicKey {
         TopicKey::new(hkdf_sha256(topic.as_bytes(), &self.view(), &[TOPIC_LABEL]))
+    }
+
+    /// The same in a room with passes. It differs, so that a peer that checks no passes cannot link.
+    #[must_use]
+    pub fn topic_key_with_passes(&self, topic: &InfoHash) -> TopicKey {
+        TopicKey::new(hkdf_sha256(topic.as_bytes(), &self.view(), &[PASS_LABEL]))
     }
 
     /// Names the swarm and the key in a writer's messages. Their signatures cover neither, and an identity may be in other swarms.

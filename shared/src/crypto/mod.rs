@@ -11,6 +11,7 @@
 //! - `kept`: the keys and records of a document that a tracker keeps.
 //! - `key`: edit keys and view keys.
 //! - `noise`: encryption of links that pass through a tracker.
+//! - `pass`: what an application's backend signs to admit a user or to remove one.
 //! - [`place`]: the order of an author's broadcasts.
 //! - [`record`]: a member's signed entry in the member list.
 //! - [`seal`]: encryption of direct messages, which only the receiver can open.
@@ -32,6 +33,8 @@ pub mod manifest;
 #[doc(hidden)]
 pub mod noise;
 pub mod part;
+#[doc(hidden)]
+pub mod pass;
 pub mod place;
 pub mod record;
 pub mod seal;

@@ -4,13 +4,17 @@
 //! | --- | --- |
 //! | public keys | 64 |
 //! | incarnation | number: a higher one replaces a lower one |
-//! | flags | 1: 1 if it has left, plus 2 if it has a proof |
+//! | flags | 1: 1 if it has left, plus 2 if it has a proof, plus 4 if it has a pass |
 //! | name | length and UTF-8 |
 //! | profile | length and UTF-8: JSON, or empty |
 //! | proof | 64, only in a topic with a key: the edit key says that this member can write |
+//! | pass | length and text, only in a room with passes |
 //! | signature | 64: Ed25519 over a label, the topic's infohash and all bytes before it |
 
+use std::sync::Arc;
+
 use super::key::Key;
+use super::pass::{MAX_JWT, Pass};
 use super::{Identity, PublicKeys, Signature};
 use crate::wire::varint::{self, ReadError, Reader};
 use crate::{InfoHash, PeerId};
@@ -21,8 +25,10 @@ pub const MAX_NAME: usize = 256;
 /// The longest profile, in bytes of JSON.
 pub const MAX_PROFILE: usize = 1024;
 
-/// Bytes of the longest record.
+/// Bytes of the longest record without a pass. A pass at most doubles that.
 pub(crate) const MAX_LEN: usize = 64 + 10 + 1 + 2 + MAX_NAME + 2 + MAX_PROFILE + 64 + 64;
+
+const _: () = assert!(2 + MAX_JWT <= MAX_LEN);
 
 const LABEL: &[u8] = b"easypeers/2 member record";
 
@@ -36,6 +42,7 @@ pub struct Record {
     name: String,
     profile: String,
     proof: Option<Box<Signature>>,
+    pass: Option<Arc<Pass>>,
     signature: Signature,
 }
 
@@ -62,6 +69,20 @@ impl Record {
         about: Option<(&str, &str)>,
         proof: Option<Signature>,
     ) -> Self {
+        Self::sign_with_pass(identity, topic, incarnation, about, proof, None)
+    }
+
+    /// The same with the member's pass.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sign_with_pass(
+        identity: &Identity,
+        topic: &InfoHash,
+        incarnation: u64,
+        about: Option<(&str, &str)>,
+        proof: Option<Signature>,
+        pass: Option<Arc<Pass>>,
+    ) -> Self {
         let (name, profile) = about.unwrap_or_default();
         let mut record = Self {
             address: identity.address(),
@@ -71,6 +92,7 @@ impl Record {
             name: name.to_owned(),
             profile: profile.to_owned(),
             proof: proof.map(Box::new),
+            pass,
             signature: [0; 64],
         };
         record.signature = identity.sign(&record.labelled(topic));
@@ -98,6 +120,13 @@ impl Record {
         self.proof.is_some()
     }
 
+    /// The pass that it carries. Verifying the record does not verify the pass.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn pass(&self) -> Option<&Arc<Pass>> {
+        self.pass.as_ref()
+    }
+
     fn labelled(&self, topic: &InfoHash) -> Vec<u8> {
         let mut bytes = [LABEL, topic.as_bytes()].concat();
         self.write_fields(&mut bytes);
@@ -107,13 +136,21 @@ impl Record {
     fn write_fields(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.keys.as_bytes());
         varint::write(self.incarnation, out);
-        out.push(u8::from(self.has_left) | u8::from(self.has_proof()) << 1);
+        out.push(
+            u8::from(self.has_left)
+                | u8::from(self.has_proof()) << 1
+                | u8::from(self.pass.is_some()) << 2,
+        );
         for text in [&self.name, &self.profile] {
             varint::write(text.len() as u64, out);
             out.extend_from_slice(text.as_bytes());
         }
         if let Some(proof) = &self.proof {
             out.extend_from_slice(&**proof);
+        }
+        if let Some(pass) = &self.pass {
+            varint::write(pass.jwt.len() as u64, out);
+            out.extend_from_slice(pass.jwt.as_bytes());
         }
     }
 
@@ -125,7 +162,7 @@ impl Record {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let keys = PublicKeys::new(reader.array()?);
         let incarnation = reader.u64()?;
-        let flags @ 0..4 = reader.u8()? else {
+        let flags @ 0..8 = reader.u8()? else {
             return Err(ReadError::Number);
         };
         Ok(Self {
@@ -136,6 +173,10 @@ impl Record {
             name: reader.text(MAX_NAME)?.to_owned(),
             profile: reader.text(MAX_PROFILE)?.to_owned(),
             proof: ((flags & 2 != 0).then(|| reader.array().map(Box::new))).transpose()?,
+            pass: match flags & 4 {
+                0 => None,
+                _ => Some(Pass::parse(reader.text(MAX_JWT)?).map_err(|_| ReadError::Number)?),
+            },
             signature: reader.array()?,
         })
     }

@@ -6,8 +6,8 @@
 use std::ops::BitOr;
 
 use super::{
-    Direct, FrameError, FrameFields, HEADER_LEN, Index, Latest, Members, Missed, Mute, Present,
-    Receipt, Roster, Summary, Tree, U64_LEN, write_numbers,
+    Direct, FrameError, FrameFields, HEADER_LEN, Index, Latest, Members, Missed, Mute, Passes,
+    Present, Receipt, Roster, Summary, Tree, U64_LEN, write_numbers,
 };
 use crate::wire::frame::extra::{Extra, Progress};
 use crate::wire::varint::Reader;
@@ -112,6 +112,9 @@ additions! {
     Summary,
     /// 0x37: values of which only the newest counts, or a receipt for some.
     Latest,
+    /// 0x64: the sender's pass, and removals of users.
+    #[doc(hidden)]
+    Passes,
 }
 
 /// CAPABILITIES: what a peer can do, one bit each. Unknown bits mean nothing. A peer that never sends this frame has
@@ -255,6 +258,14 @@ mod tests {
             ("latest", Latest::ToAll(value.encode().into()).into()),
             ("latest_to_one", Latest::ToOne(value.encode().into()).into()),
             ("latest_receipt", Latest::Receipt(vec![5, 300]).into()),
+            (
+                "passes",
+                Passes {
+                    own: "a.b.c".into(),
+                    removals: "d.e.f g.h.i".into(),
+                }
+                .into(),
+            ),
         ]
     }
 

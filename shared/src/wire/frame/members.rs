@@ -1,4 +1,4 @@
-//! Frames of the member list: its changes, the comparison of two lists, and roll calls.
+//! Frames of the member list: its changes, the comparison of two lists, roll calls, and passes.
 
 use std::sync::Arc;
 
@@ -6,6 +6,7 @@ use super::{
     FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, list_len, read_list, write_numbers,
 };
 use crate::PeerId;
+use crate::crypto::pass::MAX_JWT;
 use crate::crypto::record::{self, Record};
 use crate::id::ID_LEN;
 use crate::wire::varint::Reader;
@@ -13,7 +14,7 @@ use crate::wire::varint::Reader;
 /// Members that a list holds, without its owner.
 pub const MAX_MEMBERS: usize = 2000;
 
-/// Records in one MEMBERS, and as many reports.
+/// Records in one MEMBERS, and as many reports. Of records with passes, only half as many fit.
 pub const MAX_RECORDS: usize = 40;
 
 /// Entries of an INDEX or a PRESENT: a whole list and its owner.
@@ -149,5 +150,39 @@ impl FrameFields for Present {
     fn encode(&self, out: &mut Vec<u8>) {
         write_numbers(&[self.prefixes.len() as u64], out);
         out.extend_from_slice(self.prefixes.as_flattened());
+    }
+}
+
+/// PASSES: the sender's pass, removals, or both. In a room with passes, it is the first frame on each link.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Passes {
+    /// Empty if the frame only brings removals.
+    pub own: String,
+    /// JWTs, separated by spaces.
+    pub removals: String,
+}
+
+impl Passes {
+    /// The most bytes of removals in one frame.
+    pub const MAX_REMOVALS: usize = 16 << 10;
+}
+
+impl FrameFields for Passes {
+    const KIND: u8 = 0x64;
+    const MAX_LEN: usize = HEADER_LEN + list_len(MAX_JWT, 1) + list_len(Self::MAX_REMOVALS, 1);
+
+    fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
+        Ok(Self {
+            own: reader.text(MAX_JWT)?.to_owned(),
+            removals: reader.text(Self::MAX_REMOVALS)?.to_owned(),
+        })
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        for text in [&self.own, &self.removals] {
+            write_numbers(&[text.len() as u64], out);
+            out.extend_from_slice(text.as_bytes());
+        }
     }
 }

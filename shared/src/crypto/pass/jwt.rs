@@ -1,0 +1,91 @@
+//! JSON Web Tokens (RFC 7519) that are signed with Ed25519 (RFC 8037). A general JWT library would not fit into a browser's
+//! download. The header is signed but never read, so a token cannot choose its algorithm or its key.
+
+use base64ct::{Base64UrlUnpadded, Encoding};
+use serde_json::value::RawValue;
+
+use crate::crypto::{Identity, PublicKeys, RecentKeys};
+use crate::json;
+
+/// The longest pass or removal, in bytes.
+pub const MAX_JWT: usize = 1400;
+
+/// The most public keys that a backend may name at once.
+const MAX_ISSUERS: usize = 8;
+
+fn decode(part: &str) -> Option<Vec<u8>> {
+    Base64UrlUnpadded::decode_vec(part).ok()
+}
+
+/// The JSON of a token's claims, which is not verified.
+pub(super) fn claims(jwt: &str) -> Option<String> {
+    let (signed, _) = jwt.rsplit_once('.').filter(|_| jwt.len() <= MAX_JWT)?;
+    String::from_utf8(decode(signed.rsplit_once('.')?.1)?).ok()
+}
+
+/// Signs claims as a backend does. Only tests need it.
+#[must_use]
+pub fn sign(issuer: &Identity, claims: &serde_json::Value) -> String {
+    let encode = Base64UrlUnpadded::encode_string;
+    let header = encode(br#"{"alg":"EdDSA","typ":"JWT"}"#);
+    let signed = [header, encode(claims.to_string().as_bytes())].join(".");
+    let signature = encode(&issuer.sign(signed.as_bytes()));
+    [signed, signature].join(".")
+}
+
+/// A JSON object whose values are read one by one.
+pub(super) struct Object<'a>(Vec<(&'a RawValue, &'a RawValue)>);
+
+impl<'a> Object<'a> {
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
+        json::entries(text).map(Self)
+    }
+
+    /// If a key is repeated, its last value counts, as it does in JavaScript.
+    pub(super) fn raw(&self, key: &str) -> Option<&'a RawValue> {
+        let is_it = |name| json::text(name).is_some_and(|it| it == key);
+        Some(self.0.iter().rfind(|it| is_it(it.0))?.1)
+    }
+
+    pub(super) fn text(&self, key: &str) -> Option<String> {
+        json::text(self.raw(key)?).map(String::from)
+    }
+
+    /// Reads a time in seconds, which may have a fraction.
+    pub(super) fn milliseconds(&self, key: &str) -> Option<u64> {
+        let seconds: serde_json::Value = self.raw(key)?.get().parse().ok()?;
+        let seconds = seconds.as_f64().filter(|it| (0.0..1e10).contains(it))?;
+        Some((seconds * 1000.0 + 0.5) as u64)
+    }
+}
+
+/// The public keys of an application's backend.
+#[derive(Debug, Default)]
+pub struct Issuers {
+    keys: Vec<PublicKeys>,
+    recent: RecentKeys,
+}
+
+impl Issuers {
+    /// Reads a list of keys in hex.
+    pub(super) fn read(list: &RawValue) -> Option<Self> {
+        let list: serde_json::Value = list.get().parse().ok()?;
+        let mut issuers = Self::default();
+        for key in list.as_array().filter(|it| it.len() <= MAX_ISSUERS)? {
+            // An issuer only signs, so the half for key agreement stays empty.
+            let mut bytes = [0; 64];
+            hex::decode_to_slice(key.as_str()?, &mut bytes[..32]).ok()?;
+            issuers.keys.push(PublicKeys::new(bytes));
+        }
+        Some(issuers)
+    }
+
+    /// Whether one of the keys has signed this token.
+    pub fn verify(&mut self, jwt: &str) -> bool {
+        let (signed, signature) = jwt.rsplit_once('.').unwrap_or_default();
+        let Some(Ok(signature)) = decode(signature).map(TryInto::try_into) else {
+            return false;
+        };
+        (self.keys.iter()).any(|it| it.verify_with(&mut self.recent, signed.as_bytes(), &signature))
+    }
+}
