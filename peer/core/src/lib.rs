@@ -32,6 +32,7 @@ pub mod members;
 pub mod mesh;
 pub mod message;
 pub mod neighbors;
+mod passes;
 #[doc(hidden)]
 pub mod peer;
 pub mod random {

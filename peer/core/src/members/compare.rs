@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use easypeers_proto::wire::frame::{self, Index};
 
-use super::link::send_members;
+use super::link::{per_frame, send_members};
 use super::list::Status;
 use super::{Members, Output};
 use crate::mesh::LinkId;
@@ -86,14 +86,15 @@ impl Members {
         });
         let mut room = Some(ANSWER_BYTES);
         let fitting = lacking.take_while(|it| {
-            let sizes = [RECORD_BYTES, it.name().len(), it.profile().len()];
+            let pass = it.pass().map_or(0, |it| it.jwt.len());
+            let sizes = [RECORD_BYTES, it.name().len(), it.profile().len(), pass];
             room = room.and_then(|room| room.checked_sub(sizes.iter().sum()));
             room.is_some()
         });
         let records: Vec<_> = fitting.cloned().collect();
         send_members(from, false, &records, &[], &mut self.out);
         // A frame that is not full ends the answer.
-        if records.len().is_multiple_of(frame::MAX_RECORDS) {
+        if records.len().is_multiple_of(per_frame(&records)) {
             let end = frame::Members::default();
             self.out.push_back(Output::Send(from, end.into()));
         }

@@ -9,6 +9,7 @@ use easypeers_proto::wire::frame;
 use super::list::Status;
 use super::{Members, Output, rank};
 use crate::mesh::LinkId;
+use crate::passes::Verdict;
 use crate::time::Mono;
 
 impl Members {
@@ -37,6 +38,14 @@ impl Members {
                 // An earlier run signed it, with a clock that was ahead.
                 self.outdate(record.incarnation());
                 continue;
+            }
+            match self.judge(&record) {
+                Verdict::Valid => {}
+                Verdict::Void => {
+                    self.out.push_back(Output::VoidPass);
+                    continue;
+                }
+                Verdict::Forged => return self.out.push_back(Output::BrokenRule(from)),
             }
             if !self.list.make_room(now, &record, &mut self.out) {
                 continue;

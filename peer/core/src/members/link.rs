@@ -112,7 +112,7 @@ impl Link {
         if let Some(own) = records.iter().find(|it| it.address() == self.peer) {
             self.was_in = rank::of(own).is_some();
         }
-        if records.len() < MAX_RECORDS {
+        if records.len() < per_frame(records) {
             self.has_answered = std::mem::take(&mut self.is_awaited);
         }
     }
@@ -152,6 +152,14 @@ impl Link {
     }
 }
 
+/// How many of these records make a full frame.
+pub(super) fn per_frame(records: &[Arc<Record>]) -> usize {
+    match records.first().and_then(|it| it.pass()) {
+        Some(_) => MAX_RECORDS / 2,
+        None => MAX_RECORDS,
+    }
+}
+
 /// Sends records and reports in as many frames as they need.
 pub(super) fn send_members(
     link: LinkId,
@@ -160,7 +168,7 @@ pub(super) fn send_members(
     lost: &[(PeerId, u64)],
     out: &mut Outputs,
 ) {
-    let (mut records, mut lost) = (records.chunks(MAX_RECORDS), lost.chunks(MAX_RECORDS));
+    let (mut records, mut lost) = (records.chunks(per_frame(records)), lost.chunks(MAX_RECORDS));
     while records.len() > 0 || lost.len() > 0 {
         let mut frame = Members::default();
         frame.is_news = is_news;

@@ -206,14 +206,35 @@ impl List {
         wants_call
     }
 
+    /// Deletes the entries that may not stay. Returns whether any of them was listed.
+    pub(super) fn evict(
+        &mut self,
+        now: Mono,
+        mut stays: impl FnMut(&Record) -> bool,
+        out: &mut Outputs,
+    ) -> bool {
+        let before = self.digest.count;
+        self.entries.retain(|entry| {
+            let stays = stays(&entry.record);
+            if !stays && entry.is_listed() {
+                self.shrunk = now;
+                uncount(&mut self.digest, &entry.record);
+                out.push_back(Output::Leave(Arc::clone(&entry.record)));
+            }
+            stays
+        });
+        self.digest.count < before
+    }
+
     /// Forgets the members that were taken off the list without a goodbye.
     pub(super) fn forget_lost(&mut self) {
         (self.entries).retain(|it| it.is_listed() || it.record.has_left());
     }
 }
 
-fn about(record: &Record) -> (&str, &str, bool) {
-    (record.name(), record.profile(), record.has_proof())
+fn about(record: &Record) -> ([&str; 3], bool) {
+    let user = record.pass().map_or("", |it| it.user.json());
+    ([record.name(), record.profile(), user], record.has_proof())
 }
 
 const fn uncount(digest: &mut Roster, record: &Record) {

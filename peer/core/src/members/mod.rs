@@ -7,7 +7,7 @@
 //!   record (SWIM: Das, Gupta and Motivala, 2002).
 //! - A roll call after a loss finds the members that were cut off along with all their neighbours. `exodus` is quicker after many goodbyes.
 //! - All times are those of a `clock` that runs slower while the room is overloaded.
-//! - In a topic with a key, the record of a writer has a proof. See `writers`.
+//! - In a topic with a key, the record of a writer has a proof. See `writers`. In a room with passes, every record has one. See `users`.
 //! - A newcomer is *in* once it has the list. Of those that are in, the one that came first is the host.
 //!
 //! The driver hands over frames, calls [`Members::advance`] and [`Members::enter`] once a turn, and then takes the outputs.
@@ -24,6 +24,7 @@ pub(crate) mod rank;
 mod roll_call;
 #[cfg(test)]
 mod tests;
+mod users;
 mod writers;
 
 use std::collections::VecDeque;
@@ -31,6 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::key::Key;
+use easypeers_proto::crypto::pass::Pass;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, Signature};
 use easypeers_proto::wire::frame::{Addition, Present, Roster};
@@ -38,6 +40,7 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use crate::map::Map;
 use crate::mesh::{LinkId, Neighbor};
+use crate::passes::Passes;
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 use batches::Batches;
@@ -70,6 +73,9 @@ pub enum Output {
     Goodbye(PeerId),
     /// This neighbour passed on a record with a wrong signature.
     BrokenRule(LinkId),
+    /// A record was dropped, because its pass has expired or was removed.
+    #[doc(hidden)]
+    VoidPass,
 }
 
 type Outputs = VecDeque<Output>;
@@ -88,6 +94,9 @@ pub struct Members {
     /// In a topic with a key: that, and our proof if we can write.
     key: Option<Arc<Key>>,
     proof: Option<Signature>,
+    /// In a room with passes: what judges them, and the one for our records.
+    pub(crate) passes: Option<Box<Passes>>,
+    pass: Option<Arc<Pass>>,
     /// Our name and profile, which may be newer than `own`.
     about: (String, String),
     /// We owe a record with a higher incarnation than this.
@@ -129,6 +138,8 @@ impl Members {
             topic,
             key: None,
             proof: None,
+            passes: None,
+            pass: None,
             about: (name.to_owned(), profile.to_owned()),
             outdated: None,
             next_signature: Mono::ZERO,
@@ -424,12 +435,13 @@ impl Members {
     fn sign(&mut self, outdated: u64, is_here: bool) {
         let about = is_here.then_some((self.about.0.as_str(), self.about.1.as_str()));
         let incarnation = rank::next(outdated.max(self.own.incarnation()), self.entering.is_in);
-        let own = Arc::new(Record::sign_with(
+        let own = Arc::new(Record::sign_with_pass(
             &self.identity,
             &self.topic,
             incarnation,
             about,
             self.proof,
+            self.pass.clone(),
         ));
         self.batches.is_urgent = true;
         self.pass_on(None, |link| link.add_record(&own));

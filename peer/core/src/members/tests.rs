@@ -114,7 +114,7 @@ impl Graph {
                 Output::Join(it) => self.events[at].push(format!("+{}", it.name())),
                 Output::Update(it) => self.events[at].push(format!("~{}", it.name())),
                 Output::Leave(it) => self.events[at].push(format!("-{}", it.name())),
-                Output::Goodbye(_) => {}
+                Output::Goodbye(_) | Output::VoidPass => {}
                 Output::BrokenRule(_) => self.broken_rules += 1,
             }
         }

@@ -12,7 +12,7 @@ use super::{Members, rank};
 use crate::time::Mono;
 
 impl Members {
-    /// Call it before anything else.
+    /// Call it before anything else, and when a pass brings another key.
     pub(crate) fn set_key(&mut self, key: Arc<Key>) {
         self.proof = key.prove(&self.topic, self.identity.public());
         self.key = Some(key);

@@ -193,13 +193,17 @@ impl Peer {
                 };
                 self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
             }
-            direct::Output::Deliver(delivery) if delivery.stream != 0 => {
+            direct::Output::Deliver(delivery) => {
                 let origin = Origin {
                     id: delivery.id,
                     from: delivery.from,
                     is_direct: true,
                     is_late: delivery.is_late,
                 };
+                if delivery.stream == 0 {
+                    let size = delivery.payload.as_bytes().len();
+                    return self.deliver_plain(origin, Output::Direct(delivery), size);
+                }
                 let bytes = match delivery.payload {
                     Payload::Text(text) => text.into_bytes(),
                     Payload::Binary(bytes) => bytes,
@@ -207,7 +211,6 @@ impl Peer {
                 self.requests.note_arrival(delivery.stream, &bytes);
                 self.on_items(origin, Body::Bytes(bytes), around);
             }
-            direct::Output::Deliver(delivery) => self.out.push_back(Output::Direct(delivery)),
             direct::Output::Finished(ticket, outcome) => {
                 let is_delivered = matches!(outcome, Outcome::Delivered { .. });
                 self.room.on_receipt(self.now.mono, ticket, is_delivered);

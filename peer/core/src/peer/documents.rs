@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use easypeers_proto::crypto::kept::Kind;
+use easypeers_proto::crypto::kept::{DocumentKeys, Kind};
 use easypeers_proto::crypto::key::Key;
 use easypeers_proto::tracker::hints::Prefix;
 use easypeers_proto::wire::state::Write;
@@ -203,6 +203,15 @@ impl Documents {
     #[must_use]
     pub fn is_home(&self) -> bool {
         self.swarm == self.home
+    }
+
+    /// Takes the room's key that has come with a pass. It is the edit key or the view key, by the user's present role.
+    pub fn set_key(&mut self, topic: &str, key: &Arc<Key>) {
+        for keeper in &mut self.keepers {
+            let keys = DocumentKeys::with_key(topic, key, keeper.kind, &keeper.name);
+            keeper.set_keys(self.home, keys);
+        }
+        self.key = Some(Arc::clone(key));
     }
 
     /// Starts to keep a document.

@@ -1,10 +1,11 @@
-//! Items that arrive before the record of their sender. They wait for it, so a member's `join` comes first.
+//! Items that arrive before the record of their sender. They wait for it, so a member's `join` comes first. In a room with
+//! passes, plain messages wait too, because the record says who their user is.
 
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
 
-use super::interface::Origin;
+use super::interface::{Origin, Output};
 use crate::direct::MAX_MESSAGE;
 use crate::time::Mono;
 
@@ -17,6 +18,10 @@ const GONE_PATIENCE: Duration = Duration::from_millis(500);
 /// Messages that wait, with [`MAX_MESSAGE`] bytes in all. Further ones are delivered at once.
 const MESSAGES: usize = 1024;
 
+/// The time and the number of messages in a room with passes. They are larger because what exceeds them is dropped there, and in a
+/// crowd a record takes seconds.
+const STRICT: (Duration, usize) = (Duration::from_secs(30), 4096);
+
 /// Senders for which the wait was in vain. The oldest is forgotten.
 const STRANGERS: usize = 256;
 
@@ -24,11 +29,16 @@ const STRANGERS: usize = 256;
 pub(super) struct Held {
     pub(super) origin: Origin,
     pub(super) items: Vec<u8>,
+    /// A plain message, in place of items.
+    pub(super) plain: Option<Output>,
+    size: usize,
     until: Mono,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Early {
+    /// The room has passes.
+    pub(super) is_strict: bool,
     held: Vec<Held>,
     /// Their items no longer wait.
     strangers: Vec<PeerId>,
@@ -37,18 +47,42 @@ pub(super) struct Early {
 impl Early {
     /// Returns whether it has taken them.
     pub(super) fn hold(&mut self, now: Mono, origin: Origin, items: &[u8], is_gone: bool) -> bool {
-        let bytes: usize = self.held.iter().map(|it| it.items.len()).sum();
-        let may_wait = self.held.len() < MESSAGES
-            && bytes.saturating_add(items.len()) <= MAX_MESSAGE
-            && !self.strangers.contains(&origin.from);
-        if may_wait {
-            self.held.push(Held {
-                origin,
-                items: items.to_vec(),
-                until: now + if is_gone { GONE_PATIENCE } else { PATIENCE },
-            });
+        let held = self.add(now, origin, items.len(), is_gone);
+        held.map(|it| it.items = items.to_vec()).is_some()
+    }
+
+    pub(super) fn hold_plain(
+        &mut self,
+        now: Mono,
+        origin: Origin,
+        message: Output,
+        size: usize,
+    ) -> bool {
+        let held = self.add(now, origin, size, false);
+        held.map(|it| it.plain = Some(message)).is_some()
+    }
+
+    fn add(&mut self, now: Mono, origin: Origin, size: usize, is_gone: bool) -> Option<&mut Held> {
+        let (patience, most) = if self.is_strict {
+            STRICT
+        } else {
+            (PATIENCE, MESSAGES)
+        };
+        let bytes: usize = self.held.iter().map(|it| it.size).sum();
+        if self.held.len() >= most
+            || bytes.saturating_add(size) > MAX_MESSAGE
+            || (!self.is_strict && self.strangers.contains(&origin.from))
+        {
+            return None;
         }
-        may_wait
+        self.held.push(Held {
+            origin,
+            items: Vec::new(),
+            plain: None,
+            size,
+            until: now + if is_gone { GONE_PATIENCE } else { patience },
+        });
+        self.held.last_mut()
     }
 
     /// The oldest items of this sender.

@@ -124,7 +124,13 @@ impl Peer {
                 };
                 self.sender.on_published(id, Err(failure));
             }
-            Mesh::ClockOff(ahead_ms) => self.out.push_back(Output::ClockOff(ahead_ms)),
+            Mesh::ClockOff(ahead_ms) => {
+                if ahead_ms.is_some() {
+                    // A new pass tells the right time.
+                    self.renew_pass();
+                }
+                self.out.push_back(Output::ClockOff(ahead_ms));
+            }
             Mesh::Sign { kind, payload } => self.publish(now, kind, &payload),
             Mesh::Keys { peer, keys } => {
                 self.directs.on_keys(peer, keys);
@@ -174,7 +180,7 @@ impl Peer {
         self.send(held, frame, class, Turn::Held);
     }
 
-    /// Ends a link to a member that the application does not allow.
+    /// Ends a link to a member that the application does not allow, or that has no valid pass.
     pub(super) fn refuse(&mut self, link: LinkId) {
         self.members.on_goodbye(link);
         let goodbye = Goodbye {
@@ -246,20 +252,22 @@ impl Peer {
         around: &dyn Surroundings,
     ) {
         let is_late = self.mesh.is_late(&message.id);
-        if message.kind == Kind::Bridged || message.extension() != Some(CHANNEL) {
-            return self.out.push_back(Output::Broadcast {
-                message,
-                hops,
-                is_late,
-                data,
-            });
-        }
         let origin = Origin {
             id: message.id,
             from: message.origin,
             is_direct: false,
             is_late,
         };
+        if message.kind == Kind::Bridged || message.extension() != Some(CHANNEL) {
+            let size = data.as_ref().map_or(message.bytes.len(), Vec::len);
+            let plain = Output::Broadcast {
+                message,
+                hops,
+                is_late,
+                data,
+            };
+            return self.deliver_plain(origin, plain, size);
+        }
         let body = data.map_or_else(|| Body::Payload(message), Body::Bytes);
         self.on_items(origin, body, around);
     }

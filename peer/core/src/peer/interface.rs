@@ -237,6 +237,12 @@ pub enum Output {
     AskTrackers {
         reconnects: bool,
     },
+    /// Ask the application for a new pass, and hand the result to [`Peer::on_pass`](super::Peer::on_pass).
+    AskPass,
+    /// This peer is offline, because its pass has expired or its user was removed.
+    PassLost {
+        is_removed: bool,
+    },
     /// Make [`Pieces`](super::Pieces) of this, which takes long, and hand them to [`Peer::on_pieces`](super::Peer::on_pieces).
     Cut(Data),
 

@@ -58,13 +58,17 @@ impl Peer {
             return;
         }
         if self.awaits_join(origin.from) {
+            let is_unproven = self.is_unproven(origin.from);
             // The application never sees such a question, and in a crowd the viewer's record takes seconds to get here.
-            if origin.is_direct && self.room.is_viewers_question(body.as_bytes()) {
+            if origin.is_direct && !is_unproven && self.room.is_viewers_question(body.as_bytes()) {
                 return self.deliver_items(origin, body);
             }
             let is_gone = self.members.is_gone(origin.from);
             if (self.early).hold(self.now.mono, origin, body.as_bytes(), is_gone) {
                 return;
+            }
+            if is_unproven {
+                return self.out.push_back(Output::Rejected);
             }
         }
         self.release(origin.from, around);
@@ -73,14 +77,16 @@ impl Peer {
 
     /// Whether the application may yet hear of this member's `join`.
     pub(super) fn awaits_join(&self, member: PeerId) -> bool {
-        !self.is_shown(member) && !self.members.is_partial()
+        !self.is_shown(member) && (!self.members.is_partial() || self.has_passes())
     }
 
     /// Delivers the items that have waited for the `join` of this member.
     pub(super) fn release(&mut self, from: PeerId, around: &dyn Surroundings) {
         while let Some(held) = self.early.take(from) {
-            if around.allows(from) {
-                self.deliver_items(held.origin, Body::Bytes(held.items));
+            match (self.admits(from, around), held.plain) {
+                (false, _) => {}
+                (true, Some(message)) => self.out.push_back(message),
+                (true, None) => self.deliver_items(held.origin, Body::Bytes(held.items)),
             }
         }
     }
@@ -165,7 +171,14 @@ impl Peer {
                 }
                 self.hide(record.address());
             }
-            members::Output::Goodbye(address) => self.signal.on_goodbye(self.now.mono, address),
+            members::Output::Goodbye(address) => {
+                self.signal.on_goodbye(self.now.mono, address);
+                if self.has_passes() {
+                    // The goodbye may be the only record that arrives of a short visit.
+                    self.release(address, around);
+                }
+            }
+            members::Output::VoidPass => self.out.push_back(Output::Rejected),
             members::Output::BrokenRule(link) => self.broken_rule(link),
         }
     }

@@ -184,6 +184,11 @@ impl Life {
         self.misses_until_ms = self.linked_ms.saturating_add(ms(MISSED));
     }
 
+    /// The other members may have been kept away by the same outage as this one, and be about to return.
+    pub(super) const fn expect_others(&mut self, now: Now) {
+        self.misses_until_ms = now.wall_ms.saturating_add(ms(MISSED));
+    }
+
     /// A round begins. Returns how long to wait for another member to come in first, if all are resynchronising.
     pub(super) fn catch_up(&mut self, now: Mono, is_host: bool, has_slept: bool) -> Duration {
         self.was_host = is_host || (self.was_host && !self.may_host());

@@ -10,6 +10,7 @@
 //! - `sender`, `signer`: our broadcasts. `direct`, `callers`: our direct messages, and who waits for their receipts.
 //! - `latest`: values of channels of which only the newest counts.
 //! - `items`, `early`, `requests`: members, and what arrives for channels and handlers.
+//! - `gate`: whose links and messages count. `renewal`: this peer's own pass.
 //! - `life`, `sleep`: resynchronising and being current. `room`, `documents`: the host and the shared states. `keep`: documents in a store.
 
 pub mod bridged;
@@ -19,12 +20,14 @@ mod documents;
 mod early;
 mod effects;
 pub mod frames;
+mod gate;
 mod interface;
 mod items;
 pub mod keep;
 mod latest;
 mod life;
 mod pacer;
+mod renewal;
 mod requests;
 mod room;
 mod sender;
@@ -53,6 +56,7 @@ pub use self::interface::{
     Surroundings, Turn,
 };
 use self::pacer::Pacer;
+use self::renewal::Renewal;
 use self::requests::Requests;
 pub use self::requests::{MAX_REQUESTS, Refusal, is_for_host};
 use self::room::Room;
@@ -97,6 +101,7 @@ pub struct Peer {
     seen: Seen,
     requests: Requests,
     early: Early,
+    renewal: Renewal,
     room: Room,
     pacer: Pacer,
     /// As of the end of the last turn.
@@ -154,6 +159,7 @@ impl Peer {
             seen: Seen::default(),
             requests: Requests::default(),
             early: Early::default(),
+            renewal: Renewal::default(),
             room,
             pacer: Pacer::default(),
             stretch: Stretch::default(),
@@ -188,6 +194,9 @@ impl Peer {
     /// Takes a checked frame, news of a link, or a setting.
     pub fn handle(&mut self, now: Now, input: Input) {
         self.set_time(now);
+        if !self.guard_link(&input) {
+            return;
+        }
         if let Input::LinkAdmitted {
             peer,
             keys: Some(_),
@@ -201,7 +210,10 @@ impl Peer {
 
     pub fn handle_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
         self.set_time(now);
-        self.mesh.handle_addition(now, link, frame);
+        match frame {
+            Addition::Passes(frame) => self.on_passes(link, &frame),
+            frame => self.mesh.handle_addition(now, link, frame),
+        }
     }
 
     /// The neighbour has said goodbye, so the end of this link says nothing about it.
@@ -278,10 +290,11 @@ impl Peer {
                 ..
             } | signal::Input::Invite { .. }
         );
-        let (mesh, members) = (&self.mesh, &self.members);
+        let (mesh, members, lacks_pass) = (&self.mesh, &self.members, self.lacks_pass());
         self.signal.handle(now.mono, input, |peer| {
             mesh.is_neighbor(*peer)
                 || mesh.is_banned(*peer)
+                || lacks_pass
                 || !around.allows(*peer)
                 || (is_from_mesh && members.is_gone(*peer) && !members.is_lost(*peer))
                 || (is_from_v1 && mesh.is_v1_neighbor(*peer))
@@ -380,6 +393,7 @@ impl Peer {
         if (self.signal.poll_timeout()).is_some_and(|due| due <= now.mono) {
             self.handle_signal(now, signal::Input::Timeout, around);
         }
+        self.advance_passes();
         self.advance_latest();
         (self.is_sending, self.step) = (true, Step::Members);
     }
@@ -492,6 +506,7 @@ impl Peer {
             self.values.poll_timeout(),
             self.requests.deadline(),
             self.early.deadline(),
+            self.passes_deadline(),
             self.sender.deadline(),
             self.pacer.deadline(),
         ];

@@ -183,18 +183,51 @@ impl Peer {
     /// Every input brings the time, which may show that this peer has slept.
     pub(super) fn set_time(&mut self, now: Now) {
         self.now = now;
-        let Some(is_long) = self.room.sleep.wake(now) else {
-            return;
-        };
+        if let Some(is_long) = self.room.sleep.wake(now) {
+            self.on_wake(now, is_long);
+        }
+        self.check_own_pass();
+    }
+
+    fn on_wake(&mut self, now: Now, is_long: bool) {
         if is_long {
             self.mesh.forget_lateness(now.mono);
-            self.close_links(Mono::MAX);
-            self.members.advance(now.mono, &[]);
-            self.members.forget_others(now.mono);
+            self.forget_room();
             (self.signal).handle(now.mono, signal::Input::OffersOutdated, |_| false);
         }
         self.ask_trackers(is_long);
         self.catch_up(true);
+    }
+
+    fn forget_room(&mut self) {
+        self.close_links(Mono::MAX);
+        self.members.advance(self.now.mono, &[]);
+        self.members.forget_others(self.now.mono);
+    }
+
+    /// This peer has lost its pass.
+    pub(super) fn go_offline(&mut self) {
+        self.forget_room();
+        self.ask_trackers(true);
+        self.catch_up(false);
+    }
+
+    /// This peer has a pass again.
+    pub(super) fn come_online(&mut self, expects_others: bool) {
+        if expects_others {
+            self.room.life.expect_others(self.now);
+        }
+        self.ask_trackers(false);
+        self.catch_up(false);
+    }
+
+    /// A new pass may make a writer a viewer, or a viewer a writer. The member then enters the room anew.
+    pub(super) fn set_role(&mut self, can_write: bool) {
+        if std::mem::replace(&mut self.room.is_viewer, !can_write) == can_write {
+            self.room.exchange = Exchange::default();
+            self.ask_trackers(false);
+            self.catch_up(false);
+        }
     }
 
     fn close_links(&mut self, silent_since: Mono) {
@@ -240,6 +273,7 @@ impl Peer {
     /// The other members, as far as the trackers tell. With trackers switched off, only the list does.
     fn others(&self) -> Option<usize> {
         match self.room.count.is_off && self.room.has_been_in {
+            _ if self.lacks_pass() => None,
             true => Some(self.members.list().take(1).count()),
             false => self.room.count.others,
         }

@@ -71,7 +71,7 @@ impl Trouble {
     pub fn is_passing(&self) -> bool {
         matches!(
             &*self.code,
-            "unreachable" | "unavailable" | "busy" | "token_failed"
+            "unreachable" | "unavailable" | "busy" | "token_failed" | "pass_failed"
         )
     }
 

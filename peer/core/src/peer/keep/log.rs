@@ -36,7 +36,7 @@ struct Loaded {
 #[derive(Debug)]
 pub(super) struct Log {
     info_hash: InfoHash,
-    keys: DocumentKeys,
+    pub(super) keys: DocumentKeys,
     /// The last record that was read.
     mark: Mark,
     /// The heads of the records that were appended since, and of the one that is being appended.

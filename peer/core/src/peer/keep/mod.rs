@@ -179,8 +179,12 @@ impl Keeper {
         }
     }
 
+    /// Later keys must be those of another role for the same document.
     pub fn set_keys(&mut self, topic: InfoHash, keys: DocumentKeys) {
-        self.log = Some(Log::new(topic, keys));
+        match &mut self.log {
+            Some(log) => log.keys = keys,
+            None => self.log = Some(Log::new(topic, keys)),
+        }
     }
 
     pub(super) fn keeps_state(&self, name: &str) -> bool {
@@ -473,7 +477,14 @@ impl Keeper {
                     _ => self.ask_unsaved(),
                 }
             }
-            Step::Unsaved if bytes.is_empty() || !log.can_write() => self.on_saved(now),
+            Step::Unsaved if bytes.is_empty() => self.on_saved(now),
+            Step::Unsaved if !log.can_write() => {
+                if self.saving.own > self.progress.saved.own {
+                    let words = "this user can no longer write, so the last changes are not saved";
+                    return Err(Trouble::new("read_only", words));
+                }
+                self.on_saved(now);
+            }
             Step::Unsaved => {
                 if let Goal::Verify(trouble) = &self.goal {
                     return Err(trouble.clone());

@@ -127,6 +127,30 @@ impl Room {
         self.tracker().started = Some(self.world.now);
     }
 
+    /// The backend removes the member's user, and admits it again later.
+    fn remove_for(&mut self, at: usize, time: Duration) {
+        let mut told = self.world.awake();
+        self.world.remove(at);
+        let removed = self.world.now;
+        self.run(time);
+        told.retain(|it| {
+            self.world.nodes[*it]
+                .client
+                .since
+                .is_some_and(|it| it <= removed)
+        });
+        for other in told {
+            let (peer, address) = (&self.world.nodes[other].peer, self.world.nodes[at].me);
+            let is_linked = peer.mesh().neighbors().any(|it| it.peer == address);
+            assert!(
+                other != at && peer.members().get(address).is_none() && !is_linked,
+                "{other} still has {at}"
+            );
+        }
+        self.write(at);
+        self.world.backend().denied.clear();
+    }
+
     /// Members keep asking for numbers while every host resigns.
     fn pass_the_role_on(&mut self) {
         for step in 0..40 {
@@ -146,7 +170,7 @@ impl Room {
         let (awake, rng) = (self.world.awake(), &mut self.world.rng);
         let (at, coins): (_, (bool, bool)) = (*awake.choose(rng).unwrap(), rng.random());
         let time = SECOND * *[1, 3, 7, 15, 30].choose(rng).unwrap();
-        let kind = rng.random_range(0..12);
+        let kind = rng.random_range(0..if self.world.backend.is_some() { 17 } else { 12 });
         let now = self.world.now;
         println!("{now:?}: mishap {kind} for {at} of {awake:?}, {coins:?}, {time:?}");
         let may_go = (awake.iter()).any(|it| *it != at && !self.members[*it].is_viewer);
@@ -165,6 +189,12 @@ impl Room {
             }
             9 => self.night(at, time),
             10 => self.pass_the_role_on(),
+            12 | 13 => {
+                self.world.backend().is_down = true;
+                self.run(2 * time);
+                self.world.backend().is_down = false;
+            }
+            14..17 => self.remove_for(at, time),
             _ if awake.len() < 6 => drop(self.add(coins.0)),
             _ => {}
         }

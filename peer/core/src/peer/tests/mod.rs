@@ -1,13 +1,15 @@
 //! Members of a room write, ask the host, resign, sleep for seconds or hours, crash, close, change swarm and lose their links,
-//! while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds.
+//! while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds, and
+//! `PASS_SEEDS` those of rooms with passes.
 //!
 //! - `room`: the application and the rules that are checked. `tally`, `successor`: two more rules.
 //! - `mishaps`: what happens to the room. `host`: tests of the hand-over.
-//! - `stale`: members with old data. `crowds`: large and overloaded rooms.
+//! - `stale`: members with old data. `crowds`: large and overloaded rooms. `passes`: expiry, renewal and removal.
 
 mod crowds;
 mod host;
 mod mishaps;
+mod passes;
 mod room;
 mod stale;
 mod successor;
@@ -24,7 +26,16 @@ const EXCUSED_PERCENT: usize = 9;
 
 #[test]
 fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
-    let seeds = std::env::var("LIFE_SEEDS").unwrap_or_else(|_| "0..300".into());
+    try_seeds("LIFE_SEEDS", "0..300", false);
+}
+
+#[test]
+fn the_same_holds_while_passes_expire_and_users_are_removed() {
+    try_seeds("PASS_SEEDS", "0..100", true);
+}
+
+fn try_seeds(variable: &str, default: &str, has_passes: bool) {
+    let seeds = std::env::var(variable).unwrap_or_else(|_| default.into());
     let (first, end) = seeds.split_once("..").unwrap();
     let seeds: Range<u64> = first.parse().unwrap()..end.parse().unwrap();
     // A short run shares the machine with other tests.
@@ -35,7 +46,12 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
     let results: Vec<_> = std::thread::scope(|scope| {
         let run = |first| {
             let seeds = seeds.clone().skip(first).step_by(threads);
-            let results = seeds.map(|seed| (seed, std::panic::catch_unwind(|| live(seed)).ok()));
+            let results = seeds.map(|seed| {
+                (
+                    seed,
+                    std::panic::catch_unwind(|| live(seed, has_passes)).ok(),
+                )
+            });
             scope.spawn(|| results.collect::<Vec<_>>())
         };
         let threads: Vec<_> = (0..threads).map(run).collect();
@@ -59,17 +75,20 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
 #[test]
 fn a_host_does_not_lag_behind_after_another_member_was_offline() {
     for seed in [14067, 1312, 1672, 1769, 8918] {
-        live(seed);
+        live(seed, false);
     }
 }
 
 /// The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and the speed of the network. Returns whether it has
 /// needed the excuse for parts that meet.
-fn live(seed: u64) -> bool {
+fn live(seed: u64, has_passes: bool) -> bool {
     let mut tracker = Tracker::default();
     tracker.is_sparse = seed.is_multiple_of(4);
     let (keeps, has_key) = (!seed.is_multiple_of(7), seed.is_multiple_of(11));
-    let mut room = Room::with(seed, 1 + seed as usize % 5, keeps, has_key, tracker);
+    let mut room = match (has_passes, 1 + seed as usize % 5) {
+        (true, members) => Room::with_passes(seed, members, keeps, 40 * SECOND, tracker),
+        (false, members) => Room::with(seed, members, keeps, has_key, tracker),
+    };
     let tracker = room.tracker();
     tracker.wrong_counts = 0.3;
     // Without the WebSocket fallback, real members have been counted but unlinked for 18 seconds.
@@ -80,7 +99,8 @@ fn live(seed: u64) -> bool {
     room.is_counting = false;
     // Links may take a while to return. After that, the store is checked for the writes of others within 30 s.
     let patience = room.tracker().count_delay * 2 + room.tracker().link_delay;
-    room.run(60 * SECOND + patience);
+    // A removed user asks for a pass only every 30 s.
+    room.run(SECOND * if has_passes { 90 } else { 60 } + patience);
 
     let (world, mut writers, stored) = (&room.world, room.world.awake(), room.stored());
     let viewers: Vec<_> = (writers.extract_if(.., |at| room.members[*at].is_viewer)).collect();

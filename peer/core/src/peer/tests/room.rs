@@ -17,9 +17,10 @@ use super::tally::Tally;
 use crate::members::REFUTE;
 use crate::members::rank::Rank;
 use crate::mesh::LinkId;
-use crate::peer::world::{SECOND, STEP, TOPIC, Tracker, World, document_keys, key};
+use crate::peer::world::{Backend, SECOND, STEP, TOPIC, Tracker, World, document_keys, key};
 use crate::peer::{Call, Encoded, Output};
 use crate::state::Tables;
+use crate::testing::clocks;
 use crate::time::Mono;
 
 /// How long a member without a link waits at a tracker before it goes on alone.
@@ -107,7 +108,29 @@ impl Room {
         has_key: bool,
         tracker: Tracker,
     ) -> Self {
+        Self::in_world(World::room(8, seed), members, keeps, has_key, tracker)
+    }
+
+    /// A room with a key, whose passes last this long.
+    pub(super) fn with_passes(
+        seed: u64,
+        members: usize,
+        keeps: bool,
+        lifetime: Duration,
+        tracker: Tracker,
+    ) -> Self {
         let mut world = World::room(8, seed);
+        world.backend = Some(Backend::new(lifetime));
+        Self::in_world(world, members, keeps, true, tracker)
+    }
+
+    fn in_world(
+        mut world: World,
+        members: usize,
+        keeps: bool,
+        has_key: bool,
+        tracker: Tracker,
+    ) -> Self {
         (world.now, world.tracker) = (60 * SECOND, Some(tracker));
         let mut room = Self {
             world,
@@ -301,6 +324,12 @@ impl Room {
         let member = &mut self.members[at];
         let standing = node.documents.lock().standing(node.clocks(now).wall_ms);
         let rank = node.peer.members().rank();
+        for pass in node.peer.members().list().filter_map(|it| it.pass()) {
+            assert!(
+                clocks(now).wall_ms < pass.expires_ms + 1000,
+                "{now:?}: {at} lists a member whose pass has expired"
+            );
+        }
         member.tenure.take_if(|it| Some(it.0) != rank);
         let has_slept = now > std::mem::replace(&mut member.awake, now) + REFUTE + SECOND;
         match &mut member.tenure {

@@ -46,7 +46,7 @@ impl World {
     /// A new member that opens the board.
     pub(crate) fn add_member(&mut self, key: Option<Arc<Key>>, keeps: bool, skew_ms: i64) -> usize {
         let (seeds, start) = ((self.rng.random(), self.rng.random()), (self.now, skew_ms));
-        let node = Node::new(seeds, start, self.max_peers, Duration::ZERO, key.clone());
+        let mut node = Node::new(seeds, start, self.max_peers, Duration::ZERO, key.clone());
         let mut documents = node.documents.lock();
         (documents.is_open, documents.is_used) = (true, true);
         if keeps {
@@ -55,8 +55,11 @@ impl World {
             documents.keep(keeper);
         }
         drop(documents);
+        let at = self.nodes.len();
+        (node.account.user, node.account.can_write) = (at, key.is_some_and(|it| it.can_write()));
         self.nodes.push(node);
-        self.nodes.len() - 1
+        self.require_passes(at);
+        at
     }
 
     /// The application chooses another swarm, and does `then` before its peer has left the old one.
@@ -67,12 +70,16 @@ impl World {
         self.leave(at);
         let seed = self.rng.random();
         self.nodes[at].rejoin((topic, generation), self.now, self.max_peers, seed);
+        self.require_passes(at);
     }
 
     /// Lets one [`STEP`] pass for the peers, the store and the tracker.
     pub(crate) fn step(&mut self) {
         self.run(STEP);
-        self.awake().into_iter().for_each(|at| self.keep(at));
+        for at in self.awake() {
+            self.run_backend(at);
+            self.keep(at);
+        }
         if self.tracker.is_some() {
             self.run_tracker();
         }
@@ -85,7 +92,7 @@ impl World {
         let mut documents = node.documents.lock();
         let answered = node.post.take_if(|(_, due)| *due <= now.mono);
         if let Some((body, _)) = &answered {
-            let answer = match is_up && node.is_online {
+            let answer = match is_up && node.has_access() {
                 true => self.store.post(body),
                 false => Err(Trouble::unreachable()),
             };

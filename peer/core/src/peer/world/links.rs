@@ -222,7 +222,12 @@ impl World {
         let input = match frame {
             Outgoing::Addition(_) if node.is_old => return,
             Outgoing::Gossip { .. } if node.is_deaf => return,
-            Outgoing::Addition(frame) => {
+            Outgoing::Addition(mut frame) => {
+                if let (Addition::Passes(passes), true) =
+                    (&mut frame, node.account.ignores_removals)
+                {
+                    passes.removals.clear();
+                }
                 if let Addition::Direct(direct) = &frame {
                     node.received += direct.data.len();
                 }

@@ -2,8 +2,9 @@
 //! printed.
 //!
 //! - `node`: one peer, its clocks and its release. `links`: what happens to a frame on its way. `tests`: rules of a whole peer.
-//! - `documents`: an application with a shared state. `tracker`, `store`: the servers, which only [`World::step`] runs.
+//! - `documents`: an application with a shared state. `tracker`, `store`, `backend`: the servers, which only [`World::step`] runs.
 
+mod backend;
 mod documents;
 mod links;
 mod node;
@@ -20,6 +21,7 @@ use easypeers_proto::wire::frame::Capabilities;
 use easypeers_proto::{MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
 
+pub(crate) use self::backend::{Backend, ISSUER};
 pub(crate) use self::documents::{STEP, document_keys, key};
 pub(crate) use self::links::{Arrival, Costs};
 pub(crate) use self::node::Node;
@@ -91,6 +93,8 @@ pub(crate) struct World {
     /// Without one, the test gives the peers their counts and links.
     pub(crate) tracker: Option<Tracker>,
     pub(crate) store: Store,
+    /// With one, the room has passes.
+    pub(crate) backend: Option<Backend>,
     /// What is on its way, by its time and its turn.
     queue: BTreeMap<(Mono, u64), (usize, LinkId, Arrival)>,
     serial: u64,
@@ -122,6 +126,7 @@ impl World {
             costs: Costs::default(),
             tracker: None,
             store: Store::default(),
+            backend: None,
             queue: BTreeMap::new(),
             serial: 0,
             last_link: 0,
@@ -316,6 +321,7 @@ impl World {
                 }
             }
             Output::Signal(output) if self.makes_links => self.connect(at, &output),
+            Output::AskPass => self.ask_for_pass(at),
             Output::Cut(data) => node
                 .peer
                 .on_pieces(node.clocks(self.now), Pieces::new(&data)),

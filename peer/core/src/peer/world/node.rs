@@ -57,6 +57,20 @@ impl Crypto for Blank {
     }
 }
 
+/// One member's dealings with the backend.
+#[derive(Debug, Default)]
+pub(crate) struct Account {
+    pub(crate) user: usize,
+    pub(crate) can_write: bool,
+    /// How often it has asked for a pass, and when it gets the next answer.
+    pub(crate) calls: usize,
+    pub(super) answer_at: Option<Mono>,
+    /// How many removals the tracker has told it.
+    pub(super) told: usize,
+    /// It runs a changed program that drops all removals.
+    pub(crate) ignores_removals: bool,
+}
+
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) peer: Peer,
@@ -76,6 +90,7 @@ pub(crate) struct Node {
     /// It can reach the tracker and the store.
     pub(crate) is_online: bool,
     pub(crate) client: Client,
+    pub(crate) account: Account,
     /// Its request to the store, and when that is answered.
     pub(super) post: Option<(Vec<u8>, Mono)>,
     /// No broadcast reaches it.
@@ -136,6 +151,7 @@ impl Node {
             last_read: LinkId(0),
             is_online: true,
             client: Client::default(),
+            account: Account::default(),
             post: None,
             is_deaf: false,
             due: Some(start),
@@ -168,6 +184,11 @@ impl Node {
         self.peer = membership(&self.identity, &self.documents, swarm, mesh);
         (self.topic, self.client) = (swarm.0, Client::default());
         (self.is_alive, self.due, self.slept) = (true, Some(now), now);
+    }
+
+    /// Whether the tracker and the store serve it.
+    pub(super) const fn has_access(&self) -> bool {
+        self.is_online && !self.peer.lacks_pass()
     }
 
     pub(crate) const fn is_awake(&self) -> bool {

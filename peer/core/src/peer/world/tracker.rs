@@ -87,7 +87,9 @@ impl World {
     fn run_client(&mut self, at: usize) {
         let (tracker, node, now) = (self.tracker.as_ref().unwrap(), &self.nodes[at], self.now);
         let (longest, wrong_counts) = (tracker.count_delay, tracker.wrong_counts);
-        let started = tracker.started.filter(|_| node.is_alive && node.is_online);
+        let started = tracker
+            .started
+            .filter(|_| node.is_alive && node.has_access());
         if started.is_none() {
             self.lose_tracker(at);
         }

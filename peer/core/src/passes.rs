@@ -1,0 +1,188 @@
+//! Judges passes: holds the backend's keys, its time, the removals that it has signed, and the pass behind each link.
+//!
+//! Expiry is judged by the backend's time, which this peer's own pass tells it, so a wrong clock locks nobody out.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use easypeers_proto::crypto::pass::{Issuers, MAX_LIFETIME_MS, Pass, Removal};
+use easypeers_proto::{InfoHash, PeerId};
+
+use crate::map::Map;
+use crate::message::LinkId;
+use crate::time::{Mono, Now, ms};
+
+/// Removals that are kept, which is twice what a tracker accepts for a room. Further ones are refused, and none is evicted.
+const MAX_REMOVALS: usize = 16_000;
+
+/// Up to this many removals are passed on to every neighbour. Further ones are passed on only when they void a pass that this
+/// peer meets, or a backend that deletes thousands of accounts would make every new link in every room cost a megabyte.
+const ALWAYS_SHARED: usize = 128;
+
+/// How long a removal is kept. The extra minute allows for a backend whose servers have different clocks.
+const KEPT_MS: u64 = MAX_LIFETIME_MS + 60_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Valid,
+    /// Expired or removed. An honest neighbour may not know that yet.
+    Void,
+    Forged,
+}
+
+/// The latest removal of one user.
+#[derive(Debug)]
+struct Kept {
+    removal: Removal,
+    jwt: String,
+    is_shared: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Passes {
+    room: InfoHash,
+    issuers: Issuers,
+    /// When our last pass arrived, and when the backend had issued it.
+    anchor: (Now, u64),
+    /// The backend's time at the last input.
+    now_ms: u64,
+    /// No pass that was found valid expires before this.
+    pub(crate) next_expiry_ms: u64,
+    /// Sorted by user.
+    removals: Vec<Kept>,
+    /// Removals that the neighbours have yet to get.
+    pub(crate) news: Vec<String>,
+    /// The other end of each admitted link, and the pass that it has shown.
+    pub(crate) links: Map<LinkId, (PeerId, Option<Arc<Pass>>)>,
+}
+
+impl Passes {
+    pub(crate) fn new(now: Now, room: InfoHash) -> Self {
+        Self {
+            room,
+            issuers: Issuers::default(),
+            anchor: (now, 0),
+            now_ms: 0,
+            next_expiry_ms: u64::MAX,
+            removals: Vec::new(),
+            news: Vec::new(),
+            links: Map::default(),
+        }
+    }
+
+    /// Our own pass has just been issued.
+    pub(crate) fn on_issued(&mut self, now: Now, own: &Pass, issuers: Issuers) {
+        let issued_ms = own.issued_ms;
+        self.next_expiry_ms = self.next_expiry_ms.min(own.expires_ms);
+        (self.anchor, self.now_ms, self.issuers) = ((now, issued_ms), issued_ms, issuers);
+        (self.removals).retain(|it| it.removal.issued_ms.saturating_add(KEPT_MS) > issued_ms);
+    }
+
+    /// The clock that has advanced more counts. The monotonic one stops during a sleep, and the wall clock can be set back.
+    pub(crate) fn set_time(&mut self, now: Now) {
+        let (then, issued_ms) = self.anchor;
+        let by_wall = now.wall_ms.saturating_sub(then.wall_ms);
+        self.now_ms = issued_ms.saturating_add(by_wall.max(ms(now.mono.saturating_sub(then.mono))));
+    }
+
+    pub(crate) const fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
+    /// When the backend's clock will show this time.
+    pub(crate) const fn mono_of(&self, now: Mono, time_ms: u64) -> Mono {
+        now.saturating_add(Duration::from_millis(time_ms.saturating_sub(self.now_ms)))
+    }
+
+    fn find(&self, user_id: &str) -> Result<usize, usize> {
+        (self.removals).binary_search_by(|it| it.removal.user_id.as_str().cmp(user_id))
+    }
+
+    /// Whether a removal voids this pass. If so, the neighbours get that removal.
+    pub(crate) fn is_removed(&mut self, pass: &Pass) -> bool {
+        let found = self.find(pass.user.id()).ok();
+        let kept = found.and_then(|at| self.removals.get_mut(at));
+        if let Some(kept) = kept.filter(|it| pass.issued_ms <= it.removal.issued_ms) {
+            if !std::mem::replace(&mut kept.is_shared, true) {
+                self.news.push(kept.jwt.clone());
+            }
+            return true;
+        }
+        false
+    }
+
+    /// Whether a pass whose signature was verified has neither expired nor been removed.
+    pub(crate) fn is_in_force(&mut self, pass: &Pass) -> bool {
+        if self.is_removed(pass) || pass.expires_ms <= self.now_ms {
+            return false;
+        }
+        self.next_expiry_ms = self.next_expiry_ms.min(pass.expires_ms);
+        true
+    }
+
+    /// Judges the pass that the owner of this address shows. `known` is a pass that was verified before.
+    pub(crate) fn judge(
+        &mut self,
+        pass: &Pass,
+        address: PeerId,
+        known: Option<&Arc<Pass>>,
+    ) -> Verdict {
+        let is_same = |other: Option<&Arc<Pass>>| other.is_some_and(|it| it.jwt == pass.jwt);
+        let is_genuine = pass.address == address
+            && pass.room == self.room
+            && (is_same(known)
+                || self.links.values().any(|it| is_same(it.1.as_ref()))
+                || self.issuers.verify(&pass.jwt));
+        match is_genuine {
+            true if self.is_in_force(pass) => Verdict::Valid,
+            true => Verdict::Void,
+            false => Verdict::Forged,
+        }
+    }
+
+    /// Takes a removal. A new one makes all passes due for another look. [`Verdict::Void`] means that there is no room for it.
+    pub(crate) fn add_removal(&mut self, jwt: &str) -> Verdict {
+        let removal = Removal::parse(jwt).filter(|it| it.room.is_none_or(|it| it == self.room));
+        let Some(removal) = removal else {
+            return Verdict::Forged;
+        };
+        let found = self.find(&removal.user_id);
+        let known = found.ok().and_then(|at| self.removals.get(at));
+        if known.is_some_and(|it| it.removal.issued_ms >= removal.issued_ms)
+            || removal.issued_ms.saturating_add(MAX_LIFETIME_MS) <= self.now_ms
+        {
+            return Verdict::Valid;
+        }
+        if known.is_none() && self.removals.len() >= MAX_REMOVALS {
+            return Verdict::Void;
+        }
+        if !self.issuers.verify(jwt) {
+            return Verdict::Forged;
+        }
+        let is_shared = self.removals.len() < ALWAYS_SHARED || known.is_some_and(|it| it.is_shared);
+        if is_shared {
+            self.news.push(jwt.to_owned());
+        }
+        let (Ok(at) | Err(at)) = found;
+        if found.is_ok() {
+            self.removals.remove(at);
+        }
+        let jwt = jwt.to_owned();
+        (self.removals).insert(
+            at,
+            Kept {
+                removal,
+                jwt,
+                is_shared,
+            },
+        );
+        self.next_expiry_ms = 0;
+        Verdict::Valid
+    }
+
+    /// The removals that a new neighbour gets.
+    pub(crate) fn shared(&self) -> Vec<String> {
+        let shared = self.removals.iter().filter(|it| it.is_shared);
+        shared.map(|it| it.jwt.clone()).collect()
+    }
+}

@@ -1,0 +1,132 @@
+//! This peer's own pass: when to ask for a new one, and what happens without one.
+//!
+//! A member without a valid pass is offline. It has no links and believes no tracker's count, so it never concludes that it is
+//! alone. With the next pass it resynchronises, as it does after any outage.
+
+use std::sync::Arc;
+
+use easypeers_proto::crypto::pass::{Login, Pass};
+
+use super::{Output, Peer};
+use crate::passes::Passes;
+use crate::time::{Mono, Now};
+
+/// The pause after the first failure. It doubles with each further one.
+const FIRST_PAUSE_MS: u64 = 500;
+const LONGEST_PAUSE_MS: u64 = 30_000;
+
+/// The longest pause once the pass has expired. When the backend is back, all members then return within the time for which the
+/// first of them waits for the others.
+const OFFLINE_PAUSE_MS: u64 = 8_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Renewal {
+    /// Our pass, while it is valid.
+    pub(super) pass: Option<Arc<Pass>>,
+    /// When to ask, by the backend's time. `None` while an answer is awaited.
+    ask_at_ms: Option<u64>,
+    pause_ms: u64,
+    is_removed: bool,
+    /// Other members were listed when the last pass expired.
+    had_company: bool,
+}
+
+impl Peer {
+    /// Makes this a room with passes. Call it before anything else.
+    pub fn require_passes(&mut self) {
+        self.members.passes = Some(Box::new(Passes::new(self.now, self.topic)));
+        self.early.is_strict = true;
+        self.renewal.ask_at_ms = Some(0);
+    }
+
+    pub(super) const fn lacks_pass(&self) -> bool {
+        self.has_passes() && self.renewal.pass.is_none()
+    }
+
+    /// Whether a pass is of use. It is not if it was removed, or is the last one again, which would tell a wrong time.
+    pub fn is_new_pass(&mut self, pass: &Pass) -> bool {
+        self.members.last_issued_ms() != Some(pass.issued_ms)
+            && (self.members.passes.as_mut()).is_some_and(|it| !it.is_removed(pass))
+    }
+
+    /// [`Output::AskPass`] has brought no new pass.
+    pub fn on_no_pass(&mut self, now: Now) {
+        self.set_time(now);
+        let renewal = &mut self.renewal;
+        let longest = match renewal.pass.is_some() || renewal.is_removed {
+            true => LONGEST_PAUSE_MS,
+            false => OFFLINE_PAUSE_MS,
+        };
+        renewal.pause_ms = (renewal.pause_ms.saturating_mul(2).max(FIRST_PAUSE_MS)).min(longest);
+        renewal.ask_at_ms =
+            (self.members.passes.as_ref()).map(|it| it.now_ms().saturating_add(renewal.pause_ms));
+    }
+
+    /// [`Output::AskPass`] has brought a [new](Self::is_new_pass) pass.
+    pub fn on_pass(&mut self, now: Now, login: Login) {
+        self.set_time(now);
+        let is_first = self.members.last_issued_ms().is_none();
+        let Some(passes) = &mut self.members.passes else {
+            return;
+        };
+        let Login {
+            key, issuers, pass, ..
+        } = login;
+        passes.on_issued(now, &pass, issuers);
+        let new = Renewal {
+            pass: Some(Arc::clone(&pass)),
+            ask_at_ms: Some(pass.issued_ms.midpoint(pass.expires_ms)),
+            ..Renewal::default()
+        };
+        let old = std::mem::replace(&mut self.renewal, new);
+        self.tell_neighbors(pass.jwt.clone());
+        self.set_role(pass.can_write);
+        self.members.set_pass(pass, key);
+        if old.pass.is_none() && !is_first {
+            self.come_online(old.had_company);
+        }
+    }
+
+    /// Asks for a new pass at the end of this turn, unless one is on its way.
+    pub fn renew_pass(&mut self) {
+        self.renewal.ask_at_ms = self.renewal.ask_at_ms.map(|_| 0);
+    }
+
+    /// Our pass has expired, or our user was removed.
+    pub fn lose_pass(&mut self, is_removed: bool) {
+        if self.renewal.pass.take().is_some() {
+            self.renewal.is_removed = is_removed;
+            self.renewal.had_company = !is_removed && self.members.list().next().is_some();
+            self.sender.is_deserted = false;
+            self.out.push_back(Output::PassLost { is_removed });
+            self.renew_pass();
+            self.go_offline();
+        }
+    }
+
+    /// Call it whenever the time is set.
+    pub(super) fn check_own_pass(&mut self) {
+        if let Some(passes) = &mut self.members.passes {
+            passes.set_time(self.now);
+            if (self.renewal.pass.as_ref()).is_some_and(|it| it.expires_ms <= passes.now_ms()) {
+                self.lose_pass(false);
+            }
+        }
+    }
+
+    pub(super) fn advance_passes(&mut self) {
+        self.check_passes();
+        if let Some(passes) = &self.members.passes
+            && (self.renewal.ask_at_ms.take_if(|it| *it <= passes.now_ms())).is_some()
+        {
+            self.out.push_back(Output::AskPass);
+        }
+    }
+
+    /// When a pass expires, or ours is to be renewed.
+    pub(super) fn passes_deadline(&self) -> Option<Mono> {
+        let passes = self.members.passes.as_ref()?;
+        let due = (self.renewal.ask_at_ms.unwrap_or(u64::MAX)).min(passes.next_expiry_ms);
+        (due < u64::MAX).then(|| passes.mono_of(self.now.mono, due))
+    }
+}

@@ -1,0 +1,124 @@
+//! An application's backend, which issues passes and removes users, and the tracker's part in that.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use easypeers_proto::crypto::Identity;
+use easypeers_proto::crypto::key::Key;
+use easypeers_proto::crypto::pass::{Login, sign};
+use rand::RngExt;
+use serde_json::{Value, json};
+
+use super::{STEP, World, key};
+use crate::testing::clocks;
+
+pub(crate) static ISSUER: LazyLock<Identity> = LazyLock::new(|| Identity::from_seed(&[9; 32]));
+
+#[derive(Debug)]
+pub(crate) struct Backend {
+    pub(crate) lifetime: Duration,
+    pub(crate) is_down: bool,
+    /// Users that get no pass.
+    pub(crate) denied: Vec<usize>,
+    /// What the tracker has accepted.
+    pub(crate) removals: Vec<String>,
+}
+
+impl Backend {
+    pub(crate) const fn new(lifetime: Duration) -> Self {
+        Self {
+            lifetime,
+            is_down: false,
+            denied: Vec::new(),
+            removals: Vec::new(),
+        }
+    }
+}
+
+impl World {
+    pub(crate) const fn backend(&mut self) -> &mut Backend {
+        self.backend.as_mut().unwrap()
+    }
+
+    fn seconds(&self, later: Duration) -> f64 {
+        clocks(self.now + later).wall_ms as f64 / 1000.0
+    }
+
+    /// The claims of a pass that this member would get now.
+    pub(crate) fn claims(&self, at: usize) -> Value {
+        let node = &self.nodes[at];
+        json!({
+            "aud": "easypeers-pass",
+            "iat": self.seconds(Duration::ZERO),
+            "exp": self.seconds(self.backend.as_ref().unwrap().lifetime),
+            "infohash": node.topic.to_string(),
+            "address": node.me.to_string(),
+            "write": node.account.can_write,
+            "user": {"id": node.account.user.to_string()},
+        })
+    }
+
+    pub(crate) fn login(&self, at: usize) -> Login {
+        let node = &self.nodes[at];
+        let public = ISSUER.public().as_bytes()[..32].iter();
+        let text = json!({
+            "version": 1,
+            "key": if node.account.can_write { Key::edit_text(&[1; 32]) } else { key(true).view_text() },
+            "issuers": [public.map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()],
+            "token": "",
+            "pass": sign(&ISSUER, &self.claims(at)),
+        });
+        Login::parse(&text.to_string(), &node.topic, node.me).unwrap()
+    }
+
+    pub(crate) fn removal(&self, user: usize) -> String {
+        let claims = json!({"aud": "easypeers-removal", "iat": self.seconds(Duration::ZERO), "sub": user.to_string()});
+        sign(&ISSUER, &claims)
+    }
+
+    /// The backend removes a user, and refuses it further passes.
+    pub(crate) fn remove(&mut self, user: usize) {
+        let removal = self.removal(user);
+        self.backend().removals.push(removal);
+        self.backend().denied.push(user);
+    }
+
+    /// A membership begins.
+    pub(super) fn require_passes(&mut self, at: usize) {
+        if self.backend.is_some() {
+            self.nodes[at].peer.require_passes();
+            self.nodes[at].account.told = 0;
+        }
+    }
+
+    pub(super) fn ask_for_pass(&mut self, at: usize) {
+        let account = &mut self.nodes[at].account;
+        account.calls += 1;
+        account.answer_at = Some(self.now + STEP * self.rng.random_range(1..6));
+    }
+
+    pub(super) fn run_backend(&mut self, at: usize) {
+        let (Some(backend), node) = (&self.backend, &mut self.nodes[at]) else {
+            return;
+        };
+        let account = &mut node.account;
+        let is_served =
+            node.is_online && !backend.is_down && !backend.denied.contains(&account.user);
+        if account.answer_at.take_if(|it| *it <= self.now).is_some() {
+            let login = is_served.then(|| self.login(at));
+            self.act(at, |peer, now| {
+                match login.filter(|it| peer.is_new_pass(&it.pass)) {
+                    Some(login) => peer.on_pass(now, login),
+                    None => peer.on_no_pass(now),
+                }
+            });
+        } else if node.client.since.is_some()
+            && !account.ignores_removals
+            && account.told < backend.removals.len()
+        {
+            let told = std::mem::replace(&mut account.told, backend.removals.len());
+            let removals = backend.removals[told..].join(" ");
+            self.act(at, |peer, now| peer.on_removals(now, None, &removals));
+        }
+    }
+}
