@@ -22,13 +22,14 @@ impl SendError {
 }
 
 impl JoinError {
-    /// The kind of this error as a word that never changes: `invalid_argument`, `bad_key`, `foreign_address`, `too_long`,
+    /// The kind of this error as a word that never changes: `invalid_argument`, `bad_key`, `pass_failed`, `foreign_address`, `too_long`,
     /// `unsupported` if WebRTC is required and missing, or `network` if this host has no address or port to use.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
             Self::ForeignAddress(_) => "foreign_address",
             Self::BadKey(_) => "bad_key",
+            Self::Pass(_) => "pass_failed",
             Self::Profile(error) => error.code(),
             Self::Link(LinkError::NoWebRtc) => "unsupported",
             Self::Link(LinkError::IceServer { .. } | LinkError::NoRelay) => "invalid_argument",

@@ -301,6 +301,7 @@ mod tests {
             data: Data::Binary(Arc::clone(data)),
             direct,
             verified: true,
+            user: None,
             hops: 1,
             time_ms: number,
             late: false,

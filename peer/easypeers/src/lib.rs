@@ -194,6 +194,8 @@ pub use api::{
 };
 pub use easypeers_core::rate::Rate;
 pub use easypeers_proto::crypto::Identity;
+#[doc(inline)]
+pub use easypeers_proto::crypto::pass::User;
 pub use easypeers_proto::nickname::Nickname;
 pub use easypeers_proto::{InfoHash, MessageId, PeerId};
 pub use event_queue::{EVENT_BYTES, EVENT_QUEUE};

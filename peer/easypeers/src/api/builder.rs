@@ -1,5 +1,6 @@
 //! The options of a peer, set one by one: `Easypeers::topic("demo").tracker("wss://...").join().await?`.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::Identity;
 
 use super::Easypeers;
-use crate::model::{Allow, JoinError, Options, TrackerUrl, TrackerUrlError};
+use crate::model::{Allow, JoinError, Options, Token, TrackerUrl, TrackerUrlError};
 
 /// A peer that has not joined yet. Made by [`Easypeers::topic`]; [`join`](Self::join) starts it.
 #[derive(Debug, Clone)]
@@ -110,6 +111,61 @@ impl Builder {
             options.trackers = trackers;
         }
         Easypeers::join(&self.topic, options).await
+    }
+
+    /// Starts the peer in a room with passes, where every member is a [`User`](crate::User) that your backend has vouched for.
+    /// Returns once the peer has its first pass.
+    ///
+    /// `pass` gets the topic and this peer's address, and has 10 s to return the text of a new pass. It is called again at half of
+    /// each pass's lifetime, and after a refusal. Without a valid pass, the [status](Easypeers::status) has the code `pass_failed`
+    /// or `removed`, and the peer keeps asking.
+    ///
+    /// ```no_run
+    /// # use easypeers::{Easypeers, PeerId};
+    /// # async fn ask_my_backend(topic: String, address: PeerId) -> std::io::Result<String> { unimplemented!() }
+    /// # async fn run() -> Result<(), easypeers::JoinError> {
+    /// let peer = Easypeers::topic("board").tracker("wss://tracker.example").login(ask_my_backend).await?;
+    /// for user in peer.members().into_iter().filter_map(|member| member.user) {
+    ///     println!("{}", user.id());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`JoinError::Pass`] if the first call brings no usable pass, [`JoinError::PassWith`], and those of [`join`](Self::join).
+    pub async fn login<E, F>(
+        mut self,
+        pass: impl Fn(String, PeerId) -> F + Send + Sync + 'static,
+    ) -> Result<Easypeers, JoinError>
+    where
+        E: Display,
+        F: Future<Output = Result<String, E>> + Send + 'static,
+    {
+        let options = &self.options;
+        let others = [
+            ("key", options.key.is_some()),
+            ("password", options.password.is_some()),
+            ("token", options.token.is_some()),
+            ("identifier", options.identifier.is_some()),
+            ("accept_bridged", options.accept_bridged),
+            #[cfg(feature = "compat")]
+            ("compat", options.compat),
+        ];
+        if let Some((name, _)) = others.into_iter().find(|it| it.1) {
+            return Err(JoinError::PassWith(name));
+        }
+        let topic = self.topic.clone();
+        let token = Token::new(move |address| {
+            let Ok(address) = address.parse() else {
+                unreachable!("the driver passes the peer's own address");
+            };
+            pass(topic.clone(), address)
+        });
+        let token = self.options.token.insert(token.for_passes()).clone();
+        let peer = self.join().await?;
+        token.logged_in().await?;
+        Ok(peer)
     }
 }
 

@@ -242,6 +242,7 @@ fn typed<T: Payload>(message: Received<crate::Value>) -> Result<Received<T>, App
         value: T::from_value(message.value).map_err(|error| error.sent_by(message.from))?,
         from: message.from,
         can_write: message.can_write,
+        user: message.user,
         meta: message.meta,
         direct: message.direct,
         late: message.late,

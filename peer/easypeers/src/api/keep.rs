@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use easypeers_proto::crypto::kept::Kind;
-use easypeers_proto::crypto::key::Key;
 
 use super::Easypeers;
 use crate::driver::{AppCommand, Command};
@@ -19,9 +18,9 @@ pub(super) struct Keeping {
 }
 
 impl Keeping {
-    pub(super) fn new(topic: &str, options: &Options, key: Option<Arc<Key>>) -> Self {
+    pub(super) fn new(topic: &str, options: &Options) -> Self {
         Self {
-            keys: Arc::new(Keys::new(topic, options, key)),
+            keys: Arc::new(Keys::new(topic, options)),
             states: Mutex::default(),
         }
     }

@@ -7,7 +7,6 @@ use super::Easypeers;
 use crate::driver::{AppCommand, Command};
 use crate::event_queue::Wanted;
 use crate::model::{About, AppError, Event, IceServer, Member, SendError};
-use crate::rt::Clock;
 
 impl Easypeers {
     /// The other members of the topic, in the order of their addresses. [`Event::Join`], [`Event::Update`] and
@@ -53,7 +52,7 @@ impl Easypeers {
     /// [`SendError::Closed`].
     pub async fn joined(&self) -> Result<(), SendError> {
         if !self.can_write() {
-            let is_in = |it: &Documents| it.standing(Clock::start().wall_ms()).is_in.then_some(());
+            let is_in = |it: &Documents| it.standing(self.states().wall_ms()).is_in.then_some(());
             return self.states().until(is_in).await.ok_or(SendError::Closed);
         }
         let mut events = self.events.subscribe_to(Wanted::Changes);
@@ -67,11 +66,13 @@ impl Easypeers {
     #[must_use]
     pub fn me(&self) -> Member {
         let about = self.shared.lock().about.clone();
+        let user = self.shared.lock().user.clone();
         Member::new(
             self.address(),
             &about.name,
             &about.profile,
             self.can_write(),
+            user,
         )
     }
 

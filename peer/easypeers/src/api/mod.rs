@@ -123,10 +123,9 @@ impl Easypeers {
         let files = Files::new(commands.downgrade());
         let home = InfoHash::of_topic(topic);
         let states = States::new(home, options.identifier.unwrap_or(home));
-        let key = key::read(&options)?;
-        states.lock().key.clone_from(&key);
+        states.lock().key = key::read(&options)?;
         let shared = Shared::new(state, options.allow.clone(), files, states);
-        let keeping = Arc::new(Keeping::new(topic, &options, key));
+        let keeping = Arc::new(Keeping::new(topic, &options));
         let weak = events.downgrade();
         let view =
             driver::spawn(topic.to_owned(), options, receiver, events, shared.clone()).await?;

@@ -19,7 +19,6 @@ use super::Easypeers;
 use crate::driver::{AppCommand, Command};
 use crate::keep::{KeepError, Kept, Listener, lock};
 use crate::model::{AppError, Payload, SendError, States, Value, checked_json, within};
-use crate::rt::Clock;
 
 impl Easypeers {
     /// Opens the state with this name: a map that all members share, for scores, boards and settings.
@@ -90,7 +89,7 @@ impl SharedState {
     /// [`AppError::BadValue`] for bytes and for the key `__proto__`, [`AppError::TooLong`] for a key above 255 bytes,
     /// [`AppError::StateFull`], [`AppError::ReadOnly`], and if the peer is closed. Then nothing has changed.
     pub fn set<T: Payload>(&self, key: &str, value: &T) -> Result<(), AppError> {
-        let (time, json) = (Clock::start().wall_ms(), json_of(value)?);
+        let (time, json) = (self.peer.states().wall_ms(), json_of(value)?);
         self.write(key, time, checked_json(&json)?, Documents::set)
     }
 
@@ -152,7 +151,7 @@ impl SharedState {
     /// # Errors
     /// Those of [`set`](Self::set).
     pub fn delete(&self, key: &str) -> Result<(), AppError> {
-        self.write(key, Clock::start().wall_ms(), "", Documents::set)
+        self.write(key, self.peer.states().wall_ms(), "", Documents::set)
     }
 
     fn check_key(&self, key: &str) -> Result<(), AppError> {
@@ -237,7 +236,7 @@ impl SharedState {
     /// Takes writes as [`Tables::encode`](easypeers_core::state::Tables::encode) makes them.
     #[cfg(feature = "javascript")]
     pub(crate) fn merge(&self, writes: &[u8]) -> Result<(), AppError> {
-        let wall_ms = Clock::start().wall_ms();
+        let wall_ms = self.peer.states().wall_ms();
         let merged = (self.peer.states().lock().tables).merge(&self.name, writes, wall_ms);
         self.peer.announce();
         merged.map(drop).map_err(AppError::bad_value)
@@ -276,7 +275,7 @@ impl SharedState {
     /// first, after a sleep and after a time without links. Writes are taken all the same.
     #[must_use]
     pub fn is_current(&self) -> bool {
-        (self.peer.states().lock()).is_current(&self.name, Clock::start().wall_ms())
+        (self.peer.states().lock()).is_current(&self.name, self.peer.states().wall_ms())
     }
 
     /// Waits until [`is_current`](Self::is_current) is this.
@@ -285,7 +284,7 @@ impl SharedState {
     /// [`SendError::Closed`].
     pub async fn until_current(&self, is_current: bool) -> Result<(), SendError> {
         let found = self.peer.states().until(|it| {
-            (it.is_current(&self.name, Clock::start().wall_ms()) == is_current).then_some(())
+            (it.is_current(&self.name, self.peer.states().wall_ms()) == is_current).then_some(())
         });
         found.await.ok_or(SendError::Closed)
     }

@@ -42,6 +42,7 @@ enum Call {
     /// The argument is an id for `Abort`.
     Ready(u64),
     Joined(u64),
+    LoggedIn,
     Abort(u64),
     Me,
     ViewKey,
@@ -180,6 +181,7 @@ impl Binding {
                 Call::Joined(id) => {
                     self.abortable(id, async move { Ok(peer.joined().await.map(Entry::ok)?) })
                 }
+                Call::LoggedIn => later(self.token.clone().ok_or(SendError::Closed)?.logged_in()),
                 Call::Me => now(events::member(&peer.me())),
                 Call::ViewKey => now(peer.view_key()),
                 Call::Host => now(peer.host().map(|it| it.to_string())),

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::files::Transfers;
 use super::small::small_value;
-use super::value::with_value;
+use super::value::{with_user, with_value};
 use super::{Entry, Failure};
 use crate::model::States;
 use crate::{
@@ -118,6 +118,7 @@ fn on_channel(name: &str, message: &Result<Received<Value>, AppError>) -> Entry 
     if !message.can_write {
         fields["canWrite"] = false.into();
     }
+    let fields = with_user(fields, message.user.as_ref());
     with_value("channel", fields, message.value.clone())
 }
 
@@ -135,7 +136,8 @@ pub(super) fn failed_request(failed: RequestError) -> Result<Entry, Failure> {
 pub(super) fn member(member: &Member) -> Json {
     let profile = Some(&member.profile).filter(|profile| !profile.is_null());
     let profile = profile.map_or_else(|| json!({}), Json::clone);
-    json!({"address": member.address.to_string(), "name": member.name, "profile": profile, "canWrite": member.can_write})
+    let fields = json!({"address": member.address.to_string(), "name": member.name, "profile": profile, "canWrite": member.can_write});
+    with_user(fields, member.user.as_ref())
 }
 
 fn message(message: Message) -> Entry {
@@ -151,7 +153,7 @@ fn message(message: Message) -> Entry {
     if message.late {
         fields["late"] = true.into();
     }
-    Entry::new("message", fields).with(message.data)
+    Entry::new("message", with_user(fields, message.user.as_ref())).with(message.data)
 }
 
 pub(super) fn receipt(receipt: Receipt) -> Json {

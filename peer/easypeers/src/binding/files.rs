@@ -7,6 +7,7 @@ use easypeers_core::map::Map;
 use serde_json::{Value as Json, json};
 
 use super::requests::Requests;
+use super::value::with_user;
 use super::{Entry, Failure, parse};
 use crate::{
     Easypeers, FileError, FileErrorKind, FileOffer, FileSink, FileSource, Transfer, Value,
@@ -64,9 +65,10 @@ impl Transfers {
 
     pub(super) fn on_offer(&self, offer: FileOffer) -> Entry {
         let (from, media_type) = (offer.from().to_string(), offer.media_type().to_owned());
+        let user = offer.user().cloned();
         let mut about = self.add(self.script(None).id, offer.transfer().clone(), Some(offer));
         (about["from"], about["type"]) = (from.into(), media_type.into());
-        Entry::new("file", about)
+        Entry::new("file", with_user(about, user.as_ref()))
     }
 
     fn add(&self, id: u64, transfer: Transfer, offer: Option<FileOffer>) -> Json {

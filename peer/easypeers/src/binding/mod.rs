@@ -33,13 +33,14 @@ use self::files::Transfers;
 use self::requests::Requests;
 use crate::model::LinkError;
 use crate::rt::Boxed;
-use crate::{Allow, AppError, Data, Easypeers, Identity, JoinError, Nickname, SendError};
+use crate::{Allow, AppError, Data, Easypeers, Identity, JoinError, Nickname, SendError, Token};
 
 /// A peer for JavaScript.
 #[derive(Debug)]
 pub struct Binding {
     peer: Easypeers,
     compat: bool,
+    token: Option<Token>,
     requests: Requests,
     transfers: Transfers,
     documents: keep::Documents,
@@ -60,7 +61,7 @@ impl Binding {
         let mut options = options::read(options, &requests)?;
         options.identity = Some(identity(seed)?);
         options.allow = allow;
-        let compat = options.compat;
+        let (compat, token) = (options.compat, options.token.clone());
         let (peer, events) = Easypeers::join_with_events(topic, options).await?;
         let transfers = Transfers::new(requests.clone());
         let entries = Entries::new(&peer, events, for_handlers, transfers.clone());
@@ -68,6 +69,7 @@ impl Binding {
             Self {
                 peer,
                 compat,
+                token,
                 requests,
                 transfers,
                 documents: keep::Documents::default(),

@@ -35,6 +35,9 @@ struct Given<'a> {
     /// JavaScript has a function for tokens.
     #[serde(default)]
     token: bool,
+    /// That function returns passes.
+    #[serde(default)]
+    pass: bool,
 }
 
 pub(super) fn read(json: &str, requests: &Requests) -> Result<Options, Failure> {
@@ -85,5 +88,8 @@ pub(super) fn read(json: &str, requests: &Requests) -> Result<Options, Failure> 
             }
         })
     });
+    if given.pass {
+        options.token = options.token.map(Token::for_passes);
+    }
     Ok(options)
 }

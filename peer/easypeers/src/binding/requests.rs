@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use serde_json::{Value as Json, json};
 use tokio::sync::{mpsc, oneshot};
 
-use super::value::with_value;
+use super::value::{with_user, with_value};
 use super::{Entry, Failure};
 use crate::{AppError, MAX_REQUESTS, Request, RequestError, Value};
 
@@ -44,7 +44,7 @@ impl Requests {
         request: Request,
     ) -> impl Future<Output = Answer> {
         let fields = json!({"name": name, "from": request.from.to_string(), "canWrite": request.can_write, "isForHost": request.is_for_host});
-        self.hand_over("request", fields, value)
+        self.hand_over("request", with_user(fields, request.user().as_ref()), value)
     }
 
     /// Hands JavaScript an entry with these fields and an `id`, and waits for [`answer`](Self::answer).

@@ -34,8 +34,12 @@ pub(super) fn small_value(batch: &ChannelBatch, at: usize) -> Option<Entry> {
     } else {
         r#","canWrite":false"#
     };
+    let user = match &message.user {
+        Some(user) => [r#","user":"#, &quoted(user.json())?].concat(),
+        None => String::new(),
+    };
     let json = format!(
-        r#"{{"name":{name},"from":"{from}","direct":{direct},"binary":false,"message":{text}{id}{role}}}"#
+        r#"{{"name":{name},"from":"{from}","direct":{direct},"binary":false,"message":{text}{id}{role}{user}}}"#
     );
     Some(Entry::written("channel", json))
 }

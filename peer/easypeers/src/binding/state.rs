@@ -5,7 +5,6 @@ use serde_json::{Value as Json, json};
 
 use super::value::with_value;
 use super::{Entry, Failure, Outcome, required};
-use crate::rt::Clock;
 use crate::{AppError, Data, Easypeers, SendError, Value};
 
 #[derive(Deserialize)]
@@ -73,7 +72,7 @@ pub(super) fn call(
             return Ok(Outcome::Later(Box::pin(loaded)));
         }
         Verb::Status => {
-            let (documents, wall_ms) = (replica(), Clock::start().wall_ms());
+            let (documents, wall_ms) = (replica(), peer.states().wall_ms());
             let serial = documents.standing(wall_ms).serial;
             json!([
                 documents.is_current(&name, wall_ms),
@@ -102,7 +101,7 @@ pub(super) fn standing(peer: &Easypeers) -> Json {
         peer.announce();
     }
     let documents = peer.states().lock();
-    let it = documents.standing(Clock::start().wall_ms());
+    let it = documents.standing(peer.states().wall_ms());
     let earlier = Json::from_iter(documents.earlier.iter().map(ToString::to_string));
     json!({"round": it.round, "isIn": it.is_in, "isStranded": it.is_stranded, "isOnItsOwn": it.is_stranded && it.lacks_tracker, "earlier": earlier})
 }

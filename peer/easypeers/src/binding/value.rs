@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use super::Entry;
-use crate::{Data, Value};
+use crate::{Data, User, Value};
 
 /// An entry with these fields, whose body is the value of a channel or request. `peer/js/values.js` reads it.
 pub(super) fn with_value(name: &'static str, mut fields: Json, value: Value) -> Entry {
@@ -17,4 +17,12 @@ pub(super) fn with_value(name: &'static str, mut fields: Json, value: Value) -> 
     };
     fields["binary"] = body.as_text().is_none().into();
     Entry::new(name, fields).with(body)
+}
+
+/// Adds the user of a room with passes. It crosses as text, so JavaScript gets it exactly as the backend has signed it.
+pub(super) fn with_user(mut fields: Json, user: Option<&User>) -> Json {
+    if let Some(user) = user {
+        fields["user"] = user.json().into();
+    }
+    fields
 }

@@ -32,6 +32,7 @@ pub(super) fn for_application(
         data: Data::from(&*read.text),
         direct: false,
         verified: false,
+        user: None,
         hops,
         time_ms: clock.wall_ms(),
         late: false,

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
+use easypeers_core::members::Members;
 use easypeers_core::peer::{Encoded, Refusal, is_for_host};
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::item::{Item, ItemKind, MAX_META};
@@ -11,7 +12,9 @@ use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 
 use super::items::with_value;
-use crate::model::{AppError, LONGEST_REQUEST, MAX_REQUESTS, Request, RequestError, Shared, Value};
+use crate::model::{
+    AppError, InlineUser, LONGEST_REQUEST, MAX_REQUESTS, Request, RequestError, Shared, Value,
+};
 use crate::rt;
 
 /// Characters of a handler's error that are sent.
@@ -49,14 +52,16 @@ impl Handlers {
     /// Starts the handler that a request names. If it cannot, returns the request's id and the refusal.
     pub(super) fn start(
         &mut self,
-        (from, can_write): (PeerId, bool),
+        from: PeerId,
+        members: &Members,
         request: &[u8],
         shared: &Shared,
     ) -> Option<(u64, Encoded)> {
         let item = Item::decode_all(request).next()?.ok()?;
         let asker = Request {
             from,
-            can_write,
+            can_write: members.can_write(from),
+            user: InlineUser::new(members.user(from)),
             is_for_host: is_for_host(&item),
         };
         let refusal = self.spawn(asker, &item, shared).err()?;

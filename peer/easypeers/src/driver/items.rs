@@ -1,6 +1,7 @@
 //! Items of channels and requests as bytes, and the messages of a channel as events.
 
 use easypeers_core::peer::{Encoded, Origin};
+use easypeers_proto::crypto::pass::User;
 use easypeers_proto::wire::item::Item;
 
 use crate::model::{AppError, ChannelBatch, MAX_MESSAGE, Received, SendError, Value, checked_json};
@@ -16,7 +17,12 @@ pub(crate) fn with_value<'a>(mut item: Item<'a>, value: &'a Value) -> Result<Enc
 }
 
 /// Messages of one channel as one event. `None` without any.
-pub(super) fn batch(items: &[Item<'_>], origin: Origin, can_write: bool) -> Option<ChannelBatch> {
+pub(super) fn batch(
+    items: &[Item<'_>],
+    origin: Origin,
+    can_write: bool,
+    user: Option<&User>,
+) -> Option<ChannelBatch> {
     let read = |item: &Item<'_>| {
         let meta = (!item.meta.is_empty()).then(|| checked_json(item.meta));
         Ok(Received {
@@ -24,6 +30,7 @@ pub(super) fn batch(items: &[Item<'_>], origin: Origin, can_write: bool) -> Opti
             value: Value::read(item)?,
             from: origin.from,
             can_write,
+            user: user.cloned(),
             direct: origin.is_direct,
             late: origin.is_late,
         })

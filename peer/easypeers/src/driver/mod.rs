@@ -8,12 +8,14 @@
 //! - `link_table`: the links. `link_target`: how many to keep. `frames`: encodes what goes out on them.
 //! - `dialer`: offers, answers and new connections. `keyed` gives each its topic key. `ice_list`: their servers.
 //! - `pair`: the line of links that one offer and answer make. `successors` and `upgrade` switch between the transports.
+//! - `account`: this peer's passes.
 //! - `calls`: the callers that wait. `handlers`: the tasks that answer requests.
 //! - `content`, `items`: the application's data as messages and items, and back.
 //! - `report`: the view, events and counts. `tracker_status`: the state in words.
 //! - `bridged`: messages of Easypeers 1 in the mesh. `v1_bridge`: links to peers of Easypeers 1. Only
 //!   this module depends on the feature `compat`.
 
+mod account;
 mod action;
 mod bridged;
 mod calls;
@@ -54,8 +56,11 @@ pub(crate) use items::with_value;
 
 use crate::event_queue::EventSender;
 use crate::link::{LinkOptions, Transport};
-use crate::model::{IceServers, JoinError, LinkError, Options, Shared, TrackerUrl, View};
+use crate::model::{
+    IceServers, JoinError, LinkError, Options, SendError, Shared, TrackerUrl, View,
+};
 use crate::rt;
+use account::Account;
 use run_loop::{End, Membership, Setup};
 use tracker_status::TrackerStatus;
 
@@ -82,6 +87,7 @@ const KIND: PeerKind = if cfg!(target_family = "wasm") {
 struct Node {
     topic: String,
     options: Options,
+    account: Option<Account>,
     identity: Arc<Identity>,
     /// That of the identity, or in compatibility mode any other.
     address: PeerId,
@@ -117,6 +123,8 @@ pub(crate) async fn spawn(
     let identifier = options
         .identifier
         .unwrap_or_else(|| InfoHash::of_topic(&topic));
+    let account = Account::new(&topic, options.token.as_ref(), &shared);
+    let identity = for_room(identity, account.is_some(), &identifier);
     let ice_servers = match &options.ice_servers {
         IceServers::Only(servers) => servers.clone(),
         // The dialer adds those that the trackers name, or the default.
@@ -165,6 +173,7 @@ pub(crate) async fn spawn(
     let mut node = Node {
         topic,
         options,
+        account,
         identity,
         address,
         identifier,
@@ -182,13 +191,30 @@ pub(crate) async fn spawn(
     }
     let view = Arc::clone(&node.view);
     rt::spawn(async move {
+        if let Some(account) = &node.account
+            && !Box::pin(account.log_in(identifier, address)).await
+        {
+            return;
+        }
         // A password that is not empty has a key.
         let mut credentials = node.credentials().await.ok();
         while let Some(current) = credentials {
             credentials = Box::pin(node.live(current)).await;
         }
+        // A document that is being closed must not wait for a pass that will never come.
+        if let Some(account) = node.account.filter(|it| !it.token.is_usable()) {
+            account.token.set(Err(SendError::Closed.to_string()));
+        }
     });
     Ok(view)
+}
+
+/// In a room with passes, a peer has an identity that it uses nowhere else.
+fn for_room(identity: Arc<Identity>, has_passes: bool, room: &InfoHash) -> Arc<Identity> {
+    match has_passes {
+        true => Arc::new(identity.in_room(room)),
+        false => identity,
+    }
 }
 
 impl Node {
@@ -209,6 +235,7 @@ impl Node {
             view: Arc::clone(&self.view),
             events: self.events.clone(),
             shared: self.shared.clone(),
+            account: self.account.clone(),
         });
         let caller = match Box::pin(membership.run(&mut self.commands)).await {
             End::Closed(reply) => {
@@ -228,9 +255,12 @@ impl Node {
                 }
                 self.left.push((swarm, delivered));
                 self.use_trackers = use_trackers;
+                if let Some(account) = &self.account {
+                    account.token.lock().token = None;
+                }
                 if let Some(identity) = change.identity {
-                    self.address = identity.address();
-                    self.identity = identity;
+                    self.identity = for_room(identity, self.account.is_some(), &swarm);
+                    self.address = self.identity.address();
                 }
                 self.address = change.address.unwrap_or(self.address);
                 (self.identifier, self.generation) =
@@ -254,6 +284,9 @@ impl Node {
         let info_hash = self.identifier;
         let key = self.shared.states.lock().key.clone();
         let secret = match (key, self.options.password.clone()) {
+            (Some(key), _) if self.account.is_some() => {
+                key.topic_key_with_passes(&info_hash).into()
+            }
             (Some(key), _) => key.topic_key(&info_hash).into(),
             // Argon2 takes a good part of a second, by intention.
             (_, Some(password)) => {

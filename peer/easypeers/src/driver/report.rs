@@ -51,6 +51,8 @@ pub(super) struct Report {
     trackers: TrackerStatus,
     /// This peer has a password or a key.
     has_secret: bool,
+    /// Its user was removed, and has had no pass since.
+    pub(super) is_removed: bool,
     /// The state as it was last told.
     status: Status,
     timeout: Duration,
@@ -83,6 +85,7 @@ impl Report {
             status: trackers.status(0, max_peers),
             trackers,
             has_secret: false,
+            is_removed: false,
             timeout,
             lagged: 0,
             lost: 0,
@@ -155,6 +158,12 @@ impl Report {
         self.trackers.note_failed(reason, false);
     }
 
+    /// A pass has arrived, so earlier failures to get one are over.
+    pub(super) fn on_pass(&mut self) {
+        self.is_removed = false;
+        self.trackers.forget_pass_failures();
+    }
+
     /// A link has stopped answering.
     pub(super) const fn on_link_lost(&mut self) {
         self.trackers.note_link_lost();
@@ -210,6 +219,10 @@ impl Report {
         self.timeout = timeout;
     }
 
+    pub(super) const fn status(&self) -> &Status {
+        &self.status
+    }
+
     /// Why the state is what it is, in words.
     pub(super) fn reason(&self) -> &str {
         &self.status.reason
@@ -227,6 +240,10 @@ impl Report {
         status
             .reason
             .extend(remark.into_iter().flat_map(|remark| [", ", remark]));
+        if self.is_removed {
+            (status.state, status.code) = (State::Offline, "removed");
+            "this user has been removed from the room".clone_into(&mut status.reason);
+        }
         (status != self.status).then(|| {
             self.status = status.clone();
             status

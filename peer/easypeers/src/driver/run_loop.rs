@@ -5,6 +5,7 @@
 
 mod command;
 mod output;
+mod pass;
 mod successor;
 mod tracker_event;
 
@@ -24,6 +25,7 @@ use easypeers_proto::wire::frame::Addition;
 use futures_util::future::OptionFuture;
 use tokio::sync::{mpsc, oneshot};
 
+use super::account::Account;
 use super::action::Action;
 use super::calls::{Caller, Calls, NO_CHANNELS};
 use super::command::{Change, Command, Reply};
@@ -99,6 +101,7 @@ pub(super) struct Setup<'a> {
     pub(super) view: Arc<std::sync::RwLock<View>>,
     pub(super) events: EventSender,
     pub(super) shared: Shared,
+    pub(super) account: Option<Account>,
 }
 
 /// What the loop waits for, commands aside.
@@ -181,6 +184,9 @@ pub(super) struct Membership {
     recheck_at: Option<Mono>,
     /// What the last [`Event::Role`] has said.
     is_host: bool,
+    /// In a room with passes: where they come from, and the task that last fetched one.
+    account: Option<Account>,
+    fetching: Option<rt::TaskGuard>,
     inbox: Inbox,
 }
 
@@ -198,8 +204,9 @@ impl Membership {
             view,
             events,
             shared,
+            account,
         } = setup;
-        let clock = Clock::start();
+        let clock = shared.states.corrected(Clock::start());
         let (chosen, max_peers) = (max_peers, max_peers.unwrap_or(DEFAULT_MAX_PEERS));
         let me = credentials.address;
         let identity = &credentials.identity;
@@ -263,6 +270,8 @@ impl Membership {
             accepts_bridged: options.accept_bridged,
             recheck_at: options.allow.is_some().then(|| clock.now() + RECHECK),
             is_host: false,
+            account,
+            fetching: None,
             credentials,
             inbox: Inbox {
                 links: link_events,
@@ -273,6 +282,10 @@ impl Membership {
                 handled,
             },
         };
+        if membership.account.is_some() {
+            membership.peer.require_passes();
+            membership.on_pass_news();
+        }
         membership.dialer.look_for_ice_servers(options);
         membership.tell_count();
         membership.write_view();
@@ -322,6 +335,8 @@ impl Membership {
         loop {
             let wait = self.deadline().saturating_sub(self.clock.now());
             let v1 = OptionFuture::from(self.v1.as_mut().map(V1Bridge::next));
+            let pass =
+                OptionFuture::from(self.account.as_ref().map(|it| it.token.has_news.notified()));
             tokio::select! {
                 command = commands.recv() => {
                     let Some(command) = command else {
@@ -355,6 +370,7 @@ impl Membership {
                     self.peer.respond(self.clock.both(), (from, id), answer);
                 }
                 Some(Some(done)) = v1 => self.on_v1(done),
+                Some(()) = pass => self.on_pass_news(),
                 // A message may have waited for it.
                 () = room.notified() => {}
                 () = rt::sleep(wait) => self.on_timer(),
@@ -523,7 +539,7 @@ impl Membership {
                 class,
             } => self.queue(&links, &frame, class, Turn::First),
             Action::Deliver(message) if !self.io.shared.allows(message.from) => {}
-            Action::Deliver(message) => self.io.report.deliver(message),
+            Action::Deliver(message) => self.deliver(message),
             Action::Count(count) => self.io.report.count(count),
             Action::LinkRefused(error) => self.io.report.on_refused(error),
             Action::LinkFailed(reason) => self.io.report.on_failed(&reason),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use easypeers_core::peer::Count;
 use easypeers_proto::tracker::server::PEER_ID_IN_USE;
 
-use crate::model::{State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
+use crate::model::{PASS_FAILED, State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
 use crate::socket::ACCESS_REFUSED;
 use crate::tracker::{TrackerEvent, TrackerId};
 
@@ -117,6 +117,7 @@ impl TrackerStatus {
                 }
             }
             TrackerEvent::Due(_)
+            | TrackerEvent::Removed(..)
             | TrackerEvent::Changed(..)
             | TrackerEvent::Offer { .. }
             | TrackerEvent::Answer { .. } => {}
@@ -150,6 +151,12 @@ impl TrackerStatus {
         }
         self.failed = Some(reason);
         self.is_password_wrong |= is_password;
+    }
+
+    pub(super) fn forget_pass_failures(&mut self) {
+        for known in &mut self.all {
+            known.lost.take_if(|it| it.0.starts_with(PASS_FAILED));
+        }
     }
 
     pub(super) const fn note_link_lost(&mut self) {
@@ -237,6 +244,7 @@ impl TrackerStatus {
         match (state, self.others()) {
             (State::Joined, _) => "connected",
             _ if is_cut_off_by(TOKEN_FAILED) => "token_failed",
+            _ if is_cut_off_by(PASS_FAILED) => "pass_failed",
             _ if is_cut_off_by(ACCESS_REFUSED) => "tracker_refused",
             (State::Offline, _) => "no_tracker",
             _ if self.clock_ahead_ms.is_some() => "wrong_clock",

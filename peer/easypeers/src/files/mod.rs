@@ -176,6 +176,19 @@ impl Files {
         table.has_timer
     }
 
+    /// Ends the transfers with a member that has no valid pass any more.
+    pub(crate) fn end_with(&self, member: PeerId) {
+        for transfer in self
+            .lock()
+            .transfers
+            .iter()
+            .filter(|it| it.0.member == member)
+        {
+            let error = FileError::new(FileErrorKind::Left, "the member no longer has a pass");
+            transfer.change(|state| state.end(Err(error)));
+        }
+    }
+
     /// The peer is about to leave: ends all transfers, and tells their other sides.
     pub(crate) fn leave(&self) {
         let mut table = self.lock();

@@ -8,6 +8,7 @@ use std::task::Poll;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::file_tree::{Tree, to_hex};
+use easypeers_proto::crypto::pass::User;
 use easypeers_proto::wire::file::CHUNK;
 
 use super::error::{FileError, FileErrorKind};
@@ -167,7 +168,7 @@ pub(super) fn wake(mut state: MutexGuard<'_, State>) {
 
 /// A file that a member wants to send. It is rejected when its last clone is dropped without an answer.
 #[derive(Clone)]
-pub struct FileOffer(Arc<Offer>);
+pub struct FileOffer(Arc<Offer>, Option<User>);
 
 struct Offer {
     transfer: Transfer,
@@ -182,12 +183,25 @@ impl FileOffer {
         expect(unused_variables, reason = "for folders")
     )]
     pub(super) fn new(transfer: Transfer, files: &super::Files) -> Self {
-        Self(Arc::new(Offer {
-            transfer,
-            is_answered: false.into(),
-            #[cfg(not(target_family = "wasm"))]
-            files: files.clone(),
-        }))
+        Self(
+            Arc::new(Offer {
+                transfer,
+                is_answered: false.into(),
+                #[cfg(not(target_family = "wasm"))]
+                files: files.clone(),
+            }),
+            None,
+        )
+    }
+
+    pub(crate) fn with_user(self, user: Option<&User>) -> Self {
+        Self(self.0, user.cloned())
+    }
+
+    /// The user that offers the file, in a room with passes. It is proven.
+    #[must_use]
+    pub const fn user(&self) -> Option<&User> {
+        self.1.as_ref()
     }
 
     /// The sender, which is proven.

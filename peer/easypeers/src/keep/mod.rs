@@ -15,7 +15,6 @@ use easypeers_core::tracker::TrackerId;
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Secret;
 use easypeers_proto::crypto::kept::{DocumentKeys, Kind};
-use easypeers_proto::crypto::key::Key;
 
 use self::store::Store;
 use self::task::Task;
@@ -46,7 +45,6 @@ pub(crate) type Listener = Box<dyn Fn(Option<&KeepError>) + Send + Sync>;
 /// What the documents of one peer share.
 pub(crate) struct Keys {
     topic: String,
-    key: Option<Arc<Key>>,
     password: Option<String>,
     /// The password after Argon2, which takes a while.
     secret: Mutex<Option<Secret>>,
@@ -56,10 +54,9 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    pub(crate) fn new(topic: &str, options: &Options, key: Option<Arc<Key>>) -> Self {
+    pub(crate) fn new(topic: &str, options: &Options) -> Self {
         Self {
             topic: topic.to_owned(),
-            key,
             password: options.password.clone(),
             secret: Mutex::default(),
             trackers: options.trackers.clone(),
@@ -81,10 +78,8 @@ impl Keys {
         Ok(same.cloned().unwrap_or(url))
     }
 
+    /// The keys of a document in a room without a key.
     fn of(&self, kind: Kind, name: &str) -> DocumentKeys {
-        if let Some(key) = &self.key {
-            return DocumentKeys::with_key(&self.topic, key, kind, name);
-        }
         let mut secret = lock(&self.secret);
         if let (None, Some(password)) = (&*secret, &self.password) {
             let Ok(hashed) = Secret::from_password(password, &InfoHash::of_topic(&self.topic))
@@ -162,6 +157,16 @@ impl Handle {
         }
     }
 
+    /// The room's key is read under the same lock, because a new pass may replace it at any time.
+    fn set_keys(&self, setup: &Setup, without_key: DocumentKeys) {
+        let (mut documents, topic) = (self.states.lock(), &self.keys.topic);
+        let with_key = |key| DocumentKeys::with_key(topic, key, setup.kind, &setup.name);
+        let keys = documents.key.as_ref().map_or(without_key, with_key);
+        if let Some(keeper) = documents.keeper(self.id) {
+            keeper.set_keys(InfoHash::of_topic(topic), keys);
+        }
+    }
+
     fn store(&self) -> Store {
         Store::new(self.url.clone(), self.keys.token.clone())
     }
@@ -223,9 +228,7 @@ impl Kept {
         rt::spawn(async move {
             let (keys, kind, name) = (Arc::clone(&setup.keys), setup.kind, setup.name.clone());
             let keys = rt::computing(move || keys.of(kind, &name)).await;
-            if let Some(keeper) = handle.states.lock().keeper(handle.id) {
-                keeper.set_keys(InfoHash::of_topic(&setup.keys.topic), keys);
-            }
+            handle.set_keys(&setup, keys);
             let task = Task {
                 store: handle.store(),
                 setup,
@@ -288,7 +291,7 @@ impl Kept {
     /// refusals. After `unreachable`, the state may or may not be erased. A failed erasure is not tried again.
     pub async fn erase(&self) -> Result<(), KeepError> {
         let handle = self.handle();
-        if handle.keys.key.as_ref().is_some_and(|it| !it.can_write()) {
+        if (handle.states.lock().key.as_ref()).is_some_and(|it| !it.can_write()) {
             let words = "only the edit key can erase a document";
             return Err(KeepError::new("read_only", words));
         }

@@ -43,19 +43,35 @@ impl Store {
         body: Vec<u8>,
         time: Duration,
     ) -> Result<Vec<u8>, Trouble> {
-        if let (Some(url), Some(_)) = (&self.signed, &self.token) {
+        let pass = self.token.as_ref().and_then(|it| it.pass.clone());
+        let code = if pass.is_some() {
+            "pass_failed"
+        } else {
+            "token_failed"
+        };
+        // The token of a pass is at hand, and may have been renewed.
+        self.signed.take_if(|_| pass.is_some());
+        let mut may_be_old = pass.is_some() || (self.signed.is_some() && self.token.is_some());
+        loop {
+            let url = match self.signed.clone() {
+                Some(url) => url,
+                None => (Token::add(self.token.as_ref(), &self.url).await)
+                    .map_err(|words| Trouble::new(code, &words))?,
+            };
+            self.signed = Some(url.clone());
             match self
-                .post_to(url, repeater.as_deref_mut(), &body, time)
+                .post_to(&url, repeater.as_deref_mut(), &body, time)
                 .await
             {
-                Err(it) if it.code == "bad_token" || it.code == "forbidden" => self.signed = None,
+                Err(it) if may_be_old && (it.code == "bad_token" || it.code == "forbidden") => {
+                    (self.signed, may_be_old) = (None, false);
+                    if let Some(pass) = &pass {
+                        pass.on_refused(&url, &it.words);
+                    }
+                }
                 result => return result,
             }
         }
-        let url = Token::add(self.token.as_ref(), &self.url).await;
-        let url = url.map_err(|words| Trouble::new("token_failed", &words))?;
-        self.signed = Some(url.clone());
-        self.post_to(&url, repeater, &body, time).await
     }
 
     async fn post_to(

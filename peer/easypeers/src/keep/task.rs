@@ -34,7 +34,7 @@ impl Task {
         let (id, clock) = (handle.id, Clock::start());
         let mut repeater = Repeater::new(&handle.keys.downloads);
         let look = |documents: &mut Documents| {
-            let job = documents.poll_job(id, clock.both());
+            let job = documents.poll_job(id, handle.states.corrected(clock).both());
             let keeper = documents.keeper(id)?;
             let (news, due) = (std::mem::take(&mut keeper.news), keeper.poll_timeout());
             Some(Turn { job, news, due })

@@ -4,6 +4,7 @@ use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
+use easypeers_proto::crypto::pass::{MAX_USER, User};
 use easypeers_proto::crypto::record::{self, Record};
 use easypeers_proto::nickname::Nickname;
 use easypeers_proto::wire::item::{Format, Item, MAX_META, MAX_NAME};
@@ -28,17 +29,33 @@ pub struct Member {
     pub profile: serde_json::Value,
     /// `false` for a member with a view key. It is proven.
     pub can_write: bool,
+    /// The user that it belongs to, in a room with passes. It is proven.
+    pub user: Option<User>,
 }
 
 impl Member {
     pub(crate) fn of(record: &Record, can_write: bool) -> Self {
-        Self::new(record.address(), record.name(), record.profile(), can_write)
+        let user = record.pass().map(|it| it.user.clone());
+        Self::new(
+            record.address(),
+            record.name(),
+            record.profile(),
+            can_write,
+            user,
+        )
     }
 
-    pub(crate) fn new(address: PeerId, name: &str, profile: &str, can_write: bool) -> Self {
+    pub(crate) fn new(
+        address: PeerId,
+        name: &str,
+        profile: &str,
+        can_write: bool,
+        user: Option<User>,
+    ) -> Self {
         Self {
             address,
             can_write,
+            user,
             name: match name {
                 "" => Nickname::of(&address).to_string(),
                 name => name.to_owned(),
@@ -235,6 +252,8 @@ pub struct Received<T> {
     pub from: PeerId,
     /// Its sender [can write](Member::can_write).
     pub can_write: bool,
+    /// The user that has sent it, in a room with passes. It is proven.
+    pub user: Option<User>,
     /// The JSON text that was sent with it.
     pub meta: Option<String>,
     /// It was sent to this peer alone.
@@ -267,6 +286,39 @@ pub struct Request {
     /// That member [can write](Member::can_write).
     pub can_write: bool,
     pub(crate) is_for_host: bool,
+    pub(crate) user: InlineUser,
+}
+
+impl Request {
+    /// The user that asks, in a room with passes. It is proven.
+    #[must_use]
+    pub fn user(&self) -> Option<User> {
+        self.user.json().and_then(User::parse)
+    }
+}
+
+/// The JSON of a user and its length, without an allocation, because a [`Request`] is `Copy`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct InlineUser([u8; MAX_USER], usize);
+
+impl InlineUser {
+    pub(crate) fn new(user: Option<&User>) -> Self {
+        let (json, mut bytes) = (user.map_or("", User::json), [0; MAX_USER]);
+        bytes[..json.len()].copy_from_slice(json.as_bytes());
+        Self(bytes, json.len())
+    }
+
+    fn json(&self) -> Option<&str> {
+        str::from_utf8(&self.0[..self.1])
+            .ok()
+            .filter(|it| !it.is_empty())
+    }
+}
+
+impl fmt::Debug for InlineUser {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.json().fmt(f)
+    }
 }
 
 /// What goes wrong with members, channels, requests and states.

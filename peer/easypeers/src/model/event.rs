@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use easypeers_proto::crypto::pass::User;
 use easypeers_proto::{MessageId, PeerId};
 
 use super::app::{ChannelBatch, Member};
@@ -83,6 +84,8 @@ pub struct Message {
     pub id: MessageId,
     /// Its author. Proven when `verified`.
     pub from: PeerId,
+    /// The user that has sent it, in a room with passes. It is proven.
+    pub user: Option<User>,
     /// Its content.
     pub data: Data,
     /// Sent to this peer alone, and encrypted for it. Not proven if `verified` is `false`: then a neighbour of
@@ -150,6 +153,7 @@ pub struct Status {
     /// | under way | `connecting` to a tracker, `linking` to the others, `few_links` |
     /// | trackers | `no_tracker`, `tracker_refused`, `identity_in_use` |
     /// | links | `password_mismatch`, `link_failed`, `no_network` |
+    /// | passes | `pass_failed`, `removed` |
     /// | this peer | `wrong_clock`, `closed` |
     pub code: &'static str,
     /// Number of links that are up.

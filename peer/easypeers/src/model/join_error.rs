@@ -50,6 +50,12 @@ pub enum JoinError {
     /// A key together with a password, or in compatibility mode.
     #[error("a key cannot be combined with {0}")]
     KeyWith(&'static str),
+    /// [`Builder::login`](crate::Builder::login) has got no usable pass. The text says why.
+    #[error("the pass function failed: {0}")]
+    Pass(String),
+    /// A pass together with an option whose place it takes, or that would let unproven messages in.
+    #[error("a pass cannot be combined with the option {0}; remove that option")]
+    PassWith(&'static str),
     /// An address that is not that of the identity's keys, outside compatibility mode.
     #[error("the address {0} does not belong to this peer's keys")]
     ForeignAddress(PeerId),

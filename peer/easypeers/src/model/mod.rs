@@ -10,6 +10,7 @@ mod keep_error;
 mod link_error;
 mod max_peers;
 mod options;
+mod pass_token;
 mod request;
 mod send_error;
 mod shared;
@@ -22,7 +23,7 @@ mod transport;
 mod udp_ports;
 mod view;
 
-pub(crate) use app::{About, checked_json, within};
+pub(crate) use app::{About, InlineUser, checked_json, within};
 pub use app::{
     Allow, AppError, ChannelBatch, ChannelOptions, Member, Payload, Received, Request, Value,
 };
@@ -35,14 +36,15 @@ pub use link_error::{LinkError, SdpError};
 pub use max_peers::{DEFAULT_MAX_PEERS, MAX_MAX_PEERS, MIN_MAX_PEERS};
 pub(crate) use options::TIMEOUTS;
 pub use options::{DEFAULT_TIMEOUT, DEFAULT_TRACKER, IceServers, Limits, Options, SendOptions};
+pub(crate) use pass_token::PassToken;
 pub use request::{RequestError, Target};
 pub use send_error::SendError;
 pub(crate) use shared::{AppState, Handler, LONGEST_REQUEST, Shared};
 pub use shared::{MAX_REQUESTS, REQUEST_TIMEOUT};
 pub(crate) use signed_url::{Signed, SignedUrl};
 pub(crate) use states::States;
-pub(crate) use token::TOKEN_FAILED;
 pub use token::Token;
+pub(crate) use token::{PASS_FAILED, TOKEN_FAILED};
 pub use tracker_url::{TrackerUrl, TrackerUrlError};
 pub use transport::{ParseTransportError, Transport};
 #[cfg(not(target_family = "wasm"))]

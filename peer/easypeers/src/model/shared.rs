@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use easypeers_core::map::Map;
 use easypeers_proto::PeerId;
+use easypeers_proto::crypto::pass::User;
 use futures_util::future::BoxFuture;
 
 use super::app::{About, Allow, Member, Request, Value};
 use super::request::RequestError;
 use super::states::States;
 use crate::files::Files;
-use crate::rt::Clock;
 
 /// Requests that wait for their answers at once, and requests that handlers work on at once.
 pub const MAX_REQUESTS: usize = easypeers_core::peer::MAX_REQUESTS;
@@ -30,6 +30,8 @@ pub(crate) type Handler =
 #[derive(Default)]
 pub(crate) struct AppState {
     pub(crate) about: About,
+    /// The user of our last pass.
+    pub(crate) user: Option<User>,
     pub(crate) handlers: HashMap<String, Handler>,
     pub(crate) blocked: Map<PeerId, ()>,
     /// The members that the application was told of.
@@ -71,7 +73,7 @@ impl Shared {
     pub(crate) fn host(&self, me: PeerId) -> Option<PeerId> {
         let host = self.lock().host;
         // The driver learns of a sleep only with its next turn.
-        host.filter(|it| *it != me || self.states.lock().is_awake(Clock::start().wall_ms()))
+        host.filter(|it| *it != me || self.states.lock().is_awake(self.states.wall_ms()))
     }
 
     /// Whether this peer links to a member and delivers what it sends.

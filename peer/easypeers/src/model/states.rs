@@ -1,6 +1,6 @@
 //! The documents of a peer, and those who wait for a change in them.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
 use easypeers_core::peer::{Documents, SharedDocuments};
@@ -8,6 +8,7 @@ use easypeers_proto::InfoHash;
 use tokio::sync::Notify;
 
 use super::app::checked_json;
+use crate::rt::Clock;
 
 #[derive(Debug)]
 pub(crate) struct States {
@@ -16,6 +17,8 @@ pub(crate) struct States {
     pub(crate) updates: Mutex<()>,
     changed: Notify,
     revision: AtomicU64,
+    /// How far the backend's clock is ahead of this device's, if a pass has shown that the device is wrong.
+    clock_offset_ms: AtomicI64,
 }
 
 impl States {
@@ -26,11 +29,26 @@ impl States {
             updates: Mutex::default(),
             changed: Notify::new(),
             revision: AtomicU64::new(0),
+            clock_offset_ms: AtomicI64::new(0),
         }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Documents> {
         self.documents.lock()
+    }
+
+    pub(crate) fn set_clock_offset(&self, offset_ms: i64) {
+        self.clock_offset_ms.store(offset_ms, Ordering::Relaxed);
+    }
+
+    /// The same clock, with the wall time that this peer goes by.
+    pub(crate) fn corrected(&self, mut clock: Clock) -> Clock {
+        clock.offset_ms = self.clock_offset_ms.load(Ordering::Relaxed);
+        clock
+    }
+
+    pub(crate) fn wall_ms(&self) -> u64 {
+        self.corrected(Clock::start()).wall_ms()
     }
 
     /// Call it after a change, to wake [`until`](Self::until).

@@ -8,6 +8,8 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use super::join_error::JoinError;
+use super::pass_token::PassToken;
 use super::tracker_url::TrackerUrl;
 use crate::rt;
 
@@ -16,10 +18,15 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// What the reason begins with if it does not.
 pub(crate) const TOKEN_FAILED: &str = "the token function failed";
+pub(crate) const PASS_FAILED: &str = "the pass function failed";
 
 /// Fetches access tokens: see [`Options::token`](super::Options::token).
 #[derive(Clone)]
-pub struct Token(Arc<AssertUnwindSafe<Fetch>>);
+pub struct Token {
+    fetch: Arc<AssertUnwindSafe<Fetch>>,
+    /// In a room with passes, tokens come from here.
+    pub(crate) pass: Option<Arc<PassToken>>,
+}
 
 type Fetch = Box<dyn Fn(String) -> BoxFuture<'static, Result<String, String>> + Send + Sync>;
 
@@ -34,7 +41,34 @@ impl Token {
             let token = fetch(url).map(|token| token.map_err(|error| error.to_string()));
             token.boxed()
         };
-        Self(Arc::new(AssertUnwindSafe(Box::new(fetch))))
+        Self {
+            fetch: Arc::new(AssertUnwindSafe(Box::new(fetch))),
+            pass: None,
+        }
+    }
+
+    /// Turns this into the source of a room with passes. The function then gets a peer address, and returns the text of a pass.
+    pub(crate) fn for_passes(mut self) -> Self {
+        self.pass = Some(Arc::default());
+        self
+    }
+
+    /// Waits for the first pass, in a room with passes.
+    pub(crate) async fn logged_in(self) -> Result<(), JoinError> {
+        if let Some(pass) = &self.pass {
+            pass.get().await.map_err(JoinError::Pass)?;
+        }
+        Ok(())
+    }
+
+    /// Calls the application's function.
+    pub(crate) async fn call(&self, argument: String) -> Result<String, String> {
+        let fetched = AssertUnwindSafe(async { (self.fetch.0)(argument).await });
+        match rt::timeout(PATIENCE, fetched.catch_unwind()).await {
+            Some(Ok(result)) => result,
+            Some(Err(_)) => Err("it panicked".to_owned()),
+            None => Err("it has not answered in 10 s".to_owned()),
+        }
     }
 
     /// The URL with a fresh token, or why there is none. A URL that has a token keeps it.
@@ -42,17 +76,16 @@ impl Token {
         let Some(token) = token.filter(|_| !url.has_token()) else {
             return Ok(url.clone());
         };
-        let fetched = AssertUnwindSafe(async { (token.0.0)(url.to_string()).await });
-        let reason = match rt::timeout(PATIENCE, fetched.catch_unwind()).await {
-            Some(Ok(Ok(token))) => match url.with_token(token.trim()) {
-                Some(url) => return Ok(url),
-                None => "a token has only letters, digits and the signs - _ . ~".to_owned(),
-            },
-            Some(Ok(Err(reason))) => reason,
-            Some(Err(_)) => "it panicked".to_owned(),
-            None => "it has not answered in 10 s".to_owned(),
+        let (failed, fetched) = match &token.pass {
+            Some(pass) => (PASS_FAILED, pass.get().await),
+            None => (TOKEN_FAILED, token.call(url.to_string()).await),
         };
-        Err([TOKEN_FAILED, ": ", &reason].concat())
+        let reason = match fetched.map(|token| url.with_token(token.trim())) {
+            Ok(Some(url)) => return Ok(url),
+            Ok(None) => "a token has only letters, digits and the signs - _ . ~".to_owned(),
+            Err(reason) => reason,
+        };
+        Err([failed, ": ", &reason].concat())
     }
 }
 

@@ -37,6 +37,8 @@ pub(crate) const fn is_throttled() -> bool {
 pub(crate) struct Clock {
     start: Instant,
     started_ms: u64,
+    /// What is added to the wall clock of a device that is known to be wrong.
+    pub(crate) offset_ms: i64,
 }
 
 impl Clock {
@@ -44,6 +46,7 @@ impl Clock {
         Self {
             start: Instant::now(),
             started_ms: wall_ms(),
+            offset_ms: 0,
         }
     }
 
@@ -54,22 +57,21 @@ impl Clock {
 
     /// Milliseconds since 1970. Read anew each time: the monotonic clock stands still while the machine
     /// sleeps, and the wall clock may be corrected while we run.
-    #[expect(clippy::unused_self, reason = "so that one clock gives both times")]
     pub(crate) fn wall_ms(&self) -> u64 {
-        wall_ms()
+        wall_ms().saturating_add_signed(self.offset_ms)
     }
 
     /// The time by both clocks.
     pub(crate) fn both(&self) -> Now {
         Now {
             mono: self.now(),
-            wall_ms: wall_ms(),
+            wall_ms: self.wall_ms(),
         }
     }
 
     /// Milliseconds since 1970 at the start.
     pub(crate) const fn started_ms(&self) -> u64 {
-        self.started_ms
+        self.started_ms.saturating_add_signed(self.offset_ms)
     }
 }
 

@@ -108,6 +108,8 @@ pub(crate) enum TrackerEvent {
     },
     /// These documents of its store have changed. An empty list stands for all.
     Changed(TrackerId, Vec<Prefix>),
+    /// Removals of users, separated by spaces. They are not verified yet.
+    Removed(TrackerId, String),
     /// It refused something.
     Failure {
         tracker: TrackerId,
@@ -121,6 +123,7 @@ impl TrackerEvent {
             Self::Connected(tracker)
             | Self::Due(tracker)
             | Self::Changed(tracker, _)
+            | Self::Removed(tracker, _)
             | Self::Lost { tracker, .. }
             | Self::Announced { tracker, .. }
             | Self::Offer { tracker, .. }
@@ -216,6 +219,7 @@ impl Trackers {
                 id: TrackerId::new(index),
                 has_token: token.is_some(),
                 signed_url: SignedUrl::new(url.clone(), token.cloned()),
+                pass: token.and_then(|it| it.pass.clone()),
                 signed: None,
                 is_eager: false,
                 follows: false,

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use super::routes::Routes;
 use super::{Command, STOP, TrackerEvent, TrackerId, Wish, Wishes};
 use crate::link::websocket::{Fallback, Refusal};
-use crate::model::{Signed, SignedUrl};
+use crate::model::{PassToken, Signed, SignedUrl};
 use crate::rt::{self, Clock};
 use crate::socket::{ACCESS_REFUSED, CONNECT, Connector, Ended, Received, Socket};
 use crate::text::visible;
@@ -75,6 +75,9 @@ const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 const TOKEN_EXPIRED: &str = "your access token is no longer valid";
 const TOKEN_FOR_ANOTHER_ROOM: &str = "your access token is not for this infohash";
 
+/// How a message with removals of users begins and ends.
+const REMOVED: (&str, &str) = (r#"{"action":"removed","removals":""#, "\"}");
+
 /// A token that a link has fetched serves the next connection too, if it is no older than this.
 const FRESH_TOKEN: Duration = Duration::from_secs(10);
 
@@ -85,6 +88,7 @@ pub(super) struct Task {
     pub(super) id: TrackerId,
     pub(super) has_token: bool,
     pub(super) signed_url: SignedUrl,
+    pub(super) pass: Option<Arc<PassToken>>,
     /// What the last connection has used. The next one gets another token.
     pub(super) signed: Option<Signed>,
     pub(super) is_eager: bool,
@@ -191,7 +195,7 @@ impl Task {
         }
         self.is_prepared = true;
         let mut backoff = Backoff::default();
-        let mut told_offline = None;
+        let (mut told_offline, mut was_refused) = (None, false);
         loop {
             let since = self.clock.now();
             let ended = match self.connection(wishes).await {
@@ -200,6 +204,11 @@ impl Task {
             };
             self.routes.remove(self.id);
             self.is_prepared = false;
+            // After its restart, a tracker refuses all earlier passes. So only the refusal of a new one is a failure.
+            was_refused = !was_refused && self.renews_pass(&ended.reason);
+            if was_refused {
+                continue;
+            }
             if std::mem::take(&mut self.is_stale) {
                 backoff.reset();
                 continue;
@@ -234,6 +243,18 @@ impl Task {
                 return;
             }
         }
+    }
+
+    /// If this reason is the refusal of a pass's token, asks for another pass.
+    fn renews_pass(&self, reason: &str) -> bool {
+        let refused = self
+            .signed
+            .as_ref()
+            .filter(|_| reason.starts_with(ACCESS_REFUSED));
+        let refused = self.pass.as_ref().zip(refused);
+        refused
+            .inspect(|(pass, signed)| pass.on_refused(&signed.url, reason))
+            .is_some()
     }
 
     /// One connection, from connecting to its end. Returns why it ended.
@@ -562,6 +583,14 @@ impl Task {
         let tracker = self.id;
         if let Some(documents) = hints::read(text) {
             return self.tell(TrackerEvent::Changed(tracker, documents)).await;
+        }
+        if let Some(removals) = text
+            .strip_prefix(REMOVED.0)
+            .and_then(|it| it.strip_suffix(REMOVED.1))
+        {
+            return self
+                .tell(TrackerEvent::Removed(tracker, removals.to_owned()))
+                .await;
         }
         // A page pings with a scrape, which a tracker answers even if it ignores our id.
         if !matches!(message, Ok(ServerMessage::Scraped(_))) {

@@ -69,6 +69,14 @@ impl Membership {
             }
             Command::UseTrackers { use_them, reply } => {
                 self.trackers.use_them(use_them);
+                if use_them
+                    && self
+                        .account
+                        .as_ref()
+                        .is_some_and(|it| !it.token.is_usable())
+                {
+                    self.peer.renew_pass();
+                }
                 self.tell_count();
                 let _ = reply.send(());
             }

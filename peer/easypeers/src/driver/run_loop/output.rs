@@ -17,7 +17,7 @@ use crate::driver::action::{Action, Count};
 use crate::driver::v1_bridge::Waiting;
 use crate::driver::{bridged, content, frames, items};
 use crate::link::framed::relayed;
-use crate::model::{Event, Member};
+use crate::model::{Event, Member, Message};
 use crate::rt;
 
 impl Membership {
@@ -51,6 +51,8 @@ impl Membership {
                 self.io.report.outdate_count();
                 self.trackers.refresh(reconnects);
             }
+            Output::AskPass => self.ask_for_pass(),
+            Output::PassLost { is_removed } => self.on_pass_lost(is_removed),
             Output::Cut(data) => {
                 let pieces = self.pieces.clone();
                 rt::spawn(async move {
@@ -78,11 +80,13 @@ impl Membership {
                 let message = content::broadcast(&message, hops, is_late, data);
                 self.act(message.map_or(Action::Count(Count::Rejected), Action::Deliver));
             }
-            Output::Direct(delivery) => self.io.report.deliver(content::direct(delivery)),
+            Output::Direct(delivery) => self.deliver(content::direct(delivery)),
             Output::Items(origin, body) => self.deliver_items(origin, body.as_bytes()),
             Output::Request(from, item) => {
-                let asker = (from, self.peer.members().can_write(from));
-                if let Some((id, refusal)) = self.handlers.start(asker, &item, &self.io.shared) {
+                let members = self.peer.members();
+                if let Some((id, refusal)) =
+                    self.handlers.start(from, members, &item, &self.io.shared)
+                {
                     (self.peer).respond(self.clock.both(), (from, id), Some(refusal));
                 }
             }
@@ -91,6 +95,9 @@ impl Membership {
             Output::Disconnect(peer) => self.on_neighbors(Event::Disconnect(peer)),
             Output::Listed(record) => self.show(&record),
             Output::Unlisted(address) => {
+                if self.peer.is_unproven(address) {
+                    self.io.shared.files.end_with(address);
+                }
                 let mut state = self.io.shared.lock();
                 state.host = self.peer.host();
                 if let Some(member) = state.members.remove(&address) {
@@ -175,6 +182,11 @@ impl Membership {
         }
     }
 
+    pub(super) fn deliver(&mut self, mut message: Message) {
+        message.user = self.peer.members().user(message.from).cloned();
+        self.io.report.deliver(message);
+    }
+
     fn deliver_items(&mut self, origin: Origin, bytes: &[u8]) {
         let mut messages = Vec::new();
         for item in Item::decode_all(bytes).flatten() {
@@ -185,8 +197,9 @@ impl Membership {
             }
         }
         let can_write = self.peer.members().can_write(origin.from);
+        let user = self.peer.members().user(origin.from);
         let channels = messages.chunk_by(|a, b| a.name == b.name);
-        for batch in channels.filter_map(|items| items::batch(items, origin, can_write)) {
+        for batch in channels.filter_map(|items| items::batch(items, origin, can_write, user)) {
             self.io.report.deliver_batch(batch);
         }
     }
@@ -197,6 +210,7 @@ impl Membership {
         };
         let files = &self.io.shared.files;
         if let Some(offer) = message.and_then(|it| files.on_message(from, item.id, it)) {
+            let offer = offer.with_user(self.peer.members().user(from));
             self.io.report.tell(Event::File(offer));
         }
     }

@@ -44,6 +44,9 @@ impl Membership {
                 tracing::warn!(tracker = tracker.index(), %reason, "tracker refused");
             }
             TrackerEvent::Changed(..) => {}
+            TrackerEvent::Removed(_, removals) => {
+                self.peer.on_removals(self.clock.both(), None, &removals);
+            }
             TrackerEvent::Due(tracker) => {
                 (self.peer).on_announce_due(self.clock.both(), tracker, &self.io);
             }

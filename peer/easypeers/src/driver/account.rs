@@ -1,0 +1,92 @@
+//! Fetches this peer's passes from the application, and checks them. The core decides when.
+
+use std::fmt;
+use std::sync::Arc;
+
+use easypeers_proto::crypto::pass::Login;
+use easypeers_proto::{InfoHash, PeerId};
+
+use crate::model::{PassToken, Shared, Token};
+use crate::rt::Clock;
+
+/// A pass tells the time only as exactly as it arrives quickly. So one that has taken longer than this is not used, and a clock
+/// that differs by less is not corrected.
+const TOLERANCE_MS: u64 = 15_000;
+
+#[derive(Clone)]
+pub(super) struct Account {
+    topic: String,
+    function: Token,
+    shared: Shared,
+    pub(super) token: Arc<PassToken>,
+}
+
+impl Account {
+    /// `None` in a room without passes.
+    pub(super) fn new(topic: &str, function: Option<&Token>, shared: &Shared) -> Option<Self> {
+        Some(Self {
+            token: function?.pass.clone()?,
+            function: function?.clone(),
+            topic: topic.to_owned(),
+            shared: shared.clone(),
+        })
+    }
+
+    /// Calls the application's function, and leaves the result for the driver.
+    pub(super) async fn fetch(self, room: InfoHash, address: PeerId) {
+        let clock = Clock::start();
+        let text = self.function.call(address.to_string()).await;
+        let fetched = text.and_then(|text| {
+            let login = Login::parse(&text, &room, address).map_err(|it| it.to_string())?;
+            let key = self.shared.states.lock().key.clone();
+            if key.is_some_and(|it| it.room(&room) != login.key.room(&room)) {
+                return Err(
+                    "the room has another key now. Close this peer, and log in again".into(),
+                );
+            }
+            if clock.wall_ms().abs_diff(clock.started_ms()) > TOLERANCE_MS {
+                return Err("this device has slept before it answered".into());
+            }
+            let ahead_ms = login.pass.issued_ms.wrapping_sub(clock.wall_ms());
+            Ok((login, ahead_ms.cast_signed()))
+        });
+        self.token.lock().fetched = Some(fetched);
+        self.token.has_news.notify_one();
+    }
+
+    /// Takes the room's key, the user and the time from a pass.
+    pub(super) fn adopt(&self, login: &Login, ahead_ms: i64) {
+        let states = &self.shared.states;
+        if ahead_ms.abs_diff(states.corrected(Clock::start()).offset_ms) > TOLERANCE_MS {
+            let is_wrong = ahead_ms.unsigned_abs() > TOLERANCE_MS;
+            states.set_clock_offset(if is_wrong { ahead_ms } else { 0 });
+        }
+        states.lock().set_key(&self.topic, &login.key);
+        self.shared.lock().user = Some(login.pass.user.clone());
+    }
+
+    /// Returns whether the peer has the room's key, without which no membership can begin.
+    pub(super) async fn log_in(&self, room: InfoHash, address: PeerId) -> bool {
+        if self.shared.states.lock().key.is_some() {
+            return true;
+        }
+        self.clone().fetch(room, address).await;
+        let fetched = self.token.lock().fetched.take();
+        match &fetched {
+            Some(Ok((login, ahead_ms))) => self.adopt(login, *ahead_ms),
+            Some(Err(reason)) => {
+                self.token.set(Err(reason.clone()));
+                return false;
+            }
+            None => {}
+        }
+        self.token.lock().fetched = fetched;
+        true
+    }
+}
+
+impl fmt::Debug for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Account")
+    }
+}

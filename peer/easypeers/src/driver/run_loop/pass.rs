@@ -1,0 +1,84 @@
+//! Moves this peer's passes between the application, the core and the trackers.
+
+use super::Membership;
+use crate::model::Event;
+use crate::rt;
+
+const STALE: &str = "the pass was used before or has been removed. Issue a new one for each call";
+
+impl Membership {
+    pub(super) fn ask_for_pass(&mut self) {
+        let (room, address) = (self.credentials.info_hash, self.credentials.address);
+        let fetch = self.account.clone().map(|it| it.fetch(room, address));
+        self.fetching = fetch.map(rt::spawn_guarded);
+    }
+
+    pub(super) fn on_pass_lost(&mut self, is_removed: bool) {
+        if let Some(account) = &self.account {
+            account.token.lock().token = None;
+        }
+        self.io.report.is_removed = is_removed;
+        self.tell_status();
+    }
+
+    /// A pass has arrived, or a tracker has refused the token of the last one.
+    pub(super) fn on_pass_news(&mut self) {
+        let Some(account) = self.account.clone() else {
+            return;
+        };
+        let mut news = account.token.lock();
+        let (refusal, fetched) = (news.refusal.take(), news.fetched.take());
+        drop(news);
+        match refusal {
+            Some(true) => self.peer.lose_pass(true),
+            Some(false) => self.peer.renew_pass(),
+            None => {}
+        }
+        let Some(fetched) = fetched else {
+            return;
+        };
+        // The pass of an earlier membership may arrive late.
+        let is_ours = |room, address| {
+            (room, address) == (self.credentials.info_hash, self.credentials.address)
+        };
+        let (token, is_other_user) = match fetched {
+            Ok((login, ahead_ms))
+                if is_ours(login.pass.room, login.pass.address)
+                    && self.peer.is_new_pass(&login.pass) =>
+            {
+                let (members, pass) = (self.peer.members(), &login.pass);
+                let is_other_user = members
+                    .user(pass.address)
+                    .is_some_and(|it| *it != pass.user)
+                    || members.can_write(pass.address) != pass.can_write;
+                account.adopt(&login, ahead_ms);
+                self.clock = self.io.shared.states.corrected(self.clock);
+                let token = login.token.clone();
+                self.peer.on_pass(self.clock.both(), login);
+                (Ok(token), is_other_user)
+            }
+            failed => {
+                self.peer.on_no_pass(self.clock.both());
+                (Err(failed.err().unwrap_or_else(|| STALE.to_owned())), false)
+            }
+        };
+        // The old pass may have expired just now, which clears the token.
+        self.settle();
+        let had_failed = matches!(account.token.lock().token, Some(Err(_)));
+        if token.is_ok() {
+            self.io.report.on_pass();
+            account.token.set(token);
+            if had_failed {
+                self.trackers.refresh(false);
+            }
+        } else if !account.token.is_usable() {
+            account.token.set(token);
+        }
+        self.tell_status();
+        if is_other_user {
+            self.io
+                .report
+                .tell(Event::State(self.io.report.status().clone()));
+        }
+    }
+}
