@@ -78,6 +78,13 @@ enum Subcommands {
         #[arg(long, value_name = "HEX", value_delimiter = ',', value_parser = infohash)]
         infohash: Vec<InfoHash>,
     },
+    /// Make the Ed25519 key pair for accounts or access tokens
+    Keygen {
+        /// New file for the private key, which stays with your backend
+        private_file: PathBuf,
+        /// New file for the public key, which the tracker gets with --token-key
+        public_file: PathBuf,
+    },
     /// Copy the database of --store, also while the tracker runs
     Backup {
         /// New file for the copy, or - for standard output
@@ -115,6 +122,8 @@ pub enum Invocation {
         /// What it is for. Empty: any.
         infohashes: Vec<InfoHash>,
     },
+    /// Write a new private key to the first file, and its public key to the second.
+    Keygen(PathBuf, PathBuf),
     /// Copy this store to this file.
     Backup(StoreAddress, PathBuf),
     /// Put this file in place of this store.
@@ -293,6 +302,10 @@ pub fn read(
             days,
             infohashes: infohash,
         },
+        Subcommands::Keygen {
+            private_file,
+            public_file,
+        } => Invocation::Keygen(expanded(private_file), expanded(public_file)),
         Subcommands::Backup { file } => {
             let file = expanded(file);
             if file != Path::new("-") && settings.site.is_some_and(|site| would_serve(&site, &file))

@@ -39,6 +39,12 @@ pub(crate) fn unix_s() -> u64 {
     now.unwrap_or_default().as_secs()
 }
 
+/// Milliseconds since 1970, as the system has it.
+pub(crate) fn unix_ms() -> u64 {
+    let now = system_time().duration_since(SystemTime::UNIX_EPOCH);
+    now.unwrap_or_default().as_millis() as u64
+}
+
 /// The system's time. It is for what others read: certificates, and when credentials expire.
 #[expect(clippy::disallowed_methods, reason = "the one place that reads it")]
 pub(crate) fn system_time() -> SystemTime {

@@ -3,12 +3,14 @@
 use std::io;
 use std::net::IpAddr;
 
+use easypeers_proto::InfoHash;
 use rustls::ServerConnection;
 use tokio::io::AsyncRead;
 
 use crate::cluster::signal::Signal;
 use crate::core::outbox::Outbox;
 use crate::net::proxy_header;
+use crate::settings::token::accounts::{Removal, User};
 
 /// The receiving side of a TLS connection.
 #[derive(Debug)]
@@ -39,4 +41,14 @@ pub fn signal_frame(bytes: &[u8]) -> Option<(Vec<u8>, Option<String>)> {
         _ => None,
     };
     Some((signal.encode(node).ok()?, relayed))
+}
+
+/// Reads a removal without checking its signature. Returns its user, its room and its time in milliseconds.
+pub fn removal(text: &str) -> Option<(String, Option<InfoHash>, u64)> {
+    Removal::parse(text).map(|removal| (removal.user, removal.room, removal.issued_ms))
+}
+
+/// The same for a user token, with its right to write.
+pub fn user_token(text: &str) -> Option<(String, InfoHash, u64, bool)> {
+    User::parse(text).map(|user| (user.id, user.room, user.issued_ms, user.can_write))
 }

@@ -35,6 +35,7 @@ pub use settings::Settings;
 pub use settings::access::AccessError;
 pub use settings::cluster_address::{ClusterAddress, ClusterAddressError};
 pub use settings::kept_secret::keep_turn_secret;
+pub use settings::keygen::make_key_pair;
 pub use settings::token::{TokenError, make_token};
 pub use settings::turn_secret::SecretError;
 pub use store::{StoreError, back_up, check_store, check_store_kind, restore};

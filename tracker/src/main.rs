@@ -98,6 +98,17 @@ fn run(arguments: Vec<OsString>) -> anyhow::Result<()> {
             say(&tracker::make_token(&settings, days, &infohashes)?);
             Ok(())
         }
+        Invocation::Keygen(private, public) => {
+            tracker::make_key_pair(&private, &public)?;
+            let (private, public) = (private.display(), public.display());
+            say(&format!(
+                "{private} has the private key. Keep it secret, and give its text only to your backend:\n  \
+                 new Issuer({{ privateKey, tracker }})\n\
+                 {public} has the public key. Start the tracker with it:\n  \
+                 tracker --token-key {public}"
+            ));
+            Ok(())
+        }
         Invocation::Backup(store, file) => {
             let documents = tracker::back_up(&store, &file)?;
             let count = counted(documents);

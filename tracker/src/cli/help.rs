@@ -16,7 +16,7 @@ Introduces peers to each other, for Easypeers and WebTorrent.
 
 Usage: tracker [OPTIONS]  Serve, with a demo page at http://localhost:3000
        tracker COMMAND    token, check-config, example-config, healthcheck,
-                          backup or restore. Each has its own -h
+                          keygen, backup or restore. Each has its own -h
 Application:
   --site FOLDER           Serve your web application at /
   --store FILE|URL        Keep encrypted documents in SQLite or Redis

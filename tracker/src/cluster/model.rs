@@ -1,5 +1,5 @@
 //! What several nodes need of the engine between them: a directory of counts by swarm, a list of
-//! nodes, and a bus with one address per node. Nothing here names an engine.
+//! nodes, a log of removals, and a bus with one address per node. Nothing here names an engine.
 
 use std::fmt;
 use std::future::Future;
@@ -67,6 +67,23 @@ pub(crate) struct FallbackView {
     pub(crate) entries: Vec<(NodeId, Vec<u8>)>,
 }
 
+/// Entries of the log of removals that are read or written at a time.
+pub(crate) const LOG_PAGE: usize = 500;
+
+/// A place in that log: milliseconds on the engine's clock, and a number that orders entries of the same time.
+pub(crate) type LogId = (u64, u64);
+
+/// Entries of that log, and the engine's time in milliseconds.
+pub(crate) type LogPage = (Vec<(LogId, LogEntry)>, u64);
+
+#[derive(Debug, Clone)]
+pub(crate) enum LogEntry {
+    /// A removal as the backend has signed it.
+    Removal(String),
+    /// Removals from before this time, in milliseconds since 1970, may be missing. Every log begins with this.
+    Loss(u64),
+}
+
 /// A connection to the engine, for one node.
 pub(crate) trait Relay: fmt::Debug + Send + Sync {
     /// Says that this node lives, for `ttl`.
@@ -96,6 +113,12 @@ pub(crate) trait Relay: fmt::Debug + Send + Sync {
         others: &'a [NodeId],
         ttl: Duration,
     ) -> Later<'a, FallbackView>;
+
+    /// Reads up to [`LOG_PAGE`] entries of the log of removals, including the one at `from`.
+    fn read_removals(&self, from: LogId) -> Later<'_, LogPage>;
+
+    /// Appends to that log, and deletes its entries from before `oldest_ms` on the engine's clock.
+    fn append_removals<'a>(&'a self, entries: &'a [LogEntry], oldest_ms: u64) -> Later<'a, ()>;
 
     /// Forgets this node.
     fn leave(&self) -> Later<'_, ()>;

@@ -1,4 +1,4 @@
-//! Frames between nodes for y-webrtc, Trystero, PeerJS and the store. They share the bus and their first ten bytes
+//! Frames between nodes for y-webrtc, Trystero, PeerJS, the store and removals. They share the bus and their first ten bytes
 //! with [`easypeers_proto::cluster`], and go only to nodes whose heartbeat has [`READS_SIGNALS`].
 //!
 //! ```text
@@ -11,6 +11,7 @@
 //! here    = id(32)                  23
 //! message = id(32) text             24
 //! changed = infohash(20) prefix(8)  25
+//! removed =                         26
 //! ```
 
 use easypeers_proto::InfoHash;
@@ -46,12 +47,14 @@ pub(crate) enum Signal<'a> {
     Message(Name, &'a str),
     /// To all: a client of the sender has written to this document of the store.
     Changed(InfoHash, Prefix),
+    /// To all: the sender has appended to the log of removals.
+    Removed,
 }
 
 impl<'a> Signal<'a> {
     /// Whether a frame is of one of these kinds. It may still be malformed.
     pub(crate) fn is_one(bytes: &[u8]) -> bool {
-        matches!(bytes, [VERSION, 16..=25, ..]) && bytes.len() <= MAX_FRAME
+        matches!(bytes, [VERSION, 16..=26, ..]) && bytes.len() <= MAX_FRAME
     }
 
     pub(crate) fn encode(&self, node: NodeId) -> Result<Vec<u8>, FrameError> {
@@ -65,6 +68,7 @@ impl<'a> Signal<'a> {
             Self::Here(id) => (23, &id.0, &[]),
             Self::Message(id, text) => (24, &id.0, text.as_bytes()),
             Self::Changed(swarm, document) => (25, swarm.as_bytes(), document),
+            Self::Removed => (26, &[], &[]),
         };
         let bytes = [&[VERSION, kind], &node.to_bytes()[..], first, second].concat();
         match bytes.len() {
@@ -105,6 +109,7 @@ impl<'a> Signal<'a> {
                 let (swarm, document) = body.split_first_chunk::<20>()?;
                 Self::Changed((*swarm).into(), document.try_into().ok()?)
             }
+            26 if body.is_empty() => Self::Removed,
             _ => return None,
         };
         Some((NodeId::from_bytes(node)?, signal))
@@ -128,6 +133,7 @@ mod tests {
             (Signal::Publish(Dialect::YWebrtc, "{}"), 16, "7b7d"),
             (Signal::Publish(Dialect::Trystero, "{}"), 17, "7b7d"),
             (Signal::Recall, 18, ""),
+            (Signal::Removed, 26, ""),
             (Signal::Claim { id, token }, 19, &format!("{a}{b}")),
             (vote(true), 20, &format!("{a}{b}")),
             (vote(false), 21, &format!("{a}{b}")),
@@ -152,7 +158,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_decoded_has_one_encoding(kind in 15..27_u8, rest in vec(0..130_u8, 0..80)) {
+        fn what_is_decoded_has_one_encoding(kind in 15..28_u8, rest in vec(0..130_u8, 0..80)) {
             let bytes = [&[VERSION, kind], &rest[..]].concat();
             if let Ok((node, signal)) = Signal::decode(&bytes) {
                 prop_assert_eq!(signal.encode(node), Ok(bytes.clone()));

@@ -20,6 +20,7 @@ pub(crate) mod name;
 pub(crate) mod offer_allocation;
 pub(crate) mod outbox;
 pub(crate) mod pace;
+pub(crate) mod removals;
 pub(crate) mod role;
 pub(crate) mod site;
 pub(crate) mod solicited;

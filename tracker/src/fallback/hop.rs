@@ -147,7 +147,12 @@ pub(super) async fn forward(client: Box<dyn Io>, owner: Owner, mut ticket: Ticke
     let (mut from_client, mut to_client) = split(client);
     let (from_owner, mut to_owner) = split(owner.io);
     let upstream = async {
-        let _ = copy(&mut from_client, &mut to_owner).await;
+        // A removed user must not go on sending by ignoring its Close frame.
+        tokio::select! {
+            biased;
+            () = ticket.withdrawn() => {}
+            _ = copy(&mut from_client, &mut to_owner) => {}
+        }
         let _ = to_owner.shutdown().await;
         // The owner now closes its side, which ends the other direction.
         std::future::pending::<Infallible>().await
@@ -195,6 +200,7 @@ async fn copy_frames(
 ) -> io::Result<LinkClosed> {
     let shared = Arc::clone(&ticket.shared);
     let (mut checks, mut closes_at, mut heard) = (checks(), None, Instant::now());
+    let mut withdrawn = std::pin::pin!(ticket.withdrawn());
     loop {
         let mut frame = Vec::new();
         tokio::select! {
@@ -206,6 +212,7 @@ async fn copy_frames(
             () = sleep_until(closes_at.unwrap_or(heard)), if closes_at.is_some() => {
                 return Ok(LinkClosed::Shutdown);
             }
+            () = &mut withdrawn => return Ok(LinkClosed::Access),
             _ = checks.tick() => {
                 if !(ticket.is_allowed)() {
                     return Ok(LinkClosed::Access);

@@ -109,7 +109,7 @@ impl Fallback {
         client: IpAddr,
         is_allowed: impl Fn() -> bool + Send + Sync + 'static,
     ) -> Result<Ticket, LinkRefused> {
-        Ticket::new(&self.shared, client, Box::new(is_allowed))
+        Ticket::new(&self.shared, client, Arc::new(is_allowed))
     }
 
     /// Serves a client's WebSocket until its link ends, on whichever node owns the name.

@@ -125,6 +125,7 @@ async fn wait(
     let shared = Arc::clone(&first.ticket.shared);
     let (deadline, mut checks) = (Instant::now() + WAIT, checks());
     loop {
+        let withdrawn = first.ticket.withdrawn();
         let listen = poll_fn(|cx| {
             loop {
                 let _ = first.poll_flush(cx);
@@ -135,6 +136,7 @@ async fn wait(
         });
         tokio::select! {
             biased;
+            () = withdrawn => return Err(LinkClosed::Access),
             second = &mut *second => return second.map_err(|_| LinkClosed::Error),
             () = shared.draining.cancelled() => {
                 first.notify(Notice::Draining);
@@ -192,6 +194,8 @@ impl Link {
                 () = sleep_until(closes_at.unwrap_or(self.heard)), if closes_at.is_some() => {
                     break [LinkClosed::Shutdown; 2];
                 }
+                () = self.sockets[0].ticket.withdrawn() => break ended_by(0, LinkClosed::Access),
+                () = self.sockets[1].ticket.withdrawn() => break ended_by(1, LinkClosed::Access),
                 _ = checks.tick() => {
                     let paused_by = self.tell_pause();
                     if let Some(limit) = self.throttled.take().or(paused_by) {

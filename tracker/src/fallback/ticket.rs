@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use easypeers_proto::tracker::fallback::Limit;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::allowance::Site;
@@ -33,7 +34,7 @@ pub(super) struct Shared {
     pub(super) grace: Duration,
 }
 
-type IsAllowed = Box<dyn Fn() -> bool + Send + Sync>;
+type IsAllowed = Arc<dyn Fn() -> bool + Send + Sync>;
 
 /// See the module. Dropping it frees the place and counts the socket as closed.
 pub(crate) struct Ticket {
@@ -41,6 +42,8 @@ pub(crate) struct Ticket {
     pub(super) client: IpAddr,
     /// Whether the client's access token and the operator's lists still allow the link.
     pub(super) is_allowed: IsAllowed,
+    /// Changes when `is_allowed` must be asked at once, and not at the next regular check.
+    recheck: Option<watch::Receiver<()>>,
     /// The reason that the metrics will show. A socket to another node has none.
     pub(super) closed: Option<LinkClosed>,
     site: Site,
@@ -61,6 +64,7 @@ impl Ticket {
             shared: Arc::clone(shared),
             client,
             is_allowed,
+            recheck: None,
             closed: Some(LinkClosed::Error),
             site,
             bucket,
@@ -68,10 +72,33 @@ impl Ticket {
         })
     }
 
+    /// Has the client's access checked whenever `changes` changes.
+    pub(crate) fn watching(mut self, changes: Option<watch::Receiver<()>>) -> Self {
+        self.recheck = changes;
+        self
+    }
+
+    /// Resolves when such a check finds that the link is no longer allowed.
+    pub(super) fn withdrawn(&self) -> impl Future<Output = ()> + use<> {
+        let (mut recheck, is_allowed) = (self.recheck.clone(), Arc::clone(&self.is_allowed));
+        async move {
+            while let Some(changes) = &mut recheck {
+                if !is_allowed() {
+                    return;
+                }
+                // Boxed, so that the tasks of other links need no memory for it.
+                if Box::pin(changes.changed()).await.is_err() {
+                    break;
+                }
+            }
+            std::future::pending().await
+        }
+    }
+
     /// A place for a socket to another node, which counts in the total but not for any address.
     pub(super) fn for_hop(&self) -> Option<Self> {
         let loopback = IpAddr::from([127, 0, 0, 1]);
-        let mut ticket = Self::new(&self.shared, loopback, Box::new(|| true)).ok()?;
+        let mut ticket = Self::new(&self.shared, loopback, Arc::new(|| true)).ok()?;
         ticket.closed = None;
         Some(ticket)
     }

@@ -105,7 +105,11 @@ fn check(
         }
         None => {
             let client = client_address(&state.addresses, peer, request.headers());
-            fallback.admit(client, check_access(state, client, request, name)?)
+            let (is_allowed, is_user) = check_access(state, client, request, name)?;
+            let removals = is_user.then(|| state.removals.changes.subscribe());
+            fallback
+                .admit(client, is_allowed)
+                .map(|ticket| ticket.watching(removals))
         }
     };
     let ticket = ticket.map_err(|refused| match refused {
@@ -125,13 +129,14 @@ fn check(
     Ok((name, key, ticket))
 }
 
-/// Applies the rules of an announce. Returns a function that tells whether they still allow the link.
+/// Applies the rules of an announce. Returns a function that tells whether they still allow the link,
+/// and whether the client has a user token.
 fn check_access(
     state: &Arc<TrackerState>,
     client: IpAddr,
     request: &Request<Incoming>,
     (info_hash, _): Name,
-) -> Result<impl Fn() -> bool + Send + Sync + use<>, Refusal> {
+) -> Result<(impl Fn() -> bool + Send + Sync + use<>, bool), Refusal> {
     if !is_admitted(state, request.headers()) {
         let text = "this tracker does not serve pages of your origin";
         return Err((LinkRefused::Origin, StatusCode::FORBIDDEN, text));
@@ -151,12 +156,17 @@ fn check_access(
         return Err((LinkRefused::Infohash, StatusCode::FORBIDDEN, text));
     }
     let (state, visitor) = (Arc::clone(state), Visitor::at(client, request.headers()));
-    Ok(move || {
+    let is_user = grant.user().is_some();
+    let is_allowed = move || {
         let access = state.access();
         access.admits_still(&grant, unix_s())
             && access.verdict(&info_hash) == Verdict::Served
             && visitor.denial(&state).is_none()
-    })
+            && grant
+                .user()
+                .is_none_or(|user| state.removals.table().voiding(user).is_none())
+    };
+    Ok((is_allowed, is_user))
 }
 
 /// Takes the socket out of hyper. Returns `None` if the client sent frames before it had our answer,

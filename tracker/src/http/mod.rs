@@ -11,6 +11,7 @@ mod ice;
 mod link;
 mod peerjs;
 mod ready;
+mod removals;
 mod routes;
 mod scrape;
 mod site;
@@ -74,7 +75,7 @@ fn grant(state: &TrackerState, uri: &Uri, headers: &HeaderMap) -> Result<Grant, 
         .map(|(_, token)| token.trim());
     let parameters = || uri.query().into_iter().flat_map(|query| query.split('&'));
     let token = bearer.or_else(|| parameters().find_map(|text| text.strip_prefix("token=")));
-    state.access().grant(token)
+    state.grant(token)
 }
 
 /// Serves HTTP on one socket until it closes or is upgraded.

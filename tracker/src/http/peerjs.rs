@@ -77,7 +77,7 @@ fn peers(state: &TrackerState, client: IpAddr, key: &str) -> Result<Vec<String>,
         let text = "too many requests from your address; slow down";
         return Err((StatusCode::TOO_MANY_REQUESTS, text));
     }
-    let grant = state.access().grant(Some(key));
+    let grant = state.grant(Some(key));
     let served = grant.and_then(|grant| state.serves(Protocol::PeerJs, &grant));
     served.map_err(|text| (StatusCode::UNAUTHORIZED, text))?;
     Ok(exchange::ids(state, exchange::realm(state, key)))

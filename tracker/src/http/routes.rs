@@ -18,7 +18,7 @@ use super::ice::ice_json;
 use super::ready::readyz;
 use super::scrape::scrape;
 use super::site::{self, Site};
-use super::{peerjs, store, trust};
+use super::{peerjs, removals, store, trust};
 use crate::core::swarms::Totals;
 use crate::net::tls::Tls;
 use crate::session::state::TrackerState;
@@ -295,7 +295,7 @@ async fn metrics(
     ([(header::CONTENT_TYPE, kind)], text)
 }
 
-/// PeerJS puts its key into the path, and the store takes any prefix. So these have no routes of their own.
+/// PeerJS puts its key into the path, and the store and removals take any prefix. So these have no routes of their own.
 async fn fallback(
     site: Option<Arc<Site>>,
     State(state): State<Arc<TrackerState>>,
@@ -304,6 +304,9 @@ async fn fallback(
 ) -> Response {
     if store::is_wanted(&request) {
         return store::answer(&state, peer, request).await;
+    }
+    if removals::is_wanted(&request) {
+        return removals::answer(&state, request.into_body()).await;
     }
     let (path, headers) = (request.uri().path(), request.headers());
     let is_ours = path

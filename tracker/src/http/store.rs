@@ -126,11 +126,16 @@ async fn serve(
     let grant = grant(state, uri, headers).map_err(|text| refused(StoreRefused::BadToken, text))?;
     let mut lease = store.lease(client_address(&state.addresses, peer, headers));
     let body = read(body, store, &mut lease, state.settings.header_timeout).await?;
+    // A user could otherwise begin a request before its removal, and finish it long after.
+    (state.removals.admit(&grant)).map_err(|text| refused(StoreRefused::BadToken, text))?;
     let order = decode(&body)?;
     let request = order.request;
     let forbidden = match state.access().verdict(&request.info_hash) {
         _ if !grant.covers(&request.info_hash) => {
             "your access token is not for this topic".to_owned()
+        }
+        _ if order.writes() && grant.user().is_some_and(|user| !user.can_write) => {
+            "your pass does not allow writing; the backend can issue one with canWrite".to_owned()
         }
         Verdict::Denied(message) if !message.is_empty() => message.to_owned(),
         Verdict::Denied(_) | Verdict::NotAllowed => {

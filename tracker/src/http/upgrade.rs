@@ -211,7 +211,7 @@ fn check(
     // After the rate, because a signature costs time.
     let grant = match route {
         // Its parameter `token` is another thing.
-        Route::PeerJs(login) => state.access().grant(Some(&login.key)),
+        Route::PeerJs(login) => state.grant(Some(&login.key)),
         _ => grant(state, request.uri(), headers),
     };
     let grant = grant.map_err(|text| (UpgradeRefused::Token, StatusCode::UNAUTHORIZED, text))?;

@@ -9,7 +9,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::{Clock, cpu_time, unix_s};
+use crate::clock::{Clock, cpu_time, unix_ms, unix_s};
 use crate::session::state::TrackerState;
 use crate::settings::Settings;
 use crate::telemetry::metrics::{ClosedBy, SwarmSizes};
@@ -72,6 +72,7 @@ async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken
             changed.for_each(|info_hash| state.counts_changed(info_hash));
             state.addresses.tidy(now_ms);
             state.usage.tidy(now_ms);
+            state.removals.table().expire(unix_ms());
             state.measure_announces();
         }
         state.measure_cpu(state.clock.elapsed(), cpu_time());

@@ -8,6 +8,8 @@ mod followers;
 mod outgoing;
 pub(crate) mod protocols;
 mod refusals;
+mod removal_log;
+mod removals;
 mod sending;
 pub(crate) mod state;
 mod throttle;

@@ -29,6 +29,8 @@ use crate::relay::Relay;
 use crate::session::connection::Connection;
 use crate::session::distinct_peers::DistinctPeers;
 use crate::session::followers::Followers;
+use crate::session::removal_log::RemovalLog;
+use crate::session::removals::Removals;
 use crate::settings::Settings;
 use crate::settings::access::{Access, Verdict};
 use crate::settings::token::Grant;
@@ -68,6 +70,9 @@ pub(crate) struct TrackerState {
     /// With `--store`, from the start.
     pub(crate) store: OnceLock<Store>,
     pub(crate) followers: Arc<Followers>,
+    pub(crate) removals: Removals,
+    /// Only a node of a cluster uses it.
+    pub(crate) removal_log: RemovalLog,
     pub(crate) usage: usage::Usage,
     pub(super) refusals: Mutex<Refusals>,
     /// As they were counted last.
@@ -104,6 +109,8 @@ impl TrackerState {
             addresses: Arc::new(AddressLimits::new(&settings)),
             budget: Arc::new(Budget::new(settings.max_buffered)),
             usage: usage::Usage::new(settings.admin_listen.is_some()),
+            removals: Removals::new(&settings, Arc::clone(&metrics), clock),
+            removal_log: RemovalLog::default(),
             refusals: Mutex::default(),
             distinct_peers: Arc::default(),
             settings,
@@ -275,6 +282,11 @@ impl TrackerState {
         self.metrics.announce_interval.set(interval);
         self.metrics.peers_complete.set(complete as i64);
         self.metrics.peers_incomplete.set(incomplete as i64);
+        self.metrics
+            .removals
+            .set(self.removals.table().count() as i64);
+        let is_cut_off = self.access().has_issuer() && self.removals.table().cut_off_ms.is_some();
+        self.metrics.removals_unknown.set(is_cut_off.into());
         if let Some(fallback) = self.fallback.get() {
             fallback.measure();
         }
@@ -317,6 +329,13 @@ impl TrackerState {
 
     pub(crate) fn access(&self) -> Arc<Access> {
         Arc::clone(&self.access.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// What a client with this access token may do, or a text that says why it is refused.
+    pub(crate) fn grant(&self, token: Option<&str>) -> Result<Grant, &'static str> {
+        let grant = self.access().grant(token)?;
+        self.removals.admit(&grant)?;
+        Ok(grant)
     }
 
     pub(crate) fn set_access(&self, access: Access) {

@@ -118,6 +118,16 @@ impl Access {
         }
     }
 
+    /// Whether one of the token keys is an Ed25519 key, as accounts need it.
+    pub(crate) fn has_issuer(&self) -> bool {
+        (self.tokens.as_ref()).is_some_and(|keys| keys.issuers().next().is_some())
+    }
+
+    /// Whether such a key has signed this JWT.
+    pub(crate) fn is_from_issuer(&self, jwt: &str) -> bool {
+        (self.tokens.as_ref()).is_some_and(|keys| keys.is_from_issuer(jwt))
+    }
+
     /// Whether a client that has connected with this grant may stay at `now_s`, in seconds since 1970.
     pub(crate) fn admits_still(&self, grant: &Grant, now_s: u64) -> bool {
         (self.tokens.as_ref()).is_none_or(|keys| keys.admit_still(grant, now_s))

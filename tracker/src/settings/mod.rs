@@ -7,6 +7,7 @@ pub(crate) mod domain;
 mod fallback;
 pub(crate) mod file;
 pub(crate) mod kept_secret;
+pub(crate) mod keygen;
 mod listen;
 mod logging;
 pub(crate) mod networks;

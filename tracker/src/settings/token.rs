@@ -2,6 +2,7 @@
 //!
 //! Tokens are JSON Web Tokens (RFC 7519). Which algorithm counts depends on the key, never on the token.
 
+pub(crate) mod accounts;
 mod crypto;
 
 use std::io;
@@ -13,23 +14,26 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use pem::Pem;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use self::accounts::User;
 use super::Settings;
-use crate::clock::unix_s;
+use crate::clock::{unix_ms, unix_s};
 
 /// Bytes of a token. It has room for some 60 infohashes, and proxies pass lines of 8 KiB.
 const MAX_TOKEN: usize = 4096;
 
 /// Seconds by which the clock of the host that makes tokens may differ from this one.
 const SKEW_S: u64 = 60;
+pub(crate) const SKEW_MS: u64 = SKEW_S * 1000;
 
 /// Bytes of a secret for HS256 (RFC 7518, section 3.2).
 const LEAST_SECRET: usize = 32;
 
 /// What is in front of the 32 bytes of a public Ed25519 key in DER (RFC 8410, section 4).
-const ED25519_PUBLIC: [u8; 12] = [
+pub(super) const ED25519_PUBLIC: [u8; 12] = [
     0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00,
 ];
 
@@ -69,9 +73,15 @@ struct Token {
     expires_s: u64,
     /// The only swarms for it, if the token names any.
     swarms: Option<Box<[InfoHash]>>,
+    user: Option<Box<User>>,
 }
 
 impl Grant {
+    /// The user, if the token is a user token.
+    pub(crate) fn user(&self) -> Option<&User> {
+        self.0.as_ref()?.user.as_deref()
+    }
+
     pub(crate) fn covers(&self, info_hash: &InfoHash) -> bool {
         let swarms = self.0.as_ref().and_then(|token| token.swarms.as_ref());
         swarms.is_none_or(|swarms| swarms.contains(info_hash))
@@ -88,13 +98,43 @@ impl Grant {
     }
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// The claims that `tracker token` writes.
+#[derive(Debug, Default, Serialize)]
 struct Claims {
     /// Seconds since 1970.
-    #[serde(deserialize_with = "seconds")]
     exp: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     infohashes: Option<Vec<String>>,
+}
+
+/// The claims that are read of every token.
+#[derive(Debug, Deserialize)]
+struct Presented {
+    #[serde(deserialize_with = "seconds")]
+    exp: u64,
+    infohashes: Option<Vec<String>>,
+    #[serde(default, rename = "easypeers", deserialize_with = "is_present")]
+    has_user: bool,
+}
+
+/// Even `null` counts, so that a backend's mistake cannot make a token that no removal voids.
+fn is_present<'de, D: Deserializer<'de>>(from: D) -> Result<bool, D::Error> {
+    IgnoredAny::deserialize(from).map(|_| true)
+}
+
+/// Reads a user token whose signature is right. The error is a text for the client.
+fn user(token: &str) -> Result<Box<User>, &'static str> {
+    let user = User::parse(token).ok_or(
+        "this access token is not valid here: a user token needs EdDSA, one infohash, an iat at most an \
+         hour before its exp, and the string user and the boolean write in the claim easypeers",
+    )?;
+    if user.issued_ms > unix_ms() + SKEW_MS {
+        return Err(
+            "this access token is not valid here: its iat is in the future; check the clocks of \
+             the backend and the tracker",
+        );
+    }
+    Ok(Box::new(user))
 }
 
 /// Some libraries write fractions.
@@ -152,16 +192,17 @@ impl TokenKeys {
             let mut rules = Validation::new(key.algorithm);
             rules.leeway = SKEW_S;
             rules.validate_nbf = true;
-            match decode::<Claims>(token, &key.admits, &rules) {
-                Ok(token) => {
-                    let swarms = token.claims.infohashes.map(|swarms| {
+            match decode::<Presented>(token, &key.admits, &rules).map(|token| token.claims) {
+                Ok(claims) => {
+                    let swarms = claims.infohashes.map(|swarms| {
                         let swarms = swarms.iter().map(|swarm| swarm.parse());
                         swarms.collect::<Result<_, _>>()
                     });
                     let token = Token {
                         signed_by: key.id,
-                        expires_s: token.claims.exp,
+                        expires_s: claims.exp,
                         swarms: swarms.transpose().map_err(|_| malformed)?,
+                        user: claims.has_user.then(|| user(token)).transpose()?,
                     };
                     return Ok(Grant(Some(Box::new(token))));
                 }
@@ -182,6 +223,23 @@ impl TokenKeys {
         grant.0.as_ref().is_some_and(|token| {
             now_s <= token.expires_s.saturating_add(SKEW_S)
                 && self.0.iter().any(|key| key.id == token.signed_by)
+        })
+    }
+
+    /// The keys that can sign user tokens and removals.
+    pub(super) fn issuers(&self) -> impl Iterator<Item = &DecodingKey> {
+        let keys = self
+            .0
+            .iter()
+            .filter(|key| key.algorithm == Algorithm::EdDSA);
+        keys.map(|key| &key.admits)
+    }
+
+    pub(super) fn is_from_issuer(&self, jwt: &str) -> bool {
+        let (message, signature) = jwt.rsplit_once('.').unwrap_or_default();
+        self.issuers().any(|key| {
+            jsonwebtoken::crypto::verify(signature, message.as_bytes(), key, Algorithm::EdDSA)
+                .unwrap_or(false)
         })
     }
 

@@ -31,6 +31,13 @@ pub(crate) use crate::telemetry::metrics::relay::{
 pub(crate) use crate::telemetry::metrics::store::{StoreAction, StoreMetrics, StoreRefused};
 
 labels! {
+    /// What became of a posted removal. A refused backend gets the label as the code.
+    RemovalAnswer {
+        Accepted = "accepted", Repeated = "repeated", Bad = "bad_removal",
+        TooMany = "too_many_removals", Unavailable = "unavailable",
+    }
+    /// Why a user token with a right signature was refused.
+    UserRefused { Removed = "removed", Stale = "stale" }
     /// Why a connection ended.
     ClosedBy {
         Client = "client", Idle = "idle", Slow = "slow", Protocol = "protocol", Limit = "limit",
@@ -185,6 +192,10 @@ pub(crate) struct Metrics {
     pub(crate) fallback: Arc<FallbackMetrics>,
     pub(crate) relay: Arc<RelayMetrics>,
     pub(crate) store: Arc<StoreMetrics>,
+    pub(crate) removals: IntGauge,
+    pub(crate) removals_unknown: IntGauge,
+    pub(crate) removal_requests: Counters<RemovalAnswer>,
+    pub(crate) user_tokens_refused: Counters<UserRefused>,
     log_lines_lost: IntCounter,
 }
 
@@ -370,6 +381,21 @@ impl Metrics {
             fallback: Arc::new(FallbackMetrics::new(&b)),
             relay: Arc::new(RelayMetrics::new(&b)),
             store: Arc::new(StoreMetrics::new(&b)),
+            removals: b.gauge("removals", "Removals of users that are kept."),
+            removals_unknown: b.gauge(
+                "removals_unknown",
+                "1 while this node cannot read the removals of its cluster.",
+            ),
+            removal_requests: b.counters(
+                "removal_requests_total",
+                "result",
+                "Removals of users that were posted to this node.",
+            ),
+            user_tokens_refused: b.counters(
+                "user_tokens_refused_total",
+                "reason",
+                "Requests whose user was removed, or whose token is too old to tell.",
+            ),
             log_lines_lost: b.counter(
                 "log_lines_lost_total",
                 "Log lines that standard error did not take: a full disk, or a pipe that nobody reads.",

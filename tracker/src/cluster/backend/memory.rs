@@ -12,7 +12,8 @@ use easypeers_proto::cluster::{Counts, NodeId, NodeStatus};
 
 use crate::clock::Clock;
 use crate::cluster::model::{
-    Deliver, Engine, Exchanged, FallbackView, Heartbeat, Later, Relay, Write,
+    Deliver, Engine, Exchanged, FallbackView, Heartbeat, LOG_PAGE, Later, LogEntry, LogId, LogPage,
+    Relay, Write,
 };
 
 /// Buses by name, as long as somebody uses them.
@@ -53,6 +54,7 @@ struct State {
     fallback_name: Option<[u8; 8]>,
     fallback_entries: HashMap<NodeId, Vec<u8>>,
     swarms: HashMap<InfoHash, HashMap<NodeId, Counts>>,
+    removals: Vec<(LogId, LogEntry)>,
 }
 
 impl Memory {
@@ -161,6 +163,25 @@ impl Relay for Connected {
         let read = |node: &NodeId| Some((*node, state.fallback_entries.get(node)?.clone()));
         let entries = others.iter().filter_map(read).collect();
         Box::pin(ready(Ok(FallbackView { name, entries })))
+    }
+
+    fn read_removals(&self, from: LogId) -> Later<'_, LogPage> {
+        let log = &self.bus.state().removals;
+        let page = log.iter().skip_while(|(id, _)| *id < from).take(LOG_PAGE);
+        Box::pin(ready(Ok((
+            page.cloned().collect(),
+            self.bus.clock.now_ms(),
+        ))))
+    }
+
+    fn append_removals<'a>(&'a self, entries: &'a [LogEntry], oldest_ms: u64) -> Later<'a, ()> {
+        let log = &mut self.bus.state().removals;
+        for entry in entries {
+            let number = log.last().map_or(0, |((_, number), _)| number + 1);
+            log.push(((self.bus.clock.now_ms(), number), entry.clone()));
+        }
+        log.retain(|((at_ms, _), _)| *at_ms >= oldest_ms);
+        Box::pin(ready(Ok(())))
     }
 
     fn leave(&self) -> Later<'_, ()> {

@@ -9,10 +9,12 @@
 //! | `ep:n:<id>` | a node's channel |
 //! | `ep:fallback` | 8 raw bytes, the name by which peers know the cluster |
 //! | `ep:fallback:<id>` | where a node takes the fallback links of other nodes |
+//! | `ep:removals` | stream of the removals of users |
 //!
 //! Two connections: one for commands, which never waits for what comes in, and one that listens.
 
 pub(crate) mod endpoint;
+mod removals;
 mod tls_files;
 
 use std::fmt;
@@ -34,8 +36,8 @@ use crate::cluster::backend::redis::endpoint::{
     CONNECT_TIMEOUT, RedisEndpoint, bounded, connecting,
 };
 use crate::cluster::model::{
-    Deliver, Engine, Entries, Exchanged, FallbackView, Heartbeat, Later, MAX_NODES, Relay,
-    RelayError, Write,
+    Deliver, Engine, Entries, Exchanged, FallbackView, Heartbeat, Later, LogEntry, LogId, LogPage,
+    MAX_NODES, Relay, RelayError, Write,
 };
 use crate::settings::cluster_address::ClusterAddressError;
 
@@ -373,6 +375,14 @@ impl Relay for Connected {
             let entries = entries.collect();
             Ok(FallbackView { name, entries })
         })
+    }
+
+    fn read_removals(&self, from: LogId) -> Later<'_, LogPage> {
+        Box::pin(removals::read(self.commands.clone(), from))
+    }
+
+    fn append_removals<'a>(&'a self, entries: &'a [LogEntry], oldest_ms: u64) -> Later<'a, ()> {
+        Box::pin(removals::append(self.commands.clone(), entries, oldest_ms))
     }
 
     fn leave(&self) -> Later<'_, ()> {

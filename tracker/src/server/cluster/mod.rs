@@ -2,6 +2,7 @@
 
 mod directory;
 mod heartbeat;
+mod removals;
 mod signals;
 mod traffic;
 
@@ -149,6 +150,7 @@ async fn serve(
     let shared = || (Arc::clone(state), Arc::clone(node), Arc::clone(relay));
     let mut tasks = JoinSet::new();
     tasks.spawn(heartbeats.run());
+    tasks.spawn(removals::follow(Arc::clone(state), Arc::clone(relay)));
     let (state, node, link) = shared();
     tasks.spawn(directory::flush(state, node, link));
     let (state, node, link) = shared();

@@ -24,6 +24,7 @@ pub(super) fn handle(state: &TrackerState, node: &Node, bytes: &[u8]) -> Result<
             state.followers.on_gap();
         }
         Signal::Changed(swarm, document) => state.followers.on_write(swarm, document),
+        Signal::Removed => state.removal_log.grown.notify_one(),
         Signal::Claim { id, token } => exchange::on_claim(state, node, from, id, token),
         Signal::Vote { id, token, is_free } => exchange::on_vote(state, id, token, is_free),
         Signal::Seek(id) => exchange::on_seek(state, node, from, id),

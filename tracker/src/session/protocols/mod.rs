@@ -29,6 +29,8 @@ pub(crate) struct Session {
     speaks: Speaks,
     /// No message has arrived yet.
     is_new: bool,
+    /// With a user token, the number of the last removal that the client was told.
+    told: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -54,6 +56,7 @@ impl Session {
             protocol,
             speaks,
             is_new: true,
+            told: None,
         }
     }
 
@@ -63,6 +66,23 @@ impl Session {
             Speaks::Topics(session) => session,
             Speaks::PeerJs(session) => &mut **session,
             Speaks::Stray(session) => session,
+        }
+    }
+
+    /// A removed user is closed whatever it speaks, but only the WebTorrent protocol has a message for removals.
+    fn poll_removals(&mut self, connection: &Arc<Connection>, cx: &mut Context<'_>) {
+        let Some(user) = connection.grant().user() else {
+            return;
+        };
+        let removals = &self.state.removals;
+        let told = self.told.get_or_insert_with(|| {
+            removals.listen(connection, user);
+            0
+        });
+        if let Some(text) = removals.poll_message(connection, user, told, cx)
+            && matches!(self.speaks, Speaks::WebTorrent(_))
+        {
+            self.state.send_text(connection, &text);
         }
     }
 
@@ -90,6 +110,8 @@ impl Handler for Session {
     ) -> ControlFlow<Close> {
         if self.is_new && self.is_misrouted(connection, message) {
             *self = Self::new(&self.state, Route::WebTorrent);
+            // The client can now be told the removals.
+            connection.wake_owner();
         } else if self.is_new
             && let Some(stray) = stray::Session::of(self.protocol, message)
         {
@@ -110,10 +132,14 @@ impl Handler for Session {
     }
 
     fn poll(&mut self, connection: &Arc<Connection>, cx: &mut Context<'_>) {
+        self.poll_removals(connection, cx);
         self.handler().poll(connection, cx);
     }
 
     fn on_end(&mut self, connection: &Arc<Connection>) {
+        if let Some(user) = connection.grant().user() {
+            self.state.removals.forget(connection, user);
+        }
         self.handler().on_end(connection);
     }
 }

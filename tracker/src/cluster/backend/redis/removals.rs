@@ -1,0 +1,48 @@
+//! The log of removals as a Redis stream. Each entry has one field, which is `removal` or `loss`.
+
+use redis::aio::MultiplexedConnection;
+
+use crate::cluster::model::{LOG_PAGE, LogEntry, LogId, LogPage, RelayError};
+
+const KEY: &str = "ep:removals";
+
+pub(super) async fn read(
+    mut redis: MultiplexedConnection,
+    (at_ms, number): LogId,
+) -> Result<LogPage, RelayError> {
+    type Entries = Vec<(String, Vec<String>)>;
+    let mut pipeline = redis::pipe();
+    let range = (KEY, format!("{at_ms}-{number}"), "+", "COUNT", LOG_PAGE);
+    pipeline.cmd("XRANGE").arg(range).cmd("TIME");
+    let (entries, (now_s, _)): (Entries, (u64, u64)) = pipeline.query_async(&mut redis).await?;
+    let entries = entries.into_iter().map(|(id, fields)| {
+        let (at_ms, number) = id.split_once('-')?;
+        let entry = match &fields[..] {
+            [name, text] if name == "removal" => LogEntry::Removal(text.clone()),
+            [name, time] if name == "loss" => LogEntry::Loss(time.parse().unwrap_or(u64::MAX)),
+            // An unknown entry might have been a removal.
+            _ => LogEntry::Loss(at_ms.parse().ok()?),
+        };
+        Some(((at_ms.parse().ok()?, number.parse().ok()?), entry))
+    });
+    let entries: Option<_> = entries.collect();
+    let entries = entries.ok_or_else(|| RelayError(format!("{KEY} has a malformed id")))?;
+    Ok((entries, now_s.saturating_mul(1000)))
+}
+
+pub(super) async fn append(
+    mut redis: MultiplexedConnection,
+    entries: &[LogEntry],
+    oldest_ms: u64,
+) -> Result<(), RelayError> {
+    let mut pipeline = redis::pipe();
+    for entry in entries {
+        let (add, id) = (pipeline.cmd("XADD").arg(KEY), ("MINID", oldest_ms, "*"));
+        match entry {
+            LogEntry::Loss(at_ms) => add.arg(id).arg("loss").arg(at_ms),
+            // A stream that began with a removal would hide that the earlier ones are lost.
+            LogEntry::Removal(text) => add.arg("NOMKSTREAM").arg(id).arg("removal").arg(text),
+        };
+    }
+    Ok(pipeline.exec_async(&mut redis).await?)
+}

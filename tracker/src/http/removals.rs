@@ -1,0 +1,112 @@
+//! `POST /easypeers/removals`: an application's backend removes a user. The removal's signature is the only
+//! authentication, and the answer is 200 only once the removal is in force.
+
+use axum::Json;
+use axum::body::{Body, to_bytes};
+use axum::http::{Method, Request, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use serde_json::json;
+use tokio::time::timeout;
+
+use super::visitor::refusing;
+use crate::clock::unix_ms;
+use crate::cluster::signal::Signal;
+use crate::core::removals::Fit;
+use crate::session::state::TrackerState;
+use crate::settings::token::SKEW_MS;
+use crate::settings::token::accounts::{MAX_REMOVAL, Removal};
+use crate::telemetry::metrics::{Label as _, RemovalAnswer};
+use crate::telemetry::refusals::Refusal;
+
+type Refused = (RemovalAnswer, StatusCode, &'static str);
+
+/// Any prefix may come first, as for the store.
+pub(super) fn is_wanted<B>(request: &Request<B>) -> bool {
+    request.method() == Method::POST && request.uri().path().ends_with("/easypeers/removals")
+}
+
+pub(super) async fn answer(state: &TrackerState, body: Body) -> Response {
+    match serve(state, body).await {
+        Ok(answer) => {
+            state.metrics.removal_requests.inc(answer);
+            Json(json!({"accepted": true})).into_response()
+        }
+        Err((answer, status, message)) => {
+            state.metrics.removal_requests.inc(answer);
+            let body = Json(json!({"code": answer.label(), "message": message}));
+            refusing(
+                (status, body).into_response(),
+                Refusal::new(answer.label(), message),
+            )
+        }
+    }
+}
+
+async fn serve(state: &TrackerState, body: Body) -> Result<RemovalAnswer, Refused> {
+    let removal = read(state, body).await.ok_or((
+        RemovalAnswer::Bad,
+        StatusCode::BAD_REQUEST,
+        "the body must be an EdDSA JWT of at most 1400 bytes, with the aud easypeers-removal, an iat, \
+         the user's id as a string in sub, and optionally an infohash of 40 hex digits",
+    ))?;
+    verify(state, &removal).map_err(|text| (RemovalAnswer::Bad, StatusCode::UNAUTHORIZED, text))?;
+    let fit = match state.node() {
+        Some(_) => state.removal_log.post(&removal, &state.removals).await,
+        None => Ok(state.removals.post(removal)),
+    };
+    match fit {
+        Ok(Fit::New) => {
+            if let Some(node) = state.node() {
+                node.signal_all(Signal::Removed);
+            }
+            Ok(RemovalAnswer::Accepted)
+        }
+        Ok(Fit::Known) => Ok(RemovalAnswer::Repeated),
+        Ok(Fit::Full) => Err((
+            RemovalAnswer::TooMany,
+            StatusCode::TOO_MANY_REQUESTS,
+            "too many users were removed within the last hour; give this user no new pass, and try again later",
+        )),
+        Err(error) => {
+            tracing::debug!(%error, "cannot store a removal");
+            let text = "the tracker cannot store the removal in its Redis; try again, and if this lasts, \
+                        check that the Redis is reachable, has free memory and allows xadd and xrange";
+            Err((
+                RemovalAnswer::Unavailable,
+                StatusCode::SERVICE_UNAVAILABLE,
+                text,
+            ))
+        }
+    }
+}
+
+async fn read(state: &TrackerState, body: Body) -> Option<Removal> {
+    // A removal from a file or a shell may end with a line break.
+    let bytes = to_bytes(body, MAX_REMOVAL + 2);
+    let bytes = timeout(state.settings.header_timeout, bytes)
+        .await
+        .ok()?
+        .ok()?;
+    Removal::parse(str::from_utf8(&bytes).ok()?.trim())
+}
+
+fn verify(state: &TrackerState, removal: &Removal) -> Result<(), &'static str> {
+    let access = state.access();
+    if !access.has_issuer() {
+        Err(
+            "this tracker has no Ed25519 token key; start it with the backend's public key in --token-key",
+        )
+    } else if removal.issued_ms.abs_diff(unix_ms()) > SKEW_MS {
+        Err(
+            "the removal's iat is more than a minute off; sign it just before you send it, and check \
+             the clocks of the backend and the tracker",
+        )
+    } else if !access.is_from_issuer(&removal.text) {
+        Err(
+            "the removal's signature does not match the tracker's key; add the backend's public key \
+             to the file of --token-key",
+        )
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,145 @@
+//! Keeps this node's table of removals equal to the log that the cluster's engine holds.
+//!
+//! In a cluster, a removal enters a table only through the log. If the log is empty, or lacks the entry that
+//! this node read last, the engine has lost data. The node then records the loss and writes its table back.
+
+use std::collections::HashSet;
+use std::sync::{Arc, Weak};
+
+use tokio::sync::{Mutex, Notify};
+
+use crate::clock::unix_ms;
+use crate::cluster::model::{LOG_PAGE, LogEntry, LogId, Relay, RelayError};
+use crate::core::removals::{Fit, KEEP_MS};
+use crate::session::removals::Removals;
+use crate::settings::token::SKEW_MS;
+use crate::settings::token::accounts::Removal;
+
+/// How long the log keeps an entry. A removal may be dated [`SKEW_MS`] after its arrival.
+const LOG_MS: u64 = KEEP_MS + SKEW_MS;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct RemovalLog {
+    /// Posts take turns, so each sees the table with all earlier ones.
+    reader: Mutex<Reader>,
+    /// Another node has appended to the log.
+    pub(crate) grown: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Reader {
+    relay: Option<Weak<dyn Relay>>,
+    /// The entry that was read last.
+    last: Option<LogId>,
+    /// Entries from before this time on the engine's clock may be deleted.
+    oldest_ms: u64,
+}
+
+impl RemovalLog {
+    /// Reads what is new. Later posts use this connection to the engine, as long as it lasts.
+    pub(crate) async fn read(
+        &self,
+        relay: &Arc<dyn Relay>,
+        removals: &Removals,
+    ) -> Result<(), RelayError> {
+        let mut reader = self.reader.lock().await;
+        reader.relay = Some(Arc::downgrade(relay));
+        reader.read(&**relay, removals).await
+    }
+
+    /// Stores a removal and puts it in force on this node, unless the table is full.
+    pub(crate) async fn post(
+        &self,
+        removal: &Removal,
+        removals: &Removals,
+    ) -> Result<Fit, RelayError> {
+        // Every member can replay a removal, which must not delay the backend's posts.
+        if removals.table().fit(removal) == Fit::Known {
+            return Ok(Fit::Known);
+        }
+        let mut reader = self.reader.lock().await;
+        let relay = reader.relay.as_ref().and_then(Weak::upgrade);
+        let relay = relay.ok_or_else(|| RelayError("there is no connection".into()))?;
+        reader.read(&*relay, removals).await?;
+        let fit = removals.table().fit(removal);
+        if fit == Fit::New {
+            let entry = [LogEntry::Removal(removal.text.clone())];
+            relay.append_removals(&entry, reader.oldest_ms).await?;
+            reader.read(&*relay, removals).await?;
+            if removals.table().fit(removal) != Fit::Known {
+                return Err(RelayError("the removal was lost at once".into()));
+            }
+        }
+        Ok(fit)
+    }
+}
+
+impl Reader {
+    async fn read(&mut self, relay: &dyn Relay, removals: &Removals) -> Result<(), RelayError> {
+        let mut has_repaired = false;
+        loop {
+            let (page, engine_ms) = relay.read_removals(self.last.unwrap_or_default()).await?;
+            self.oldest_ms = engine_ms.saturating_sub(LOG_MS);
+            let expected = self.last.filter(|(at_ms, _)| *at_ms >= self.oldest_ms);
+            let first = page.first().map(|(id, _)| *id);
+            if first.is_none() || (expected.is_some() && first != expected) {
+                if std::mem::replace(&mut has_repaired, true) {
+                    return Err(RelayError("the log of removals is not kept".into()));
+                }
+                let is_recorded = page.iter().any(|(_, it)| matches!(it, LogEntry::Loss(_)));
+                self.repair(relay, removals, is_recorded).await?;
+                continue;
+            }
+            let is_last = page.len() < LOG_PAGE;
+            self.apply(page, removals);
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn repair(
+        &mut self,
+        relay: &dyn Relay,
+        removals: &Removals,
+        is_recorded: bool,
+    ) -> Result<(), RelayError> {
+        let mut entries = Vec::from_iter((!is_recorded).then(|| LogEntry::Loss(unix_ms())));
+        entries.extend(
+            removals
+                .table()
+                .all()
+                .map(|it| LogEntry::Removal(it.text.clone())),
+        );
+        for entries in entries.chunks(LOG_PAGE) {
+            relay.append_removals(entries, self.oldest_ms).await?;
+        }
+        if self.last.take().is_some() {
+            tracing::warn!(
+                "the cluster's engine has lost its removals, so users must fetch new passes"
+            );
+        }
+        Ok(())
+    }
+
+    /// Signatures are not checked again, because during a rotation this node may lack the key.
+    fn apply(&mut self, page: Vec<(LogId, LogEntry)>, removals: &Removals) {
+        let (now_ms, mut rooms) = (unix_ms(), HashSet::new());
+        for (id, entry) in page {
+            match entry {
+                _ if self.last == Some(id) => {}
+                // A node whose clock is ahead must not lock everybody out.
+                LogEntry::Loss(at_ms) => removals.table().on_loss(at_ms.min(now_ms)),
+                LogEntry::Removal(text) => {
+                    rooms.extend(Removal::parse(&text).and_then(|removal| {
+                        let room = removal.room;
+                        removals.table().insert(removal, now_ms).then_some(room)
+                    }))
+                }
+            }
+            self.last = Some(id);
+        }
+        rooms.into_iter().for_each(|room| removals.wake(room));
+    }
+}

@@ -1,0 +1,146 @@
+//! The removals that are in force on this node, and the connections that must hear of them.
+//!
+//! A new removal only wakes connections. Each reads the table at the pace of its own socket, so neither a
+//! full table nor a burst of removals can overflow an outbox.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Context, Poll};
+
+use easypeers_proto::InfoHash;
+use tokio::sync::watch;
+
+use crate::clock::{Clock, unix_ms};
+use crate::cluster::state::lock;
+use crate::core::removals::{Fit, Table};
+use crate::session::connection::Connection;
+use crate::settings::Settings;
+use crate::settings::token::Grant;
+use crate::settings::token::accounts::{MAX_REMOVAL, Removal, User};
+use crate::telemetry::metrics::{ClosedBy, Metrics, UserRefused};
+
+/// Bytes of removals after which a message takes no further one. The whole message stays below 16 KiB.
+const BATCH: usize = 16_000 - MAX_REMOVAL;
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Removals {
+    table: Mutex<Table>,
+    /// The connections with a user token, by room and id.
+    listeners: Mutex<HashMap<InfoHash, HashMap<u64, Arc<Connection>>>>,
+    /// Changes with each new removal. The fallback links of users watch it.
+    pub(crate) changes: watch::Sender<()>,
+    /// [`BATCH`], or less if that would leave no room for responses in an outbox.
+    batch: usize,
+    metrics: Arc<Metrics>,
+    clock: Clock,
+}
+
+impl Removals {
+    pub(super) fn new(settings: &Settings, metrics: Arc<Metrics>, clock: Clock) -> Self {
+        let mut table = Table::default();
+        match settings.cluster_url {
+            Some(_) => table.cut_off_ms = Some(unix_ms()),
+            None => table.on_loss(unix_ms()),
+        }
+        Self {
+            table: Mutex::new(table),
+            listeners: Mutex::default(),
+            changes: watch::Sender::new(()),
+            batch: BATCH.min(settings.max_outbox / 4),
+            metrics,
+            clock,
+        }
+    }
+
+    pub(crate) fn table(&self) -> MutexGuard<'_, Table> {
+        lock(&self.table)
+    }
+
+    /// Whether a new request with this grant may be served. The error is a text for the client.
+    pub(crate) fn admit(&self, grant: &Grant) -> Result<(), &'static str> {
+        let Some(user) = grant.user() else {
+            return Ok(());
+        };
+        let (table, refused) = (self.table(), &self.metrics.user_tokens_refused);
+        if table.voiding(user).is_some() {
+            refused.inc(UserRefused::Removed);
+            Err("the user of this access token has been removed; only a new pass admits it again")
+        } else if table.doubts(user, unix_ms()) {
+            refused.inc(UserRefused::Stale);
+            Err(
+                "this access token is too old, because the tracker has restarted or lost its Redis; \
+                 fetch a new pass, and if that is refused too, check the backend's clock",
+            )
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Accepts a removal on a tracker that has no cluster, unless the table is full.
+    pub(crate) fn post(&self, removal: Removal) -> Fit {
+        let mut table = self.table();
+        let (fit, room) = (table.fit(&removal), removal.room);
+        if fit == Fit::New && table.insert(removal, unix_ms()) {
+            drop(table);
+            self.wake(room);
+        }
+        fit
+    }
+
+    /// Wakes the sockets that a new removal for this room, or for every room, may concern.
+    pub(super) fn wake(&self, room: Option<InfoHash>) {
+        let listeners = lock(&self.listeners);
+        let wake =
+            |room: &HashMap<_, Arc<Connection>>| room.values().for_each(|it| it.wake_owner());
+        match room {
+            Some(room) => listeners.get(&room).into_iter().for_each(wake),
+            None => listeners.values().for_each(wake),
+        }
+        self.changes.send_replace(());
+    }
+
+    pub(super) fn listen(&self, connection: &Arc<Connection>, user: &User) {
+        let mut listeners = lock(&self.listeners);
+        let room = listeners.entry(user.room).or_default();
+        room.insert(connection.id(), Arc::clone(connection));
+    }
+
+    pub(super) fn forget(&self, connection: &Connection, user: &User) {
+        let mut listeners = lock(&self.listeners);
+        let room = listeners.entry(user.room).or_default();
+        room.remove(&connection.id());
+        if room.is_empty() {
+            listeners.remove(&user.room);
+        }
+    }
+
+    /// The next message for a user's client, if its socket has taken everything before. `told` is the
+    /// number of the last entry that it got. A removed user gets its own removal at once, and is then closed.
+    pub(super) fn poll_message(
+        &self,
+        connection: &Connection,
+        user: &User,
+        told: &mut u64,
+        cx: &mut Context<'_>,
+    ) -> Option<String> {
+        let has_room = matches!(connection.poll_flush(cx, self.clock), Poll::Ready(Ok(())));
+        let table = self.table();
+        let (mut texts, mut bytes) = (Vec::new(), 0);
+        if let Some(removal) = table.voiding(user) {
+            texts.push(removal.text.as_str());
+            connection.request_close(ClosedBy::Token);
+        } else if has_room {
+            while let Some((number, removal)) = table.after(*told, user.room) {
+                if bytes > self.batch {
+                    cx.waker().wake_by_ref();
+                    break;
+                }
+                texts.push(removal.text.as_str());
+                (*told, bytes) = (number, bytes + removal.text.len() + 1);
+            }
+        }
+        let message = || format!(r#"{{"action":"removed","removals":"{}"}}"#, texts.join(" "));
+        (!texts.is_empty()).then(message)
+    }
+}

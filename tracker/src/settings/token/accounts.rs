@@ -1,0 +1,99 @@
+//! Reads the two statements of an application's backend that concern the tracker: user tokens and removals.
+//!
+//! Nothing here checks a signature or reads a clock. Times are milliseconds since 1970.
+//! docs/internals/protocol.md has the formats.
+
+use data_encoding::BASE64URL_NOPAD;
+use easypeers_proto::InfoHash;
+use jsonwebtoken::{Algorithm, decode_header};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+/// The longest lifetime of a user token. It bounds how long a removal must be kept.
+pub(crate) const MAX_LIFETIME_MS: u64 = 3_600_000;
+
+/// Bytes of a removal. Peers accept no longer one.
+pub(crate) const MAX_REMOVAL: usize = 1400;
+
+/// What a user token says.
+#[derive(Debug)]
+pub(crate) struct User {
+    pub(crate) id: String,
+    pub(crate) room: InfoHash,
+    pub(crate) issued_ms: u64,
+    pub(crate) can_write: bool,
+}
+
+impl User {
+    pub(crate) fn parse(token: &str) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Claims {
+            iat: f64,
+            exp: f64,
+            infohashes: [String; 1],
+            easypeers: Rights,
+        }
+        #[derive(Deserialize)]
+        struct Rights {
+            user: String,
+            write: bool,
+        }
+        let claims: Claims = claims(token)?;
+        let user = Self {
+            id: claims.easypeers.user,
+            room: claims.infohashes[0].parse().ok()?,
+            issued_ms: milliseconds(claims.iat),
+            can_write: claims.easypeers.write,
+        };
+        let lifetime_ms = milliseconds(claims.exp - claims.iat);
+        (!user.id.is_empty() && (1..=MAX_LIFETIME_MS).contains(&lifetime_ms)).then_some(user)
+    }
+}
+
+/// Voids the tokens and passes that a user got until `issued_ms`.
+#[derive(Debug)]
+pub(crate) struct Removal {
+    pub(crate) user: String,
+    /// `None` stands for every room.
+    pub(crate) room: Option<InfoHash>,
+    pub(crate) issued_ms: u64,
+    /// The JWT, which peers verify themselves. It has no space and nothing that JSON must escape.
+    pub(crate) text: String,
+}
+
+impl Removal {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Claims {
+            aud: String,
+            iat: f64,
+            sub: String,
+            infohash: Option<String>,
+        }
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        if text.len() > MAX_REMOVAL || !text.bytes().all(is_plain) {
+            return None;
+        }
+        let claims: Claims = claims(text)?;
+        let removal = Self {
+            user: claims.sub,
+            room: claims.infohash.map(|hex| hex.parse()).transpose().ok()?,
+            issued_ms: milliseconds(claims.iat),
+            text: text.to_owned(),
+        };
+        (claims.aud == "easypeers-removal" && !removal.user.is_empty()).then_some(removal)
+    }
+}
+
+/// The claims of a JWT whose header names EdDSA.
+fn claims<T: DeserializeOwned>(text: &str) -> Option<T> {
+    if decode_header(text).ok()?.alg != Algorithm::EdDSA {
+        return None;
+    }
+    let (_, payload) = text.rsplit_once('.')?.0.split_once('.')?;
+    serde_json::from_slice(&BASE64URL_NOPAD.decode(payload.as_bytes()).ok()?).ok()
+}
+
+fn milliseconds(seconds: f64) -> u64 {
+    (seconds * 1000.0).round() as u64
+}
