@@ -126,6 +126,8 @@ impl Table {
     }
 
     pub(crate) fn expire(&mut self, now_ms: u64) {
+        // A clock that was far ahead at the start must not lock users out once it is corrected.
+        self.lost_ms = self.lost_ms.min(now_ms + SKEW_MS);
         self.scopes.retain(|_, scope| {
             scope.entries.retain(|_, removal| {
                 if !has_expired(removal, now_ms) {
@@ -192,6 +194,14 @@ mod tests {
         assert!(table.doubts(&user(99), 100));
         assert!(!table.doubts(&user(100), 100 + FRESH_MS));
         assert!(table.doubts(&user(100), 101 + FRESH_MS));
+    }
+
+    #[test]
+    fn users_are_admitted_again_after_a_clock_that_was_ahead_is_corrected() {
+        let mut table = Table::default();
+        table.on_loss(86_400_000);
+        table.expire(0);
+        assert!(table.doubts(&user(0), 0) && !table.doubts(&user(SKEW_MS), SKEW_MS));
     }
 
     #[test]
