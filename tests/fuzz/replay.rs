@@ -53,6 +53,7 @@ targets!(
     latest,
     link_record,
     proxy_header,
+    removal,
     sdp,
     server_message,
     signal_frame,

@@ -35,6 +35,7 @@ mod program;
 mod proxy_protocol;
 mod relay;
 mod released;
+mod removals;
 mod scrape;
 mod self_signed;
 mod shared_sockets;

@@ -10,8 +10,10 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use crate::binary::process::{Tracker, command};
+use crate::fallback::end::{End, exchange, paired, path};
 use crate::mesh::process::Process;
 use crate::program;
+use crate::removals::backend::{Backend, now, remove};
 
 /// Replaces the file with the clock's offset in one step, because a program that found it empty would see the true time.
 fn set_offset(files: &TempDir, offset: &str) -> PathBuf {
@@ -166,4 +168,35 @@ fn the_doctor_finds_a_wrong_clock() {
     assert_eq!(status.code(), Some(1), "{stdout}");
     let line = "FAILED   clock    It is 10 min behind the tracker's.";
     assert!(stdout.contains(line), "{stdout}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Debian's faketime"]
+async fn the_link_of_an_expired_user_token_closes_and_old_removals_are_dropped() {
+    let (files, backend) = (TempDir::new(), Backend::new(1));
+    let mut command = command(&[
+        "--listen=127.0.0.1:0",
+        "--ping-interval=1s",
+        "--token-key",
+        &backend.key,
+    ]);
+    fake_wall_clock(&mut command, &set_offset(&files, "+0"));
+    let tracker = Tracker::spawn(command);
+    let (address, at) = (tracker.address(), now().await);
+    remove(address, &backend.removal("carl", None, at)).await;
+    set_offset(&files, "+30m");
+    let url = |user, at| format!("{}&token={}", path(1), backend.token(user, 1, at));
+    let anna = End::dial_address(address, &url("anna", at)).await;
+    let ben = End::dial_address(address, &url("ben", at + 1_800_000)).await;
+    let mut ends = paired(anna, ben).await;
+    exchange(&mut ends, 6).await;
+    assert_eq!(tracker.metric("removals").await, 1.0);
+    set_offset(&files, "+63m");
+    for (end, code) in ends.into_iter().zip([1008, 1000]) {
+        assert_eq!(end.close_code().await, code);
+    }
+    until("the removal is dropped", || async {
+        tracker.metric("removals").await == 0.0
+    })
+    .await;
 }

@@ -146,6 +146,10 @@ async fn serves_below_a_path(proxy: &Proxy) {
     let mut client = proxy.client_at("/p2p/").await;
     client.announce(&Announce::new(hash(1), peer(1))).await;
     proxy.carries_a_link("/p2p").await;
+    let head = "POST /p2p/easypeers/removals HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0";
+    let posted = e2e::http::exchange(proxy.connect().await.unwrap(), head);
+    let refusal = within("an answer", posted).await.unwrap();
+    assert!(refusal.body.contains("bad_removal"), "{refusal:?}");
 }
 
 async fn serves_through(proxy: &Proxy, tracker: Tracker) {

@@ -69,7 +69,7 @@ impl End {
         Self::try_dial(server, path, &[]).await.unwrap()
     }
 
-    pub(super) async fn dial_address(address: SocketAddr, path: &str) -> Self {
+    pub(crate) async fn dial_address(address: SocketAddr, path: &str) -> Self {
         let stream = Box::new(TcpStream::connect(address).await.unwrap());
         let url = format!("ws://localhost{path}");
         Self::upgrade(stream, &url, &[]).await.unwrap()

@@ -6,6 +6,7 @@ use e2e::{TempDir, TestServer, hash};
 use easypeers_proto::store::{PATH, START};
 
 use super::{Database, Document};
+use crate::removals::backend::{Backend, now, remove};
 
 #[tokio::test]
 async fn a_tracker_without_a_store_says_so() {
@@ -83,4 +84,30 @@ async fn malformed_endless_and_stalled_requests_are_refused() {
         let head = format!("POST {PATH} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}");
         assert_eq!(server.request(&head).await.status, status);
     }
+}
+
+#[tokio::test]
+async fn a_viewer_only_loads_and_a_removed_user_gets_nothing() {
+    let (backend, database) = (Backend::new(1), Database::sqlite());
+    let server = database
+        .serve(|it| it.token_key = Some(backend.key.as_str().into()))
+        .await;
+    let at = now().await;
+    let tokens = [
+        backend.token("anna", 1, at),
+        backend.viewer("anna", 1, at + 1),
+    ];
+    let [writer, viewer] = tokens.map(|token| Document {
+        path: format!("{PATH}?token={token}"),
+        ..Document::new(server.address(), 1)
+    });
+    let end = writer.write("a").await.end();
+    remove(server.address(), &backend.removal("anna", Some(1), at)).await;
+    for (document, code) in [(&writer, "bad_token"), (&viewer, "forbidden")] {
+        assert_eq!(document.append("b").await.unwrap_err(), code);
+        assert_eq!(document.compact(end, "b").await.unwrap_err(), code);
+        assert_eq!(document.erase().await.unwrap_err(), code);
+    }
+    assert_eq!(writer.load(START).await.unwrap_err(), "bad_token");
+    assert_eq!(viewer.text().await, "a");
 }
