@@ -11,6 +11,8 @@ const MAX_PUBLIC_KEYS = 8
 
 /** Milliseconds that the tracker has to accept a removal. */
 const TIMEOUT = 10_000
+/** More removals wait for their turn, so that a bulk removal stays below the tracker's limit of connections for one IP address. */
+const MAX_IN_FLIGHT = 8
 /** The tracker refuses a removal whose time is more milliseconds off than this. */
 const MAX_SKEW = 60_000
 const REFUSALS = ['bad_removal', 'too_many_removals', 'unavailable']
@@ -122,6 +124,9 @@ export class Issuer {
   #url
   /** @type {ReturnType<typeof keyPair> | undefined} */
   #keyPair
+  #inFlight = 0
+  /** One entry for each call of `remove` that waits. @type {{ resolve: (value?: unknown) => void, reject: (error: unknown) => void }[]} */
+  #waiting = []
 
   /** @param {import('easypeers/server').IssuerOptions} options */
   constructor (options) {
@@ -169,6 +174,23 @@ export class Issuer {
     checkId('userId', userId)
     checkUser({ id: userId })
 
+    if (this.#inFlight < MAX_IN_FLIGHT) this.#inFlight++
+    else await new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }))
+    try {
+      await this.#removeNow(topic, userId)
+    } catch (error) {
+      // At a tracker that hangs, the timeouts of thousands of calls would add up to hours.
+      if (/** @type {any} */ (error).code === 'timeout') for (const { reject } of this.#waiting.splice(0)) reject(error)
+      throw error
+    } finally {
+      const next = this.#waiting.shift()
+      if (next) next.resolve()
+      else this.#inFlight--
+    }
+  }
+
+  /** A removal gets its time only here, because the tracker refuses an old one. @param {string | undefined} topic @param {string} userId */
+  async #removeNow (topic, userId) {
     const iat = stamp('removal') / 1000
     const infohash = topic === undefined ? undefined : await infohashOf(topic)
     const { privateKey } = await this.#keys()

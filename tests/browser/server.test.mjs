@@ -143,6 +143,18 @@ test('a removal voids exactly the passes before it, within one millisecond and a
   assert.deepEqual(await passes(), [-3_600_000], 'a clock that was far off is followed once it is corrected')
 })
 
+test('many removals take turns, and all fail together if the tracker hangs', async t => {
+  let hangs = true
+  const { tracker, posts } = await listen(t, response => hangs || response.end('{"accepted":true}'))
+  const issuer = issuerWith({ tracker })
+  const removeAll = () => Array.from({ length: 200 }, (_, id) => issuer.remove({ userId: String(id) }))
+  await Promise.all(removeAll().map(removal => assert.rejects(removal, { code: 'timeout' })))
+  assert.equal(posts.splice(0).length, 8)
+  hangs = false
+  await Promise.all(removeAll())
+  assert.equal(new Set(posts.map(({ claims }) => claims.sub)).size, 200)
+})
+
 test('`remove` rejects unless the tracker confirms it', async t => {
   const says = (status, body, headers) => response => response.writeHead(status, headers).end(body)
   await Promise.all([
