@@ -1,8 +1,11 @@
 // The globals that the WebAssembly sees in `easypeers/testing`. The bundler puts them in place of the real ones, so nothing changes
 // for the application. Sockets and requests go to a test network. Clocks and codecs are Node's own, because test runners fake the
 // global timers, and jsdom lacks `TextDecoder`.
+import { Buffer } from 'node:buffer'
 import { performance as nodePerformance } from 'node:perf_hooks'
 import nodeTimers from 'node:timers'
+import { refusal } from './testing-store.js'
+import { REMOVED, userOf } from './testing-users.js'
 
 export { TextDecoder, TextEncoder } from 'node:util'
 
@@ -55,7 +58,7 @@ export class WebSocket {
     const url = new URL(address)
     const route = this.#route = routes.get(url.host)
     timers.setImmediate(() => {
-      if (!route?.isOnline || this.#isClosed) return this.cut()
+      if (!route?.isOnline || this.#isClosed || route.tracker.refuses(url)) return this.cut()
       route.sockets.add(this)
       this.onopen?.()
       this.#session = route.tracker.accept(url, this)
@@ -75,12 +78,12 @@ export class WebSocket {
   }
 
   /** What was delivered before still arrives. */
-  cut () {
+  cut (reason = '') {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#route?.sockets.delete(this)
     this.#session?.onClose()
-    timers.setImmediate(() => this.onclose?.({ code: 1006, reason: '' }))
+    timers.setImmediate(() => this.onclose?.({ code: reason ? 3000 : 1006, reason }))
   }
 }
 
@@ -97,8 +100,13 @@ export class Response {
 /** @param {string} address @param {{ body?: Uint8Array }} [request] */
 export async function fetch (address, request) {
   await new Promise(resolve => timers.setImmediate(resolve))
-  const { host, pathname } = new URL(address)
-  const route = routes.get(host)
+  const url = new URL(address)
+  const route = routes.get(url.host)
   if (!route?.isOnline) throw new TypeError('fetch failed')
-  return request?.body && pathname === '/easypeers/store' ? new Response(...route.store.serve(request.body)) : new Response(404)
+  const isRemoved = route.tracker.refuses(url)
+  if (request?.body && url.pathname === '/easypeers/store') {
+    return new Response(...isRemoved ? refusal(401, 'bad_token', REMOVED) : route.store.serve(request.body, userOf(url)?.canWrite ?? true))
+  }
+  // The peer asks for `ice.json` to learn why its socket was refused.
+  return isRemoved ? new Response(401, Buffer.from(`${REMOVED}\n`)) : new Response(404)
 }

@@ -26,7 +26,7 @@ function answer (log, entries = [], flags = 0) {
 }
 
 /** @param {number} status @param {string} code @param {string} message @returns {Answer} */
-const refusal = (status, code, message) => [status, Buffer.from(JSON.stringify({ code, message }))]
+export const refusal = (status, code, message) => [status, Buffer.from(JSON.stringify({ code, message }))]
 
 /** @param {Buffer} body */
 function decode (body) {
@@ -52,9 +52,10 @@ export class Store {
     this.#onChange = onChange
   }
 
-  /** @param {Uint8Array} body @returns {Answer} */
-  serve (body) {
+  /** @param {Uint8Array} body @param {boolean} canWrite @returns {Answer} */
+  serve (body, canWrite) {
     const { action, swarm, name, secret, mark, writer, record } = decode(Buffer.from(body))
+    if (action !== LOAD && !canWrite) return refusal(403, 'forbidden', 'your access token does not allow writing')
     const id = swarm + name + writer
     const known = this.#documents.get(id)
     if (known && known.secret !== secret) return refusal(403, 'wrong_secret', 'this document was saved with another password; use that one, or another name')

@@ -1,9 +1,11 @@
 // The tracker of a test network. It introduces the members of a swarm, joins their sockets into links, and tells them when a stored
-// document changes. Only our own peers reach it, so it checks nothing. docs/internals/protocol.md describes the messages.
+// document changes or a user is removed. It checks only for removals. docs/internals/protocol.md describes the messages.
+import { claimsOf, concerns, userOf, voids } from './testing-users.js'
 
-/** @typedef {{ deliver (data: string | Uint8Array): void, cut (): void }} Socket */
+/** @typedef {{ deliver (data: string | Uint8Array): void, cut (reason?: string): void }} Socket */
 /** @typedef {{ onMessage (data: string | Uint8Array): void, onClose (): void }} Session */
-/** @typedef {{ socket: Socket, swarm?: string, id?: string, follows?: boolean }} Client */
+/** @typedef {import('./testing-users.js').Removal} Removal */
+/** @typedef {{ socket: Socket, user?: import('./testing-users.js').User, swarm?: string, id?: string, follows?: boolean }} Client */
 
 /** The name by which two peers recognise that they share a tracker. */
 const NAME = '7e577e577e577e57'
@@ -11,17 +13,41 @@ const NAME = '7e577e577e577e57'
 /** @param {Client | undefined} client @param {object} message */
 const send = (client, message) => client?.socket.deliver(JSON.stringify(message))
 
+/** @param {Client} client @param {Removal} removal */
+function tell (client, removal) {
+  if (!client.user || !concerns(removal, client.user)) return
+  send(client, { action: 'removed', removals: removal.jwt })
+  if (voids(removal, client.user)) client.socket.cut('your access token is no longer valid')
+}
+
 export class Tracker {
   /** @type {Set<Client>} */
   #clients = new Set()
   /** The sockets of each link, by its query. @type {Map<string, Socket[]>} */
   #waiting = new Map()
+  /** @type {Removal[]} */
+  #removals = []
+
+  /** @param {string} jwt */
+  remove (jwt) {
+    const removal = { ...claimsOf(jwt), jwt }
+    this.#removals.push(removal)
+    for (const client of this.#clients) tell(client, removal)
+  }
+
+  /** Whether a removal has voided the token in this URL. @param {URL} url */
+  refuses (url) {
+    const user = userOf(url)
+    return !!user && this.#removals.some(removal => voids(removal, user))
+  }
 
   /** @param {URL} url @param {Socket} socket @returns {Session} */
-  accept ({ pathname, searchParams }, socket) {
+  accept (url, socket) {
+    const { pathname, searchParams } = url
     if (pathname === '/link') return this.#acceptLink(`${searchParams.get('info_hash')} ${searchParams.get('name')}`, socket)
-    const client = { socket }
+    const client = { socket, user: userOf(url) }
     this.#clients.add(client)
+    for (const removal of this.#removals) tell(client, removal)
     return { onMessage: text => this.#onMessage(client, JSON.parse(String(text))), onClose: () => this.#clients.delete(client) }
   }
 

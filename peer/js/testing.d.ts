@@ -2,7 +2,7 @@ import type { Easypeers } from './easypeers.js'
 
 /** A tracker and its store, in memory. Only peers with its `options` meet there. */
 export interface TestNetwork {
-  /** Spread these into the options of `new Easypeers`, `usePeer` or `new EasypeersProvider`. */
+  /** Spread these into the options of `new Easypeers`, `Easypeers.login`, `usePeer` or `new EasypeersProvider`. An `Issuer` takes `trackers` as its `tracker`. */
   readonly options: { readonly trackers: string, readonly transports: readonly ['websocket'] }
 
   /**

@@ -34,6 +34,13 @@ function addRoute (network) {
 /** @param {string} url */
 const isOurs = url => url.endsWith(DOMAIN)
 
+/** @param {string} url */
+function networkAt (url) {
+  const network = networks.get(url)
+  if (network) return network
+  throw failure('closed', 'this test network is closed. Create a new one for each test.')
+}
+
 /** These peers share the program's thread. So `allow` answers at once, and nothing can be finished when the process ends. */
 class Addon extends wasmAddon(Peer, () => {}) {
   static newKey = Peer.newKey
@@ -60,8 +67,7 @@ class TestPeer extends nodePeer(Addon, timers, /** @type {any} */ ({ TextDecoder
    * @param {[Uint8Array, import('./batch.js').Listener, ((address: string) => boolean) | undefined, () => number]} args
    */
   constructor (topic, options, ...args) {
-    const network = networks.get(options.trackers.find(isOurs) ?? '')
-    if (!network) throw failure('closed', 'this test network is closed. Create a new one for each test.')
+    const network = networkAt(options.trackers.find(isOurs) ?? '')
     const { url, route } = addRoute(network)
     super(topic, { ...options, trackers: [url] }, ...args)
     this.route = route
@@ -84,7 +90,15 @@ class TestPeer extends nodePeer(Addon, timers, /** @type {any} */ ({ TextDecoder
   }
 }
 
-Object.assign(globalThis, { [Symbol.for('easypeers test peer')]: TestPeer })
+/** `easypeers/server` offers each removal here before it uses `fetch`. @param {string} url @param {string} removal */
+function postRemoval (url, removal) {
+  const { host } = new URL(url)
+  if (!isOurs(host)) return undefined
+  networkAt(`ws://${host}`).tracker.remove(removal)
+  return { status: 200, answer: { accepted: true } }
+}
+
+Object.assign(globalThis, { [Symbol.for('easypeers test peer')]: TestPeer, [Symbol.for('easypeers test removals')]: postRemoval })
 
 /** @param {Network} network @param {Easypeers} peer */
 function find ({ peers }, peer) {

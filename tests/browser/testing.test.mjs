@@ -1,7 +1,7 @@
 // `easypeers/testing`. The same behaviours are tested in a test network and with a real tracker, so that the two cannot drift apart.
 // Both kinds of peer come from a package without the addon. tests/packages runs it under Jest and Vitest.
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
+import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { rm, writeFile } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
@@ -14,21 +14,29 @@ if (standIn) process.exit()
 
 const installed = await project({ nodeFolder: install })
 const entry = path.join(await withoutAddon(installed, 'bare'), 'entry.mjs')
-await writeFile(entry, "export * from 'easypeers'; export * from 'easypeers/testing'; export * from 'easypeers/yjs'; export { Doc } from 'yjs'")
-const { Easypeers, EasypeersProvider, Doc, createTestNetwork } = await import(entry)
+await writeFile(entry, "export * from 'easypeers'; export * from 'easypeers/server'; export * from 'easypeers/testing'; export * from 'easypeers/yjs'; export { Doc } from 'yjs'")
+const { Easypeers, EasypeersProvider, Doc, Issuer, createTestNetwork } = await import(entry)
 const tracker = await startTracker({ args: ['--no-stun', '--store', path.join(installed, 'documents.db')] })
+const pair = generateKeyPairSync('ed25519')
+const [privateKey, publicFile] = [pair.privateKey.export({ type: 'pkcs8', format: 'pem' }), path.join(installed, 'public.pem')]
+await writeFile(publicFile, pair.publicKey.export({ type: 'spki', format: 'pem' }))
+const guarded = await startTracker({ args: ['--no-stun', '--token-key', publicFile, '--store', path.join(installed, 'guarded.db')] })
 after(async () => {
   await tracker.stop()
+  await guarded.stop()
   await rm(installed, { recursive: true })
 })
 
 const timeout = 90_000
 
+const create = async (topic, options) => (options.pass ? await Easypeers.login(topic, options) : new Easypeers(topic, options)).on('error', () => {})
+
 /** A room in a test network. */
 function inMemory (t) {
   const [network, topic] = [createTestNetwork(), hex20()]
   t.after(() => network.close())
-  return { ...network, join: async options => new Easypeers(topic, { ...options, ...network.options }).on('error', () => {}) }
+  const issuer = new Issuer({ privateKey, tracker: network.options.trackers })
+  return { ...network, topic, issuer, join: options => create(topic, { ...options, ...network.options }) }
 }
 
 /** The same at the real tracker. Each peer reaches it through a proxy of its own, which can cut it off. */
@@ -39,15 +47,18 @@ function atTracker (t) {
     for (const { proxy, sockets } of lines.values()) proxy.close(sockets.forEach(socket => socket.destroy()))
   })
   return {
+    topic,
+    issuer: new Issuer({ privateKey, tracker: guarded.ws }),
     async join (options) {
+      const { ws } = options?.pass || options?.token ? guarded : tracker
       const line = { isOnline: true, sockets: [] }
       line.proxy = createServer(near => {
         if (!line.isOnline) return near.destroy()
-        const far = connect(Number(new URL(tracker.ws).port), '127.0.0.1')
+        const far = connect(Number(new URL(ws).port), '127.0.0.1')
         for (const [from, to] of [[near, far], [far, near]]) line.sockets.push(from.on('error', () => to.destroy()).pipe(to).setNoDelay())
       }).listen(0, '127.0.0.1')
       await once(line.proxy, 'listening')
-      const peer = new Easypeers(topic, { ...options, trackers: `ws://127.0.0.1:${line.proxy.address().port}` }).on('error', () => {})
+      const peer = await create(topic, { ...options, trackers: `ws://127.0.0.1:${line.proxy.address().port}` })
       lines.set(peer, line)
       return peer
     },
@@ -67,7 +78,43 @@ async function enter (room, options) {
 
 const next = (emitter, name) => new Promise(resolve => emitter.on(name, resolve))
 
+/** A backend, which knows whether each of its users can write. */
+function backend ({ issuer }, rights) {
+  const key = Easypeers.newKey()
+  const passOf = id => async request => id in rights ? issuer.pass({ ...request, key, user: { id }, canWrite: rights[id] }) : assert.fail('no access')
+  return { key, rights, passOf }
+}
+
 const BEHAVIOURS = {
+  async 'a removed user leaves, also one that was offline, and a later pass brings it back as a viewer' (room) {
+    const { rights, passOf } = backend(room, { anna: true, ben: true, chloe: true })
+    const [anna, ben, chloe] = [await enter(room, { pass: passOf('anna') }), await enter(room, { pass: passOf('ben') }), await enter(room, { pass: passOf('chloe') })]
+    const sees = ids => until(`Anna sees "${ids}"`, () => anna.members().map(({ user }) => user.id).sort().join() === ids)
+    await sees('ben,chloe')
+    room.disconnect(chloe)
+    for (const id of Object.keys(rights)) delete rights[id]
+    await room.issuer.remove({ topic: 'another room', userId: 'anna' })
+    await room.issuer.remove({ topic: room.topic, userId: 'ben' })
+    await room.issuer.remove({ userId: 'chloe' })
+    await sees('')
+    room.reconnect(chloe)
+    await until('both know it', () => [ben, chloe].every(peer => peer.status().code === 'removed'))
+    rights.ben = false
+    await sees('ben')
+    assert.deepEqual([ben.canWrite, anna.members()[0].canWrite], [false, false])
+  },
+
+  async "the store refuses a viewer's write and a removed user, although they have the edit key" (room) {
+    const { key, passOf } = backend(room, { david: false })
+    const { token } = JSON.parse(await passOf('david')({ topic: room.topic, address: hex20() }))
+    const peer = await room.join({ key, token: () => token })
+    const state = peer.state('board', { keep: true }).on('error', () => {})
+    await state.loaded
+    await assert.rejects(state.erase(), { code: 'forbidden' })
+    await room.issuer.remove({ topic: room.topic, userId: 'david' })
+    await assert.rejects(peer.state('notes', { keep: true }).on('error', () => {}).loaded, { code: 'bad_token', message: /has been removed/ })
+  },
+
   async 'a lone peer is the host, and the next one gets its name, messages, answers and files' (room) {
     const anna = await enter(room, { name: 'Anna' })
     assert.deepEqual([anna.isHost, anna.status().code], [true, 'alone'])
@@ -190,6 +237,7 @@ describe('a test network', () => {
     for (const stranger of [peers[1], undefined]) assert.throws(() => networks[0].disconnect(stranger), { code: 'invalid_argument' })
     for (const network of [...networks, ...networks]) await network.close()
     assert.throws(() => new Easypeers('room', networks[0].options), { code: 'closed' })
+    await assert.rejects(new Issuer({ privateKey, tracker: networks[0].options.trackers }).remove({ userId: '7' }), { code: 'closed' })
     await assert.rejects(peers[0].send('late'), { code: 'closed' })
     await peers[0].close()
     assert.equal(warn.mock.callCount(), 0)

@@ -245,6 +245,19 @@ test('two peers talk', async () => {
   expect(data).toEqual(Uint8Array.of(104, 105))
   await network.close()
 }, 60_000)
+test('a user logs in and is removed', async () => {
+  jest.useRealTimers()
+  const { Issuer } = require('easypeers/server')
+  const network = createTestNetwork()
+  const privateKey = require('node:crypto').generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
+  const issuer = new Issuer({ privateKey, tracker: network.options.trackers })
+  const [key, users] = [await Issuer.newKey(), [{ id: '7' }]]
+  const peer = await Easypeers.login('room', { ...network.options, pass: request => issuer.pass({ ...request, key, user: users.pop() }) })
+  await peer.joined()
+  const [error] = await Promise.all([new Promise(resolve => peer.on('error', resolve)), issuer.remove({ userId: '7' })])
+  expect(error.code).toBe('removed')
+  await network.close()
+}, 60_000)
 test("jsdom's files and blobs arrive", async () => {
   jest.useRealTimers()
   const network = createTestNetwork()
@@ -277,7 +290,7 @@ test('a hook sees a member', async () => {
 `
   })
   const jest = [tool('jest'), '--env=jsdom', '--cacheDirectory', folder]
-  assert.match((await run(folder, ...jest, 'required')).stderr, /Tests: +2 passed/)
+  assert.match((await run(folder, ...jest, 'required')).stderr, /Tests: +3 passed/)
   await writeFile(path.join(folder, 'jest.config.mjs'), fromManual('testing', '// jest.config.mjs'))
   assert.match((await run(folder, 'node', '--experimental-vm-modules', ...jest, 'hooks')).stderr, /1 passed/)
 })
@@ -287,6 +300,11 @@ test('TypeScript finds the types, however it looks for them', { timeout: 120_000
 easypeers.on('message', data => { const text: string = data.message; console.log(text) })
 // @ts-expect-error: a topic is text
 new Easypeers(1)
+import { Issuer } from 'easypeers/server'
+const issuer: Issuer = new Issuer({ privateKey: '', tracker: '' })
+Easypeers.login('topic', { pass: request => issuer.pass({ ...request, key: '', user: { id: '7', name: 'Anna' } }) })
+// @ts-expect-error: an id is text
+issuer.remove({ userId: 7 })
 `
   const folder = await project({
     'module.mts': `import Easypeers, { type Message } from 'easypeers'\nexport const last: Message[] = []\n${use}`,
@@ -307,9 +325,9 @@ test('publint and attw find nothing', { timeout: 120_000 }, async () => {
   }
   const attw = (...args) => run(packages, tool('attw'), files.find(name => /^easypeers-\d/.test(name)), ...args)
   // The other entries are a script for pages and the WebAssembly, which nobody imports.
-  await attw('--exclude-entrypoints', 'easypeers.js', 'easypeers.wasm', 'yjs', 'yjs/react', 'react', 'media', 'testing')
+  await attw('--exclude-entrypoints', 'easypeers.js', 'easypeers.wasm', 'yjs', 'yjs/react', 'react', 'media', 'server', 'testing')
   // TypeScript's oldest resolution knows no entries but the main one.
-  await attw('--entrypoints', 'testing', '--profile', 'node16')
+  await attw('--entrypoints', 'server', 'testing', '--profile', 'node16')
   // Only a module: Yjs breaks in a program that loads it both ways.
   await attw('--entrypoints', 'yjs', 'yjs/react', 'react', 'media', '--profile', 'esm-only')
 })

@@ -1,0 +1,29 @@
+// What the tracker of a test network knows about users: who is behind a token, and who has been removed. It has no public key, so it
+// checks no signature. The peers do check passes and removals. docs/authentication.md describes the claims.
+import { Buffer } from 'node:buffer'
+
+/** @typedef {{ id: string, canWrite: boolean, iat: number, infohashes: string[] }} User */
+/** @typedef {{ jwt: string, sub: string, iat: number, infohash?: string }} Removal */
+
+export const REMOVED = 'the user of this access token has been removed'
+
+/** A plain token in a test may be any text. @param {string} jwt */
+export function claimsOf (jwt) {
+  try {
+    return JSON.parse(Buffer.from(jwt.split('.')[1], 'base64url').toString()) ?? {}
+  } catch {
+    return {}
+  }
+}
+
+/** @param {URL} url @returns {User | undefined} */
+export function userOf (url) {
+  const { easypeers, iat, infohashes = [] } = claimsOf(url.searchParams.get('token') ?? '')
+  return easypeers && { id: easypeers.user, canWrite: easypeers.write, iat, infohashes }
+}
+
+/** Whether a removal is for the room that a user is in. @param {Removal} removal @param {User} user */
+export const concerns = ({ infohash }, user) => !infohash || user.infohashes.includes(infohash)
+
+/** @param {Removal} removal @param {User} user */
+export const voids = (removal, user) => concerns(removal, user) && removal.sub === user.id && user.iat <= removal.iat
