@@ -22,6 +22,12 @@ mapfile -t sources < <(printf '%s\n' "${files[@]}" | grep -v '^tests/')
 status=0
 "$here/node_modules/.bin/eslint" --config "$here/eslint.config.js" --max-warnings 0 "${files[@]}" || status=1
 
+# ESLint cannot parse TypeScript, so it gets the example without its types. tests/packages/board.test.mjs checks those.
+for file in examples/board/*.ts examples/board/client/*.tsx; do
+  deploy/js/node_modules/.bin/esbuild "$file" |
+    "$here/node_modules/.bin/eslint" --config "$here/eslint.config.js" --max-warnings 0 --stdin --stdin-filename "$file.js" || status=1
+done
+
 # The compiler also reports on exempt files that a source imports. Those reports are left out.
 project=$here/node_modules/.tsconfig.json
 node -p 'JSON.stringify({ extends: "../tsconfig.json", files: process.argv.slice(1).map(file => "../../../" + file) })' \
