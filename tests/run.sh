@@ -78,10 +78,14 @@ declare -A about=(
   [static]='static programs in an empty root, and the files of a release'
 )
 
+pyjwt=(/usr/lib/python3/dist-packages/{jwt,cryptography})
+
 # The Debian package of each program or file that a test needs.
 declare -A debian=(
   ["${CHROMIUM:-/usr/bin/chromium}"]=chromium
   ["${FIREFOX:-/usr/bin/firefox-esr}"]=firefox-esr
+  ["${pyjwt[0]}"]=python3-jwt
+  ["${pyjwt[1]}"]=python3-cryptography
   [/usr/sbin/nginx]=nginx-light
   [/usr/share/doc/busybox-static]=busybox-static
   [c++]=g++
@@ -110,7 +114,7 @@ declare -A debian=(
 
 # The default steps run without these.
 for_slower_steps=("${FIREFOX:-/usr/bin/firefox-esr}" /usr/sbin/nginx /usr/share/doc/busybox-static c++ caddy certutil ensurepip faketime
-  mkfs.exfat mount.exfat-fuse pebble promtool)
+  mkfs.exfat mount.exfat-fuse pebble promtool "${pyjwt[@]}")
 nextest_version=0.9.143
 
 target=${CARGO_TARGET_DIR:-target}
@@ -295,7 +299,7 @@ step_deploy() {
 
 step_browser() { browser_step browser "${browsers[0]}"; }
 
-step_browser-rest() { browser_step browser-rest "${browsers[@]}" certutil redis-server turnserver; }
+step_browser-rest() { browser_step browser-rest "${browsers[@]}" "${pyjwt[@]}" certutil redis-server turnserver; }
 
 step_packages() {
   can_run all npm "${browsers[0]}" || return 0

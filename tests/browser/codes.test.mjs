@@ -2,7 +2,7 @@
 // The causes mostly wait for timeouts, so they run side by side.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { createHmac } from 'node:crypto'
+import { createHmac, generateKeyPairSync } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -22,6 +22,10 @@ const bare = await withoutAddon(folder, 'bare')
 const [Easypeers, WithoutAddon] = [folder, bare].map(place => createRequire(`${place}/`)('easypeers'))
 const [SECRET, secretFile] = [hex20(), path.join(folder, 'token-key')]
 await writeFile(secretFile, SECRET)
+const { Issuer } = createRequire(`${folder}/`)('easypeers/server')
+const [pair, publicFile] = [generateKeyPairSync('ed25519'), path.join(folder, 'public.pem')]
+await writeFile(publicFile, pair.publicKey.export({ type: 'spki', format: 'pem' }))
+const issuerAt = ({ ws }, { privateKey } = pair) => new Issuer({ privateKey: privateKey.export({ type: 'pkcs8', format: 'pem' }), tracker: ws })
 after(() => rm(folder, { recursive: true }))
 
 /** The tracker takes a token until a minute after its expiry. */
@@ -60,6 +64,11 @@ function stage (t) {
     /** The peer's errors are in its `errors`. */
     join ({ ws }, options, Kind = Easypeers) {
       const peer = Object.assign(new Kind(topic, { trackers: ws, iceServers: [], ...options }), { errors: [] })
+      peers.push(peer.on('error', error => peer.errors.push(error)))
+      return peer
+    },
+    async login ({ ws }, pass) {
+      const peer = Object.assign(await Easypeers.login(topic, { trackers: ws, iceServers: [], pass }), { errors: [] })
       peers.push(peer.on('error', error => peer.errors.push(error)))
       return peer
     },
@@ -159,6 +168,29 @@ const CAUSES = {
         if (code === 'tracker_refused') assert.doesNotMatch(message, /no tracker reached/)
       }
     }))
+  },
+
+  async 'pass_failed, removed, tracker_refused: a route returns HTML, a pass expires, a user is removed, and the tracker has another key' (on) {
+    const [tracker, key] = [await on.tracker(['--token-key', publicFile]), await Issuer.newKey()]
+    await assert.rejects(on.login(tracker, () => '<!doctype html>'), { code: 'pass_failed' })
+    const onlyOnce = (id, ttl, calls = 0) => request => calls++ ? assert.fail('logged out') : issuerAt(tracker).pass({ ...request, key, user: { id }, ttl })
+    await reports(await on.login(tracker, onlyOnce('7', 5)), 'pass_failed')
+    const member = await on.login(tracker, onlyOnce('8'))
+    await member.joined()
+    await issuerAt(tracker).remove({ userId: '8' })
+    await reports(member, 'removed')
+    const stranger = issuerAt(tracker, generateKeyPairSync('ed25519'))
+    await reports(await on.login(tracker, request => stranger.pass({ ...request, key, user: { id: '9' } })), 'tracker_refused')
+  },
+
+  async 'bad_removal, no_removals, unreachable: the tracker has another key or none, a proxy lacks the path, or the tracker has stopped' (on) {
+    const tracker = await on.tracker(['--token-key', publicFile])
+    const fails = (issuer, code) => assert.rejects(issuer.remove({ userId: '7' }), { code })
+    await fails(issuerAt(tracker, generateKeyPairSync('ed25519')), 'bad_removal')
+    await fails(issuerAt(await on.tracker()), 'bad_removal')
+    await fails(issuerAt(await on.proxy(tracker, { forwards: () => false })), 'no_removals')
+    await tracker.stop()
+    await fails(issuerAt(tracker), 'unreachable')
   },
 
   async 'identity_in_use: for a second peer, and for a member whose place it has taken' (on) {
@@ -336,6 +368,7 @@ const ELSEWHERE = {
   'tests/browser/catching-up.test.mjs': ['listener_failed'],
   'tests/browser/files.test.mjs': ['rejected', 'cancelled', 'bad_name', 'disk_full', 'io'],
   'tests/browser/media.test.mjs': ['ended', 'network'],
+  'tests/browser/server.test.mjs': ['too_many_removals'],
   'tests/browser/compat.test.mjs': ['not_for_v1'],
   'peer/easypeers/src/files/tests.rs': ['corrupt']
 }

@@ -7,13 +7,14 @@ import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, writeFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
 import { serveJsx } from './bundled.mjs'
 import { metric } from './clients.mjs'
-import { Lab, hex20, standIn, startTracker, until } from './harness.mjs'
+import { Lab, hex20, standIn, startTracker, trackerProgram, until } from './harness.mjs'
 import { blocks, pages, snippet, withTracker } from './manual.mjs'
 import { project } from './project.mjs'
 
@@ -183,8 +184,16 @@ async function replay (transcript, cwd) {
   }
 }
 
+/** Makes a key pair in this folder, and starts a tracker with its public key. */
+async function startWithKeys (t, cwd) {
+  await promisify(execFile)(trackerProgram(), ['keygen', 'private.pem', 'public.pem'], { cwd })
+  const tracker = await startTracker({ args: ['--no-stun', '--token-key', path.join(cwd, 'public.pem')] })
+  t.after(tracker.stop)
+  return tracker
+}
+
 /** These need other tools. tests/packages/packages.test.mjs and tests/install/next.test.mjs run them. */
-const RUN_ELSEWHERE = ['Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js']
+const RUN_ELSEWHERE = ['Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js', 'app/pass/route.js']
 const programsOf = page => blocks(page).filter(({ file, language }) => file && language !== 'rust' && !RUN_ELSEWHERE.includes(file))
 const transcriptsOf = page => blocks(page).filter(({ language, code }) => language === 'console' && code.startsWith('$ node ')).map(({ code }) => code)
 
@@ -201,12 +210,7 @@ for (const page of pages) {
     test(`${page} prints what it shows`, { skip, timeout }, async t => {
       const cwd = path.join(folder, path.basename(page, '.md'))
       await mkdir(cwd)
-      let tracker = lab.tracker
-      if (blocks(page).some(({ code }) => code.includes('tracker --token-key token-key'))) {
-        await writeFile(path.join(cwd, 'token-key'), `${hex20()}\n`, { mode: 0o600 })
-        tracker = await startTracker({ args: ['--no-stun', '--token-key', path.join(cwd, 'token-key')] })
-        t.after(tracker.stop)
-      }
+      const tracker = blocks(page).some(({ code }) => code.includes('tracker keygen private.pem public.pem')) ? await startWithKeys(t, cwd) : lab.tracker
       for (const { file, code } of programsOf(page)) await writeFile(path.join(cwd, file), withTracker(code, tracker))
       for (const transcript of transcriptsOf(page)) await replay(transcript, cwd)
     })
@@ -229,6 +233,34 @@ for (const page of pages) {
     })
   }
 }
+
+test('docs/authentication.md: Python admits a writer and a viewer, and removes one', { skip, timeout }, async t => {
+  const cwd = path.join(folder, 'python')
+  await mkdir(cwd)
+  const tracker = await startWithKeys(t, cwd)
+  await writeFile(path.join(cwd, 'passes.py'), snippet('docs/authentication.md', '# passes.py', tracker))
+  async function python (name, ...args) {
+    const program = `import json, passes, sys; print(passes.${name}(*json.loads(sys.argv[1])), end="")`
+    // Only Debian's own Python finds Debian's packages.
+    return (await promisify(execFile)('/usr/bin/python3', ['-c', program, JSON.stringify(args)], { cwd, env: { PYTHONUTF8: '1' } })).stdout
+  }
+  const key = await python('new_key')
+  const team = { 7: [{ id: '7', name: 'Anna' }, true], zoë: [{ id: 'zoë', name: 'Zoë 🌹' }, false] }
+  async function logIn (id) {
+    const pass = ({ topic, address }) => python('make_pass', topic, address, key, ...team[id])
+    const peer = await createRequire(`${folder}/`)('easypeers').login('Café', { trackers: tracker.ws, pass })
+    t.after(() => peer.close())
+    return peer.on('error', () => {})
+  }
+  const [anna, zoe] = [await logIn('7'), await logIn('zoë')]
+  for (const [peer, other] of [[anna, team.zoë], [zoe, team[7]]]) {
+    const { user, canWrite } = await until('they meet', () => peer.members()[0])
+    assert.deepEqual([user, canWrite], other)
+  }
+  delete team.zoë
+  await python('remove', 'Café', 'zoë')
+  await until('Zoë is removed', () => anna.members().length === 0 && zoe.status().code === 'removed')
+})
 
 /** Runs in a page. Other libraries would ask their public ICE servers. */
 function withoutIceServers () {

@@ -29,7 +29,7 @@ declare const file: File
 declare const camera: MediaStream
 
 // What belongs to the reader's application, or to libraries that are not installed here.
-declare const app: any, mayJoin: any, tokenFor: any, Editor: any, showSaveFilePicker: any
+declare const Editor: any, showSaveFilePicker: any
 declare module '@lexical/*'
 declare module '@tiptap/*'
 declare module 'svelte/store'
