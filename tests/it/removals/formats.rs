@@ -111,7 +111,7 @@ async fn a_user_token_that_could_escape_a_removal_is_refused() {
             "infohashes",
             json!([hash(1).to_string(), hash(2).to_string()]),
         ),
-        ("easypeers", Value::Null),
+        ("easypeers", json!({"user": null, "write": true})),
         ("easypeers", json!({"user": 7, "write": true})),
         ("easypeers", json!({"user": "", "write": true})),
         ("easypeers", json!({"user": "7"})),

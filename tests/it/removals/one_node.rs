@@ -17,7 +17,7 @@ async fn a_removed_user_is_told_closed_and_refused_until_its_next_token() {
     let [anna, ben] = ["anna", "ben"].map(|user| backend.token(user, 1, at));
     let (mut removed, mut other) = (connect(&server, &anna).await, connect(&server, &ben).await);
     let mut elsewhere = connect(&server, &backend.token("anna", 2, at)).await;
-    let plain = backend.sign(&json!({"exp": at, "sub": "anna", "iat": "any"}));
+    let plain = backend.sign(&json!({"exp": at, "sub": "anna", "iat": "any", "easypeers": true}));
     let mut plain = connect(&server, &plain).await;
     let topics = server
         .try_client(&format!("/y-webrtc?token={anna}"), &[])

@@ -14,7 +14,6 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use pem::Pem;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -113,13 +112,14 @@ struct Presented {
     #[serde(deserialize_with = "seconds")]
     exp: u64,
     infohashes: Option<Vec<String>>,
-    #[serde(default, rename = "easypeers", deserialize_with = "is_present")]
+    #[serde(default, rename = "easypeers", deserialize_with = "names_user")]
     has_user: bool,
 }
 
-/// Even `null` counts, so that a backend's mistake cannot make a token that no removal voids.
-fn is_present<'de, D: Deserializer<'de>>(from: D) -> Result<bool, D::Error> {
-    IgnoredAny::deserialize(from).map(|_| true)
+/// An application may have its own claim of this name, so only one with the field `user` counts. That field may
+/// even be `null`, so that a backend's mistake cannot make a token that no removal voids.
+fn names_user<'de, D: Deserializer<'de>>(from: D) -> Result<bool, D::Error> {
+    serde_json::Value::deserialize(from).map(|claim| claim.get("user").is_some())
 }
 
 /// Reads a user token whose signature is right. The error is a text for the client.
