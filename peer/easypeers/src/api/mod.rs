@@ -410,7 +410,10 @@ impl Easypeers {
     /// kept get 30 s to be saved: [`Kept::is_saved`](crate::Kept::is_saved) says whether they are.
     pub async fn close(&self) {
         self.keeping.close().await;
-        let _ = self.flush().await;
+        // Nothing that a removed user has sent can arrive any more.
+        if self.status().code != "removed" {
+            let _ = self.flush().await;
+        }
         self.leave().await;
     }
 

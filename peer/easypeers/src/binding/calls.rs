@@ -43,6 +43,9 @@ enum Call {
     Ready(u64),
     Joined(u64),
     LoggedIn,
+    /// A page that comes back keeps what its passes have shown about the clock.
+    ClockOffset,
+    SetClockOffset(Json),
     Abort(u64),
     Me,
     ViewKey,
@@ -182,6 +185,10 @@ impl Binding {
                     self.abortable(id, async move { Ok(peer.joined().await.map(Entry::ok)?) })
                 }
                 Call::LoggedIn => later(self.token.clone().ok_or(SendError::Closed)?.logged_in()),
+                Call::ClockOffset => now(peer.states().clock_offset()),
+                Call::SetClockOffset(offset) => {
+                    done(|| peer.states().set_clock_offset(offset.as_i64().unwrap_or(0)))
+                }
                 Call::Me => now(events::member(&peer.me())),
                 Call::ViewKey => now(peer.view_key()),
                 Call::Host => now(peer.host().map(|it| it.to_string())),

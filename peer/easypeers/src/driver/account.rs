@@ -57,7 +57,7 @@ impl Account {
     /// Takes the room's key, the user and the time from a pass.
     pub(super) fn adopt(&self, login: &Login, ahead_ms: i64) {
         let states = &self.shared.states;
-        if ahead_ms.abs_diff(states.corrected(Clock::start()).offset_ms) > TOLERANCE_MS {
+        if ahead_ms.abs_diff(states.clock_offset()) > TOLERANCE_MS {
             let is_wrong = ahead_ms.unsigned_abs() > TOLERANCE_MS;
             states.set_clock_offset(if is_wrong { ahead_ms } else { 0 });
         }

@@ -388,7 +388,8 @@ impl Kept {
             loop {
                 match self.attempt(|it| it.attempt(true)).await {
                     Err(_) if !self.has_changes() => return Ok(()),
-                    Err((_, true)) if clock.now() < CLOSE_RETRIES => {}
+                    Err((error, true))
+                        if clock.now() < CLOSE_RETRIES && error.code() != "pass_failed" => {}
                     result => return result.map_err(|(error, _)| error),
                 }
                 rt::sleep(CLOSE_PAUSE).await;

@@ -53,7 +53,9 @@ impl SignedUrl {
             it.age.now() <= max_age && spent.is_none_or(|spent| !Arc::ptr_eq(&spent.url, &it.url))
         };
         let good = last().clone().filter(is_good);
-        if let Some(signed) = good {
+        // The token of a pass is at hand, and may have been renewed.
+        let has_pass = self.0.token.as_ref().is_some_and(|it| it.pass.is_some());
+        if let Some(signed) = good.filter(|_| !has_pass) {
             return Ok(signed);
         }
         let url = Arc::new(Token::add(self.0.token.as_ref(), &self.0.url).await?);

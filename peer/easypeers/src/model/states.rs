@@ -37,13 +37,17 @@ impl States {
         self.documents.lock()
     }
 
+    pub(crate) fn clock_offset(&self) -> i64 {
+        self.clock_offset_ms.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_clock_offset(&self, offset_ms: i64) {
         self.clock_offset_ms.store(offset_ms, Ordering::Relaxed);
     }
 
     /// The same clock, with the wall time that this peer goes by.
     pub(crate) fn corrected(&self, mut clock: Clock) -> Clock {
-        clock.offset_ms = self.clock_offset_ms.load(Ordering::Relaxed);
+        clock.offset_ms = self.clock_offset();
         clock
     }
 
