@@ -10,6 +10,7 @@ import { Failures } from './failures.js'
 import { Files } from './files.js'
 import { Heard } from './heard.js'
 import { Listeners, report } from './listeners.js'
+import { PASS, loginOptions, withUser } from './login.js'
 import { Outbox } from './outbox.js'
 import { Requests } from './requests.js'
 import { openState } from './state.js'
@@ -123,6 +124,7 @@ function rateOf (rate) {
 
 function read (options, defaultTracker) {
   if (options === null) throw invalid('options must be an object, not null')
+  if (typeof options.pass === 'function') throw invalid('the option "pass" needs await Easypeers.login(topic, options) in place of the constructor')
   if (typeof options !== 'object') warnOnce("the second argument is ignored, because it is no object. Options look like { trackers: 'wss://...' }.")
   else warnOfUnknown(options, OPTIONS)
   const { tracker, maxPeers, timeout, history, identifier, address, password, iceServers, relayOnly, acceptBridged, compat } = options
@@ -149,7 +151,8 @@ function read (options, defaultTracker) {
     quic: options.quic === undefined ? undefined : !!options.quic,
     acceptBridged: !!acceptBridged,
     compat: !!compat,
-    token: options.token !== undefined && !!callable('token', options.token)
+    token: !!options[PASS] || (options.token !== undefined && !!callable('token', options.token)),
+    pass: !!options[PASS]
   }
 }
 
@@ -189,6 +192,11 @@ export function define (Peer, defaultTracker) {
     #isBatchRepeated = false
     #allow
     #token
+    #pass
+    /** What `#token` or `#pass` returned first. */
+    #firstFetched
+    /** What `self` was before the page was left. Its `user` stands in until the next pass. */
+    #earlierSelf
     /** How often the states had become current when the listeners last had their turn. */
     #listened = 0
     #blocked = new Set()
@@ -217,7 +225,9 @@ export function define (Peer, defaultTracker) {
       comeBack: () => {
         this.#left = false
         const old = this.#peer
+        this.#earlierSelf = this.self
         this.#start()
+        this.#peer.call('setClockOffset', old.call('clockOffset'))
         this.#documents.takeOver(old)
         for (const { takeOver } of this.#states.values()) takeOver(old)
       },
@@ -238,6 +248,7 @@ export function define (Peer, defaultTracker) {
       this.#options = read(options, defaultTracker)
       this.#seed = seedOf(options.identity)
       this.#token = options.token
+      this.#pass = options[PASS]
       if (options.allow !== undefined) this.#allow = gateOf(callable('allow', options.allow))
       if (!this.#options.identifier) warnUnlessComposed('topic', topic)
       warnUnlessComposed('password', this.#options.password)
@@ -248,9 +259,22 @@ export function define (Peer, defaultTracker) {
       listen()
     }
 
+    static async login (topic, options = {}) {
+      const peer = new this(topic, loginOptions(options))
+      try {
+        await peer.#peer.call('loggedIn')
+      } catch (error) {
+        living.delete(peer.#life)
+        throw Object.assign(error, { cause: peer.#failures.tokenError ?? new Error(error.message) })
+      }
+      // A page that comes back needs the room's key before its next pass arrives.
+      peer.#options.key = JSON.parse(peer.#firstFetched).key
+      return peer
+    }
+
     #start () {
       this.#peer = new Peer(this.#topic, this.#options, this.#seed,
-        (name, value) => this.#emit(name, value), this.#allow, () => this.#outbox.waiting)
+        (name, value) => this.#emit(name, withUser(value)), this.#allow, () => this.#outbox.waiting)
       this.#listened = 0
       this.#requests.restart()
       this.#files = new Files(this.#peer)
@@ -270,11 +294,15 @@ export function define (Peer, defaultTracker) {
       Promise.all(turns).then(() => setTimeout(() => peer.call('listened', serial)))
     }
 
+    /** For a pass, `url` is the peer address that it has to name. */
     async #fetchToken ({ id, url }) {
       const peer = this.#peer
       this.#failures.tokenError = undefined
       try {
-        peer.call('answer', { id, format: 'bytes' }, Uint8Array.from(text('a token', await this.#token(url, { topic: this.#topic, address: this.address })), sign => Math.min(sign.charCodeAt(0), 127)))
+        const topic = this.#topic
+        const fetched = await (this.#pass ? this.#pass({ topic, address: url }) : this.#token(url, { topic, address: this.address }))
+        this.#firstFetched ??= fetched
+        peer.call('answer', { id, format: 'bytes' }, Uint8Array.from(text('a token', fetched), sign => Math.min(sign.charCodeAt(0), 127)))
       } catch (error) {
         this.#failures.tokenError = error
         peer.call('fail', { id, reason: String(error?.message ?? error) })
@@ -373,7 +401,7 @@ export function define (Peer, defaultTracker) {
       await abortable(signal, id => this.#moved.then(() => this.#peer.call('joined', id)), id => this.#peer.call('abort', id))
     }
 
-    get self () { return this.#peer.call('me') }
+    get self () { return { ...this.#earlierSelf, ...withUser(this.#peer.call('me')) } }
     get viewKey () { return this.#peer.call('viewKey') }
     get canWrite () { return this.self.canWrite }
     get host () { return this.#peer.call('host') }
@@ -393,7 +421,7 @@ export function define (Peer, defaultTracker) {
 
     get saved () { return this.#documents.isSaved }
 
-    members () { return this.#peer.call('members') }
+    members () { return this.#peer.call('members').map(withUser) }
     get membersArePartial () { return this.#peer.call('membersArePartial') }
 
     async setProfile (changes) {
@@ -503,7 +531,13 @@ export function define (Peer, defaultTracker) {
     }
 
     async close () {
-      if (this.#documents.size > 0) await this.#documents.close()
+      const closing = this.#documents.size > 0 && this.#documents.close()
+      // Nothing that a removed user has sent can arrive any more, so leaving first ends the waits below.
+      if (this.#pass && this.status().code === 'removed') {
+        this.#left = true
+        this.#peer.call('leave').catch(closed)
+      }
+      if (closing) await closing
       await this.#outbox.settled()
       // What could not be sent keeps nobody from leaving.
       await this.#peer.call('flush').catch(error => {

@@ -7,7 +7,7 @@ import { decode, encode, jsonOf } from './values.js'
 import { warnOnce } from './warnings.js'
 
 /** @typedef {{ to?: string | string[], target?: string | string[] | null, latest?: string | boolean, meta?: unknown, signal?: AbortSignal }} SendOptions */
-/** @typedef {{ from: string, meta?: string, direct: boolean, canWrite?: false, late?: true, error?: { code: string, message: string } }} Head */
+/** @typedef {{ from: string, meta?: string, direct: boolean, canWrite?: false, user?: object, late?: true, error?: { code: string, message: string } }} Head */
 
 /** @param {SendOptions['latest']} latest */
 function keyOf (latest) {
@@ -70,9 +70,9 @@ export function openChannel (name, outbox, backlog) {
 
   /** @param {Head & import('./values.js').Arrived} arrived */
   function deliver (arrived) {
-    const { from, meta, direct, canWrite = true, late, error } = arrived
+    const { from, meta, direct, canWrite = true, user, late, error } = arrived
     if (!error) {
-      const context = { from, direct, canWrite, ...meta !== undefined && { meta: JSON.parse(meta) }, ...late && { late } }
+      const context = { from, direct, canWrite, ...user && { user }, ...meta !== undefined && { meta: JSON.parse(meta) }, ...late && { late } }
       listeners.emit(channel, 'message', decode(arrived), context)
     } else if (!listeners.emit(channel, 'error', failure(error.code, error.message))) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`)

@@ -13,6 +13,8 @@ export interface Message {
   message: string
   /** The author's peer address, 40 hex digits. */
   from: string
+  /** The author's proven user, in a room with passes. */
+  user?: User
   /** The message's id, the same for every receiver, 40 hex digits. */
   id: string
   /** The content as bytes. Text is encoded as UTF-8. */
@@ -70,6 +72,8 @@ export type StatusCode =
   | 'connecting' | 'linking' | 'few_links'
   /** No tracker takes this peer. */
   | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'token_failed'
+  /** This peer has no valid pass. */
+  | 'pass_failed' | 'removed'
   /** No link comes up. */
   | 'password_mismatch' | 'link_failed' | 'no_network'
   | 'wrong_clock' | 'closed'
@@ -160,6 +164,15 @@ export interface Member {
   profile: Profile
   /** `false` if it joined with a view key. A member cannot fake this. */
   canWrite: boolean
+  /** Its proven user, in a room with passes. */
+  user?: User
+}
+
+/** A user, exactly as your backend has signed it. To type your own fields, augment this interface. */
+export interface User {
+  /** All tabs and devices of a user have the same `id`. */
+  id: string
+  [field: string]: unknown
 }
 
 /** The part of an `AbortSignal` that is used, for programs that have no types of the DOM. */
@@ -196,6 +209,8 @@ export interface ChannelContext {
   from: string
   /** `false` if the author joined with a view key. */
   canWrite: boolean
+  /** The author's proven user, in a room with passes. */
+  user?: User
   /** The `meta` that the author sent with the value. */
   meta?: Json
   /** Whether the value was sent with `to`. */
@@ -369,6 +384,8 @@ export interface RequestContext {
   from: string
   /** `false` if that member joined with a view key. */
   canWrite: boolean
+  /** That member's proven user, in a room with passes. */
+  user?: User
   /** Aborts when the requester has given up or left. */
   signal: PlatformSignal
 }
@@ -439,6 +456,8 @@ export interface Transfer extends Readonly<Progress> {
 export interface FileOffer extends Transfer {
   /** The sender's peer address. */
   readonly from: string
+  /** The sender's proven user, in a room with passes. */
+  readonly user?: User
   /**
    * Accepts the file. Without an argument, it resolves to the content as a Blob.
    * @throws Rejects with `cancelled`, `left`, `timeout`, `exists`, `bad_name`, `changed`, `corrupt`, `disk_full`, `io` or `closed`.
@@ -487,6 +506,10 @@ export type ErrorCode =
   | 'unsupported' | 'network'
   /** The peer cannot reach its room, as its event `error` reports. It may also be `token_failed`. */
   | 'password_mismatch' | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'link_failed' | 'no_network' | 'wrong_clock'
+  /** The option `pass` has brought no usable pass, or the backend has removed this user. */
+  | 'pass_failed' | 'removed'
+  /** `issuer.remove` failed. It may also be `unreachable`, `timeout` or `unavailable`. */
+  | 'no_removals' | 'bad_removal' | 'too_many_removals'
   /** A message was not sent, or a flush failed. */
   | 'closed' | 'not_connected' | 'busy' | 'too_fast' | 'not_received' | 'aborted'
   /** A request failed. After `timeout`, `left` and `aborted`, its handler may have run. */
@@ -616,6 +639,15 @@ export interface Events {
   lagged: number
 }
 
+/** The options of `Easypeers.login`. The pass brings the room's key and the access token. */
+export interface LoginOptions extends Omit<Options, 'key' | 'password' | 'token' | 'identifier' | 'address' | 'compat' | 'acceptBridged'> {
+  /**
+   * Fetches the text of a new pass from your backend, within 10 s. It is called once, and again at half of each pass's lifetime or
+   * after a refusal. After a failure it is called again with growing pauses, until you close the peer.
+   */
+  pass: (peer: { topic: string, address: string }) => string | Promise<string>
+}
+
 /** A peer in one room. It runs until you call `close()` or its tab is closed. In Node it keeps the process running. */
 export class Easypeers {
   /**
@@ -730,7 +762,7 @@ export class Easypeers {
   readonly self: Member
   /** The key that lets others join as viewers, or `null` if this peer has no `key`. */
   readonly viewKey: string | null
-  /** `false` if this peer joined with a view key. */
+  /** `false` if this peer has a view key. In a room with passes, a new pass can change it, and the event `state` follows. */
   readonly canWrite: boolean
   /**
    * The peer address of the host, which is the writer that has been in the room longest. It is `null` before `joined()` resolves,
@@ -880,6 +912,22 @@ export class Easypeers {
   /** The value of the option `relayOnly`. A connection of your own should respect it too. */
   readonly relayOnly: boolean
 
+  /**
+   * Joins a room in which every member is a user that your backend has vouched for. Resolves to the peer once it has its first pass.
+   * @param topic The name of the room.
+   * @param options The function that fetches passes, and other options of a peer.
+   * @throws Rejects with `pass_failed` and a `cause` if the first call of `pass` brings no usable pass, and with the errors of the
+   * constructor.
+   * @example
+   * ```js
+   * const peer = await Easypeers.login('board', {
+   *   trackers: 'ws://localhost:3000',
+   *   pass: async request => (await fetch('/api/pass', { method: 'POST', body: JSON.stringify(request) })).text()
+   * })
+   * peer.on('join', ({ user }) => console.log(user?.id))
+   * ```
+   */
+  static login (topic: string, options: LoginOptions): Promise<Easypeers>
   /**
    * Returns a new random edit key, which is safe to put into a URL.
    * @example

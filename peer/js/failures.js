@@ -12,6 +12,8 @@ const FAILURES = {
   password_mismatch: [0, 'Check that all members use the same password or key.'],
   tracker_refused: [0, 'Check the option "token" and the access settings of the tracker.'],
   token_failed: [0],
+  removed: [0, 'Close the peer, or let your backend issue a new pass.'],
+  pass_failed: [PATIENCE],
   no_tracker: [PATIENCE, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
   identity_in_use: [PATIENCE],
   wrong_clock: [PATIENCE],
@@ -32,7 +34,7 @@ export class Failures {
   #status
   /** @type {any} */
   #timer
-  /** What the option `token` threw last. @type {unknown} */
+  /** What the option `token` or `pass` threw last. @type {unknown} */
   tokenError
 
   /** @param {(error: Error & { code: string }) => void} report */
@@ -65,6 +67,6 @@ export class Failures {
     const { code, reason } = this.#status
     const cure = !HAS_CURE[code]?.test(reason) && FAILURES[code][1]
     this.#reported.add(code)
-    this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`, code === 'token_failed' ? { cause: this.tokenError } : {}))
+    this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`, code === 'token_failed' || code === 'pass_failed' ? { cause: this.tokenError } : {}))
   }
 }

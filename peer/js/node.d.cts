@@ -12,6 +12,8 @@ declare namespace Easypeers {
   type EasypeersError = api.EasypeersError
   type ErrorCode = api.ErrorCode
   type Json = api.Json
+  type LoginOptions = api.LoginOptions
+  type User = api.User
   type Member = api.Member
   type Profile = api.Profile
   type RequestContext = api.RequestContext

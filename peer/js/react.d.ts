@@ -1,19 +1,19 @@
-import type { Channel, ChannelContext, Easypeers, EasypeersError, Member, Options, Status } from 'easypeers'
+import type { Channel, ChannelContext, Easypeers, EasypeersError, LoginOptions, Member, Options, Status } from 'easypeers'
 
 /**
  * Joins a room for as long as the component is mounted. It returns `null` while the library loads, during server rendering, and
  * without a topic. The other hooks accept `null`, so you can call them unconditionally.
  * @param topic The name of the room. Another topic makes a new peer.
- * @param options The options of a peer. A new `name`, `profile`, `allow` or `token` applies to the same peer, and any other change
- * makes a new one.
- * @throws A failed download reaches the nearest error boundary, and is tried again when the component mounts again. In older
+ * @param options The options of a peer. A new `name`, `profile`, `allow`, `token` or `pass` applies to the same peer, and any other
+ * change makes a new one. With `pass`, it logs in as `Easypeers.login` does, and returns `null` until the first pass has arrived.
+ * @throws A failed download or login reaches the nearest error boundary, and is tried again when the component mounts again. In older
  * browsers, only a reload brings back a script that has failed.
  * @example
  * ```js
  * const peer = usePeer('chess club', { trackers: 'ws://localhost:3000' })
  * ```
  */
-export function usePeer (topic: string | null | undefined, options?: Options): Easypeers | null
+export function usePeer (topic: string | null | undefined, options?: Options | LoginOptions): Easypeers | null
 
 /**
  * Returns the other members of the room, and renders again when one joins, changes its profile or leaves.

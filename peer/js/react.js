@@ -3,7 +3,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 
 /** @typedef {import('easypeers').Easypeers} Easypeers */
-/** @typedef {import('easypeers').Options} Options */
+/** @typedef {import('easypeers').Options & Partial<import('easypeers').LoginOptions>} Options */
 /** @typedef {import('easypeers').SharedState} State */
 /** @typedef {Easypeers | null | undefined} MaybePeer */
 
@@ -79,13 +79,15 @@ function useLatest (value) {
   return latest
 }
 
+/** @typedef {{ key: string, about: string, peer: Easypeers | null, isClosed?: boolean, timer?: ReturnType<typeof setTimeout> }} Held */
+
 /** @param {string | null | undefined} topic @param {Options} [options] */
 export function usePeer (topic, options = {}) {
   const { name = '', profile = {}, allow, ...fixed } = options
-  const key = JSON.stringify([topic, !!allow, typeof fixed.token, fixed])
+  const key = JSON.stringify([topic, !!allow, typeof fixed.token, typeof fixed.pass, fixed])
   const about = JSON.stringify([name, profile])
   const latest = useLatest(options)
-  const held = useRef(/** @type {{ key: string, peer: Easypeers, about: string, timer?: ReturnType<typeof setTimeout> } | null} */ (null))
+  const held = useRef(/** @type {Held | null} */ (null))
   const asked = useRef({ isWaiting: false, since: 0 })
   const since = useMemo(() => asked.current.isWaiting ? ++clock.rendered : asked.current.since, [key])
   const [made, setMade] = useState(held.current)
@@ -103,28 +105,42 @@ export function usePeer (topic, options = {}) {
   useEffect(() => {
     if (topic === null || topic === undefined || !Peer) return
     if (held.current?.key !== key) {
-      held.current = { key, about, peer: new Peer(topic, withLatestFunctions(options, latest)) }
-      firstMoments.set(held.current.peer, since)
+      /** @type {Held} */
+      const started = { key, about, peer: null }
+      const take = (/** @type {Easypeers} */ peer) => {
+        if (started.isClosed) return peer.close()
+        started.peer = peer
+        firstMoments.set(peer, since)
+        if (held.current === started) setMade(started)
+      }
+      const given = withLatestFunctions(options, latest)
+      if (typeof given.pass !== 'function') take(new Peer(topic, given))
+      else Peer.login(topic, { ...given, pass: given.pass }).then(take, error => held.current === started && fail(error))
+      held.current = started
     }
     const mine = held.current
     clearTimeout(mine.timer)
-    setMade(mine)
+    if (mine.peer) setMade(mine)
     // StrictMode and hot reload run the effect again at once. The peer outlasts that, so the others see no leave.
     return () => {
       mine.timer = setTimeout(() => {
         if (held.current === mine) held.current = null
         setMade(other => other === mine ? null : other)
-        mine.peer.close()
+        mine.isClosed = true
+        mine.peer?.close()
       })
     }
   }, [key, isLoaded])
 
   useEffect(() => {
     const mine = held.current
-    if (mine?.key !== key || mine.about === about) return
+    if (mine?.key !== key || !mine.peer || mine.about === about) return
     mine.about = about
     mine.peer.setProfile({ name, profile }).catch(fail)
-  }, [key, about])
+  }, [key, about, peer])
+
+  // A new pass may change the user and the right to write.
+  useValue(() => peer && options.pass ? { read: () => peer.self, listen: listenTo(peer, ['state']) } : undefined, null, [peer])
 
   return peer
 }
@@ -136,11 +152,12 @@ export function usePeer (topic, options = {}) {
  * @returns {Options}
  */
 function withLatestFunctions (options, latest) {
-  const { allow, token } = options
+  const { allow, token, pass } = options
   const newToken = () => latest.current.token
   return {
     ...options,
     allow: allow && (address => (latest.current.allow ?? allow)(address)),
+    ...typeof pass === 'function' && { pass: peer => (latest.current.pass ?? pass)(peer) },
     ...typeof token === 'function' && { token: (...args) => /** @type {typeof token} */ (typeof newToken() === 'function' ? newToken() : token)(...args) }
   }
 }

@@ -96,11 +96,11 @@ export class Requests {
 
   /**
    * Runs the handler of a request that arrived.
-   * @param {{ id: number, name: string, from: string, canWrite: boolean, isForHost: boolean } & import('./values.js').Arrived} request
+   * @param {{ id: number, name: string, from: string, canWrite: boolean, user?: object, isForHost: boolean } & import('./values.js').Arrived} request
    * @param {boolean} isAllowed
    */
   async run (request, isAllowed) {
-    const { id, name, from, canWrite } = request
+    const { id, name, from, canWrite, user } = request
     const peer = this.#peer()
     // The process may have slept or computed for long since the request arrived, and another member may be the host by now.
     if (request.isForHost && peer.call('host') !== peer.call('address')) return peer.call('decline', id)
@@ -109,7 +109,7 @@ export class Requests {
     try {
       const handler = isAllowed ? this.#handlers.get(name) : undefined
       if (!handler) throw new Error('it is no longer available')
-      const answer = await handler(decode(request), { from, canWrite, signal: running.signal })
+      const answer = await handler(decode(request), { from, canWrite, ...user && { user }, signal: running.signal })
       await withValue(answer, (format, data) => peer.call('answer', { id, format }, data))
     } catch (error) {
       // The requester gets the message and the cause, and no stack.

@@ -100,6 +100,14 @@ export class EasypeersProvider {
     if (!this.#emit('error', failure('read_only', message))) this.#warnViewer(message)
   }
 
+  /** A new pass may change the peer's role, on which all of a connection depends. */
+  #onPeerState = () => {
+    if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return
+    this.#hasStrayEdits = !this.peer.canWrite && this.#kept?.isSettled === false
+    this.disconnect()
+    this.connect()
+  }
+
   #unwatchSubdocs = ignore
   /** The store has failed since this connection began. */
   #hasStoreFailed = false
@@ -214,7 +222,7 @@ export class EasypeersProvider {
       if (peer !== this.#source) peer.close()
       throw error
     }
-    this.peer = peer
+    this.peer = peer.on('state', this.#onPeerState)
     this.#release = release
     this.#unwatchSubdocs = watchSubdocs(this.doc, subdoc => lastAwareness.has(subdoc), documents.warnOnce)
     this.#hasOfflineEdits = false
@@ -287,6 +295,7 @@ export class EasypeersProvider {
       .then(([isWithMember, isSaved]) => !this.#hasStrayEdits && (isSaved ?? isWithMember))
     this.#release(handedOver)
     this.#unwatchSubdocs()
+    peer?.off('state', this.#onPeerState)
     this.#session = this.peer = null
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close())
     this.#setSynced(false)

@@ -1,0 +1,36 @@
+// What `Easypeers.login` adds to a peer. The mesh decides when a pass is needed, and checks it.
+import { callable, kindOf, object } from './checks.js'
+import { invalid } from './errors.js'
+
+/** The key under which `login` gives the constructor the function for passes. */
+export const PASS = Symbol('pass')
+
+/** Options whose place a pass takes, or that would let unproven messages in. */
+const EXCLUDED = ['key', 'password', 'token', 'identifier', 'address', 'compat', 'acceptBridged']
+
+/** A longer text is no pass, and its beginning is enough to say why. */
+const MAX_TEXT = 9000
+
+/** The constructor's options for those of `login`. @param {Record<string, any>} given */
+export function loginOptions (given) {
+  const { pass, ...options } = object('options', given)
+  // `callable` would show the text, which has secrets.
+  if (typeof pass === 'string') throw invalid('pass must be a function that fetches a new pass, not a string')
+  callable('pass', pass)
+  const other = EXCLUDED.find(name => options[name] !== undefined && options[name] !== false)
+  if (other) throw invalid(`a pass cannot be combined with the option ${other}; remove that option`)
+  return {
+    ...options,
+    async [PASS] (/** @type {{ topic: string, address: string }} */ peer) {
+      const text = await pass(peer)
+      if (typeof text === 'string') return text.trim().slice(0, MAX_TEXT)
+      throw invalid(`it returned a value of type ${kindOf(text)}. Return the text of issuer.pass(), as with response.text()`)
+    }
+  }
+}
+
+/** Parses the `user` of a member or an event, which crosses from Rust as text. @param {any} value */
+export function withUser (value) {
+  if (value?.user) value.user = JSON.parse(value.user)
+  return value
+}
