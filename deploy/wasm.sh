@@ -101,12 +101,14 @@ build() { # small|names
     built_from=$with_names
     cp "$made/wasm_bg.wasm" "$package/easypeers.wasm"
   else
-    # Functions with similar names have similar code, and compress better next to each other.
-    "$tools/node_modules/.bin/wasm-opt" -Oz -Oz --one-caller-inline-max-function-size 20 --reorder-functions-by-name --strip-producers \
-      -o "$package/easypeers.wasm" "$made/wasm_bg.wasm"
+    # The skipped passes make the file smaller and the download larger. The lowest addresses are the far end of the stack.
+    "$tools/node_modules/.bin/wasm-opt" -Oz -Oz --skip-pass={merge-similar-functions,local-cse,simplify-locals,simplify-locals-nostructure} \
+      --one-caller-inline-max-function-size 20 --low-memory-unused --strip-producers -o "$made/small.wasm" "$made/wasm_bg.wasm"
+    node deploy/js/order.mjs "$made/small.wasm"
+    "$tools/node_modules/.bin/wasm-opt" --optimize-level 2 --shrink-level 2 --reorder-functions-by-name -o "$package/easypeers.wasm" "$made/small.wasm"
   fi
   cp "$made/wasm.js" "$package/"
-  node deploy/js/imports.mjs "$package"
+  [ "$1" = names ] || node deploy/js/imports.mjs "$package"
   printf '%s\n' "$built_from" "$(outputs)" >"$package/sources.sha256"
   bundle write
 }

@@ -2,17 +2,15 @@
 //
 //   node deploy/js/imports.mjs FOLDER
 //
-// wasm-bindgen ends each name with a hash of 16 digits, which a page downloads twice: in the WebAssembly and in its glue. This keeps four
-// digits and writes zeros for the others. The names keep their lengths, so nothing in the binary moves.
+// wasm-bindgen gives each import a long name with a hash, which a page downloads twice: in the WebAssembly and in its glue. This writes
+// a number and underscores in its place. The names keep their lengths, so nothing in the binary moves.
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 const [binary, glue] = ['easypeers.wasm', 'wasm.js'].map(name => path.join(process.argv[2], name))
 const names = WebAssembly.Module.imports(new WebAssembly.Module(readFileSync(binary))).map(({ name }) => name)
-const shorten = (/** @type {string} */ name) => name.replace(/^(__wbg_\w+_[0-9a-f]{4})[0-9a-f]{12}$/, `$1${'0'.repeat(12)}`)
-
-// Names that would become equal stay as they are.
-const unique = names.filter(name => names.every(other => other === name || shorten(other) !== shorten(name)))
+const hashed = names.filter(name => /^__wbg_\w+_[0-9a-f]{16}$/.test(name)).sort()
 for (const file of [binary, glue]) {
-  writeFileSync(file, unique.reduce((text, name) => text.replaceAll(name, shorten(name)), readFileSync(file, 'latin1')), 'latin1')
+  const text = hashed.reduce((text, name, at) => text.replaceAll(name, at.toString(36).padStart(name.length, '_')), readFileSync(file, 'latin1'))
+  writeFileSync(file, text, 'latin1')
 }

@@ -13,8 +13,6 @@
 //! An [extension](super::envelope) has an order for each of its channels. Its bytes 0 to 3 are twice the number of the channel,
 //! plus 1 if only the newest of a key counts.
 
-use std::collections::BTreeMap;
-
 use sha2::{Digest, Sha256};
 
 use super::envelope::FIRST_EXTENSION;
@@ -104,8 +102,9 @@ impl Place {
 /// Makes the nonces of one author's broadcasts.
 #[derive(Debug, Default)]
 pub struct Places {
-    /// The sequence and the time of the last ordered broadcast of each lane.
-    last: BTreeMap<Lane, (u64, u64)>,
+    /// The sequence and the time of the last ordered broadcast of each lane, sorted by lane. A `BTreeMap` would add to a
+    /// browser's download.
+    last: Vec<(Lane, (u64, u64))>,
 }
 
 impl Places {
@@ -124,7 +123,7 @@ impl Places {
             return nonce;
         }
         // Receivers refuse a broadcast long before its distance is too large to write.
-        if let Some((last, last_ms)) = self.last.insert(lane, (sequence, time_ms))
+        if let Some((last, last_ms)) = self.replace(lane, (sequence, time_ms))
             && let Ok(distance) = u16::try_from(sequence.saturating_sub(last))
         {
             let age = u16::try_from(time_ms.saturating_sub(last_ms) / AGE_MS).unwrap_or(u16::MAX);
@@ -132,6 +131,16 @@ impl Places {
             nonce[6..].copy_from_slice(&age.to_be_bytes());
         }
         nonce
+    }
+
+    fn replace(&mut self, lane: Lane, place: (u64, u64)) -> Option<(u64, u64)> {
+        match self.last.binary_search_by_key(&lane, |it| it.0) {
+            Ok(at) => Some(std::mem::replace(&mut self.last[at].1, place)),
+            Err(at) => {
+                self.last.insert(at, (lane, place));
+                None
+            }
+        }
     }
 }
 
