@@ -66,7 +66,7 @@ declare -A about=(
   [reach]='every pair of NATs and firewalls, with the built-in relay and coturn'
   [lossy]='latency and file rates of browsers on slow and lossy networks, and the round trips of a join'
   [simulator-1000]='the same meshes with 1,000 peers'
-  [seeds]='20,000 rooms with mishaps in the core, and 200 with the driver, in virtual time'
+  [seeds]='20,000 rooms with mishaps in the core, 3,000 with passes, and 200 with the driver, in virtual time'
   [viewers-1000]='1,000 viewers join one writer, in virtual time'
   [workloads]='honest uses at their full size against the real tracker, in paused time'
   [workloads-real]='the same uses with real programs, for half a minute each'
@@ -407,6 +407,7 @@ step_viewers-1000() {
 step_seeds() {
   local first=$((20000 * (TEST_SEED - 1)))
   LIFE_SEEDS=$first..$((first + 20000)) part cargo test --locked --release -p easypeers-core --lib nothing_saved_is_lost
+  PASS_SEEDS=$first..$((first + 3000)) part cargo test --locked --release -p easypeers-core --lib the_same_holds_while_passes
   DRIVER_SEEDS=200 part cargo test --locked --workspace --lib the_number_never_falls
 }
 
@@ -420,8 +421,9 @@ step_workloads-real() {
   can_run all npm ip "${browsers[0]}" || return 0
   node_modules tests/browser
   cargo build --locked --release -p tracker -p easypeers-node
-  TRACKER_BIN=$target/release/tracker NODE_ADDON=$target/release/libeasypeers_node.so \
-    node tests/bench/browser/workloads.mjs developer service lobby lecture office rooms lesson school
+  local -x TRACKER_BIN=$target/release/tracker NODE_ADDON=$target/release/libeasypeers_node.so
+  part node tests/bench/browser/workloads.mjs developer service lobby lecture office rooms lesson school
+  part node tests/bench/browser/workloads.mjs developer lecture --accounts
 }
 
 step_large-room() {

@@ -52,6 +52,7 @@ targets!(
     inflate,
     latest,
     link_record,
+    pass,
     proxy_header,
     removal,
     sdp,

@@ -82,7 +82,7 @@ impl RealTracker {
     /// Starts a tracker with a store. SQLite works on real threads, which paused time would not wait
     /// for. So from now on, time passes at most five times as fast as real time.
     #[expect(clippy::disallowed_methods, reason = "it couples the two clocks")]
-    pub(crate) fn with_store() -> Self {
+    pub(crate) fn with_store(change: impl FnOnce(&mut Settings)) -> Self {
         let name = format!(
             "easypeers-store-{}",
             u64::from_ne_bytes(crate::rt::random())
@@ -100,7 +100,10 @@ impl RealTracker {
         let file = StoreAddress::File(folder.0.join("documents.db"));
         Self {
             _store: Some(folder),
-            ..Self::start(|settings| settings.store.store = Some(file))
+            ..Self::start(|settings| {
+                settings.store.store = Some(file);
+                change(settings);
+            })
         }
     }
 

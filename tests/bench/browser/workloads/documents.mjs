@@ -20,7 +20,7 @@ export async function lecture (site, count = 200) {
   await until('the slides are saved', () => lecturer.saved)
   const start = performance.now()
   const audience = await paced(count, 50, async number => {
-    const peer = site.join(room)
+    const peer = await site.join(room)
     assert.equal((await load(peer)).get('9').length, 100_000)
     await peer.state('votes').loaded
     peer.state('votes').set(String(number), true)
@@ -41,7 +41,7 @@ async function type (site, rooms, halfway = () => {}) {
   await until('everything is saved', () => people.every(peer => peer.saved), PATIENCE)
   await Promise.all(people.map(peer => site.close(peer)))
   await Promise.all(rooms.map(async ({ topic, options, members }) => {
-    const document = await load(site.join({ topic, options }))
+    const document = await load(await site.join({ topic, options }))
     for (const { address } of members) assert.equal(document.get(address), site.seconds - 1)
   }))
   show('people whose writes are all stored', people.length)

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
+import { makeKeys } from '../../../browser/accounts.mjs'
 import { hex20, startTracker, until } from '../../../browser/harness.mjs'
 
 /** The tracker exempts loopback from its limits. This address exists only in the benchmark's network namespace. */
@@ -28,17 +29,23 @@ export class Site {
   gone = new Set()
 
   /** `folder` has the package in its node_modules. `seconds` is the length of the workloads that go on for a time. */
-  static async start (folder, seconds, password) {
+  static async start (folder, seconds, password, hasAccounts) {
     const data = mkdtempSync(`${tmpdir()}/workloads-`)
     const site = Object.assign(new Site(), { folder, seconds, data, Easypeers: createRequire(`${folder}/`)('easypeers') })
+    if (hasAccounts) site.keys = makeKeys(data)
     await site.startTracker()
+    if (hasAccounts) {
+      const { Issuer } = createRequire(`${folder}/`)('easypeers/server')
+      const [issuer, key] = [new Issuer({ ...site.keys.issuers[0], tracker: site.tracker.ws }), await Issuer.newKey()]
+      site.pass = request => issuer.pass({ ...request, key, user: { id: request.address }, canWrite: true })
+    }
     site.options = { trackers: site.tracker.ws, iceServers: [], password }
     return site
   }
 
   async startTracker () {
     // Where open files are scarce, the fallback gets those that the lower --max-connections leaves.
-    const args = ['--no-stun', '--store', `${this.data}/documents.db`, '--max-connections', '5000']
+    const args = ['--no-stun', '--store', `${this.data}/documents.db`, '--max-connections', '5000', ...this.keys?.args ?? []]
     this.tracker = await startTracker({ host: ADDRESS, port: 3000, args })
   }
 
@@ -52,9 +59,14 @@ export class Site {
 
   fault (text) { this.#faults.set(text, (this.#faults.get(text) ?? 0) + 1) }
 
-  /** Adds a peer to a room. If the room names a `host`, every other one is a fault. */
+  /** Adds a peer to a room. If the room names a `host`, every other one is a fault. With accounts, it returns a promise. */
   join (room, options) {
-    const peer = new this.Easypeers(room.topic, { ...this.options, ...room.options, ...options })
+    const all = { ...this.options, ...room.options, ...options }
+    if (!this.pass) return this.#watch(room, new this.Easypeers(room.topic, all))
+    return this.Easypeers.login(room.topic, { ...all, pass: this.pass }).then(peer => this.#watch(room, peer))
+  }
+
+  #watch (room, peer) {
     const fault = text => this.#peers.has(peer) && this.fault(text)
     peer.on('leave', ({ address }) => this.gone.has(address) || fault('a living member was reported as gone'))
     peer.on('host', address => !room.host || address === room.host || fault('a member has named another host'))
@@ -67,7 +79,7 @@ export class Site {
   /** Opens a room, which fills within this time. Resolves when its `members` list each other. */
   async open (count, seconds = 0, options = {}) {
     const room = { topic: hex20(), options }
-    const first = this.join(room)
+    const first = await this.join(room)
     room.host = first.address
     await first.joined()
     room.members = [first, ...await paced(count - 1, 1000 * seconds / count, () => this.join(room))]

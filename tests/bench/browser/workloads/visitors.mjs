@@ -13,7 +13,7 @@ function showTimes (times) {
 
 /** One visitor joins, acts and leaves. Resolves to the milliseconds until it has acted. */
 async function visit (site, room, act, options) {
-  const [start, peer] = [performance.now(), site.join(room, options)]
+  const [start, peer] = [performance.now(), await site.join(room, options)]
   await peer.joined().then(() => act(peer)).catch(error => site.fault(`a visitor has failed: ${error.code}`))
   const time = performance.now() - start
   await site.close(peer)

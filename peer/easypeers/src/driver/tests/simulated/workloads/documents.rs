@@ -4,9 +4,22 @@ use super::*;
 
 #[tokio::test(start_paused = true)]
 async fn a_lecture_loads_a_document_of_a_megabyte_votes_and_leaves_together() {
+    lecture(false).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lecture_does_so_with_accounts() {
+    lecture(true).await;
+}
+
+async fn lecture(has_accounts: bool) {
     const SLIDES: usize = 10;
-    let tracker = RealTracker::with_store();
-    let room = &Room::new(&tracker, "lecture", Udp::Works);
+    let tracker = RealTracker::with_store(if has_accounts {
+        Backend::configure
+    } else {
+        |_: &mut _| {}
+    });
+    let room = &Room::new(&tracker, "lecture", Udp::Works).with_accounts(has_accounts);
     let lecturer = [room.join().await];
     lecturer[0].peer.joined().await.unwrap();
     let slides = lecturer[0].peer.state("slides").unwrap();
@@ -43,7 +56,7 @@ async fn a_lecture_loads_a_document_of_a_megabyte_votes_and_leaves_together() {
 async fn an_office_types_into_kept_documents_while_the_tracker_restarts() {
     const TEAM: u32 = 5;
     const KEYSTROKES: u32 = 20;
-    let tracker = RealTracker::with_store();
+    let tracker = RealTracker::with_store(|_| {});
     let topics = (0..size(30, 300) / TEAM).map(|team| format!("team {team}"));
     let rooms = topics.map(|it| Room::new(&tracker, &it, Udp::Works));
     let rooms: Vec<_> = rooms.collect();

@@ -5,6 +5,8 @@
 //!
 //! The expensive ones are smaller or shorter unless the environment has `WORKLOADS=full`.
 
+mod accounts;
+mod backend;
 mod budget;
 mod documents;
 mod fallback;
@@ -15,6 +17,7 @@ use std::collections::HashSet;
 
 use futures_util::future::join_all;
 
+use self::backend::Backend;
 use super::*;
 use crate::simulation::RealTracker;
 use crate::{PeerId, Stats};
@@ -41,6 +44,7 @@ struct Room<'a> {
     topic: String,
     udp: Udp,
     password: Option<String>,
+    backend: Option<Arc<Backend>>,
     reports: Arc<Mutex<Reports>>,
 }
 
@@ -57,8 +61,14 @@ impl<'a> Room<'a> {
             topic: topic.to_owned(),
             udp,
             password: None,
+            backend: None,
             reports: Arc::default(),
         }
+    }
+
+    fn with_accounts(mut self, has_accounts: bool) -> Self {
+        self.backend = has_accounts.then(Arc::default);
+        self
     }
 
     async fn join(&self) -> Person {
@@ -74,7 +84,15 @@ impl<'a> Room<'a> {
         let builder = Easypeers::topic(&self.topic).tracker(&host.tracker_url());
         let builder = builder.options(|it| it.bind = vec![Ipv4Addr::LOCALHOST.into()]);
         let builder = builder.options(|it| it.password.clone_from(&self.password));
-        let peer = builder.options(change).join().await.unwrap();
+        let builder = builder.options(change);
+        let peer = match self.backend.clone() {
+            Some(backend) => {
+                let pass =
+                    move |topic: String, address| std::future::ready(backend.pass(&topic, address));
+                Box::pin(builder.login(pass)).await.unwrap()
+            }
+            None => builder.join().await.unwrap(),
+        };
         let (mut events, me) = (peer.events(), peer.address());
         let reports = Arc::clone(&self.reports);
         tokio::spawn(async move {

@@ -16,9 +16,22 @@ async fn finish(room: &Room<'_>, members: &[Person]) {
 
 #[tokio::test(start_paused = true)]
 async fn a_developer_reloads_every_two_seconds_for_five_minutes() {
+    develop(false).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_developer_does_so_with_accounts() {
+    develop(true).await;
+}
+
+async fn develop(has_accounts: bool) {
     for identity in [None, Some(Arc::new(Identity::from_seed(&[7; 32])))] {
-        let tracker = RealTracker::start(|_| {});
-        let room = Room::new(&tracker, "developer", Udp::Works);
+        let tracker = RealTracker::start(if has_accounts {
+            Backend::configure
+        } else {
+            |_: &mut _| {}
+        });
+        let room = Room::new(&tracker, "developer", Udp::Works).with_accounts(has_accounts);
         let members = room.fill(2, Duration::ZERO).await;
         let tally = Tally::new(&members, "chat");
         for reload in 0..150 {
