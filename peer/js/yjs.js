@@ -222,7 +222,8 @@ export class EasypeersProvider {
       if (peer !== this.#source) peer.close()
       throw error
     }
-    this.peer = peer.on('state', this.#onPeerState)
+    this.peer = peer
+    peer.on('state', this.#onPeerState)
     this.#release = release
     this.#unwatchSubdocs = watchSubdocs(this.doc, subdoc => lastAwareness.has(subdoc), documents.warnOnce)
     this.#hasOfflineEdits = false
