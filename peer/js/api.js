@@ -5,7 +5,7 @@ import { Backlog } from './backlog.js'
 import { openChannel } from './channel.js'
 import { bytesOf, callable, hex, kindOf, object, shown, text, warnOfUnknown, whole } from './checks.js'
 import { DOCUMENTS, Documents } from './documents.js'
-import { invalid } from './errors.js'
+import { failure, invalid } from './errors.js'
 import { Failures } from './failures.js'
 import { Files } from './files.js'
 import { Heard } from './heard.js'
@@ -193,6 +193,7 @@ export function define (Peer, defaultTracker) {
     #allow
     #token
     #pass
+    #onLogin
     /** What `#token` or `#pass` returned first. */
     #firstFetched
     /** What `self` was before the page was left. Its `user` stands in until the next pass. */
@@ -261,11 +262,10 @@ export function define (Peer, defaultTracker) {
 
     static async login (topic, options = {}) {
       const peer = new this(topic, loginOptions(options))
-      try {
-        await peer.#peer.call('loggedIn')
-      } catch (error) {
+      const reason = await new Promise(resolve => { peer.#onLogin = resolve })
+      if (reason) {
         living.delete(peer.#life)
-        throw Object.assign(error, { cause: peer.#failures.tokenError ?? new Error(error.message) })
+        throw failure('pass_failed', reason, { cause: peer.#failures.tokenError ?? new Error(reason) })
       }
       // A page that comes back needs the room's key before its next pass arrives.
       peer.#options.key = JSON.parse(peer.#firstFetched).key
@@ -311,6 +311,7 @@ export function define (Peer, defaultTracker) {
 
     #emit (name, value) {
       if (name === 'states') return this.#look()
+      if (name === 'login') return this.#onLogin(value)
       if (name === 'token') return this.#fetchToken(value)
       // In Node, the mesh may have used an answer that is a moment old.
       const isAllowed = !value.from || (!this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true))

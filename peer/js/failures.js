@@ -10,9 +10,9 @@ const PATIENCE = 5000
 /** For each code: how long it must last, and the cure if the reason does not name it. @type {Record<string, [number, string?]>} */
 const FAILURES = {
   password_mismatch: [0, 'Check that all members use the same password or key.'],
-  tracker_refused: [0, 'Check the option "token" and the access settings of the tracker.'],
+  tracker_refused: [0, 'Check the option "token" or "pass", and the access settings of the tracker.'],
   token_failed: [0],
-  removed: [0, 'Close the peer, or let your backend issue a new pass.'],
+  removed: [0, 'The peer returns if your backend issues a new pass.'],
   pass_failed: [PATIENCE],
   no_tracker: [PATIENCE, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
   identity_in_use: [PATIENCE],

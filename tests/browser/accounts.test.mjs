@@ -145,7 +145,7 @@ for (const behaviour of ['complies', 'ignores it', 'takes a new address', 'waits
     assert.equal(dan.peer.errors.includes('removed'), !ignores)
     for (const outsider of outsiders) assert.doesNotMatch(String(outsider.read()), /secret/)
     for (const text of room.texts.dan) assert.equal(await storeStatus(store, dan.peer, text), 401)
-    await Promise.all(three.map(({ peer }) => peer.close()))
+    for (const { peer } of three) await peer.close()
     await has(edit(await room.login('eve')), words)
   })
 }
@@ -165,6 +165,17 @@ test('members, messages, values, requests and files have their user, with and wi
     assert.deepEqual(users, Array(8).fill(from.self.user))
   }
   assert.equal(JSON.stringify(peers[0].self.user), '{"role":"editor","id":"Zoë \\"1\\""}')
+})
+
+test('no event overtakes the login, even if the program is busy meanwhile', async () => {
+  const room = await openRoom()
+  const ann = await room.login('ann')
+  const block = () => {
+    const end = Date.now() + 20_000
+    while (ann.members().length === 0 && Date.now() < end) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+  }
+  const bob = await room.login('bob', { pass: request => room.pass('bob', request).finally(() => setImmediate(block)) })
+  assert.equal((await once(bob, 'join'))[0].user.id, 'ann')
 })
 
 test('a later pass makes the same peer a viewer, whom the store refuses, and then a writer again', async () => {
@@ -217,7 +228,8 @@ test('a removal ends the requests and transfers of its user', async () => {
   await meet(ann, bob)
   const asked = new Promise(resolve => bob.handle('wait', () => new Promise(() => resolve())))
   const open = [ann.request(bob.address, 'wait'), ann.sendFile(bob.address, new File(['a'], 'a.txt')).done].map(it => assert.rejects(it, { code: 'left' }))
-  await Promise.all([asked, once(bob, 'file')])
+  const [[offer]] = await Promise.all([once(bob, 'file'), asked])
+  open.push(assert.rejects(offer.done, { code: 'left' }))
   await room.setRole('bob', 'none')
   await Promise.all(open)
 })

@@ -162,9 +162,11 @@ impl Builder {
             };
             pass(topic.clone(), address)
         });
-        let token = self.options.token.insert(token.for_passes()).clone();
+        let first = self.options.token.insert(token.for_passes()).pass.clone();
         let peer = self.join().await?;
-        token.logged_in().await?;
+        if let Some(first) = first {
+            first.logged_in().await?;
+        }
         Ok(peer)
     }
 }

@@ -42,7 +42,6 @@ enum Call {
     /// The argument is an id for `Abort`.
     Ready(u64),
     Joined(u64),
-    LoggedIn,
     /// A page that comes back keeps what its passes have shown about the clock.
     ClockOffset,
     SetClockOffset(Json),
@@ -184,7 +183,6 @@ impl Binding {
                 Call::Joined(id) => {
                     self.abortable(id, async move { Ok(peer.joined().await.map(Entry::ok)?) })
                 }
-                Call::LoggedIn => later(self.token.clone().ok_or(SendError::Closed)?.logged_in()),
                 Call::ClockOffset => now(peer.states().clock_offset()),
                 Call::SetClockOffset(offset) => {
                     done(|| peer.states().set_clock_offset(offset.as_i64().unwrap_or(0)))

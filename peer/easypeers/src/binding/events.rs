@@ -11,7 +11,7 @@ use super::files::Transfers;
 use super::small::small_value;
 use super::value::{with_user, with_value};
 use super::{Entry, Failure};
-use crate::model::States;
+use crate::model::{PassToken, States};
 use crate::{
     AppError, Easypeers, Event, Events, Member, Message, PeerInfo, Receipt, Received, RequestError,
     Stats, Status, Value,
@@ -27,6 +27,8 @@ pub struct Entries {
     ready: VecDeque<Entry>,
     /// With the revision that JavaScript was last told of.
     states: (Arc<States>, u64),
+    /// Events wait until the result of the login has been told, because only then can the application listen.
+    login: Option<Arc<PassToken>>,
 }
 
 impl Entries {
@@ -35,11 +37,13 @@ impl Entries {
         events: Events,
         requests: mpsc::Receiver<Entry>,
         transfers: Transfers,
+        login: Option<Arc<PassToken>>,
     ) -> Self {
         Self {
             events,
             requests,
             transfers,
+            login,
             ready: VecDeque::new(),
             states: (Arc::clone(peer.states()), 0),
         }
@@ -47,6 +51,15 @@ impl Entries {
 
     /// The next one, or `None` when the peer has ended. Nothing is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<Entry> {
+        if let Some(pass) = &self.login {
+            let result = tokio::select! {
+                biased;
+                result = pass.logged_in() => result,
+                entry = self.requests.recv() => return entry,
+            };
+            self.login = None;
+            return Some(Entry::new("login", result.err().map(|it| it.to_string())));
+        }
         while self.ready.is_empty() {
             let (states, told) = (&self.states.0, self.states.1);
             let changed =

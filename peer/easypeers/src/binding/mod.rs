@@ -33,14 +33,13 @@ use self::files::Transfers;
 use self::requests::Requests;
 use crate::model::LinkError;
 use crate::rt::Boxed;
-use crate::{Allow, AppError, Data, Easypeers, Identity, JoinError, Nickname, SendError, Token};
+use crate::{Allow, AppError, Data, Easypeers, Identity, JoinError, Nickname, SendError};
 
 /// A peer for JavaScript.
 #[derive(Debug)]
 pub struct Binding {
     peer: Easypeers,
     compat: bool,
-    token: Option<Token>,
     requests: Requests,
     transfers: Transfers,
     documents: keep::Documents,
@@ -61,15 +60,20 @@ impl Binding {
         let mut options = options::read(options, &requests)?;
         options.identity = Some(identity(seed)?);
         options.allow = allow;
-        let (compat, token) = (options.compat, options.token.clone());
+        let compat = options.compat;
+        // A page that comes back has the key, and has logged in before.
+        let pass = options
+            .token
+            .as_ref()
+            .and_then(|it| it.pass.clone())
+            .filter(|_| options.key.is_none());
         let (peer, events) = Easypeers::join_with_events(topic, options).await?;
         let transfers = Transfers::new(requests.clone());
-        let entries = Entries::new(&peer, events, for_handlers, transfers.clone());
+        let entries = Entries::new(&peer, events, for_handlers, transfers.clone(), pass);
         Ok((
             Self {
                 peer,
                 compat,
-                token,
                 requests,
                 transfers,
                 documents: keep::Documents::default(),

@@ -1,6 +1,5 @@
 //! Fetches this peer's passes from the application, and checks them. The core decides when.
 
-use std::fmt;
 use std::sync::Arc;
 
 use easypeers_proto::crypto::pass::Login;
@@ -13,7 +12,7 @@ use crate::rt::Clock;
 /// that differs by less is not corrected.
 const TOLERANCE_MS: u64 = 15_000;
 
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(super) struct Account {
     topic: String,
     function: Token,
@@ -82,11 +81,5 @@ impl Account {
         }
         self.token.lock().fetched = fetched;
         true
-    }
-}
-
-impl fmt::Debug for Account {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Account")
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use easypeers_core::peer::Count;
 use easypeers_proto::tracker::server::PEER_ID_IN_USE;
 
-use crate::model::{PASS_FAILED, State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
+use crate::model::{PASS_FAILED, REMOVED, State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
 use crate::socket::ACCESS_REFUSED;
 use crate::tracker::{TrackerEvent, TrackerId};
 
@@ -237,15 +237,17 @@ impl TrackerStatus {
         let failure = connected
             .filter_map(|known| known.failure.as_deref())
             .next();
-        let is_cut_off_by = |cause: &str| {
+        let is_cut_off_by = |cause: &str, words: &str| {
             let mut lost = self.all.iter().filter_map(|known| known.lost.as_ref());
-            !self.any_connected() && lost.any(|(reason, _)| reason.starts_with(cause))
+            !self.any_connected()
+                && lost.any(|(reason, _)| reason.starts_with(cause) && reason.contains(words))
         };
         match (state, self.others()) {
             (State::Joined, _) => "connected",
-            _ if is_cut_off_by(TOKEN_FAILED) => "token_failed",
-            _ if is_cut_off_by(PASS_FAILED) => "pass_failed",
-            _ if is_cut_off_by(ACCESS_REFUSED) => "tracker_refused",
+            _ if is_cut_off_by(TOKEN_FAILED, "") => "token_failed",
+            _ if is_cut_off_by(PASS_FAILED, "") => "pass_failed",
+            _ if is_cut_off_by(ACCESS_REFUSED, REMOVED) => "removed",
+            _ if is_cut_off_by(ACCESS_REFUSED, "") => "tracker_refused",
             (State::Offline, _) => "no_tracker",
             _ if self.clock_ahead_ms.is_some() => "wrong_clock",
             _ if links > 0 && !self.any_connected() => "no_tracker",

@@ -176,15 +176,18 @@ impl Files {
         table.has_timer
     }
 
-    /// Ends the transfers with a member that has no valid pass any more.
-    pub(crate) fn end_with(&self, member: PeerId) {
+    /// Ends the transfers with a member that has no valid pass any more, or with `None` all, because this peer has none.
+    pub(crate) fn end_with(&self, member: Option<PeerId>) {
         for transfer in self
             .lock()
             .transfers
             .iter()
-            .filter(|it| it.0.member == member)
+            .filter(|it| member.is_none_or(|member| it.0.member == member))
         {
-            let error = FileError::new(FileErrorKind::Left, "the member no longer has a pass");
+            let error = FileError::new(
+                FileErrorKind::Left,
+                "one of the two peers no longer has a pass",
+            );
             transfer.change(|state| state.end(Err(error)));
         }
     }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use super::join_error::JoinError;
 use super::pass_token::PassToken;
 use super::tracker_url::TrackerUrl;
 use crate::rt;
@@ -51,14 +50,6 @@ impl Token {
     pub(crate) fn for_passes(mut self) -> Self {
         self.pass = Some(Arc::default());
         self
-    }
-
-    /// Waits for the first pass, in a room with passes.
-    pub(crate) async fn logged_in(self) -> Result<(), JoinError> {
-        if let Some(pass) = &self.pass {
-            pass.get().await.map_err(JoinError::Pass)?;
-        }
-        Ok(())
     }
 
     /// Calls the application's function.

@@ -96,7 +96,7 @@ impl Membership {
             Output::Listed(record) => self.show(&record),
             Output::Unlisted(address) => {
                 if self.peer.is_unproven(address) {
-                    self.io.shared.files.end_with(address);
+                    self.io.shared.files.end_with(Some(address));
                 }
                 let mut state = self.io.shared.lock();
                 state.host = self.peer.host();

@@ -17,6 +17,7 @@ impl Membership {
         if let Some(account) = &self.account {
             account.token.lock().token = None;
         }
+        self.io.shared.files.end_with(None);
         self.io.report.is_removed = is_removed;
         self.tell_status();
     }
