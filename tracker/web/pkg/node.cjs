@@ -408,9 +408,9 @@ function openChannel(name, outbox, backlog) {
   };
   Object.assign(channel, { addListener: channel.on, removeListener: channel.off });
   function deliver(arrived) {
-    const { from, meta, direct, canWrite = true, late, error } = arrived;
+    const { from, meta, direct, canWrite = true, user, late, error } = arrived;
     if (!error) {
-      const context = { from, direct, canWrite, ...meta !== void 0 && { meta: JSON.parse(meta) }, ...late && { late } };
+      const context = { from, direct, canWrite, ...user && { user }, ...meta !== void 0 && { meta: JSON.parse(meta) }, ...late && { late } };
       listeners.emit(channel, "message", decode(arrived), context);
     } else if (!listeners.emit(channel, "error", failure(error.code, error.message))) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`);
@@ -729,8 +729,10 @@ var init_failures = __esm({
     PATIENCE = 5e3;
     FAILURES = {
       password_mismatch: [0, "Check that all members use the same password or key."],
-      tracker_refused: [0, 'Check the option "token" and the access settings of the tracker.'],
+      tracker_refused: [0, 'Check the option "token" or "pass", and the access settings of the tracker.'],
       token_failed: [0],
+      removed: [0, "The peer returns if your backend issues a new pass."],
+      pass_failed: [PATIENCE],
       no_tracker: [PATIENCE, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
       identity_in_use: [PATIENCE],
       wrong_clock: [PATIENCE],
@@ -747,7 +749,7 @@ var init_failures = __esm({
       #status;
       /** @type {any} */
       #timer;
-      /** What the option `token` threw last. @type {unknown} */
+      /** What the option `token` or `pass` threw last. @type {unknown} */
       tokenError;
       /** @param {(error: Error & { code: string }) => void} report */
       constructor(report2) {
@@ -776,7 +778,7 @@ var init_failures = __esm({
         const { code, reason } = this.#status;
         const cure2 = !HAS_CURE[code]?.test(reason) && FAILURES[code][1];
         this.#reported.add(code);
-        this.#report(failure(code, cure2 ? `${reason}. ${cure2}` : `${reason}.`, code === "token_failed" ? { cause: this.tokenError } : {}));
+        this.#report(failure(code, cure2 ? `${reason}. ${cure2}` : `${reason}.`, code === "token_failed" || code === "pass_failed" ? { cause: this.tokenError } : {}));
       }
     };
   }
@@ -943,6 +945,37 @@ var init_heard = __esm({
         return true;
       }
     };
+  }
+});
+
+// peer/js/login.js
+function loginOptions(given) {
+  const { pass, ...options } = object("options", given);
+  if (typeof pass === "string") throw invalid("pass must be a function that fetches a new pass, not a string");
+  callable("pass", pass);
+  const other = EXCLUDED.find((name) => options[name] !== void 0 && options[name] !== false);
+  if (other) throw invalid(`a pass cannot be combined with the option ${other}; remove that option`);
+  return {
+    ...options,
+    async [PASS](peer) {
+      const text2 = await pass(peer);
+      if (typeof text2 === "string") return text2.trim().slice(0, MAX_TEXT);
+      throw invalid(`it returned a value of type ${kindOf(text2)}. Return the text of issuer.pass(), as with response.text()`);
+    }
+  };
+}
+function withUser(value) {
+  if (value?.user) value.user = JSON.parse(value.user);
+  return value;
+}
+var PASS, EXCLUDED, MAX_TEXT;
+var init_login = __esm({
+  "peer/js/login.js"() {
+    init_checks();
+    init_errors();
+    PASS = /* @__PURE__ */ Symbol("pass");
+    EXCLUDED = ["key", "password", "token", "identifier", "address", "compat", "acceptBridged"];
+    MAX_TEXT = 9e3;
   }
 });
 
@@ -1138,11 +1171,11 @@ var init_requests = __esm({
       }
       /**
        * Runs the handler of a request that arrived.
-       * @param {{ id: number, name: string, from: string, canWrite: boolean, isForHost: boolean } & import('./values.js').Arrived} request
+       * @param {{ id: number, name: string, from: string, canWrite: boolean, user?: object, isForHost: boolean } & import('./values.js').Arrived} request
        * @param {boolean} isAllowed
        */
       async run(request, isAllowed) {
-        const { id, name, from, canWrite } = request;
+        const { id, name, from, canWrite, user } = request;
         const peer = this.#peer();
         if (request.isForHost && peer.call("host") !== peer.call("address")) return peer.call("decline", id);
         const running = new AbortController();
@@ -1150,7 +1183,7 @@ var init_requests = __esm({
         try {
           const handler = isAllowed ? this.#handlers.get(name) : void 0;
           if (!handler) throw new Error("it is no longer available");
-          const answer = await handler(decode(request), { from, canWrite, signal: running.signal });
+          const answer = await handler(decode(request), { from, canWrite, ...user && { user }, signal: running.signal });
           await withValue(answer, (format, data) => peer.call("answer", { id, format }, data));
         } catch (error) {
           peer.call("fail", { id, reason: String(
@@ -1416,6 +1449,7 @@ function rateOf(rate) {
 }
 function read2(options, defaultTracker) {
   if (options === null) throw invalid("options must be an object, not null");
+  if (typeof options.pass === "function") throw invalid('the option "pass" needs await Easypeers.login(topic, options) in place of the constructor');
   if (typeof options !== "object") warnOnce("the second argument is ignored, because it is no object. Options look like { trackers: 'wss://...' }.");
   else warnOfUnknown(options, OPTIONS);
   const { tracker: tracker2, maxPeers, timeout, history, identifier, address, password, iceServers, relayOnly, acceptBridged, compat } = options;
@@ -1442,7 +1476,8 @@ function read2(options, defaultTracker) {
     quic: options.quic === void 0 ? void 0 : !!options.quic,
     acceptBridged: !!acceptBridged,
     compat: !!compat,
-    token: options.token !== void 0 && !!callable("token", options.token)
+    token: !!options[PASS] || options.token !== void 0 && !!callable("token", options.token),
+    pass: !!options[PASS]
   };
 }
 function seeThroughProxies({ prototype }) {
@@ -1473,6 +1508,12 @@ function define(Peer2, defaultTracker) {
     #isBatchRepeated = false;
     #allow;
     #token;
+    #pass;
+    #onLogin;
+    /** What `#token` or `#pass` returned first. */
+    #firstFetched;
+    /** What `self` was before the page was left. Its `user` stands in until the next pass. */
+    #earlierSelf;
     /** How often the states had become current when the listeners last had their turn. */
     #listened = 0;
     #blocked = /* @__PURE__ */ new Set();
@@ -1500,7 +1541,9 @@ function define(Peer2, defaultTracker) {
       comeBack: () => {
         this.#left = false;
         const old = this.#peer;
+        this.#earlierSelf = this.self;
         this.#start();
+        this.#peer.call("setClockOffset", old.call("clockOffset"));
         this.#documents.takeOver(old);
         for (const { takeOver } of this.#states.values()) takeOver(old);
       },
@@ -1520,6 +1563,7 @@ function define(Peer2, defaultTracker) {
       this.#options = read2(options, defaultTracker);
       this.#seed = seedOf(options.identity);
       this.#token = options.token;
+      this.#pass = options[PASS];
       if (options.allow !== void 0) this.#allow = gateOf(callable("allow", options.allow));
       if (!this.#options.identifier) warnUnlessComposed("topic", topic);
       warnUnlessComposed("password", this.#options.password);
@@ -1529,12 +1573,24 @@ function define(Peer2, defaultTracker) {
       living.add(this.#life);
       listen();
     }
+    static async login(topic, options = {}) {
+      const peer = new this(topic, loginOptions(options));
+      const reason = await new Promise((resolve) => {
+        peer.#onLogin = resolve;
+      });
+      if (reason) {
+        living.delete(peer.#life);
+        throw failure("pass_failed", reason, { cause: peer.#failures.tokenError ?? new Error(reason) });
+      }
+      peer.#options.key = JSON.parse(peer.#firstFetched).key;
+      return peer;
+    }
     #start() {
       this.#peer = new Peer2(
         this.#topic,
         this.#options,
         this.#seed,
-        (name, value) => this.#emit(name, value),
+        (name, value) => this.#emit(name, withUser(value)),
         this.#allow,
         () => this.#outbox.waiting
       );
@@ -1555,11 +1611,15 @@ function define(Peer2, defaultTracker) {
       this.#listened = serial;
       Promise.all(turns).then(() => setTimeout(() => peer.call("listened", serial)));
     }
+    /** For a pass, `url` is the peer address that it has to name. */
     async #fetchToken({ id, url }) {
       const peer = this.#peer;
       this.#failures.tokenError = void 0;
       try {
-        peer.call("answer", { id, format: "bytes" }, Uint8Array.from(text("a token", await this.#token(url, { topic: this.#topic, address: this.address })), (sign) => Math.min(sign.charCodeAt(0), 127)));
+        const topic = this.#topic;
+        const fetched = await (this.#pass ? this.#pass({ topic, address: url }) : this.#token(url, { topic, address: this.address }));
+        this.#firstFetched ??= fetched;
+        peer.call("answer", { id, format: "bytes" }, Uint8Array.from(text("a token", fetched), (sign) => Math.min(sign.charCodeAt(0), 127)));
       } catch (error) {
         this.#failures.tokenError = error;
         peer.call("fail", { id, reason: String(error?.message ?? error) });
@@ -1567,6 +1627,7 @@ function define(Peer2, defaultTracker) {
     }
     #emit(name, value) {
       if (name === "states") return this.#look();
+      if (name === "login") return this.#onLogin(value);
       if (name === "token") return this.#fetchToken(value);
       const isAllowed = !value.from || !this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true);
       if (name === "keep") return this.#documents.take(value);
@@ -1651,7 +1712,7 @@ function define(Peer2, defaultTracker) {
       await abortable(signal, (id) => this.#moved.then(() => this.#peer.call("joined", id)), (id) => this.#peer.call("abort", id));
     }
     get self() {
-      return this.#peer.call("me");
+      return { ...this.#earlierSelf, ...withUser(this.#peer.call("me")) };
     }
     get viewKey() {
       return this.#peer.call("viewKey");
@@ -1679,7 +1740,7 @@ function define(Peer2, defaultTracker) {
       return this.#documents.isSaved;
     }
     members() {
-      return this.#peer.call("members");
+      return this.#peer.call("members").map(withUser);
     }
     get membersArePartial() {
       return this.#peer.call("membersArePartial");
@@ -1807,7 +1868,12 @@ function define(Peer2, defaultTracker) {
       return this;
     }
     async close() {
-      if (this.#documents.size > 0) await this.#documents.close();
+      const closing = this.#documents.size > 0 && this.#documents.close();
+      if (this.#pass && this.status().code === "removed") {
+        this.#left = true;
+        this.#peer.call("leave").catch(closed);
+      }
+      if (closing) await closing;
       await this.#outbox.settled();
       await this.#peer.call("flush").catch((error) => {
         if (!this.#left) warn(`the peer closes, but ${error.message}.`);
@@ -1841,6 +1907,7 @@ var init_api = __esm({
     init_files();
     init_heard();
     init_listeners();
+    init_login();
     init_outbox();
     init_requests();
     init_state();

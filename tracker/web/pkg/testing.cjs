@@ -34,8 +34,83 @@ __export(testing_exports, {
 module.exports = __toCommonJS(testing_exports);
 
 // peer/js/testing-globals.js
+var import_node_buffer3 = require("node:buffer");
 var import_node_perf_hooks = require("node:perf_hooks");
 var import_node_timers = __toESM(require("node:timers"), 1);
+
+// peer/js/testing-store.js
+var import_node_buffer = require("node:buffer");
+var import_node_crypto = require("node:crypto");
+var [LOAD, APPEND, COMPACT, ERASE] = [1, 2, 3, 4];
+var [IS_WHOLE, WANTS_SNAPSHOT] = [1, 2];
+var MAX_DOCUMENT = 16 << 20;
+var sizeOf = (log) => log.reduce((sum, { record }) => sum + record.length + 64, 0);
+var wantsSnapshot = (log) => log.length >= 200 || sizeOf(log.slice(1)) > Math.max(sizeOf(log.slice(0, 1)) / 2, 64 << 10);
+var uint32 = (value) => import_node_buffer.Buffer.of(value >>> 24, value >>> 16, value >>> 8, value);
+function answer(log, entries = [], flags = 0) {
+  const head = [import_node_buffer.Buffer.from("eps"), import_node_buffer.Buffer.of(flags | (wantsSnapshot(log) ? WANTS_SNAPSHOT : 0)), uint32(entries.length)];
+  return [200, import_node_buffer.Buffer.concat([...head, ...entries.flatMap(({ mark, record }) => [mark, uint32(record.length), record])])];
+}
+var refusal = (status, code, message) => [status, import_node_buffer.Buffer.from(JSON.stringify({ code, message }))];
+function decode(body) {
+  const isSigned = body[3] === 2;
+  return {
+    action: body[4],
+    swarm: body.toString("latin1", 5, 25),
+    name: body.toString("hex", 25, 57),
+    secret: body.toString("hex", 57, 89),
+    mark: body.subarray(89, 105),
+    writer: isSigned ? body.toString("hex", 105, 137) : "",
+    record: isSigned ? body.subarray(137, -64) : body.subarray(105)
+  };
+}
+var Store = class {
+  /** An erased document has an empty log. @type {Map<string, { secret: string, log: Entry[] }>} */
+  #documents = /* @__PURE__ */ new Map();
+  #onChange;
+  /** @param {(swarm: string, prefix: string) => void} onChange */
+  constructor(onChange) {
+    this.#onChange = onChange;
+  }
+  /** @param {Uint8Array} body @param {boolean} canWrite @returns {Answer} */
+  serve(body, canWrite) {
+    const { action, swarm, name, secret, mark, writer, record } = decode(import_node_buffer.Buffer.from(body));
+    if (action !== LOAD && !canWrite) return refusal(403, "forbidden", "your access token does not allow writing");
+    const id = swarm + name + writer;
+    const known = this.#documents.get(id);
+    if (known && known.secret !== secret) return refusal(403, "wrong_secret", "this document was saved with another password; use that one, or another name");
+    if (known?.log.length === 0) return refusal(410, "deleted", "this document has been erased for good; use another name for a new one");
+    const old = known?.log ?? [];
+    const at = old.findIndex((entry2) => entry2.mark.equals(mark));
+    if (action === LOAD) return answer(old, old.slice(at + 1), at < 0 ? IS_WHOLE : 0);
+    if (action === COMPACT && at < 0) return refusal(409, "stale", "another snapshot has replaced these records; load the document again");
+    const entry = { mark: (0, import_node_crypto.randomBytes)(16), record };
+    const log = { [APPEND]: [...old, entry], [COMPACT]: [entry, ...old.slice(at + 1)], [ERASE]: [] }[action] ?? old;
+    if (sizeOf(log) > MAX_DOCUMENT) return refusal(413, "document_full", "this document is as large as a tracker allows by default");
+    this.#documents.set(id, { secret, log });
+    this.#onChange(swarm, name.slice(0, 16));
+    return answer(log);
+  }
+};
+
+// peer/js/testing-users.js
+var import_node_buffer2 = require("node:buffer");
+var REMOVED = "the user of this access token has been removed";
+function claimsOf(jwt) {
+  try {
+    return JSON.parse(import_node_buffer2.Buffer.from(jwt.split(".")[1], "base64url").toString()) ?? {};
+  } catch {
+    return {};
+  }
+}
+function userOf(url) {
+  const { easypeers, iat, infohashes = [] } = claimsOf(url.searchParams.get("token") ?? "");
+  return easypeers && { id: easypeers.user, canWrite: easypeers.write, iat, infohashes };
+}
+var concerns = ({ infohash }, user) => !infohash || user.infohashes.includes(infohash);
+var voids = (removal, user) => concerns(removal, user) && removal.sub === user.id && user.iat <= removal.iat;
+
+// peer/js/testing-globals.js
 var import_node_util = require("node:util");
 var timers = { ...import_node_timers.default };
 var now = import_node_perf_hooks.performance.now.bind(import_node_perf_hooks.performance);
@@ -68,7 +143,7 @@ var WebSocket = class {
     const url = new URL(address);
     const route = this.#route = routes.get(url.host);
     timers.setImmediate(() => {
-      if (!route?.isOnline || this.#isClosed) return this.cut();
+      if (!route?.isOnline || this.#isClosed || route.tracker.refuses(url)) return this.cut();
       route.sockets.add(this);
       this.onopen?.();
       this.#session = route.tracker.accept(url, this);
@@ -86,12 +161,12 @@ var WebSocket = class {
     if (!this.#isClosed) timers.setImmediate(() => this.onmessage?.({ data }));
   }
   /** What was delivered before still arrives. */
-  cut() {
+  cut(reason = "") {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#route?.sockets.delete(this);
     this.#session?.onClose();
-    timers.setImmediate(() => this.onclose?.({ code: 1006, reason: "" }));
+    timers.setImmediate(() => this.onclose?.({ code: reason ? 3e3 : 1006, reason }));
   }
 };
 var Response = class {
@@ -104,10 +179,15 @@ var Response = class {
 };
 async function fetch(address, request) {
   await new Promise((resolve) => timers.setImmediate(resolve));
-  const { host, pathname } = new URL(address);
-  const route = routes.get(host);
+  const url = new URL(address);
+  const route = routes.get(url.host);
   if (!route?.isOnline) throw new TypeError("fetch failed");
-  return request?.body && pathname === "/easypeers/store" ? new Response(...route.store.serve(request.body)) : new Response(404);
+  const isRemoved = route.tracker.refuses(url);
+  if (request?.body && url.pathname === "/easypeers/store") {
+    return new Response(...isRemoved ? refusal(401, "bad_token", REMOVED) : route.store.serve(request.body, userOf(url)?.canWrite ?? true));
+  }
+  return isRemoved ? new Response(401, import_node_buffer3.Buffer.from(`${REMOVED}
+`)) : new Response(404);
 }
 
 // peer/js/testing.js
@@ -235,65 +315,65 @@ if (Symbol.dispose) Peer.prototype[Symbol.dispose] = Peer.prototype.free;
 function __wbg_get_imports() {
   const import0 = {
     __proto__: null,
-    __wbg_BigInt_3ce2000000000000: function() {
+    ____________________________0: function() {
       return handleError(function(arg0) {
         const ret = BigInt(arg0);
         return ret;
       }, arguments);
     },
-    __wbg_BigInt_8646000000000000: function(arg0) {
+    ____________________________1: function(arg0) {
       const ret = BigInt(arg0);
       return ret;
     },
-    __wbg___wbindgen_add_7859000000000000: function(arg0, arg1) {
+    ____________________________________2: function(arg0, arg1) {
       const ret = arg0 + arg1;
       return ret;
     },
-    __wbg___wbindgen_boolean_get_4f1b000000000000: function(arg0) {
+    ____________________________________________3: function(arg0) {
       const v = arg0;
       const ret = typeof v === "boolean" ? v : void 0;
       return isLikeNone(ret) ? 16777215 : ret ? 1 : 0;
     },
-    __wbg___wbindgen_div_afa8000000000000: function(arg0, arg1) {
+    ____________________________________4: function(arg0, arg1) {
       const ret = arg0 / arg1;
       return ret;
     },
-    __wbg___wbindgen_is_falsy_d864000000000000: function(arg0) {
+    _________________________________________5: function(arg0) {
       const ret = !arg0;
       return ret;
     },
-    __wbg___wbindgen_is_function_741f000000000000: function(arg0) {
+    ____________________________________________6: function(arg0) {
       const ret = typeof arg0 === "function";
       return ret;
     },
-    __wbg___wbindgen_is_string_fc45000000000000: function(arg0) {
+    __________________________________________7: function(arg0) {
       const ret = typeof arg0 === "string";
       return ret;
     },
-    __wbg___wbindgen_is_undefined_be5b000000000000: function(arg0) {
+    _____________________________________________8: function(arg0) {
       const ret = arg0 === void 0;
       return ret;
     },
-    __wbg___wbindgen_jsval_eq_38d7000000000000: function(arg0, arg1) {
+    _________________________________________9: function(arg0, arg1) {
       const ret = arg0 === arg1;
       return ret;
     },
-    __wbg___wbindgen_lt_0e30000000000000: function(arg0, arg1) {
+    ___________________________________a: function(arg0, arg1) {
       const ret = arg0 < arg1;
       return ret;
     },
-    __wbg___wbindgen_mul_1aef000000000000: function(arg0, arg1) {
+    ____________________________________b: function(arg0, arg1) {
       const ret = arg0 * arg1;
       return ret;
     },
-    __wbg___wbindgen_rem_387d000000000000: function(arg0, arg1) {
+    ____________________________________c: function(arg0, arg1) {
       const ret = arg0 % arg1;
       return ret;
     },
-    __wbg___wbindgen_rethrow_d953000000000000: function(arg0) {
+    ________________________________________d: function(arg0) {
       throw arg0;
     },
-    __wbg___wbindgen_string_get_7ce8000000000000: function(arg0, arg1) {
+    ___________________________________________e: function(arg0, arg1) {
       const obj = arg1;
       const ret = typeof obj === "string" ? obj : void 0;
       var ptr1 = isLikeNone(ret) ? 0 : passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
@@ -301,146 +381,146 @@ function __wbg_get_imports() {
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
     },
-    __wbg___wbindgen_sub_bf80000000000000: function(arg0, arg1) {
+    ____________________________________f: function(arg0, arg1) {
       const ret = arg0 - arg1;
       return ret;
     },
-    __wbg___wbindgen_throw_4c88000000000000: function(arg0, arg1) {
+    ______________________________________g: function(arg0, arg1) {
       throw new Error(getStringFromWasm0(arg0, arg1));
     },
-    __wbg__wbg_cb_unref_0973000000000000: function(arg0) {
+    ___________________________________h: function(arg0) {
       arg0._wbg_cb_unref();
     },
-    __wbg_apply_bfe2000000000000: function() {
+    ___________________________i: function() {
       return handleError(function(arg0, arg1, arg2) {
         const ret = arg0.apply(arg1, arg2);
         return ret;
       }, arguments);
     },
-    __wbg_bufferedAmount_1a64000000000000: function(arg0) {
+    ____________________________________j: function(arg0) {
       const ret = arg0.bufferedAmount;
       return ret;
     },
-    __wbg_bufferedAmount_cddf000000000000: function(arg0) {
+    ____________________________________k: function(arg0) {
       const ret = arg0.bufferedAmount;
       return ret;
     },
-    __wbg_byteLength_fa48000000000000: function(arg0) {
+    ________________________________l: function(arg0) {
       const ret = arg0.byteLength;
       return ret;
     },
-    __wbg_call_40b0000000000000: function() {
+    __________________________m: function() {
       return handleError(function(arg0, arg1) {
         const ret = arg0.call(arg1);
         return ret;
       }, arguments);
     },
-    __wbg_call_a410000000000000: function() {
+    __________________________n: function() {
       return handleError(function(arg0, arg1, arg2) {
         const ret = arg0.call(arg1, arg2);
         return ret;
       }, arguments);
     },
-    __wbg_candidate_b5ea000000000000: function(arg0, arg1) {
+    _______________________________o: function(arg0, arg1) {
       const ret = arg1.candidate;
       const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
       const len1 = WASM_VECTOR_LEN;
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
     },
-    __wbg_candidate_b648000000000000: function(arg0) {
+    _______________________________p: function(arg0) {
       const ret = arg0.candidate;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    __wbg_channel_c5f3000000000000: function(arg0) {
+    _____________________________q: function(arg0) {
       const ret = arg0.channel;
       return ret;
     },
-    __wbg_clearTimeout_3f16000000000000: function(arg0) {
+    __________________________________r: function(arg0) {
       clearTimeout(arg0);
     },
-    __wbg_close_5ee9000000000000: function() {
+    ___________________________s: function() {
       return handleError(function(arg0) {
         arg0.close();
       }, arguments);
     },
-    __wbg_close_aaf2000000000000: function(arg0) {
+    ___________________________t: function(arg0) {
       arg0.close();
     },
-    __wbg_code_3e68000000000000: function(arg0) {
+    __________________________u: function(arg0) {
       const ret = arg0.code;
       return ret;
     },
-    __wbg_createAnswer_d380000000000000: function(arg0) {
+    __________________________________v: function(arg0) {
       const ret = arg0.createAnswer();
       return ret;
     },
-    __wbg_createDataChannel_1d7d000000000000: function(arg0, arg1, arg2, arg3) {
+    _______________________________________w: function(arg0, arg1, arg2, arg3) {
       const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
       return ret;
     },
-    __wbg_createDataChannel_7f4a000000000000: function() {
+    _______________________________________x: function() {
       return handleError(function(arg0, arg1, arg2, arg3) {
         const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
         return ret;
       }, arguments);
     },
-    __wbg_createOffer_179e000000000000: function(arg0) {
+    _________________________________y: function(arg0) {
       const ret = arg0.createOffer();
       return ret;
     },
-    __wbg_data_c7e5000000000000: function(arg0) {
+    __________________________z: function(arg0) {
       const ret = arg0.data;
       return ret;
     },
-    __wbg_done_57e0000000000000: function(arg0) {
+    _________________________10: function(arg0) {
       const ret = arg0.done;
       return ret;
     },
-    __wbg_error_3fd9000000000000: function(arg0) {
+    __________________________11: function(arg0) {
       console.error(arg0);
     },
-    __wbg_fetch_4f18000000000000: function() {
+    __________________________12: function() {
       return handleError(function(arg0, arg1, arg2) {
         const ret = fetch(getStringFromWasm0(arg0, arg1), arg2);
         return ret;
       }, arguments);
     },
-    __wbg_getRandomValues_8b6f000000000000: function() {
+    ____________________________________13: function() {
       return handleError(function(arg0, arg1) {
         globalThis.crypto.getRandomValues(getArrayU8FromWasm0(arg0, arg1));
       }, arguments);
     },
-    __wbg_getStats_889d000000000000: function(arg0) {
+    _____________________________14: function(arg0) {
       const ret = arg0.getStats();
       return ret;
     },
-    __wbg_get_2080000000000000: function() {
+    ________________________15: function() {
       return handleError(function(arg0, arg1) {
         const ret = Reflect.get(arg0, arg1);
         return ret;
       }, arguments);
     },
-    __wbg_get_57b9000000000000: function(arg0, arg1) {
+    ________________________16: function(arg0, arg1) {
       const ret = arg0.get(arg1);
       return ret;
     },
-    __wbg_hidden_e145000000000000: function(arg0) {
+    ___________________________17: function(arg0) {
       const ret = arg0.hidden;
       return ret;
     },
-    __wbg_href_436d000000000000: function(arg0, arg1) {
+    _________________________18: function(arg0, arg1) {
       const ret = arg1.href;
       const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
       const len1 = WASM_VECTOR_LEN;
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
     },
-    __wbg_iceGatheringState_b709000000000000: function(arg0) {
+    ______________________________________19: function(arg0) {
       const ret = arg0.iceGatheringState;
       return (__wbindgen_enum_RtcIceGatheringState.indexOf(ret) + 1 || 4) - 1;
     },
-    __wbg_instanceof_ArrayBuffer_12cd000000000000: function(arg0) {
+    ___________________________________________1a: function(arg0) {
       let result;
       try {
         result = arg0 instanceof ArrayBuffer;
@@ -450,7 +530,7 @@ function __wbg_get_imports() {
       const ret = result;
       return ret;
     },
-    __wbg_instanceof_Error_74e3000000000000: function(arg0) {
+    _____________________________________1b: function(arg0) {
       let result;
       try {
         result = arg0 instanceof Error;
@@ -460,7 +540,7 @@ function __wbg_get_imports() {
       const ret = result;
       return ret;
     },
-    __wbg_instanceof_Response_5b0b000000000000: function(arg0) {
+    ________________________________________1c: function(arg0) {
       let result;
       try {
         result = arg0 instanceof Response;
@@ -470,79 +550,79 @@ function __wbg_get_imports() {
       const ret = result;
       return ret;
     },
-    __wbg_is_2248000000000000: function(arg0, arg1) {
+    _______________________1d: function(arg0, arg1) {
       const ret = Object.is(arg0, arg1);
       return ret;
     },
-    __wbg_length_1861000000000000: function(arg0) {
+    ___________________________1e: function(arg0) {
       const ret = arg0.length;
       return ret;
     },
-    __wbg_length_b03a000000000000: function(arg0) {
+    ___________________________1f: function(arg0) {
       const ret = arg0.length;
       return ret;
     },
-    __wbg_length_e83e000000000000: function(arg0) {
+    ___________________________1g: function(arg0) {
       const ret = arg0.length;
       return ret;
     },
-    __wbg_localDescription_8f7c000000000000: function(arg0) {
+    _____________________________________1h: function(arg0) {
       const ret = arg0.localDescription;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    __wbg_maxPacketLifeTime_8e98000000000000: function(arg0) {
+    ______________________________________1i: function(arg0) {
       const ret = arg0.maxPacketLifeTime;
       return isLikeNone(ret) ? 16777215 : ret;
     },
-    __wbg_maxRetransmits_1d84000000000000: function(arg0) {
+    ___________________________________1j: function(arg0) {
       const ret = arg0.maxRetransmits;
       return isLikeNone(ret) ? 16777215 : ret;
     },
-    __wbg_message_43d8000000000000: function(arg0) {
+    ____________________________1k: function(arg0) {
       const ret = arg0.message;
       return ret;
     },
-    __wbg_name_d1fa000000000000: function(arg0) {
+    _________________________1l: function(arg0) {
       const ret = arg0.name;
       return ret;
     },
-    __wbg_new_13de000000000000: function(arg0) {
+    ________________________1m: function(arg0) {
       const ret = new Uint8Array(arg0);
       return ret;
     },
-    __wbg_new_37eb000000000000: function() {
+    ________________________1n: function() {
       const ret = new Array();
       return ret;
     },
-    __wbg_new_4402000000000000: function() {
+    ________________________1o: function() {
       const ret = new MessageChannel();
       return ret;
     },
-    __wbg_new_787b000000000000: function(arg0, arg1) {
+    ________________________1p: function(arg0, arg1) {
       const ret = new Error(getStringFromWasm0(arg0, arg1));
       return ret;
     },
-    __wbg_new_96ba000000000000: function() {
+    ________________________1q: function() {
       return handleError(function(arg0, arg1) {
         const ret = new URL(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
     },
-    __wbg_new_cd43000000000000: function() {
+    ________________________1r: function() {
       const ret = new Object();
       return ret;
     },
-    __wbg_new_d72d000000000000: function() {
+    ________________________1s: function() {
       return handleError(function(arg0, arg1) {
         const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
     },
-    __wbg_new_from_slice_b8da000000000000: function(arg0, arg1) {
+    ___________________________________1t: function(arg0, arg1) {
       const ret = new Uint8Array(getArrayU8FromWasm0(arg0, arg1));
       return ret;
     },
-    __wbg_new_typed_e09d000000000000: function(arg0, arg1) {
+    ______________________________1u: function(arg0, arg1) {
       try {
         var state0 = { a: arg0, b: arg1 };
         var cb0 = (arg02, arg12) => {
@@ -560,252 +640,252 @@ function __wbg_get_imports() {
         state0.a = 0;
       }
     },
-    __wbg_new_with_configuration_c141000000000000: function() {
+    ___________________________________________1v: function() {
       return handleError(function(arg0) {
         const ret = new RTCPeerConnection(arg0);
         return ret;
       }, arguments);
     },
-    __wbg_new_with_length_01b1000000000000: function(arg0) {
+    ____________________________________1w: function(arg0) {
       const ret = new Uint8Array(arg0 >>> 0);
       return ret;
     },
-    __wbg_next_af5a000000000000: function() {
+    _________________________1x: function() {
       return handleError(function(arg0) {
         const ret = arg0.next();
         return ret;
       }, arguments);
     },
-    __wbg_now_463a000000000000: function() {
+    ________________________1y: function() {
       const ret = Date.now();
       return ret;
     },
-    __wbg_now_fe30000000000000: function() {
+    ________________________1z: function() {
       const ret = performance.now();
       return ret;
     },
-    __wbg_of_e7ea000000000000: function(arg0, arg1) {
+    _______________________20: function(arg0, arg1) {
       const ret = Array.of(arg0, arg1);
       return ret;
     },
-    __wbg_port1_8f09000000000000: function(arg0) {
+    __________________________21: function(arg0) {
       const ret = arg0.port1;
       return ret;
     },
-    __wbg_port2_aec7000000000000: function(arg0) {
+    __________________________22: function(arg0) {
       const ret = arg0.port2;
       return ret;
     },
-    __wbg_postMessage_8a7a000000000000: function(arg0, arg1) {
+    ________________________________23: function(arg0, arg1) {
       arg0.postMessage(arg1);
     },
-    __wbg_prototypesetcall_1316000000000000: function(arg0, arg1, arg2) {
+    _____________________________________24: function(arg0, arg1, arg2) {
       Uint8Array.prototype.set.call(getArrayU8FromWasm0(arg0, arg1), arg2);
     },
-    __wbg_push_c9f4000000000000: function(arg0, arg1) {
+    _________________________25: function(arg0, arg1) {
       const ret = arg0.push(arg1);
       return ret;
     },
-    __wbg_queueMicrotask_1e85000000000000: function(arg0) {
+    ___________________________________26: function(arg0) {
       const ret = arg0.queueMicrotask;
       return ret;
     },
-    __wbg_queueMicrotask_4a1a000000000000: function(arg0) {
+    ___________________________________27: function(arg0) {
       queueMicrotask(arg0);
     },
-    __wbg_readyState_039b000000000000: function(arg0) {
+    _______________________________28: function(arg0) {
       const ret = arg0.readyState;
       return ret;
     },
-    __wbg_readyState_9363000000000000: function(arg0) {
+    _______________________________29: function(arg0) {
       const ret = arg0.readyState;
       return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
     },
-    __wbg_reason_34b1000000000000: function(arg0, arg1) {
+    ___________________________2a: function(arg0, arg1) {
       const ret = arg1.reason;
       const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
       const len1 = WASM_VECTOR_LEN;
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
     },
-    __wbg_resolve_dbf7000000000000: function(arg0) {
+    ____________________________2b: function(arg0) {
       const ret = Promise.resolve(arg0);
       return ret;
     },
-    __wbg_sdp_4a34000000000000: function(arg0, arg1) {
+    ________________________2c: function(arg0, arg1) {
       const ret = arg1.sdp;
       const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
       const len1 = WASM_VECTOR_LEN;
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
     },
-    __wbg_send_cd51000000000000: function() {
+    _________________________2d: function() {
       return handleError(function(arg0, arg1, arg2) {
         arg0.send(getStringFromWasm0(arg1, arg2));
       }, arguments);
     },
-    __wbg_send_d83d000000000000: function() {
+    _________________________2e: function() {
       return handleError(function(arg0, arg1, arg2) {
         arg0.send(getArrayU8FromWasm0(arg1, arg2));
       }, arguments);
     },
-    __wbg_send_e628000000000000: function() {
+    _________________________2f: function() {
       return handleError(function(arg0, arg1, arg2) {
         arg0.send(getArrayU8FromWasm0(arg1, arg2));
       }, arguments);
     },
-    __wbg_setLocalDescription_540e000000000000: function(arg0, arg1) {
+    ________________________________________2g: function(arg0, arg1) {
       const ret = arg0.setLocalDescription(arg1);
       return ret;
     },
-    __wbg_setRemoteDescription_4353000000000000: function(arg0, arg1) {
+    _________________________________________2h: function(arg0, arg1) {
       const ret = arg0.setRemoteDescription(arg1);
       return ret;
     },
-    __wbg_setTimeout_d6b3000000000000: function(arg0, arg1) {
+    _______________________________2i: function(arg0, arg1) {
       const ret = setTimeout(arg0, arg1);
       return ret;
     },
-    __wbg_set_2793000000000000: function() {
+    ________________________2j: function() {
       return handleError(function(arg0, arg1, arg2) {
         const ret = Reflect.set(arg0, arg1, arg2);
         return ret;
       }, arguments);
     },
-    __wbg_set_binaryType_a32a000000000000: function(arg0, arg1) {
+    ___________________________________2k: function(arg0, arg1) {
       arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
     },
-    __wbg_set_binaryType_d5b4000000000000: function(arg0, arg1) {
+    ___________________________________2l: function(arg0, arg1) {
       arg0.binaryType = __wbindgen_enum_BinaryType[arg1];
     },
-    __wbg_set_bufferedAmountLowThreshold_364f000000000000: function(arg0, arg1) {
+    ___________________________________________________2m: function(arg0, arg1) {
       arg0.bufferedAmountLowThreshold = arg1 >>> 0;
     },
-    __wbg_set_credential_b776000000000000: function(arg0, arg1, arg2) {
+    ___________________________________2n: function(arg0, arg1, arg2) {
       arg0.credential = getStringFromWasm0(arg1, arg2);
     },
-    __wbg_set_feb3000000000000: function(arg0, arg1, arg2) {
+    ________________________2o: function(arg0, arg1, arg2) {
       arg0.set(getArrayU8FromWasm0(arg1, arg2));
     },
-    __wbg_set_hash_89e5000000000000: function(arg0, arg1, arg2) {
+    _____________________________2p: function(arg0, arg1, arg2) {
       arg0.hash = getStringFromWasm0(arg1, arg2);
     },
-    __wbg_set_ice_servers_0582000000000000: function(arg0, arg1) {
+    ____________________________________2q: function(arg0, arg1) {
       arg0.iceServers = arg1;
     },
-    __wbg_set_ice_transport_policy_088a000000000000: function(arg0, arg1) {
+    _____________________________________________2r: function(arg0, arg1) {
       arg0.iceTransportPolicy = __wbindgen_enum_RtcIceTransportPolicy[arg1];
     },
-    __wbg_set_id_7d8f000000000000: function(arg0, arg1) {
+    ___________________________2s: function(arg0, arg1) {
       arg0.id = arg1;
     },
-    __wbg_set_max_retransmits_afe4000000000000: function(arg0, arg1) {
+    ________________________________________2t: function(arg0, arg1) {
       arg0.maxRetransmits = arg1;
     },
-    __wbg_set_negotiated_8efd000000000000: function(arg0, arg1) {
+    ___________________________________2u: function(arg0, arg1) {
       arg0.negotiated = arg1 !== 0;
     },
-    __wbg_set_onbufferedamountlow_5338000000000000: function(arg0, arg1) {
+    ____________________________________________2v: function(arg0, arg1) {
       arg0.onbufferedamountlow = arg1;
     },
-    __wbg_set_onclose_0789000000000000: function(arg0, arg1) {
+    ________________________________2w: function(arg0, arg1) {
       arg0.onclose = arg1;
     },
-    __wbg_set_onclose_c847000000000000: function(arg0, arg1) {
+    ________________________________2x: function(arg0, arg1) {
       arg0.onclose = arg1;
     },
-    __wbg_set_onconnectionstatechange_b04f000000000000: function(arg0, arg1) {
+    ________________________________________________2y: function(arg0, arg1) {
       arg0.onconnectionstatechange = arg1;
     },
-    __wbg_set_ondatachannel_45a1000000000000: function(arg0, arg1) {
+    ______________________________________2z: function(arg0, arg1) {
       arg0.ondatachannel = arg1;
     },
-    __wbg_set_onicecandidate_047f000000000000: function(arg0, arg1) {
+    _______________________________________30: function(arg0, arg1) {
       arg0.onicecandidate = arg1;
     },
-    __wbg_set_oniceconnectionstatechange_ef62000000000000: function(arg0, arg1) {
+    ___________________________________________________31: function(arg0, arg1) {
       arg0.oniceconnectionstatechange = arg1;
     },
-    __wbg_set_onicegatheringstatechange_0f94000000000000: function(arg0, arg1) {
+    __________________________________________________32: function(arg0, arg1) {
       arg0.onicegatheringstatechange = arg1;
     },
-    __wbg_set_onmessage_26ab000000000000: function(arg0, arg1) {
+    __________________________________33: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    __wbg_set_onmessage_9426000000000000: function(arg0, arg1) {
+    __________________________________34: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    __wbg_set_onmessage_b774000000000000: function(arg0, arg1) {
+    __________________________________35: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    __wbg_set_onopen_5d4b000000000000: function(arg0, arg1) {
+    _______________________________36: function(arg0, arg1) {
       arg0.onopen = arg1;
     },
-    __wbg_set_onopen_757b000000000000: function(arg0, arg1) {
+    _______________________________37: function(arg0, arg1) {
       arg0.onopen = arg1;
     },
-    __wbg_set_ordered_f3b2000000000000: function(arg0, arg1) {
+    ________________________________38: function(arg0, arg1) {
       arg0.ordered = arg1 !== 0;
     },
-    __wbg_set_sdp_3bff000000000000: function(arg0, arg1, arg2) {
+    ____________________________39: function(arg0, arg1, arg2) {
       arg0.sdp = getStringFromWasm0(arg1, arg2);
     },
-    __wbg_set_type_b119000000000000: function(arg0, arg1) {
+    _____________________________3a: function(arg0, arg1) {
       arg0.type = __wbindgen_enum_RtcSdpType[arg1];
     },
-    __wbg_set_urls_0bb7000000000000: function(arg0, arg1) {
+    _____________________________3b: function(arg0, arg1) {
       arg0.urls = arg1;
     },
-    __wbg_set_username_2426000000000000: function(arg0, arg1, arg2) {
+    _________________________________3c: function(arg0, arg1, arg2) {
       arg0.username = getStringFromWasm0(arg1, arg2);
     },
-    __wbg_static_accessor_DOCUMENT_8d67000000000000: function() {
+    _____________________________________________3d: function() {
       const ret = typeof document === "undefined" ? void 0 : document;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    __wbg_static_accessor_GLOBAL_THIS_003e000000000000: function() {
+    ________________________________________________3e: function() {
       const ret = typeof globalThis === "undefined" ? void 0 : globalThis;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    __wbg_static_accessor_GLOBAL_e429000000000000: function() {
+    ___________________________________________3f: function() {
       const ret = typeof global === "undefined" ? void 0 : global;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    __wbg_static_accessor_SELF_53bb000000000000: function() {
+    _________________________________________3g: function() {
       const ret = typeof self === "undefined" ? void 0 : self;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    __wbg_static_accessor_WINDOW_b5e0000000000000: function() {
+    ___________________________________________3h: function() {
       const ret = typeof window === "undefined" ? void 0 : window;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    __wbg_status_cb85000000000000: function(arg0) {
+    ___________________________3i: function(arg0) {
       const ret = arg0.status;
       return ret;
     },
-    __wbg_subarray_58f3000000000000: function(arg0, arg1, arg2) {
+    _____________________________3j: function(arg0, arg1, arg2) {
       const ret = arg0.subarray(arg1 >>> 0, arg2 >>> 0);
       return ret;
     },
-    __wbg_then_656f000000000000: function(arg0, arg1, arg2) {
+    _________________________3k: function(arg0, arg1, arg2) {
       const ret = arg0.then(arg1, arg2);
       return ret;
     },
-    __wbg_then_e3f7000000000000: function(arg0, arg1) {
+    _________________________3l: function(arg0, arg1) {
       const ret = arg0.then(arg1);
       return ret;
     },
-    __wbg_toString_ac62000000000000: function() {
+    _____________________________3m: function() {
       return handleError(function(arg0, arg1) {
         const ret = arg0.toString(arg1);
         return ret;
       }, arguments);
     },
-    __wbg_value_e0f3000000000000: function(arg0) {
+    __________________________3n: function(arg0) {
       const ret = arg0.value;
       return ret;
     },
-    __wbg_values_d928000000000000: function(arg0) {
+    ___________________________3o: function(arg0) {
       const ret = arg0.values();
       return ret;
     },
@@ -814,19 +894,19 @@ function __wbg_get_imports() {
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_7);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_8);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h30bd77d8910742cd);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -851,17 +931,17 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h9eabe8c8dedae114(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h30bd77d8910742cd(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h30bd77d8910742cd(arg0, arg1);
 }
-function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_7(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_7(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h116edebd7c526e56_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_8(arg0, arg1, arg2);
 }
 function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
   const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);
@@ -1194,73 +1274,39 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
   return NodePeer;
 }
 
-// peer/js/testing-store.js
-var import_node_buffer = require("node:buffer");
-var import_node_crypto = require("node:crypto");
-var [LOAD, APPEND, COMPACT, ERASE] = [1, 2, 3, 4];
-var [IS_WHOLE, WANTS_SNAPSHOT] = [1, 2];
-var MAX_DOCUMENT = 16 << 20;
-var sizeOf = (log) => log.reduce((sum, { record }) => sum + record.length + 64, 0);
-var wantsSnapshot = (log) => log.length >= 200 || sizeOf(log.slice(1)) > Math.max(sizeOf(log.slice(0, 1)) / 2, 64 << 10);
-var uint32 = (value) => import_node_buffer.Buffer.of(value >>> 24, value >>> 16, value >>> 8, value);
-function answer(log, entries = [], flags = 0) {
-  const head = [import_node_buffer.Buffer.from("eps"), import_node_buffer.Buffer.of(flags | (wantsSnapshot(log) ? WANTS_SNAPSHOT : 0)), uint32(entries.length)];
-  return [200, import_node_buffer.Buffer.concat([...head, ...entries.flatMap(({ mark, record }) => [mark, uint32(record.length), record])])];
-}
-var refusal = (status, code, message) => [status, import_node_buffer.Buffer.from(JSON.stringify({ code, message }))];
-function decode(body) {
-  const isSigned = body[3] === 2;
-  return {
-    action: body[4],
-    swarm: body.toString("latin1", 5, 25),
-    name: body.toString("hex", 25, 57),
-    secret: body.toString("hex", 57, 89),
-    mark: body.subarray(89, 105),
-    writer: isSigned ? body.toString("hex", 105, 137) : "",
-    record: isSigned ? body.subarray(137, -64) : body.subarray(105)
-  };
-}
-var Store = class {
-  /** An erased document has an empty log. @type {Map<string, { secret: string, log: Entry[] }>} */
-  #documents = /* @__PURE__ */ new Map();
-  #onChange;
-  /** @param {(swarm: string, prefix: string) => void} onChange */
-  constructor(onChange) {
-    this.#onChange = onChange;
-  }
-  /** @param {Uint8Array} body @returns {Answer} */
-  serve(body) {
-    const { action, swarm, name, secret, mark, writer, record } = decode(import_node_buffer.Buffer.from(body));
-    const id = swarm + name + writer;
-    const known = this.#documents.get(id);
-    if (known && known.secret !== secret) return refusal(403, "wrong_secret", "this document was saved with another password; use that one, or another name");
-    if (known?.log.length === 0) return refusal(410, "deleted", "this document has been erased for good; use another name for a new one");
-    const old = known?.log ?? [];
-    const at = old.findIndex((entry2) => entry2.mark.equals(mark));
-    if (action === LOAD) return answer(old, old.slice(at + 1), at < 0 ? IS_WHOLE : 0);
-    if (action === COMPACT && at < 0) return refusal(409, "stale", "another snapshot has replaced these records; load the document again");
-    const entry = { mark: (0, import_node_crypto.randomBytes)(16), record };
-    const log = { [APPEND]: [...old, entry], [COMPACT]: [entry, ...old.slice(at + 1)], [ERASE]: [] }[action] ?? old;
-    if (sizeOf(log) > MAX_DOCUMENT) return refusal(413, "document_full", "this document is as large as a tracker allows by default");
-    this.#documents.set(id, { secret, log });
-    this.#onChange(swarm, name.slice(0, 16));
-    return answer(log);
-  }
-};
-
 // peer/js/testing-tracker.js
 var NAME = "7e577e577e577e57";
 var send = (client, message) => client?.socket.deliver(JSON.stringify(message));
+function tell(client, removal) {
+  if (!client.user || !concerns(removal, client.user)) return;
+  send(client, { action: "removed", removals: removal.jwt });
+  if (voids(removal, client.user)) client.socket.cut("your access token is no longer valid");
+}
 var Tracker = class {
   /** @type {Set<Client>} */
   #clients = /* @__PURE__ */ new Set();
   /** The sockets of each link, by its query. @type {Map<string, Socket[]>} */
   #waiting = /* @__PURE__ */ new Map();
+  /** @type {Removal[]} */
+  #removals = [];
+  /** @param {string} jwt */
+  remove(jwt) {
+    const removal = { ...claimsOf(jwt), jwt };
+    this.#removals.push(removal);
+    for (const client of this.#clients) tell(client, removal);
+  }
+  /** Whether a removal has voided the token in this URL. @param {URL} url */
+  refuses(url) {
+    const user = userOf(url);
+    return !!user && this.#removals.some((removal) => voids(removal, user));
+  }
   /** @param {URL} url @param {Socket} socket @returns {Session} */
-  accept({ pathname, searchParams }, socket) {
+  accept(url, socket) {
+    const { pathname, searchParams } = url;
     if (pathname === "/link") return this.#acceptLink(`${searchParams.get("info_hash")} ${searchParams.get("name")}`, socket);
-    const client = { socket };
+    const client = { socket, user: userOf(url) };
     this.#clients.add(client);
+    for (const removal of this.#removals) tell(client, removal);
     return { onMessage: (text) => this.#onMessage(client, JSON.parse(String(text))), onClose: () => this.#clients.delete(client) };
   }
   /** @param {string} name @param {Socket} socket @returns {Session} */
@@ -1405,6 +1451,11 @@ function addRoute(network) {
   return { url: `ws://${host}`, route };
 }
 var isOurs = (url) => url.endsWith(DOMAIN);
+function networkAt(url) {
+  const network = networks.get(url);
+  if (network) return network;
+  throw failure("closed", "this test network is closed. Create a new one for each test.");
+}
 var Addon = class extends wasmAddon(Peer, () => {
 }) {
   static newKey = Peer.newKey;
@@ -1440,8 +1491,7 @@ var TestPeer = class extends nodePeer(
    * @param {[Uint8Array, import('./batch.js').Listener, ((address: string) => boolean) | undefined, () => number]} args
    */
   constructor(topic, options, ...args) {
-    const network = networks.get(options.trackers.find(isOurs) ?? "");
-    if (!network) throw failure("closed", "this test network is closed. Create a new one for each test.");
+    const network = networkAt(options.trackers.find(isOurs) ?? "");
     const { url, route } = addRoute(network);
     super(topic, { ...options, trackers: [url] }, ...args);
     this.route = route;
@@ -1460,7 +1510,13 @@ var TestPeer = class extends nodePeer(
     await this.ended();
   }
 };
-Object.assign(globalThis, { [/* @__PURE__ */ Symbol.for("easypeers test peer")]: TestPeer });
+function postRemoval(url, removal) {
+  const { host } = new URL(url);
+  if (!isOurs(host)) return void 0;
+  networkAt(`ws://${host}`).tracker.remove(removal);
+  return { status: 200, answer: { accepted: true } };
+}
+Object.assign(globalThis, { [/* @__PURE__ */ Symbol.for("easypeers test peer")]: TestPeer, [/* @__PURE__ */ Symbol.for("easypeers test removals")]: postRemoval });
 function find({ peers }, peer) {
   const found = peers.find((one) => one.isOpen && one.call("address") === peer?.address && one.call("identifier") === peer.identifier);
   if (found) return found;

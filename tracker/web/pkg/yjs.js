@@ -914,6 +914,13 @@ var EasypeersProvider = class {
     const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`;
     if (!this.#emit("error", failure("read_only", message))) this.#warnViewer(message);
   };
+  /** A new pass may change the peer's role, on which all of a connection depends. */
+  #onPeerState = () => {
+    if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return;
+    this.#hasStrayEdits = !this.peer.canWrite && this.#kept?.isSettled === false;
+    this.disconnect();
+    this.connect();
+  };
   #unwatchSubdocs = ignore2;
   /** The store has failed since this connection began. */
   #hasStoreFailed = false;
@@ -1028,6 +1035,7 @@ var EasypeersProvider = class {
       throw error;
     }
     this.peer = peer;
+    peer.on("state", this.#onPeerState);
     this.#release = release;
     this.#unwatchSubdocs = watchSubdocs(this.doc, (subdoc) => lastAwareness.has(subdoc), documents.warnOnce);
     this.#hasOfflineEdits = false;
@@ -1091,6 +1099,7 @@ var EasypeersProvider = class {
     const handedOver = Promise.all([this.#session.close(peer === this.#source, !this.#kept?.isDeleted), this.#stopKeeping()]).then(([isWithMember, isSaved]) => !this.#hasStrayEdits && (isSaved ?? isWithMember));
     this.#release(handedOver);
     this.#unwatchSubdocs();
+    peer?.off("state", this.#onPeerState);
     this.#session = this.peer = null;
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close());
     this.#setSynced(false);

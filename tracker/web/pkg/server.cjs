@@ -1,0 +1,297 @@
+var __defProp = Object.defineProperty;
+var __getOwnPropDesc = Object.getOwnPropertyDescriptor;
+var __getOwnPropNames = Object.getOwnPropertyNames;
+var __hasOwnProp = Object.prototype.hasOwnProperty;
+var __export = (target, all) => {
+  for (var name in all)
+    __defProp(target, name, { get: all[name], enumerable: true });
+};
+var __copyProps = (to, from, except, desc) => {
+  if (from && typeof from === "object" || typeof from === "function") {
+    for (let key of __getOwnPropNames(from))
+      if (!__hasOwnProp.call(to, key) && key !== except)
+        __defProp(to, key, { get: () => from[key], enumerable: !(desc = __getOwnPropDesc(from, key)) || desc.enumerable });
+  }
+  return to;
+};
+var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
+
+// peer/js/server.js
+var server_exports = {};
+__export(server_exports, {
+  Issuer: () => Issuer
+});
+module.exports = __toCommonJS(server_exports);
+
+// peer/js/errors.js
+var failure = (code, message, options) => Object.assign(new Error(message, options), { code });
+var invalid = (message, Kind = TypeError) => Object.assign(new Kind(message), { code: "invalid_argument" });
+var FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
+
+// peer/js/warnings.js
+var printed = /* @__PURE__ */ new Set();
+function warn(text) {
+  console.warn(`easypeers: ${text}`);
+}
+function warnOnce(text) {
+  if (!printed.has(text)) warn(text);
+  printed.add(text);
+}
+function distance(one, other) {
+  let row = Array.from({ length: other.length + 1 }, (_, at) => at);
+  for (let line = 0; line < one.length; line++) {
+    const next = [line + 1];
+    for (let at = 0; at < other.length; at++) {
+      next.push(Math.min(next[at] + 1, row[at + 1] + 1, row[at] + Number(one[line] !== other[at])));
+    }
+    row = next;
+  }
+  return row[other.length];
+}
+function unknown(kind, word, known) {
+  const far = (other) => distance(word.toLowerCase(), other.toLowerCase());
+  const nearest = known.reduce((best, other) => far(other) < far(best) ? other : best);
+  const advice = far(nearest) <= Math.max(2, word.length / 3) ? `Did you mean "${nearest}"?` : `There are: ${known.join(", ")}.`;
+  return `there is no ${kind} "${word}". ${advice}`;
+}
+
+// peer/js/checks.js
+var kindOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
+function warnOfUnknown(options, known) {
+  for (const name of Object.keys(options)) if (!known.includes(name)) warnOnce(unknown("option", name, known));
+}
+
+// peer/js/server-keys.js
+var webCrypto = () => globalThis.crypto?.subtle ? crypto : (
+  /** @type {Crypto} */
+  globalThis.process.getBuiltinModule("node:crypto").webcrypto
+);
+var encoder = new (globalThis.TextEncoder ?? globalThis.process.getBuiltinModule("node:util").TextEncoder)();
+var utf8 = (text) => (
+  /** @type {Bytes} */
+  encoder.encode(text)
+);
+var toHex = (bytes) => Array.from(new Uint8Array(bytes), (byte) => byte.toString(16).padStart(2, "0")).join("");
+var fromHex = (digits) => Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+var toLatin1 = (bytes) => Array.from(new Uint8Array(bytes), (byte) => String.fromCharCode(byte)).join("");
+var toBase64Url = (bytes) => btoa(toLatin1(bytes)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+var base64ToHex = (text) => toHex(Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (sign) => sign.charCodeAt(0)));
+var infohashOf = async (topic) => toHex(await webCrypto().subtle.digest("SHA-1", utf8(`easypeers-${topic}`)));
+var DER = {
+  PRIVATE: /^30(?:81)?..02010[01]300506032b657004220420(.{64})/,
+  PUBLIC: /^302a300506032b6570032100(.{64})$/
+};
+var BEFORE_SEED = "302e020100300506032b657004220420";
+function readPem(name, pem, kind) {
+  const cure = `Pass the contents of the ${kind}_FILE that "tracker keygen PRIVATE_FILE PUBLIC_FILE" writes.`;
+  const refusal = (fault) => failure("bad_key", `${name} ${fault}. ${cure}`);
+  const given = kindOf(pem) === "Uint8Array" ? toLatin1(
+    /** @type {Uint8Array} */
+    pem
+  ) : pem;
+  if (typeof given !== "string") throw invalid(`${name} must be PEM text or its bytes, not a value of type ${kindOf(pem)}. ${cure}`);
+  const text = given.replaceAll("\0", "").replace(/\\+[nr]/g, "\n").replace(/[^ -~\r\n]/g, " ").replace(/^ *#.*/gm, "");
+  const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----([^]*?)-----END \1-----/g)];
+  if (blocks.length === 0) throw refusal(text.includes("-----BEGIN") ? "is cut short, because it has no END line" : "is not PEM text");
+  const fitting = blocks.filter(([, label]) => label === `${kind} KEY`);
+  if (fitting.length === 0) throw refusal(`begins with "BEGIN ${blocks[0][1]}" instead of "BEGIN ${kind} KEY"`);
+  return fitting.map(([, , body]) => {
+    const digits = body.replace(/[\s=]/g, "");
+    const found = /^[a-z\d+/]*$/i.test(digits) && digits.length % 4 !== 1 && DER[kind].exec(base64ToHex(digits));
+    if (!found) throw refusal("is not an Ed25519 key, or is damaged");
+    return found[1];
+  });
+}
+async function keyPair(seed) {
+  const { subtle } = webCrypto();
+  const privateKey = await subtle.importKey("pkcs8", fromHex(BEFORE_SEED + seed), "Ed25519", true, ["sign"]);
+  const { x = "" } = await subtle.exportKey("jwk", privateKey);
+  return { privateKey, publicKey: base64ToHex(x) };
+}
+async function signJwt(privateKey, claims) {
+  const content = [{ alg: "EdDSA", typ: "JWT" }, claims].map((part) => toBase64Url(utf8(JSON.stringify(part)))).join(".");
+  return `${content}.${toBase64Url(await webCrypto().subtle.sign("Ed25519", privateKey, utf8(content)))}`;
+}
+var [EDIT, VIEW] = ["edit1-", "view1-"];
+async function hkdf(salt, secret, label, length) {
+  const { subtle } = webCrypto();
+  const key = await subtle.importKey("raw", fromHex(secret), "HKDF", false, ["deriveBits"]);
+  return toHex(await subtle.deriveBits({ name: "HKDF", hash: "SHA-256", salt: utf8(salt), info: utf8(`easypeers/2 ${label}`) }, key, 8 * length));
+}
+var keyText = async (prefix, digits) => prefix + digits + await hkdf(prefix, digits, "check of a key", 4);
+var newEditKey = () => keyText(EDIT, toHex(webCrypto().getRandomValues(new Uint8Array(32))));
+async function keyFor(given, canWrite) {
+  const key = given.trim().toLowerCase();
+  const [prefix, digits] = [key.slice(0, EDIT.length), key.slice(EDIT.length, -8)];
+  if (!/^(edit1-[\da-f]{72}|view1-[\da-f]{104})$/.test(key) || key !== await keyText(prefix, digits)) {
+    const fault = [EDIT, VIEW].includes(prefix) ? "is cut short or changed" : `must start with "${EDIT}" or "${VIEW}"`;
+    throw failure("bad_key", `key ${fault}. Pass the room's whole key, as Issuer.newKey() has returned it.`);
+  }
+  if (canWrite && prefix === VIEW) throw failure("bad_key", "key is a view key, but canWrite is true. Pass the room's edit key.");
+  if (canWrite || prefix === VIEW) return key;
+  const { publicKey } = await keyPair(await hkdf("", digits, "edit key ed25519", 32));
+  return keyText(VIEW, publicKey + await hkdf("", digits, "edit key secret", 16));
+}
+
+// peer/js/server.js
+var MAX_TTL = 3600;
+var MAX_USER_BYTES = 512;
+var MAX_PUBLIC_KEYS = 8;
+var TIMEOUT = 1e4;
+var MAX_IN_FLIGHT = 8;
+var MAX_SKEW = 6e4;
+var REFUSALS = ["bad_removal", "too_many_removals", "unavailable"];
+var shared = globalThis;
+var latest = shared[/* @__PURE__ */ Symbol.for("easypeers issuer clock")] ??= { time: 0, isRemoval: false };
+function stamp(kind) {
+  const now = Date.now();
+  const earliest = latest.time + Number(latest.isRemoval && kind === "pass");
+  const time = earliest - now < MAX_SKEW ? Math.max(now, earliest) : now;
+  Object.assign(latest, { time, isRemoval: kind === "removal" });
+  return time;
+}
+function wrongType(name, wanted, value) {
+  const kind = kindOf(value);
+  return invalid(`${name} must be ${wanted}, not a value of type ${kind}${kind === "Promise" ? ". Await it first." : ""}`);
+}
+function checkOptions(options, known) {
+  if (kindOf(options) !== "Object") throw wrongType("the argument", `an object like { ${known.join(", ")} }`, options);
+  warnOfUnknown(options, known);
+  return options;
+}
+function checkText(name, value) {
+  if (typeof value !== "string") throw wrongType(name, "a string", value);
+}
+function checkId(name, id) {
+  checkText(name, id);
+  if (id === "" || /\p{Surrogate}/u.test(id)) throw invalid(`${name} must be valid Unicode, and not empty`);
+}
+function checkUser(given) {
+  if (kindOf(given) !== "Object") throw wrongType("user", "an object like { id: '7', name: 'Anna' }", given);
+  let json;
+  try {
+    json = JSON.stringify(given) ?? "null";
+  } catch (cause) {
+    throw failure("bad_value", "user cannot be written as JSON. Give it only strings, numbers, booleans, arrays and plain objects.", { cause });
+  }
+  const user = JSON.parse(json);
+  checkId("user.id", user?.id);
+  const { length } = utf8(json);
+  if (length <= MAX_USER_BYTES) return user;
+  throw failure("too_long", `user has ${length} bytes as JSON, but at most ${MAX_USER_BYTES} fit into a pass. Keep a short id, a name and a role, and look up the rest by the id.`);
+}
+function removalsUrl(tracker) {
+  checkText("tracker", tracker);
+  const base = tracker.trim().replace(/^ws/i, "http");
+  try {
+    if (/^https?:\/\/[^/@]+(\/|$)/i.test(base)) return new URL("easypeers/removals", base).href;
+  } catch {
+  }
+  throw invalid("tracker must be a URL like wss://peers.example.org, without a user name or a password");
+}
+async function post(url, body) {
+  const inMemory = shared[/* @__PURE__ */ Symbol.for("easypeers test removals")]?.(url, body);
+  if (inMemory) return inMemory;
+  const signal = AbortSignal.timeout(TIMEOUT);
+  let status, text;
+  try {
+    const response = await fetch(url, { method: "POST", body, signal, redirect: "manual" });
+    status = response.status;
+    text = await response.text();
+  } catch (cause) {
+    const [code, fault] = signal.aborted ? ["timeout", `did not answer within ${TIMEOUT / 1e3} s`] : ["unreachable", "cannot be reached"];
+    throw failure(code, `${url} ${fault}, so the user may still have access. Check that the tracker runs there, and call remove again.`, { cause });
+  }
+  try {
+    return { status, answer: JSON.parse(text) };
+  } catch {
+    return { status };
+  }
+}
+function notRemoved(url, status, answer) {
+  if (REFUSALS.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`);
+  const fault = `${url} answered with status ${status} and did not confirm the removal`;
+  if (status === 408 || status === 429 || status >= 500) return failure("unavailable", `${fault}. Check the tracker and its proxy, and call remove again.`);
+  return failure("no_removals", `${fault}. Check the option "tracker", upgrade the tracker if it is older than this package, and let a proxy forward that path.`);
+}
+var Issuer = class {
+  #seed;
+  #publicKeys;
+  #url;
+  /** @type {ReturnType<typeof keyPair> | undefined} */
+  #keyPair;
+  #inFlight = 0;
+  /** One entry for each call of `remove` that waits. @type {{ resolve: (value?: unknown) => void, reject: (error: unknown) => void }[]} */
+  #waiting = [];
+  /** @param {import('easypeers/server').IssuerOptions} options */
+  constructor(options) {
+    const { privateKey, tracker, publicKeys = [] } = checkOptions(options, ["privateKey", "tracker", "publicKeys"]);
+    const seeds = readPem("privateKey", privateKey, "PRIVATE");
+    if (seeds.length > 1) throw failure("bad_key", `privateKey has ${seeds.length} keys. Pass only the one that signs, and list the public halves of the others in publicKeys.`);
+    this.#seed = seeds[0];
+    if (!Array.isArray(publicKeys)) throw wrongType("publicKeys", "an array of PEM texts", publicKeys);
+    this.#publicKeys = new Set(publicKeys.flatMap((pem, at) => readPem(`publicKeys[${at}]`, pem, "PUBLIC")));
+    if (this.#publicKeys.size >= MAX_PUBLIC_KEYS) throw invalid(`publicKeys may have at most ${MAX_PUBLIC_KEYS - 1} keys. Drop those that no longer sign.`, RangeError);
+    this.#url = removalsUrl(tracker);
+  }
+  static newKey() {
+    return newEditKey();
+  }
+  #keys() {
+    return this.#keyPair ??= keyPair(this.#seed);
+  }
+  /** @param {import('easypeers/server').PassOptions} options */
+  async pass(options) {
+    const { topic, address, key, canWrite: write = false, ttl = MAX_TTL } = checkOptions(options, ["topic", "address", "key", "user", "canWrite", "ttl"]);
+    for (const [name, value] of Object.entries({ topic, address, key })) checkText(name, value);
+    if (!/^[\da-f]{40}$/i.test(address)) throw invalid('address must be 40 hex digits. Use the one that the peer gives to its function "pass".');
+    if (typeof write !== "boolean") throw wrongType("canWrite", "true or false", write);
+    if (typeof ttl !== "number") throw wrongType("ttl", "a number of seconds", ttl);
+    if (!(ttl >= 1 && ttl <= MAX_TTL)) throw invalid(`ttl must be from 1 to ${MAX_TTL} seconds, not ${ttl}`, RangeError);
+    const user = checkUser(options.user);
+    const now = stamp("pass");
+    const times = { iat: now / 1e3, exp: Math.round(now + 1e3 * ttl) / 1e3 };
+    const [{ privateKey, publicKey }, infohash, roomKey] = await Promise.all([this.#keys(), infohashOf(topic), keyFor(key, write)]);
+    return JSON.stringify({
+      version: 1,
+      key: roomKey,
+      issuers: [.../* @__PURE__ */ new Set([publicKey, ...this.#publicKeys])],
+      token: await signJwt(privateKey, { ...times, infohashes: [infohash], easypeers: { user: user.id, write } }),
+      pass: await signJwt(privateKey, { aud: "easypeers-pass", ...times, infohash, address: address.toLowerCase(), write, user })
+    });
+  }
+  /** @param {import('easypeers/server').RemoveOptions} options */
+  async remove(options) {
+    const { topic, userId } = checkOptions(options, ["topic", "userId"]);
+    if (topic !== void 0) checkText("topic", topic);
+    checkId("userId", userId);
+    checkUser({ id: userId });
+    if (this.#inFlight < MAX_IN_FLIGHT) this.#inFlight++;
+    else await new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+    try {
+      await this.#removeNow(topic, userId);
+    } catch (error) {
+      if (
+        /** @type {any} */
+        error.code === "timeout"
+      ) for (const { reject } of this.#waiting.splice(0)) reject(error);
+      throw error;
+    } finally {
+      const next = this.#waiting.shift();
+      if (next) next.resolve();
+      else this.#inFlight--;
+    }
+  }
+  /** A removal gets its time only here, because the tracker refuses an old one. @param {string | undefined} topic @param {string} userId */
+  async #removeNow(topic, userId) {
+    const iat = stamp("removal") / 1e3;
+    const infohash = topic === void 0 ? void 0 : await infohashOf(topic);
+    const { privateKey } = await this.#keys();
+    const { status, answer } = await post(this.#url, await signJwt(privateKey, { aud: "easypeers-removal", iat, sub: userId, infohash }));
+    if (status !== 200 || answer?.accepted !== true) throw notRemoved(this.#url, status, answer);
+  }
+};
+// Annotate the CommonJS export names for ESM import in node:
+0 && (module.exports = {
+  Issuer
+});
