@@ -119,12 +119,15 @@ impl Tracker {
         e2e::signal(&self.child, signal);
     }
 
-    /// The most memory that the process has had so far.
+    /// The most memory that it has used, without the pages of its program and libraries, which grow with the code.
     pub(crate) fn peak_kib(&self) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-        let kib = line.unwrap().trim().trim_end_matches(" kB");
-        kib.parse().unwrap()
+        let field = |name| -> u64 {
+            let line = status.lines().find_map(|line| line.strip_prefix(name));
+            let kib = line.unwrap().trim().trim_end_matches(" kB");
+            kib.parse().unwrap()
+        };
+        field("VmHWM:") - field("RssFile:")
     }
 
     /// A new WebSocket, without TLS.
