@@ -4,8 +4,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::state::TrackerState;
+use super::connection::Connection;
+use crate::clock::Clock;
 use crate::core::role::Role;
+use crate::core::swarms::Swarms;
 
 /// Counting looks at every peer, and anybody may ask for the result. So it is used again for a
 /// millisecond for each of this many peers, which keeps counting below a few percent of a core.
@@ -21,7 +23,7 @@ pub(crate) struct DistinctPeers {
     pub(crate) ipv4: usize,
     pub(crate) ipv6: usize,
     /// Until when, on the server's clock, these numbers are used.
-    valid_until: Duration,
+    pub(super) valid_until: Duration,
 }
 
 /// What is known of one peer id.
@@ -33,38 +35,24 @@ struct Seen {
     families: [bool; 2],
 }
 
-impl TrackerState {
-    pub(crate) async fn distinct_peers(self: &Arc<Self>) -> DistinctPeers {
-        // The lock goes with the work, so a request that is cancelled does not let a second count start.
-        let mut known = Arc::clone(&self.distinct_peers).lock_owned().await;
-        if self.clock.elapsed() < known.valid_until {
-            return *known;
-        }
-        let state = Arc::clone(self);
-        let counted = tokio::task::spawn_blocking(move || {
-            *known = state.count_distinct_peers();
-            *known
-        });
-        counted.await.unwrap_or_default()
-    }
-
-    fn count_distinct_peers(&self) -> DistinctPeers {
+impl DistinctPeers {
+    pub(super) fn count(swarms: &Swarms<Arc<Connection>>, clock: Clock) -> Self {
         let (mut peers, mut entries) = (HashMap::<_, Seen>::new(), 0);
-        self.swarms.each_peer(|peer_id, role, connection| {
+        swarms.each_peer(|peer_id, role, connection| {
             let seen = peers.entry(*peer_id).or_default();
             seen.roles[role as usize] = true;
             seen.families[usize::from(connection.visit().address().is_ipv6())] = true;
             entries += 1;
         });
         let count = |has: fn(&Seen) -> bool| peers.values().filter(|seen| has(seen)).count();
-        DistinctPeers {
+        Self {
             all: peers.len(),
             seeder_only: count(|seen| !seen.roles[Role::Incomplete as usize]),
             leecher_only: count(|seen| !seen.roles[Role::Complete as usize]),
             seeder_and_leecher: count(|seen| seen.roles == [true; 2]),
             ipv4: count(|seen| seen.families[0]),
             ipv6: count(|seen| seen.families[1]),
-            valid_until: self.clock.elapsed() + Duration::from_millis(entries / PEERS_PER_MS),
+            valid_until: clock.elapsed() + Duration::from_millis(entries / PEERS_PER_MS),
         }
     }
 }

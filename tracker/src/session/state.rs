@@ -338,6 +338,20 @@ impl TrackerState {
         Ok(grant)
     }
 
+    pub(crate) async fn distinct_peers(self: &Arc<Self>) -> DistinctPeers {
+        // The lock goes with the work, so a request that is cancelled does not let a second count start.
+        let mut known = Arc::clone(&self.distinct_peers).lock_owned().await;
+        if self.clock.elapsed() < known.valid_until {
+            return *known;
+        }
+        let state = Arc::clone(self);
+        let counted = tokio::task::spawn_blocking(move || {
+            *known = DistinctPeers::count(&state.swarms, state.clock);
+            *known
+        });
+        counted.await.unwrap_or_default()
+    }
+
     pub(crate) fn set_access(&self, access: Access) {
         *self.access.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(access);
     }
