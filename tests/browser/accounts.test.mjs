@@ -145,7 +145,7 @@ for (const behaviour of ['complies', 'ignores it', 'takes a new address', 'waits
     assert.equal(dan.peer.errors.includes('removed'), !ignores)
     for (const outsider of outsiders) assert.doesNotMatch(String(outsider.read()), /secret/)
     for (const text of room.texts.dan) assert.equal(await storeStatus(store, dan.peer, text), 401)
-    for (const { peer } of three) await peer.close()
+    await Promise.all(three.map(({ peer }) => peer.close()))
     await has(edit(await room.login('eve')), words)
   })
 }
