@@ -8,8 +8,8 @@ use easypeers_proto::{InfoHash, PeerId};
 use crate::model::{PassToken, Shared, Token};
 use crate::rt::Clock;
 
-/// A pass tells the time only as exactly as it arrives quickly. So one that has taken longer than this is not used, and a clock
-/// that differs by less is not corrected.
+/// The time in a pass is off by as long as the pass took to arrive. So a pass that has taken longer than this is not used, and a
+/// device's clock that differs by less is not corrected.
 const TOLERANCE_MS: u64 = 15_000;
 
 #[derive(Debug, Clone)]
