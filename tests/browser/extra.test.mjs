@@ -80,7 +80,12 @@ test('they go through the relay if their link does, and otherwise ask it for not
   for (const relayOnly of [true, false]) {
     const [page, other] = await pair('nodePeer', { iceServers: await relay(), relayOnly })
     await warmUp(page, other)
-    const descriptions = await page.page.evaluate(() => wires.made.flatMap(it => [it.localDescription?.sdp, it.remoteDescription?.sdp]))
-    assert.deepEqual(new Set(descriptions.filter(Boolean).map(sdp => sdp.includes('typ relay'))), new Set([relayOnly]))
+    const usesRelay = await page.page.evaluate(() => wires.made.flatMap(connection => {
+      // More connections may be starting. Until one has finished gathering, only its servers show what it asks for.
+      const local = connection.iceGatheringState === 'complete' && connection.localDescription
+      const asks = connection.getConfiguration().iceServers.some(server => server.credential)
+      return [asks, ...[local, connection.remoteDescription].filter(Boolean).map(({ sdp }) => sdp.includes('typ relay'))]
+    }))
+    assert.deepEqual(new Set(usesRelay), new Set([relayOnly]))
   }
 })
