@@ -217,10 +217,9 @@ export class Session {
     const editors = this.#roles.hasKey ? this.#roles.writers().filter(address => this.#editors.has(address)) : [...this.#editors.keys()]
     if (isEmpty(doc) || (!this.#hasEdits && this.#known.size > 0) || editors.some(address => this.#known.get(address)?.hash === this.#ourHash())) return true
     const heirs = new Set([...editors.filter(address => this.#neighbours.has(address)), ...editors])
-    const isMember = (/** @type {string} */ to) => this.#peer.members().some(({ address }) => address === to)
     let failure
     for (const [at, to] of [...heirs].slice(0, HEIRS).entries()) {
-      if (at > 0 && !isMember(to)) continue
+      if (at > 0 && !this.#isMember(to)) continue
       try {
         const vector = Y.encodeStateVector(doc)
         const { result } = await this.#edits.send(Y.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() })
@@ -230,12 +229,15 @@ export class Session {
         return true
       } catch (error) {
         // A member that leaves or closes the document at the same time does not want it.
-        if (isMember(to) && !['no_handler', 'handler_failed'].includes(/** @type {any} */ (error).code)) failure = error
+        if (this.#isMember(to) && !['no_handler', 'handler_failed'].includes(/** @type {any} */ (error).code)) failure = error
       }
     }
     if (failure && this.#hasEdits) this.#report.error(new Error(`cannot hand the document "${this.#name}" to another member, who may lack its last edits`, { cause: failure }))
     return false
   }
+
+  /** @param {string} address */
+  #isMember (address) { return this.#peer.members().some(member => member.address === address) }
 
   /** Others may lack what the document has gained. */
   compare () { if (this.#roles.canWrite) this.#compare.ask() }
@@ -491,7 +493,8 @@ export class Session {
       const { code, cause: thrown } = /** @type {any} */ (cause)
       if (hash === UNKNOWN && code === 'no_handler') return true
       if (thrown?.code === 'too_long') return this.#onTooLong(from, hash, cause)
-      // Other members make up for one that has gone.
+      // Other members make up for one that has gone. In Node, the request can fail before the event `leave` arrives.
+      if (code === 'left' || (code === 'unreachable' && !this.#isMember(from))) this.#giveUp(from)
       const isLoss = code === 'handler_failed'
       if (!stop.signal.aborted) this.#report.error(new Error(`cannot fetch the document "${this.#name}" from ${from}`, { cause }), isLoss)
       return false

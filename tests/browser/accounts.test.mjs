@@ -73,7 +73,7 @@ async function openRoom (tracker = lab.tracker, ttl) {
 /** Opens a state and a Yjs document. `write` puts a word into both. */
 function edit (peer, keep = true) {
   const [state, provider] = [peer.state('board', { keep }), new EasypeersProvider(peer, new Y.Doc(), { keep })]
-  for (const document of [state, provider]) document.on('error', ({ code }) => peer.errors.push(code))
+  for (const document of [state, provider]) document.on('error', error => peer.errors.push(error.code ?? `${error.message}: ${error.cause}`))
   endings.push(() => peer.close().then(provider.destroy))
   const list = provider.doc.getArray('words')
   return {
@@ -232,6 +232,25 @@ test('a removal ends the requests and transfers of its user', async () => {
   open.push(assert.rejects(offer.done, { code: 'left' }))
   await room.setRole('bob', 'none')
   await Promise.all(open)
+})
+
+test('a Yjs document reports no error when the member that it fetches from is removed or leaves', async () => {
+  const room = await openRoom()
+  const editors = [edit(await room.login('ann'), false), edit(await room.login('bob', {}, WithoutAddon), false)]
+  const peers = editors.map(({ peer }) => peer)
+  for (const id of ['removed', 'leaving']) {
+    const other = await room.login(id)
+    const asking = new Set()
+    other.handle('yjs', (_, { from }) => new Promise(() => asking.add(from)))
+    await meet(other, ...peers)
+    await other.channel('yjs state').send({ kind: 'news', hash: 1 })
+    await until('both fetch from it', () => asking.size === 2)
+    await (id === 'removed' ? room.setRole(id, 'none') : other.close())
+    await until('it has left', () => peers.every(peer => peer.left.includes(id)))
+  }
+  editors[0].write('one')
+  await has(editors[1], ['one'])
+  assert.deepEqual(peers.map(peer => peer.errors), [[], []])
 })
 
 test('renewals and a new identity go unnoticed by the application, and a kept identity has another address in each room', async () => {

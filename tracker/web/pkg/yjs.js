@@ -478,10 +478,9 @@ var Session = class {
     const editors = this.#roles.hasKey ? this.#roles.writers().filter((address) => this.#editors.has(address)) : [...this.#editors.keys()];
     if (isEmpty(doc) || !this.#hasEdits && this.#known.size > 0 || editors.some((address) => this.#known.get(address)?.hash === this.#ourHash())) return true;
     const heirs = /* @__PURE__ */ new Set([...editors.filter((address) => this.#neighbours.has(address)), ...editors]);
-    const isMember = (to) => this.#peer.members().some(({ address }) => address === to);
     let failure2;
     for (const [at, to] of [...heirs].slice(0, HEIRS).entries()) {
-      if (at > 0 && !isMember(to)) continue;
+      if (at > 0 && !this.#isMember(to)) continue;
       try {
         const vector = Y3.encodeStateVector(doc);
         const { result } = await this.#edits.send(Y3.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() });
@@ -489,7 +488,7 @@ var Session = class {
         await this.#peer.request(to, this.#name, vector);
         return true;
       } catch (error) {
-        if (isMember(to) && !["no_handler", "handler_failed"].includes(
+        if (this.#isMember(to) && !["no_handler", "handler_failed"].includes(
           /** @type {any} */
           error.code
         )) failure2 = error;
@@ -497,6 +496,10 @@ var Session = class {
     }
     if (failure2 && this.#hasEdits) this.#report.error(new Error(`cannot hand the document "${this.#name}" to another member, who may lack its last edits`, { cause: failure2 }));
     return false;
+  }
+  /** @param {string} address */
+  #isMember(address) {
+    return this.#peer.members().some((member) => member.address === address);
   }
   /** Others may lack what the document has gained. */
   compare() {
@@ -737,6 +740,7 @@ var Session = class {
       );
       if (hash === UNKNOWN && code === "no_handler") return true;
       if (thrown?.code === "too_long") return this.#onTooLong(from, hash, cause);
+      if (code === "left" || code === "unreachable" && !this.#isMember(from)) this.#giveUp(from);
       const isLoss = code === "handler_failed";
       if (!stop.signal.aborted) this.#report.error(new Error(`cannot fetch the document "${this.#name}" from ${from}`, { cause }), isLoss);
       return false;
