@@ -48,7 +48,7 @@ impl Members {
         let Some(link) = self.links.get_mut(&id) else {
             return;
         };
-        (link.asked, link.is_awaited) = (Some(now), true);
+        (link.asked, link.is_awaited, link.is_stranger) = (Some(now), true, false);
         // A newcomer leaves the neighbour's own record out, so that the answer shows whether the neighbour was in when it answered.
         let wanted = (!self.entering.is_in).then_some(link.peer);
         let known = self.list().filter(|it| Some(it.address()) != wanted);

@@ -59,6 +59,9 @@ impl Members {
             // An answer can overtake the news of a refutation, which would then end here.
             let is_refutation =
                 known.is_some_and(|it| matches!(it.status, Status::Suspect | Status::Gone));
+            let is_stranger = self.entering.is_in
+                && known.is_none_or(|it| !it.is_listed())
+                && rank::of(&record).is_some();
             self.list.put(now, &record, &mut self.out);
             self.batches.on_record(now);
             if record.has_left() {
@@ -73,8 +76,9 @@ impl Members {
                 self.batches.is_urgent |= !is_join || record.has_left();
                 self.pass_on(Some(from), |link| link.add_record(&record));
             }
-            if let Some(link) = self.links.get_mut(&from).filter(|_| !frame.is_news) {
-                link.asked = None;
+            if let Some(link) = self.links.get_mut(&from) {
+                link.asked.take_if(|_| !frame.is_news);
+                link.is_stranger |= is_stranger && link.peer == record.address();
             }
             while let Some((link, incarnation)) = self.take_early_report(record.address()) {
                 self.on_report(now, link, record.address(), incarnation);

@@ -31,6 +31,8 @@ pub(super) struct Link {
     pub(super) is_leaving: bool,
     /// The neighbour's digest, and when it arrived.
     pub(super) roster: Option<(Roster, Mono)>,
+    /// The neighbour was in before we knew of it, so it may come from another part of the room. It has not been asked since.
+    pub(super) is_stranger: bool,
     /// When it got our INDEX, unless the answer brought something new.
     pub(super) asked: Option<Mono>,
     /// The answer to our INDEX has not ended yet, or has just ended.
@@ -55,6 +57,7 @@ impl Link {
             peer,
             is_leaving: false,
             roster: None,
+            is_stranger: false,
             asked: None,
             is_awaited: false,
             has_answered: false,
@@ -95,6 +98,8 @@ impl Link {
     pub(super) fn ask_at(&self, ours: Roster, changed: Mono, shrunk: Mono) -> Option<Mono> {
         let (theirs, told) = self.roster.filter(|(theirs, _)| *theirs != ours)?;
         let ready = match theirs.count.cmp(&ours.count) {
+            // No news is under way that would make the lists agree.
+            _ if self.is_stranger => told,
             // It asks us first.
             std::cmp::Ordering::Less => return None,
             std::cmp::Ordering::Equal => changed.max(told) + SETTLE,

@@ -327,12 +327,15 @@ impl Members {
             }
         }
         let mut link = Link::new(now, neighbor.peer);
-        // The neighbour may be in a part of the room that the answers to a running roll call have not reached.
+        // The neighbour may be in a part of the room that a running roll call and its answers have not reached.
         let began = self.roll_call.began();
         if began.is_some() {
             let present = self.list.listed().filter(|it| it.present >= began);
             let present = present.map(|it| &it.record).chain([&self.own]);
             link.present.prefixes = present.map(|it| prefix(it.address())).collect();
+            // Newcomers get no call, or a stream of them would keep it going for ever.
+            let known = self.list.get(neighbor.peer);
+            link.present.is_call = known.is_some_and(|it| Some(it.heard()) < began);
         }
         self.links.insert(neighbor.link, link);
         // A member that was cut off for a moment has missed the report that it has to refute.

@@ -395,7 +395,7 @@ impl Exchange {
             .iter()
             .filter_map(|it| members.rank_of_writer(it.peer));
         let mut chosen: Vec<Rank> = ranks.collect();
-        self.is_first = false;
+        let was_first = std::mem::take(&mut self.is_first);
         if !chosen.iter().any(|it| *it < own) {
             let ranks = members.writers().filter_map(|it| rank::of(it));
             let earlier = ranks.filter(|it| *it < own && allows(it.1));
@@ -417,6 +417,8 @@ impl Exchange {
             let rank = chosen.iter().find(|it| it.1 == *address).copied();
             let neighbor = neighbors.iter().find(|it| it.peer == *address);
             let link = neighbor.map(|it| it.link);
+            // While we waited for an earlier member, its last writes may have reached a partner that had answered already.
+            partner.has_answered &= was_first || !self.is_first;
             let has_business = partner.question.is_some() || partner.theirs.is_some();
             let is_listed = members.get(*address).is_some() && allows(*address);
             let stays = rank.is_some()

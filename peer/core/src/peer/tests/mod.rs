@@ -79,6 +79,23 @@ fn a_host_does_not_lag_behind_after_another_member_was_offline() {
     }
 }
 
+#[test]
+fn a_member_that_has_waited_for_a_lost_host_polls_again_before_it_takes_over() {
+    live(380_988_556, false);
+}
+
+#[test]
+fn a_roll_call_reaches_members_that_get_a_way_to_the_caller_only_after_it_began() {
+    live(380_995_028, false);
+}
+
+#[test]
+fn parts_of_equal_size_exchange_their_lists_as_soon_as_they_meet() {
+    for seed in [380_993_564, 380_995_624] {
+        live(seed, false);
+    }
+}
+
 /// The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and the speed of the network. Returns whether it has
 /// needed the excuse for parts that meet.
 fn live(seed: u64, has_passes: bool) -> bool {
