@@ -21,7 +21,7 @@ use crate::peer::world::{Backend, SECOND, STEP, TOPIC, Tracker, World, document_
 use crate::peer::{Call, Encoded, Output};
 use crate::state::Tables;
 use crate::testing::clocks;
-use crate::time::Mono;
+use crate::time::{Mono, ms};
 
 /// How long a member without a link waits at a tracker before it goes on alone.
 const WAIT: Duration = Duration::from_secs(12);
@@ -324,9 +324,12 @@ impl Room {
         let member = &mut self.members[at];
         let standing = node.documents.lock().standing(node.clocks(now).wall_ms);
         let rank = node.peer.members().rank();
+        // Timers stand still on a suspended machine, so a peer learns of that time only at its next turn.
+        let (last, own) = (node.peer.now, node.clocks(now));
+        let unnoticed_ms = (own.wall_ms - last.wall_ms).saturating_sub(ms(own.mono - last.mono));
         for pass in node.peer.members().list().filter_map(|it| it.pass()) {
             assert!(
-                clocks(now).wall_ms < pass.expires_ms + 1000,
+                clocks(now).wall_ms - unnoticed_ms < pass.expires_ms + 1000,
                 "{now:?}: {at} lists a member whose pass has expired"
             );
         }
