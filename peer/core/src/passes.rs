@@ -73,7 +73,6 @@ impl Passes {
     /// Our own pass has just been issued.
     pub(crate) fn on_issued(&mut self, now: Now, own: &Pass, issuers: Issuers) {
         let issued_ms = own.issued_ms;
-        self.next_expiry_ms = self.next_expiry_ms.min(own.expires_ms);
         (self.anchor, self.now_ms, self.issuers) = ((now, issued_ms), issued_ms, issuers);
         (self.removals).retain(|it| it.removal.issued_ms.saturating_add(KEPT_MS) > issued_ms);
     }

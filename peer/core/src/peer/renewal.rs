@@ -19,6 +19,16 @@ const LONGEST_PAUSE_MS: u64 = 30_000;
 /// first of them waits for the others.
 const OFFLINE_PAUSE_MS: u64 = 8_000;
 
+/// A member gives up its pass this long before it expires, so that a host has stepped down when the others replace it. Their ideas
+/// of the backend's time differ, because passes take a while to arrive and may be dated in whole seconds.
+const EARLY_MS: u64 = 1_500;
+
+/// When this peer stops using its own pass.
+fn end_of(pass: &Pass) -> u64 {
+    let lifetime_ms = pass.expires_ms.saturating_sub(pass.issued_ms);
+    (pass.expires_ms).saturating_sub(EARLY_MS.min(lifetime_ms / 4))
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Renewal {
     /// Our pass, while it is valid.
@@ -108,7 +118,7 @@ impl Peer {
     pub(super) fn check_own_pass(&mut self) {
         if let Some(passes) = &mut self.members.passes {
             passes.set_time(self.now);
-            if (self.renewal.pass.as_ref()).is_some_and(|it| it.expires_ms <= passes.now_ms()) {
+            if (self.renewal.pass.as_ref()).is_some_and(|it| end_of(it) <= passes.now_ms()) {
                 self.lose_pass(false);
             }
         }
@@ -127,6 +137,7 @@ impl Peer {
     pub(super) fn passes_deadline(&self) -> Option<Mono> {
         let passes = self.members.passes.as_ref()?;
         let due = (self.renewal.ask_at_ms.unwrap_or(u64::MAX)).min(passes.next_expiry_ms);
+        let due = due.min(self.renewal.pass.as_deref().map_or(u64::MAX, end_of));
         (due < u64::MAX).then(|| passes.mono_of(self.now.mono, due))
     }
 }

@@ -96,6 +96,13 @@ fn parts_of_equal_size_exchange_their_lists_as_soon_as_they_meet() {
     }
 }
 
+#[test]
+fn a_host_steps_down_before_the_others_take_its_pass_for_expired() {
+    for seed in [380_980_470, 380_981_064, 380_981_346, 380_982_594] {
+        live(seed, true);
+    }
+}
+
 /// The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and the speed of the network. Returns whether it has
 /// needed the excuse for parts that meet.
 fn live(seed: u64, has_passes: bool) -> bool {
