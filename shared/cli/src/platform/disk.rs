@@ -63,10 +63,6 @@ fn in_volume(path: &Path) -> Option<PathBuf> {
 ///
 /// Volumes of containers often belong to root, so the advice names both users by their ids.
 #[must_use]
-#[cfg_attr(
-    not(unix),
-    expect(unused_variables, reason = "Windows has no user ids")
-)]
 pub fn write_advice(path: &Path, error: &io::Error) -> String {
     if let Some(kept) = in_volume(path).filter(|_| crate::container::is_inside()) {
         return format!(
