@@ -36,6 +36,11 @@ impl Batches {
         self.last_record = now;
     }
 
+    /// Whether so many records have arrived lately that joins wait for each other.
+    pub(super) fn has_crowd(&self) -> bool {
+        PER_MEMBER.saturating_mul(self.recent_records) > SHORTEST
+    }
+
     /// When the next batch may go out in a room of this size.
     pub(super) fn due(&self, members: u32) -> Mono {
         let pause = match self.is_urgent {

@@ -78,7 +78,9 @@ impl Members {
             }
             if let Some(link) = self.links.get_mut(&from) {
                 link.asked.take_if(|_| !frame.is_news);
-                link.is_stranger |= is_stranger && link.peer == record.address();
+                // In a crowd, a link often overtakes the news of its member.
+                link.is_stranger |=
+                    is_stranger && link.peer == record.address() && !self.batches.has_crowd();
             }
             while let Some((link, incarnation)) = self.take_early_report(record.address()) {
                 self.on_report(now, link, record.address(), incarnation);
