@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::crypto::place::Lane;
 
 use crate::message::{LinkId, Signed};
 #[cfg(any(test, fuzzing, debug_assertions))]
@@ -51,6 +52,8 @@ struct Ours {
     id: MessageId,
     /// Its pieces are fetched by the neighbours.
     is_large: bool,
+    /// It is a plain message, and does not carry the values of a channel.
+    is_plain: bool,
     /// When it last went out.
     sent: Mono,
     /// Where a small message went in whole, each link once.
@@ -111,8 +114,9 @@ impl Handover {
     }
 
     /// The messages that no neighbour is known to have, and when each or one before it last made progress.
-    pub(super) fn waiting(&self) -> impl Iterator<Item = (MessageId, Mono)> {
-        self.waiting.iter().map(|ours| {
+    pub(super) fn waiting(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
+        let is_wanted = move |ours: &&Ours| ours.is_plain || !only_plain;
+        self.waiting.iter().filter(is_wanted).map(|ours| {
             let moved = match ours.is_large {
                 true => self.fetched,
                 false if ours.copies.is_empty() => Mono::ZERO,
@@ -145,6 +149,7 @@ impl Handover {
         self.waiting.push_back(Ours {
             id: message.id,
             is_large,
+            is_plain: message.lane() == Lane::PLAIN,
             sent: now,
             copies: copies.collect(),
         });
@@ -269,7 +274,7 @@ mod tests {
     const BOB: LinkId = LinkId(2);
 
     fn left(handover: &Handover) -> usize {
-        handover.waiting().count()
+        handover.waiting(false).count()
     }
 
     /// It reads everything and answers everything. It only asks for our last message all the time.
@@ -326,7 +331,8 @@ mod tests {
             handover.on_answer(now, BOB, token);
             handover.on_answer(now, ALICE, 0);
             handover.on_whole(now, &message(9, 10).id);
-            assert_eq!(handover.waiting().next(), Some((message(1, 10).id, sent)));
+            let first = handover.waiting(false).next();
+            assert_eq!(first, Some((message(1, 10).id, sent)));
         }
         handover.forget_link(Duration::from_secs(100), ALICE);
         assert_eq!(handover.stranded().count(), 1);

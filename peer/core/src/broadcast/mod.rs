@@ -405,8 +405,8 @@ impl Broadcast {
     }
 
     /// Our own broadcasts that no neighbour is known to have yet, and when each last made progress.
-    pub(crate) fn unconfirmed(&self) -> impl Iterator<Item = (MessageId, Mono)> {
-        self.handover.waiting()
+    pub(crate) fn unconfirmed(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
+        self.handover.waiting(only_plain)
     }
 
     /// Whether another of our large broadcasts of this size may go out.

@@ -141,7 +141,12 @@ impl Mesh {
     /// Our own broadcasts that no neighbour is known to have yet, and when each of them, or one that it has to wait
     /// for, last made progress.
     pub fn unconfirmed(&self) -> impl Iterator<Item = (MessageId, Mono)> {
-        self.broadcast.unconfirmed()
+        self.awaited(false)
+    }
+
+    /// The [unconfirmed](Self::unconfirmed) broadcasts, or only the plain ones among them.
+    pub(crate) fn awaited(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
+        self.broadcast.unconfirmed(only_plain)
     }
 
     /// Whether another of our large broadcasts of this size may go out now. Sign it only then: what is signed and has

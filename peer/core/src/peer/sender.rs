@@ -98,8 +98,7 @@ pub(super) struct Sender {
     linked: Mono,
     /// The copy of a datagram has found no link since. It has no caller, so the next flush says so.
     has_lost_copy: bool,
-    /// Such copies that may be unconfirmed. No flush waits for them once the last other member has said goodbye.
-    copies: Vec<MessageId>,
+    /// The last other member has said goodbye. A channel needs no receiver, so no flush waits for its values any more.
     pub(super) is_deserted: bool,
     uses_channels: bool,
     /// When there was a neighbour last that takes channels.
@@ -273,11 +272,6 @@ impl Sender {
                     }
                     let whole = (Kind::Broadcast, data.0, &*data.1);
                     self.publish(clocks, whole, Vec::new(), signer);
-                    if let Some(copy) = self.current.as_ref().filter(|it| it.callers.is_empty()) {
-                        let most = mesh.unconfirmed().count();
-                        self.copies.drain(..self.copies.len().saturating_sub(most));
-                        self.copies.extend(copy.id);
-                    }
                     return true;
                 }
             }
@@ -331,10 +325,9 @@ impl Sender {
         if self.flushes.is_empty() {
             return;
         }
-        let waiting: HashMap<MessageId, Mono> = mesh.unconfirmed().collect();
+        let waiting: HashMap<MessageId, Mono> = mesh.awaited(self.is_deserted).collect();
         for (mut ids, call) in std::mem::take(&mut self.flushes) {
-            let is_needless = |id| self.is_deserted && self.copies.contains(&id);
-            ids.retain(|id| waiting.contains_key(id) && !is_needless(*id));
+            ids.retain(|id| waiting.contains_key(id));
             let moved = ids.iter().filter_map(|id| waiting.get(id)).max();
             let result = match moved.map(|moved| *moved + PATIENCE) {
                 None => Ok(Answer::Flushed),

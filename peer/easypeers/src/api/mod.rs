@@ -175,7 +175,8 @@ impl Easypeers {
     }
 
     /// Waits until each broadcast that was sent before this call has fully reached at least one neighbour, and each
-    /// direct message has its [`Receipt`]. There is no time limit while there is progress.
+    /// direct message has its [`Receipt`]. There is no time limit while there is progress. It stops waiting for the
+    /// broadcasts of channels once all other members have closed their peers.
     ///
     /// # Errors
     /// [`SendError::NotReceived`] with the broadcasts that have not arrived when there was no progress for 15 s.

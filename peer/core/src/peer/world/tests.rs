@@ -106,6 +106,71 @@ fn a_flush_names_what_no_neighbour_has_after_fifteen_seconds() {
     );
 }
 
+/// Sends from the first node to all, on a channel or plainly.
+fn send(world: &mut World, size: usize, is_item: bool) -> Call {
+    let (mut item, body) = (Item::new(ItemKind::Message, "chat"), vec![7; size]);
+    item.body = &body;
+    let Encoded { stream, item } = Encoded::new(&item);
+    world.call(0, |peer, now, call| {
+        let stream = is_item.then_some(stream);
+        peer.broadcast(now, stream, (Content::Binary, item), None, call);
+    })
+}
+
+/// A channel needs no receiver, so it makes no difference whether the others leave just before a value or just after it.
+#[test]
+fn a_flush_waits_for_no_channel_value_once_all_others_have_said_goodbye() {
+    let cases = [(true, true), (true, false), (false, true)];
+    for (count, size) in [(2, 7), (2, 50_000), (3, 7), (3, 50_000)] {
+        for (is_item, says_goodbye) in cases {
+            let mut world = World::new(count, 6, 2);
+            world.has_lists = true;
+            (1..count).for_each(|other| _ = world.link(0, other));
+            world.run(10 * SECOND);
+            // The value and the goodbyes cross on their way.
+            let sent = send(&mut world, size, is_item);
+            let flushed = flush(&mut world, 0);
+            for other in 1..count {
+                match says_goodbye {
+                    true => world.leave(other),
+                    false => world.crash(other),
+                }
+            }
+            world.run(SECOND);
+            assert!(matches!(world.answer(0, sent), Some(Ok(Answer::Sent(_)))));
+            let case = format!("{count} members, {size} bytes, {is_item}, {says_goodbye}");
+            if is_item && says_goodbye {
+                let answer = world.answer(0, flushed);
+                assert_eq!(answer, Some(&Ok(Answer::Flushed)), "{case}");
+            } else {
+                world.run(15 * SECOND);
+                let answer = world.answer(0, flushed);
+                let is_reported = matches!(answer, Some(Err(Failure::NotReceived(_))));
+                assert!(is_reported, "{case}: {answer:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_flush_waits_for_no_channel_value_when_a_visitor_leaves_at_once() {
+    for stay in 0..200 {
+        let mut world = World::new(2, 6, 2);
+        world.has_lists = true;
+        world.link(0, 1);
+        world.run(stay * MS);
+        if world.degree(0) == 0 || world.degree(1) == 0 {
+            continue;
+        }
+        send(&mut world, 7, true);
+        let flushed = flush(&mut world, 0);
+        world.leave(1);
+        world.run(SECOND);
+        let answer = world.answer(0, flushed);
+        assert_eq!(answer, Some(&Ok(Answer::Flushed)), "after {stay} ms");
+    }
+}
+
 #[test]
 fn a_message_to_nobody_is_unreachable_after_ten_seconds_and_holds_up_no_other() {
     let mut world = World::new(2, 6, 3);
