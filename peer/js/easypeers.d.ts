@@ -111,6 +111,8 @@ export interface Stats {
   duplicates: number
   rejected: number
   dropped: number
+  /** Lookups, repairs and other protocol frames that were dropped because the room caused too many of them at once. */
+  framesOverBudget?: number
   bytesSent: number
   bytesReceived: number
 }
@@ -149,7 +151,7 @@ export interface SendOptions {
 export type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
 
 /** An object that you pass as JSON. Unlike `Json`, it also accepts a value whose type is an interface. Its fields are checked at run time. */
-export type JsonObject = { readonly [key: string]: any }
+export type JsonObject = { [key: string]: any }
 
 /** What a member says about itself besides its name, in at most 1 KiB of JSON. Nobody checks it, so never render it as HTML. */
 export type Profile = { [key: string]: Json | undefined }

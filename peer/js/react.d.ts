@@ -13,7 +13,7 @@ import type { Channel, ChannelContext, Easypeers, EasypeersError, LoginOptions, 
  * const peer = usePeer('chess club', { trackers: 'ws://localhost:3000' })
  * ```
  */
-export function usePeer (topic: string | null | undefined, options?: Options | LoginOptions): Easypeers | null
+export function usePeer (topic: string | null | undefined, options?: Options | (Options & LoginOptions)): Easypeers | null
 
 /**
  * Returns the other members of the room, and renders again when one joins, changes its profile or leaves.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # ESLint on all JavaScript, and `tsc --checkJs --strict` on all that is not in tests/. New files are found by themselves.
 # exempt.txt lists the files that are older than these checks. It also checks that the bundles of the tracker's page and docs/api.md are up to date,
-# and the types of the code in the manual.
+# the types of the code in the manual, and that programs for the released types still compile.
 #
 # If a source file imports the types of a package, add that package to deploy/js/package.json, or its `@types` to package.json here.
 set -euo pipefail
@@ -41,6 +41,7 @@ fi
 node deploy/js/page.mjs check || status=1
 node deploy/js/api.mjs check || status=1
 node "$here/fragments.mjs" || status=1
+node "$here/released.mjs" || status=1
 
 echo "ESLint: ${#files[@]} files, tsc: ${#sources[@]} files"
 exit "$status"
