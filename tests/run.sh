@@ -11,7 +11,7 @@
 #   bash tests/run.sh --list      names the steps
 #
 # A failed step does not stop the others. A table at the end has the time and the result of each. Without root, tests that need root or a
-# missing program are skipped and named there. With --no-skip that is a failure.
+# missing program are skipped and named there. With --no-skip that is a failure. A filter or a file without any test always is one.
 #
 # TEST_SEED seeds the tests' random choices. It is 1 unless you set it, and --full draws a new one.
 set -uo pipefail
@@ -31,7 +31,7 @@ fi
 
 default_steps=(build format javascript wasm rust browser readme)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(browser-slow simulator-hostile book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds workloads workloads-real large-room fuzz windows readme-release install static)
+full_steps=(browser-slow simulator-hostile simulator-seeds book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds workloads workloads-real large-room fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator simulator-hostile)
 
@@ -57,6 +57,7 @@ declare -A about=(
   [readme]="the README's first commands, with the programs of this build"
   [browser-slow]='crowds of tabs: busy rooms, large bursts, Trystero and the demo peers'
   [simulator-hostile]='each attack of hostile members by itself, in virtual time'
+  [simulator-seeds]='the median and the worst of twenty seeds, for each limit of the simulator'
   [book]='the manual as a site, and its links'
   [crates]='documentation and packages of the libraries, and their tests without the feature compat'
   [semver]='the public API of the three libraries has all that the last release had'
@@ -67,7 +68,7 @@ declare -A about=(
   [lossy]='latency and file rates of browsers on slow and lossy networks, and the round trips of a join'
   [simulator-1000]='the same meshes with 1,000 peers'
   [seeds]='20,000 rooms with mishaps in the core, 3,000 with passes, and 200 with the driver, in virtual time'
-  [viewers-1000]='1,000 viewers join one writer, in virtual time'
+  [viewers-1000]='1,000 viewers join one writer, in virtual time and with twenty seeds'
   [workloads]='honest uses at their full size against the real tracker, in paused time'
   [workloads-real]='the same uses with real programs, for half a minute each'
   [large-room]='40 real peers join, broadcast and write at once, and then three tenths are killed'
@@ -185,28 +186,10 @@ part() { "$@" || echo "This part failed: $(tee -a "$failures" <<<"${*:1:12}")"; 
 # Takes no time when nothing has changed. Other packages or targets would have other features, and build the dependencies again.
 build() { cargo build --locked --workspace --lib --bins --tests --examples "$@"; }
 
-install_nextest() {
-  has cargo-nextest || CARGO_PROFILE_DEV_DEBUG=false cargo install cargo-nextest --version "$nextest_version" --locked --debug \
-    --root "$target/nextest-tool"
-}
-
-# .config/nextest.toml says which tests run side by side.
-nextest() { # ARGUMENT...
-  install_nextest || return
-  cargo nextest run --locked --workspace --test-threads "${NEXTEST_TEST_THREADS:-$((3 * $(nproc)))}" \
-    --config "target.'cfg(unix)'.runner = ['$PWD/tests/runner/timed.sh', '--rust']" "$@"
-}
-
-# Runs those of the chosen tests that this machine can run.
-rust_tests() { # FILTERSET OPTION...
-  local chosen="($1)"
-  can_run 'tests with Redis' redis-server || chosen+=' - test(cluster::) - test(redis)'
-  can_run 'tests of self-signed certificates' openssl || chosen+=' - test(self_signed::)'
-  nextest -E "$chosen" "${@:2}"
-}
-
 is_among() { [[ " ${*:2} " == *" $1 "* ]]; }
 
+# shellcheck source=tests/runner/cargo.sh
+. tests/runner/cargo.sh
 # shellcheck source=tests/runner/node.sh
 . tests/runner/node.sh
 
@@ -215,6 +198,7 @@ browser_step() { # STEP PROGRAM...
   can_run all npm "${@:2}" || return 0
   build --quiet
   mapfile -t names < <(browser_tests_in "$1")
+  [ ${#names[@]} -gt 0 ] || { echo "The step $1 has no test file." && return 1; }
   browser_tests "${names[@]}"
 }
 
@@ -273,7 +257,7 @@ step_rust() {
 
 step_rust-rest() {
   part rust_tests "$slow_rust_tests"
-  part cargo test --locked --workspace --no-fail-fast --doc
+  part cargo_test --workspace --no-fail-fast --doc
 }
 
 step_simulator() { bash tests/simulate.sh; }
@@ -332,6 +316,8 @@ step_browser-slow() { browser_step browser-slow "${browsers[0]}" redis-server; }
 
 step_simulator-hostile() { bash tests/simulate.sh --hostile; }
 
+step_simulator-seeds() { bash tests/simulate.sh --seeds; }
+
 step_book() {
   can_run all npm || return 0
   bash deploy/book.sh
@@ -340,7 +326,7 @@ step_book() {
 step_crates() {
   part bash tests/crates.sh packages
   # As applications get it, without the feature `compat`, which other packages turn on.
-  part cargo test --locked -p easypeers --lib
+  part cargo_test -p easypeers --lib
 }
 
 step_semver() {
@@ -355,9 +341,9 @@ step_wasm-build() {
 }
 
 step_slow() {
-  part cargo test --locked --workspace --test it -- --ignored store::
+  part cargo_test --workspace --test it -- --ignored store::
   if can_run 'files on exFAT' mkfs.exfat mount.exfat-fuse; then
-    part cargo test --locked --workspace --test it -- --ignored --nocapture files::
+    part cargo_test --workspace --test it -- --ignored --nocapture files::
   fi
   can_run all npm ensurepip "${browsers[@]}" turnserver WebKitWebDriver Xvfb || return 0
   if [ -z "${AQUATIC_WS:-}" ]; then
@@ -398,17 +384,13 @@ step_lossy() {
 
 step_simulator-1000() { bash tests/simulate.sh --full; }
 
-# Unlike cargo test, nextest fails if the test has been renamed and nothing matches.
-step_viewers-1000() {
-  install_nextest
-  cargo nextest run --locked --release -p easypeers-core --run-ignored only --no-capture a_thousand_viewers
-}
+step_viewers-1000() { cargo_test --release -p easypeers-core --lib a_thousand_viewers -- --ignored --nocapture; }
 
 step_seeds() {
   local first=$((20000 * (TEST_SEED - 1)))
-  LIFE_SEEDS=$first..$((first + 20000)) part cargo test --locked --release -p easypeers-core --lib nothing_saved_is_lost
-  PASS_SEEDS=$first..$((first + 3000)) part cargo test --locked --release -p easypeers-core --lib the_same_holds_while_passes
-  DRIVER_SEEDS=200 part cargo test --locked --workspace --lib the_number_never_falls
+  LIFE_SEEDS=$first..$((first + 20000)) part cargo_test --release -p easypeers-core --lib nothing_saved_is_lost
+  PASS_SEEDS=$first..$((first + 3000)) part cargo_test --release -p easypeers-core --lib the_same_holds_while_passes
+  DRIVER_SEEDS=200 part cargo_test --workspace --lib the_number_never_falls
 }
 
 step_workloads() {

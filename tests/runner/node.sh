@@ -8,7 +8,7 @@ slow_browser_tests=(bursts demo rooms trystero)
 # These fill the machine with peers. Beside another file, the clients' own handshakes time out.
 crowded_tests=(bursts rooms trystero yjs)
 # These open no browser and mostly wait, so they have a lane of their own.
-waiting_tests=(api backlog catching-up codes differential documents events failures keep npm-tracker own-servers server stale testing)
+waiting_tests=(api backlog catching-up codes differential documents events failures keep npm-tracker own-servers runner server stale testing)
 
 # Prints the names of the files of a step.
 browser_tests_in() { # STEP
@@ -30,7 +30,14 @@ node_test() { # FILE
   local log status=0 timed=$PWD/tests/runner/timed.sh
   log=$(mktemp)
   echo "-- $1" >"$log"
-  (cd "${1%/*}" && "$timed" "$1" node --test --test-reporter=spec "${1##*/}") >>"$log" 2>&1 || status=$?
+  (cd "${1%/*}" && "$timed" "$1" env -u FORCE_COLOR node --test --test-reporter=spec "${1##*/}") >>"$log" 2>&1 || status=$?
+  # Node reports a file without tests as one that has passed, under the name of the file.
+  if grep -qE "^✔ (.*/)?${1##*/} \(|^ℹ tests 0$" "$log"; then
+    echo "No test has run: $1" >>"$log"
+    status=1
+  elif [ "$status" -eq 0 ] && grep -qx 'ℹ pass 0' "$log"; then
+    skipped "all of $1" >>"$log"
+  fi
   cat "$log"
   rm "$log"
   return "$status"
@@ -39,8 +46,8 @@ node_test() { # FILE
 # Runs each file as a part of the step. Unlike the shell's background jobs, those of xargs end at Ctrl-C.
 node_tests() ( # JOBS FILE...
   [ $# -gt 1 ] || exit 0
-  export -f node_test part
-  export failures
+  export -f node_test part skipped
+  export failures notes
   # shellcheck disable=SC2016
   printf '%s\n' "${@:2}" | xargs -n 1 -P "$1" bash -c 'part node_test "$0"'
 )
