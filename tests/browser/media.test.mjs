@@ -274,6 +274,28 @@ test("muting holds across switches of the microphone, with the manual's function
   assert.deepEqual(seen, [[4, true, false, false, true, true, false, false], [4, true, false, false, true, true, false]])
 })
 
+test('a program for 0.1.4 that follows "When you upgrade" stays audible after it has replaced a disabled track', { skip, timeout }, async () => {
+  await meet([ann, bob], hex20(), direct)
+  assert.deepEqual(await ann.run(async () => {
+    const enabled = []
+    for (const disablesFirst of [true, false]) {
+      const stream = await navigator.mediaDevices.getUserMedia({ audio: true })
+      const [[old], [track]] = [stream.getTracks(), stream.clone().getTracks()]
+      call.media.addStream(stream, { meta: { name: 'voice' } })
+      old.enabled = !disablesFirst
+      await call.media.replaceTrack(old, track)
+      old.enabled = false
+      old.stop()
+      const before = track.enabled
+      track.enabled = true
+      enabled.push([before, track.enabled, old.enabled])
+      call.media.removeStream(stream)
+      track.stop()
+    }
+    return enabled
+  }), [[false, true, false], [false, true, false]])
+})
+
 test('a screen shows in place of a camera that is off, and the camera is still off afterwards', { skip, timeout }, async () => {
   await meet([ann, bob], hex20(), direct)
   assert.deepEqual(await ann.run(async () => {

@@ -17,15 +17,13 @@ game.on('change', ({ key, value, from }) => {
   highest = value
 })
 
-// A released application has no `update`. It passes the count on and saves it, and answers from a key of its own.
 peer.handle('next', () => {
-  if (!game.update) return game.set('released', increment(game.get('released')))
   if (!peer.isHost) tell({ fault: 'a handler ran on a member that is not the host' })
   return game.update('count', increment)
 })
 
 // Before it has loaded anything, which is as stale as a member can be.
-game.update?.('count', increment)
+game.update('count', increment)
 
 const asking = setInterval(() => {
   peer.request('host', 'next').then(() => tell({ outcome: 'answered' }), ({ code }) => tell({ outcome: code }))

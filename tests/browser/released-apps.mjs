@@ -202,6 +202,38 @@ export async function leave ([first, ...others]) {
   for (const { page, kind } of others) await becomes(`who left the ${kind}`, () => page.evaluate(() => app.left), [first.address])
 }
 
+/**
+ * Starts peers that are all linked by this transport, and whose host hands out numbers. The first peer is the host.
+ * `access` returns the password or the login for a kind of peer.
+ */
+export async function startGame (topic, kinds, transport, access) {
+  const peers = []
+  for (const kind of kinds) {
+    const peer = await start(kind, topic, { transports: [transport], ...access(kind) })
+    await peer.page.evaluate(async () => {
+      const game = easypeers.state('game')
+      easypeers.handle('next', () => {
+        game.set('count', (game.get('count') ?? 0) + 1)
+        return game.get('count')
+      })
+      await easypeers.joined()
+    })
+    peers.push(peer)
+  }
+  for (const { page, kind } of peers) {
+    const transports = () => page.evaluate(() => easypeers.peers().map(({ transport }) => transport))
+    await becomes(`the links of the ${kind}`, transports, Array(kinds.length - 1).fill(transport))
+  }
+  return peers
+}
+
+/** Each peer asks the host, which is the first of them, for the number after `count`. All then see the last one in the shared state. */
+export async function countAtHost (peers, count) {
+  for (const { page, kind } of peers) await becomes(`the host of the ${kind}`, () => page.evaluate(() => easypeers.host), peers[0].address)
+  for (const { page, kind } of peers) assert.equal(await page.evaluate(() => easypeers.request('host', 'next')), ++count, kind)
+  for (const { page, kind } of peers) await becomes(`the count in the ${kind}`, () => page.evaluate(() => easypeers.state('game').get('count')), count)
+}
+
 export function testChain (kinds) {
   test(`applications in a chain: ${kinds.join(', ')}`, options, async () => {
     const peers = await startChain(start, kinds)

@@ -4,41 +4,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { hex20 } from './harness.mjs'
 import { refusedRequest } from './page-errors.mjs'
-import { becomes, lab, leave, options, start, useApplications, useRelease } from './released-apps.mjs'
+import { countAtHost, lab, leave, options, start, startGame, useApplications, useRelease } from './released-apps.mjs'
 import { FIFTH, STORED_TEXT, addYjs, copyOfStore } from './released.mjs'
 
 useRelease(FIFTH, { args: ['--store', copyOfStore('60eee247')] })
 
-const transportsOf = ({ page }) => page.evaluate(() => easypeers.peers().map(({ transport }) => transport))
-
-/** Each peer asks the host for the next number, and all of them then see the last one in the shared state. */
-async function countAtHost (peers, host, count) {
-  for (const { page, kind } of peers) await becomes(`the host of the ${kind}`, () => page.evaluate(() => easypeers.host), host.address)
-  for (const { page, kind } of peers) assert.equal(await page.evaluate(() => easypeers.request('host', 'next')), ++count, kind)
-  for (const { page, kind } of peers) await becomes(`the count in the ${kind}`, () => page.evaluate(() => easypeers.state('game').get('count')), count)
-}
-
 // The role of host passes from the first peer to the second, so it goes once in each direction between the releases.
 for (const [transport, kinds] of [['webrtc', ['old page', 'new page', 'new Node']], ['websocket', ['new page', 'old page', 'new Node']]]) {
   test(`both releases share a room over ${transport}`, options, async () => {
-    const [topic, peers] = [hex20(), []]
-    for (const kind of kinds) {
-      const peer = await start(kind, topic, { transports: [transport], password: 'correct horse' })
-      await peer.page.evaluate(async () => {
-        const game = easypeers.state('game')
-        easypeers.handle('next', () => {
-          game.set('count', (game.get('count') ?? 0) + 1)
-          return game.get('count')
-        })
-        await easypeers.joined()
-      })
-      peers.push(peer)
-    }
-    for (const peer of peers) await becomes(`the links of the ${peer.kind}`, () => transportsOf(peer), [transport, transport])
+    const peers = await startGame(hex20(), kinds, transport, () => ({ password: 'correct horse' }))
     await useApplications(peers)
-    await countAtHost(peers, peers[0], 0)
+    await countAtHost(peers, 0)
     await leave(peers)
-    await countAtHost(peers.slice(1), peers[1], 3)
+    await countAtHost(peers.slice(1), 3)
   })
 }
 

@@ -18,6 +18,8 @@ export const THIRD = '81061a34cc17ec3fc6671945e2f88bbd845ef534'
 export const FOURTH = '43ee9ada54d700cff2a7e2b241787939ea9191ef'
 /** The release that added the WebSocket fallback, and erasing and compacting of kept documents. */
 export const FIFTH = '60eee2471025272c996e0bdbc44c739698ab1847'
+/** The release that added passes, removals and `update`. */
+export const SIXTH = '392c399426ebbdc023b8a5d7993848713b706c43'
 
 const cwd = fileURLToPath(new URL('.', import.meta.url))
 const git = (...args) => execFileSync('git', args, { cwd, maxBuffer: 2 ** 24 })
@@ -28,6 +30,9 @@ export const missing = spawnSync('git', ['cat-file', '-e', FIRST], { cwd }).stat
 
 /** A file as it was released. */
 export const releasedFile = (path, release = FIRST) => git('show', `${release}:${path}`)
+
+/** The module `easypeers/server` of a release. */
+export const releasedServer = release => import(`data:text/javascript;base64,${releasedFile('tracker/web/pkg/server.mjs', release).toString('base64')}`)
 
 /** The Yjs text that tests/released/record-store.mjs writes into each store. */
 export const STORED_TEXT = Array.from({ length: 12 }, (_, line) => `${line} Grüße\n`.repeat(1000)).reverse().join('').slice(10_000)

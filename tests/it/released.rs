@@ -15,7 +15,14 @@ use e2e::TempDir;
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
 
 /// What the names of each release's fixtures start with.
-const RELEASES: [&str; 5] = ["", "8ddc3df/", "81061a3/", "43ee9ada/", "60eee247/"];
+const RELEASES: [&str; 6] = [
+    "",
+    "8ddc3df/",
+    "81061a3/",
+    "43ee9ada/",
+    "60eee247/",
+    "392c3994/",
+];
 
 fn fixture(name: &str) -> String {
     fs::read_to_string(Path::new(FIXTURES).join(name)).unwrap()

@@ -55,10 +55,21 @@ if [ "$release" = . ]; then
   exit
 fi
 
-record_store() { # [FILE_FOR_KEYS]
+record_store() { # [FILE_FOR_KEYS [PRIVATE_PEM]]
   TRACKER_BIN=$(command -v tracker) node ../record-store.mjs "$release" "$scratch/documents.db" "$@"
   cp "$scratch/documents.db" .
 }
+
+if [ "$release" = 392c3994 ]; then
+  rm -f private.pem public.pem
+  tracker keygen private.pem public.pem
+  record_store keys.txt private.pem
+  tracker --listen 127.0.0.1:0 --admin-listen "unix:$scratch/admin" --deny-origin https://denied.example >"$scratch/denying" &
+  until url=$(grep -om1 'http://127[0-9.:]*' "$scratch/denying"); do sleep 0.1; done
+  curl -s -o /dev/null -H 'Origin: https://denied.example' "$url/ice.json"
+  for list in addresses origins refusals; do curl -s --unix-socket "$scratch/admin" "http://localhost/$list" >"$list.json"; done
+  exit
+fi
 
 if [ "$release" = 60eee247 ]; then
   record_store

@@ -6,8 +6,20 @@ const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0'
 const sha256 = async bytes => hex(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)))
 
 globalThis.log = { connected: [], disconnected: [], messages: [], states: [], at: {} }
-globalThis.join = (topic, options) => {
-  globalThis.easypeers = new Easypeers(topic, options)
+/** With the option `passUrl`, the peer logs in at a backend of accounts.mjs, and the result is a promise. */
+globalThis.join = (topic, options) => options?.passUrl ? login(topic, options).then(watch) : watch(new Easypeers(topic, options))
+
+function login (topic, { passUrl, ...options }) {
+  const pass = async ({ topic, address }) => {
+    const response = await fetch(`${passUrl}?${new URLSearchParams({ topic, address })}`)
+    if (!response.ok) throw new Error(`status ${response.status}`)
+    return response.text()
+  }
+  return Easypeers.login(topic, { ...options, pass })
+}
+
+function watch (peer) {
+  globalThis.easypeers = peer
   easypeers.on('connect', peer => log.connected.push(peer))
   easypeers.on('disconnect', peer => { log.disconnected.push(peer); log.at[peer] = Date.now() })
   easypeers.on('state', state => log.states.push(state))

@@ -1,6 +1,8 @@
 //! Scripts, units and dashboards that were written against the releases' programs.
 
 use std::collections::HashSet;
+use std::path::Path;
+use std::process::Command;
 
 use e2e::{TempDir, TestServer};
 use serde_json::{Value, json};
@@ -103,17 +105,59 @@ async fn a_tracker_with_a_site_and_a_store_has_its_routes_metrics_and_documents(
     let metrics = tracker.get("/metrics").await.body;
     assert_kept("81061a3/store-metrics.txt", series(&metrics));
 
-    let stream = e2e::tls::connect(admin.parse().unwrap(), None).await;
-    let head = "GET /documents HTTP/1.1\r\nHost: localhost\r\nConnection: close";
-    let present = e2e::http::exchange(stream.unwrap(), head).await.unwrap();
-    let lists = [fixture("81061a3/documents.json"), present.body];
-    let [released, present] = lists.map(|text| text.parse::<Value>().unwrap());
+    let released: Value = fixture("81061a3/documents.json").parse().unwrap();
+    let present = admin_list(&admin, "documents").await;
     assert_same_shape("documents", &released, &present);
     let [released, present] = [&released, &present].map(|list| list.as_array().unwrap());
     assert_eq!((released.len(), present.len()), (2, 2));
     for (released, present) in released.iter().zip(present) {
         assert_same_shape("document", released, present);
         assert_eq!(released["id"], present["id"]);
+    }
+}
+
+async fn admin_list(admin: &str, name: &str) -> Value {
+    let stream = e2e::tls::connect(admin.parse().unwrap(), None).await;
+    let head = format!("GET /{name} HTTP/1.1\r\nHost: localhost\r\nConnection: close");
+    let answer = e2e::http::exchange(stream.unwrap(), &head).await.unwrap();
+    answer.body.parse().unwrap()
+}
+
+#[tokio::test]
+async fn the_lists_of_the_admin_address_have_their_fields() {
+    let (admin, origin) = (
+        format!("127.0.0.1:{}", free_port()),
+        "https://denied.example",
+    );
+    let tracker = Tracker::start(&["--admin-listen", &admin, "--deny-origin", origin]);
+    let stream = e2e::tls::connect(tracker.address(), None).await;
+    let head = format!(
+        "GET /ice.json HTTP/1.1\r\nHost: localhost\r\nOrigin: {origin}\r\nConnection: close"
+    );
+    e2e::http::exchange(stream.unwrap(), &head).await.unwrap();
+    for name in ["addresses", "origins", "refusals"] {
+        let released: Value = fixture(&format!("392c3994/{name}.json")).parse().unwrap();
+        assert_same_shape(name, &released[0], &admin_list(&admin, name).await[0]);
+    }
+}
+
+/// The real scripts take minutes, so each is replaced by one that prints its argument.
+#[test]
+fn the_scripts_for_packagers_run_under_their_old_paths() {
+    let (folder, root) = (TempDir::new(), Path::new(FIXTURES).join("../.."));
+    for name in ["tests", "deploy"] {
+        std::fs::create_dir(folder.path(name)).unwrap();
+    }
+    for name in ["book", "packages", "release", "wasm"] {
+        let [old, new] = ["tests", "deploy"].map(|it| format!("{it}/{name}.sh"));
+        assert!(root.join(&new).exists(), "{new}");
+        folder.write(&new, format!("echo {name} \"$1\""));
+        let script = folder.write(&old, std::fs::read_to_string(root.join(&old)).unwrap());
+        let output = Command::new("bash").arg(script).arg("a folder").output();
+        assert_eq!(
+            output.unwrap().stdout,
+            format!("{name} a folder\n").as_bytes()
+        );
     }
 }
 

@@ -54,6 +54,7 @@ fn settings_mean_the_same_in_a_file_as_flags_and_as_variables() {
         ("8ddc3df/", 15),
         ("81061a3/", 6),
         ("60eee247/", 4),
+        ("392c3994/", 8),
     ] {
         assert_settings_mean_the_same(release, keys);
     }
@@ -105,6 +106,7 @@ async fn the_example_config_files_start_a_tracker() {
         "81061a3/example.toml",
         "43ee9ada/example.toml",
         "60eee247/example.toml",
+        "392c3994/example.toml",
     ] {
         folder.write("tracker.toml", fixture(name));
         let tracker = start(&folder, &["--config", "tracker.toml"]);

@@ -57,6 +57,22 @@ async fn a_removal_reaches_every_node_and_one_that_starts_later() {
     }
 }
 
+/// Nodes are upgraded one at a time, so both releases read and write the same log.
+#[tokio::test]
+async fn the_log_in_redis_has_the_format_of_release_0_1_5() {
+    let (backend, redis) = (Backend::new(1), Redis::start(&[]));
+    let at = now().await;
+    let [anna, ben] = ["anna", "ben"].map(|user| backend.removal(user, None, at));
+    redis.ask(&["XADD", "ep:removals", "*", "loss", "0"]);
+    redis.ask(&["XADD", "ep:removals", "*", "removal", &anna]);
+    let node = node(&backend, &redis.url()).await;
+    is_refused(&node, &backend.token("anna", 1, at), "has been removed").await;
+    remove(node.address(), &ben).await;
+    let last = redis.ask(&["XREVRANGE", "ep:removals", "+", "-", "COUNT", "1"]);
+    let fields = format!("*2\r\n$7\r\nremoval\r\n${}\r\n{ben}", ben.len());
+    assert!(last.contains(&fields), "{last}");
+}
+
 #[tokio::test]
 async fn a_redis_that_loses_removals_voids_earlier_tokens_and_closes_nobody() {
     let backend = Backend::new(1);
