@@ -61,6 +61,8 @@ pub struct Mesh {
     due: Mono,
     /// Frames that this dispatcher refused.
     rejected: u64,
+    /// Frames that the budget had no room for, although nobody had broken a rule.
+    frames_over_budget: u64,
     rng: Random,
     out: Effects,
 }
@@ -87,6 +89,7 @@ impl Mesh {
             routing: Routing::new(keys),
             due: Mono::MAX,
             rejected: 0,
+            frames_over_budget: 0,
             rng: Random::seed_from_u64(seed),
             out: Effects::default(),
         }
@@ -307,6 +310,10 @@ impl Mesh {
         };
         let verdict = self.budget.charge(now.mono, link, frame, answer);
         add(&mut self.rejected, u64::from(verdict == Verdict::Overdrawn));
+        add(
+            &mut self.frames_over_budget,
+            u64::from(verdict == Verdict::Crowded),
+        );
         if verdict == Verdict::Crowded && matches!(frame, Frame::Who(_)) {
             self.routing.note_dropped_question(now.mono);
         }
@@ -491,6 +498,8 @@ impl Mesh {
                 Wanted::Send(links, frame) => {
                     if self.budget.may_send(now.mono, &frame) {
                         self.send_control(links, frame);
+                    } else {
+                        add(&mut self.frames_over_budget, 1);
                     }
                 }
                 Wanted::Relay { from, to, route } => {

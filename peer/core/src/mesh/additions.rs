@@ -176,7 +176,7 @@ impl Mesh {
             self.penalize(now, link, Penalty::Overdrawn);
         }
         match frame {
-            _ if verdict == Verdict::Crowded => {}
+            _ if verdict == Verdict::Crowded => add(&mut self.frames_over_budget, 1),
             _ if verdict == Verdict::Overdrawn => add(&mut self.rejected, 1),
             Addition::Capabilities(theirs) => self.neighbors.note_capabilities(link, theirs),
             // The link has acted on it.

@@ -36,6 +36,13 @@ impl Mesh {
         self.topology.dropped_walks
     }
 
+    /// Our own frames and those of neighbours that were dropped because the room caused too many at once.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn frames_over_budget(&self) -> u64 {
+        self.frames_over_budget
+    }
+
     /// Links that we want.
     #[must_use]
     pub const fn max_peers(&self) -> usize {

@@ -214,6 +214,7 @@ pub(super) fn stats(stats: &Stats) -> Json {
         "duplicates": stats.duplicates,
         "rejected": stats.rejected,
         "dropped": stats.dropped,
+        "framesOverBudget": stats.frames_over_budget,
         "bytesSent": stats.bytes_sent,
         "bytesReceived": stats.bytes_received,
     })

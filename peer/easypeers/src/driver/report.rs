@@ -39,6 +39,7 @@ pub(super) struct Snapshot {
     /// They are no loss for the application: a newer value follows, or a reliable copy.
     pub(super) datagrams_unsent: u64,
     pub(super) dropped_walks: u64,
+    pub(super) frames_over_budget: u64,
     /// Bytes that neighbours got over QUIC, and how often it failed.
     pub(super) quic: (u64, u64),
 }
@@ -314,6 +315,7 @@ impl Report {
             rejected: self.stats.rejected + snapshot.mesh.rejected,
             dropped: self.stats.dropped + snapshot.datagrams_unsent,
             link_requests_dropped: snapshot.dropped_walks,
+            frames_over_budget: snapshot.frames_over_budget,
             bytes_sent,
             bytes_received,
             quic_bytes_sent: snapshot.quic.0,
@@ -367,6 +369,7 @@ mod tests {
             traffic: (10, 20),
             datagrams_unsent: 0,
             dropped_walks: 0,
+            frames_over_budget: 0,
             quic: (0, 0),
         }
     }

@@ -602,6 +602,7 @@ impl Membership {
             connections: self.dialer.connections(),
             traffic: (traffic.sent.get(), traffic.received.get()),
             dropped_walks: self.peer.mesh().dropped_walks(),
+            frames_over_budget: self.peer.mesh().frames_over_budget(),
             datagrams_unsent: traffic.datagrams_unsent.get(),
             quic: (traffic.quic_confirmed.get(), traffic.quic_failures.get()),
         });

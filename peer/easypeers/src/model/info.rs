@@ -69,6 +69,8 @@ pub struct Stats {
     pub dropped: u64,
     /// Requests for links that were dropped because a neighbour passed on too many. A few are normal in a small room.
     pub link_requests_dropped: u64,
+    /// Lookups, repairs and other protocol frames that were dropped because the room caused too many of them at once.
+    pub frames_over_budget: u64,
     /// Bytes written to links.
     pub bytes_sent: u64,
     /// Bytes read from links.

@@ -89,7 +89,7 @@ export class Site {
 
   close (peer) {
     const stats = peer.stats()
-    for (const counter of ['rejected', 'dropped']) if (stats[counter]) this.fault(`a peer's counter "${counter}" has moved`)
+    for (const counter of ['rejected', 'dropped', 'framesOverBudget']) if (stats[counter]) this.fault(`a peer's counter "${counter}" has moved`)
     this.gone.add(peer.address)
     this.#peers.delete(peer)
     return peer.close()

@@ -67,6 +67,35 @@ fn what_other_members_flood_gives_way_to_broadcasts() {
     assert_eq!(ours, [(Who::KIND, Class::Control)]);
 }
 
+#[test]
+fn every_question_that_the_budget_drops_is_counted() {
+    let mut world = World::new(4, 6, 40);
+    let links = [1, 2, 3].map(|other| world.link(0, other));
+    world.run(Duration::from_secs(1));
+    let mut dropped = 0;
+    for (is_own, enough) in [(false, 10), (true, 20)] {
+        while dropped < enough {
+            let to = PeerId::new(world.rng.random());
+            let who = Who {
+                id: MessageId::new(world.rng.random()),
+                to,
+                hops: 0,
+                hop_limit: HOP_LIMIT,
+            };
+            let input = match is_own {
+                true => Input::FindKeys(to),
+                false => Input::Frame {
+                    link: links[world.rng.random_range(0..3)],
+                    frame: who.into(),
+                },
+            };
+            dropped += u64::from(sent(&mut world, 0, input).is_empty());
+        }
+        assert_eq!(world.nodes[0].mesh().frames_over_budget(), dropped);
+        assert_eq!(world.nodes[0].rejected(), 0);
+    }
+}
+
 /// A member can make others drop questions without breaking a rule, see the simulator's `hostile-who-steady`.
 #[test]
 fn a_member_is_found_although_every_question_is_dropped() {

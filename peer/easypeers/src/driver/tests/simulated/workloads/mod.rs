@@ -137,7 +137,11 @@ impl<'a> Room<'a> {
     }
 
     fn note(&self, stats: &Stats) {
-        let counters = [("rejected", stats.rejected), ("dropped", stats.dropped)];
+        let counters = [
+            ("rejected", stats.rejected),
+            ("dropped", stats.dropped),
+            ("frames_over_budget", stats.frames_over_budget),
+        ];
         let moved = counters.iter().chain(&stats.links_refused);
         let moved = moved.filter(|(_, count)| *count > 0);
         let faults = moved.map(|(name, _)| format!("the counter {name}"));
