@@ -14,7 +14,7 @@ use super::{Exchange, Room};
 use crate::peer::world::{Arrival, SECOND, STEP, TOPIC, World, document_keys, key};
 use crate::peer::{Count, Encoded, Outgoing, Output};
 
-/// A viewer may listen for two seconds before it asks the writer. Among 1,000, a round trip along the broadcast tree takes as long.
+/// A viewer may listen for two seconds before it asks the writer.
 const SLOWEST_VIEWER: Duration = Duration::from_millis(2500);
 
 const QUESTION: &str = "\"2 + 2?\"";
@@ -362,8 +362,8 @@ fn writers_agree_across_viewers_and_a_viewer_gets_what_it_has_missed() {
 
 /// Viewers join within a minute, while the writer changes a kept state of 100 KB every two seconds. Returns how many times its
 /// size the writer has sent, and the longest time until a viewer was current.
-fn audience(viewers: usize) -> (f64, Duration) {
-    let mut world = World::room(8, 1);
+fn audience(viewers: usize, seed: u64) -> (f64, Duration) {
+    let mut world = World::room(8, seed);
     let keeping = |can_write, links| Join {
         can_write,
         keeps: true,
@@ -421,13 +421,18 @@ fn a_writer_answers_a_distant_viewer_without_searching_the_room() {
 
 #[test]
 fn a_writer_sends_a_kept_state_to_few_of_its_viewers() {
-    let (copies, longest) = audience(60);
+    let (copies, longest) = audience(60, 1);
     assert!(copies < 5.0 && longest <= SLOWEST_VIEWER);
 }
 
+/// The slowest viewer asks the writer along the broadcast tree, whose depth differs from seed to seed.
 #[test]
 #[ignore = "takes minutes"]
 fn a_thousand_viewers_become_current() {
-    let (copies, longest) = audience(1000);
-    assert!(copies <= 20.0 && longest <= SLOWEST_VIEWER);
+    let (copies, mut slowest): (Vec<_>, Vec<_>) = (1..=20).map(|seed| audience(1000, seed)).unzip();
+    assert!(copies.iter().all(|it| *it <= 20.0), "{copies:?}");
+    slowest.sort();
+    let (median, worst) = ((slowest[9] + slowest[10]) / 2, slowest[19]);
+    assert!(median <= Duration::from_millis(2350), "{slowest:?}");
+    assert!(worst <= Duration::from_millis(2750), "{slowest:?}");
 }
