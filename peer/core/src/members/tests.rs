@@ -217,6 +217,50 @@ fn a_report_about_an_old_record_is_answered_with_the_present_one() {
 }
 
 #[test]
+fn a_refutation_is_passed_on_even_if_it_arrives_in_the_answer_to_an_index() {
+    let mut graph = Graph::chain(4);
+    graph.isolate(3);
+    // This leaves no time for a comparison of the lists.
+    graph.run(REFUTE - SECOND);
+    let reported = graph.nodes[3].own.incarnation();
+    graph.nodes[3].sign(reported, true);
+    let refutation = [Arc::clone(&graph.nodes[3].own)];
+    send_members(LinkId(2), false, &refutation, &[], &mut graph.nodes[2].out);
+    graph.run(2 * SECOND);
+    assert_eq!(graph.events[0], [""; 0]);
+}
+
+#[test]
+fn a_roll_call_reaches_members_that_get_a_way_to_the_caller_only_after_it_began() {
+    let mut graph = Graph::chain(4);
+    // The middle link ends with a goodbye, so nobody is reported.
+    for at in graph.links.remove(&LinkId(2)).unwrap() {
+        graph.nodes[at].on_goodbye(LinkId(2));
+    }
+    graph.nodes[0].roll_call.want();
+    graph.run(SECOND);
+    assert!(graph.nodes[1].is_judging() && !graph.nodes[2].is_judging());
+    graph.link(1, 2);
+    graph.run(30 * SECOND);
+    assert!(graph.events.iter().all(Vec::is_empty), "{:?}", graph.events);
+}
+
+#[test]
+fn parts_of_equal_size_exchange_their_lists_as_soon_as_they_meet() {
+    let mut graph = Graph::default();
+    for _ in 0..4 {
+        let at = graph.add();
+        graph.nodes[at].rank_last(clocks(graph.now));
+    }
+    graph.link(0, 1);
+    graph.link(2, 3);
+    graph.run(30 * SECOND);
+    graph.link(1, 2);
+    graph.run(SECOND / 4);
+    assert_eq!([graph.count(1), graph.count(2)], [3, 3]);
+}
+
+#[test]
 fn a_link_that_ends_with_a_goodbye_causes_no_report() {
     let mut graph = Graph::chain(4);
     graph.link(0, 3);
@@ -352,6 +396,26 @@ fn a_newcomer_waits_a_moment_for_a_host_that_has_been_reported() {
         });
         assert_eq!(host, Some(identity(usize::from(!is_alive)).address()));
     }
+}
+
+/// The next host may need this member's writes, and polls only members that are in.
+#[test]
+fn a_member_that_resynchronises_does_not_wait_for_a_host_that_has_been_reported() {
+    let mut graph = Graph::chain(3);
+    for at in 0..3 {
+        graph.nodes[at].rank_last(clocks(graph.now));
+        graph.run(SECOND);
+    }
+    graph.isolate(0);
+    graph.run(SECOND);
+    let start = graph.now;
+    let host = first_host(&mut graph, |graph| {
+        if graph.now == start + STEP {
+            graph.nodes[3].go_out(Some(SECOND));
+        }
+    });
+    assert_eq!(host, Some(identity(1).address()));
+    assert!(graph.now < start + SECOND / 2);
 }
 
 #[test]

@@ -2,17 +2,19 @@
 //! while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds, and
 //! `PASS_SEEDS` those of rooms with passes.
 //!
-//! - `room`: the application and the rules that are checked. `tally`, `successor`: two more rules.
-//! - `mishaps`: what happens to the room. `host`: tests of the hand-over.
+//! - `room`: the application and the rules that are checked. `tally`, `successor`: two more rules. `parts`: the one excuse.
+//! - `mishaps`: what happens to the room. `host`, `takeover`: tests of how the role passes on.
 //! - `stale`: members with old data. `crowds`: large and overloaded rooms. `passes`: expiry, renewal and removal.
 
 mod crowds;
 mod host;
 mod mishaps;
+mod parts;
 mod passes;
 mod room;
 mod stale;
 mod successor;
+mod takeover;
 mod tally;
 
 use std::ops::Range;
@@ -36,8 +38,10 @@ fn the_same_holds_while_passes_expire_and_users_are_removed() {
 
 fn try_seeds(variable: &str, default: &str, has_passes: bool) {
     let seeds = std::env::var(variable).unwrap_or_else(|_| default.into());
+    let is_default = seeds == default;
     let (first, end) = seeds.split_once("..").unwrap();
     let seeds: Range<u64> = first.parse().unwrap()..end.parse().unwrap();
+    assert!(!seeds.is_empty(), "{variable} names no seed");
     // A short run shares the machine with other tests.
     let threads = match seeds.end - seeds.start {
         0..1000 => 1,
@@ -67,39 +71,9 @@ fn try_seeds(variable: &str, default: &str, has_passes: bool) {
     let excused = seeds_with(Some(true)).len();
     println!("{excused} of {} seeds are excused", results.len());
     assert_eq!(seeds_with(None), [0; 0], "these seeds fail");
-    assert!(excused <= 10 + results.len() * EXCUSED_PERCENT / 100);
-}
-
-/// In these seeds, a report or its refutation ended at one member, a new host had only viewers to compare with, a write came only
-/// through the store, or the member that had it was slow to come in.
-#[test]
-fn a_host_does_not_lag_behind_after_another_member_was_offline() {
-    for seed in [14067, 1312, 1672, 1769, 8918] {
-        live(seed, false);
-    }
-}
-
-#[test]
-fn a_member_that_has_waited_for_a_lost_host_polls_again_before_it_takes_over() {
-    live(380_988_556, false);
-}
-
-#[test]
-fn a_roll_call_reaches_members_that_get_a_way_to_the_caller_only_after_it_began() {
-    live(380_995_028, false);
-}
-
-#[test]
-fn parts_of_equal_size_exchange_their_lists_as_soon_as_they_meet() {
-    for seed in [380_993_564, 380_995_624] {
-        live(seed, false);
-    }
-}
-
-#[test]
-fn a_host_steps_down_before_the_others_take_its_pass_for_expired() {
-    for seed in [380_980_470, 380_981_064, 380_981_346, 380_982_594] {
-        live(seed, true);
+    // Other short runs can exceed the share by chance, as the replay of a single excused seed would.
+    if is_default || results.len() >= 1000 {
+        assert!(100 * excused <= results.len() * EXCUSED_PERCENT);
     }
 }
 

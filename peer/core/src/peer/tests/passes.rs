@@ -100,6 +100,25 @@ fn renewals_cause_no_leave_and_no_new_host() {
 }
 
 #[test]
+fn a_host_steps_down_before_the_others_take_its_pass_for_expired() {
+    let mut world = room(3, 40 * SECOND);
+    world.backend().is_down = true;
+    // The host's last pass takes a second to arrive, so its idea of the backend's time is a second behind.
+    let late = world.login(0);
+    steps(&mut world, SECOND);
+    world.act(0, |peer, now| peer.on_pass(now, late));
+    world.backend().lifetime = HOUR;
+    (1..3).for_each(|at| force(&mut world, at, |_| {}));
+    steps(&mut world, 35 * SECOND);
+    assert!(world.is_host(0));
+    for _ in 0..200 {
+        world.step();
+        assert!(!world.is_host(0) || !world.is_host(1), "{:?}", world.now);
+    }
+    assert_together(&world, 1..3);
+}
+
+#[test]
 fn a_removed_host_is_replaced_within_a_second_whether_or_not_it_complies() {
     for (members, ignores) in [(2, false), (2, true), (3, false), (4, true)] {
         let mut world = room(members, HOUR);

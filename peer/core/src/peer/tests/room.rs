@@ -12,6 +12,7 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 use rand::RngExt;
 
+use super::parts::Meeting;
 use super::successor::Successor;
 use super::tally::Tally;
 use crate::members::REFUTE;
@@ -28,9 +29,6 @@ const WAIT: Duration = Duration::from_secs(12);
 
 /// For a minute after it has lost its links, a member does not believe a count of zero. Its turns are up to a second apart.
 const DISTRUST: Duration = Duration::from_secs(58);
-
-/// The time that two parts of a room get to agree on one host and one count after they have met.
-const REUNION: Duration = Duration::from_secs(10);
 
 /// The time that the first frames of a link take. A member that becomes the host later than that must have compared.
 pub(super) const GREETING: Duration = Duration::from_millis(250);
@@ -55,6 +53,7 @@ pub(super) struct Member {
     successor: Successor,
     /// The rank with which it became the host, and when. A host that has kept its rank through a sleep has no such time.
     tenure: Option<(Rank, Option<Mono>)>,
+    pub(super) meetings: Vec<Meeting>,
     /// When it was last awake.
     awake: Mono,
     /// The line that was last printed for it.
@@ -85,10 +84,10 @@ pub(super) struct Room {
     pub(super) tally: Tally,
     /// When a host last counted on from an old value.
     forked: Option<Mono>,
-    /// When the store last brought a member the count of a host that it has no way to.
-    crossed: Option<Mono>,
+    /// For each count and its author, the part of the room in which it was written.
+    pub(super) written_in: BTreeMap<(u64, usize), Vec<usize>>,
     /// Since when both ends of each link have been awake.
-    working: BTreeMap<LinkId, Mono>,
+    pub(super) working: BTreeMap<LinkId, Mono>,
     requests: u64,
     /// Keys that a member has written, and those that have to be in the store.
     pub(super) written: Vec<(usize, String)>,
@@ -144,7 +143,7 @@ impl Room {
             is_excused: false,
             tally: Tally::new(has_key),
             forked: None,
-            crossed: None,
+            written_in: BTreeMap::new(),
             working: BTreeMap::new(),
             requests: 0,
             written: Vec::new(),
@@ -186,7 +185,7 @@ impl Room {
         self.count_and_author(at).0
     }
 
-    fn count_and_author(&self, at: usize) -> (u64, usize) {
+    pub(super) fn count_and_author(&self, at: usize) -> (u64, usize) {
         self.world.get(at, "count").map_or((0, at), |value| {
             let (count, author) = value.split_once(' ').unwrap();
             (count.parse().unwrap(), author.parse().unwrap())
@@ -276,10 +275,15 @@ impl Room {
         let world = &self.world;
         let is_awake = |ends: &[usize; 2]| ends.iter().all(|at| world.nodes[*at].is_awake());
         (self.working).retain(|link, _| world.ends.get(link).is_some_and(is_awake));
-        for (link, ends) in world.ends.iter().filter(|(_, ends)| is_awake(ends)) {
-            if world.now >= *self.working.entry(*link).or_insert(world.now) + SECOND {
+        let (now, mut links) = (world.now, world.ends.clone());
+        links.retain(|_, ends| is_awake(ends));
+        for (link, ends) in links {
+            if !self.working.contains_key(&link) {
+                self.note_new_link(ends);
+            }
+            if now >= *self.working.entry(link).or_insert(now) + SECOND {
                 for at in ends {
-                    self.members[*at].linked = Some(world.now);
+                    self.members[at].linked = Some(now);
                 }
             }
         }
@@ -288,10 +292,7 @@ impl Room {
     fn note_author(&mut self, at: usize) {
         let has = self.count_and_author(at);
         if std::mem::replace(&mut self.members[at].had, has) != has && self.members[at].keeps {
-            let is_working = |link| self.working.contains_key(&link);
-            if !self.world.reachable(at, is_working).contains(&has.1) {
-                self.crossed = Some(self.world.now);
-            }
+            self.note_kept_count(at);
         }
     }
 
@@ -412,11 +413,10 @@ impl Room {
     /// The limits of a system without consensus: the host cannot know of a higher count that only members have who are asleep,
     /// have crashed, or are in another part of a split room. That includes an old host that has not noticed its isolation yet.
     /// Counts that were reached until then may be lost, and so may those of the next second, because clocks differ.
-    fn raise(&mut self, at: usize) -> u64 {
+    pub(super) fn raise(&mut self, at: usize) -> u64 {
         let (now, count) = (self.world.now, self.count(at));
         if count < self.highest {
-            let is_working = |link| self.working.contains_key(&link);
-            let reachable = self.world.reachable(at, is_working).into_iter();
+            let reachable = self.part_of(at).into_iter();
             let mut current = reachable.filter(|it| self.world.is_current(*it));
             let ahead = current.find(|it| self.count(*it) > count && !self.members[*it].is_viewer);
             assert!(
@@ -431,23 +431,19 @@ impl Room {
             self.at_risk = self.highest;
         }
         (self.world).set(at, "count", &format!("{} {at}", count + 1));
+        self.written_in.insert((count + 1, at), self.part_of(at));
         self.world.raise(at, Tally::KEY);
         count + 1
     }
 
     /// Whether a new link or the store has just joined the part of the room that this member was already hosting to another part.
     /// A meeting elsewhere may also be what has made it the host, if the other part's host has stepped down.
-    fn has_met_another_part(&self, host: usize) -> bool {
+    pub(super) fn has_met_another_part(&self, host: usize) -> bool {
         let (now, member) = (self.world.now, &self.members[host]);
         let since = member.tenure.and_then(|it| it.1);
         let Some(since) = since.filter(|_| now <= member.awake + REFUTE + SECOND) else {
             return false;
         };
-        let links = self.working.iter().map(|(link, met)| {
-            let is_own = (self.world.ends.get(link)).is_some_and(|it| it.contains(&host));
-            (*met, if is_own { GREETING } else { SECOND })
-        });
-        let mut meetings = links.chain(self.crossed.map(|met| (met, GREETING)));
-        meetings.any(|(met, margin)| since <= met + margin && now < met + REUNION)
+        member.meetings.iter().any(|it| it.excuses(since, now))
     }
 }

@@ -209,6 +209,22 @@ fn a_write_after_seeing_another_wins_whatever_the_clocks_say() {
     }
 }
 
+/// Only neighbours accept the messages of such a member, so it cannot ask an earlier one.
+#[test]
+fn a_member_with_a_wrong_clock_loads_from_its_only_neighbour_which_came_later() {
+    let mut world = chain(&[0, YEAR_MS, 0]);
+    world.link_once(0, 2);
+    world.run(5 * SECOND);
+    world.cut_where(|ends| ends.contains(&0) && ends.contains(&1));
+    world.run(10 * SECOND);
+    world.open(1);
+    world.set(0, "key", "1");
+    // Its question to the earlier member takes ten seconds to fail.
+    world.run(15 * SECOND);
+    assert!(world.is_current(1));
+    assert_eq!(world.board(1)["key"], "1");
+}
+
 /// Joins at once, crashes, goodbyes, restarts, partitions and writes, with wrong clocks and lost messages. States cross members of an
 /// older release as sealed messages, which need clocks within five minutes. So a storm has either such members or such clocks.
 fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
@@ -271,8 +287,7 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
 fn every_storm_ends_with_one_host_and_equal_states() {
     let seeds = std::env::var("ROOM_SEEDS").map_or(20, |it| it.parse().unwrap());
     let fails = |seed: &u64| std::panic::catch_unwind(|| weather(*seed)).is_err();
-    // In seed 163, a peer with a wrong clock has only a neighbour that came later.
-    let failed: Vec<_> = (0..seeds).chain([163]).filter(fails).collect();
+    let failed: Vec<_> = (0..seeds).filter(fails).collect();
     assert_eq!(failed, [0; 0], "these seeds fail");
 }
 

@@ -1,0 +1,98 @@
+//! A member that takes over from a lost host first gets the writes that it has missed. Each test chooses all links itself.
+
+use std::time::Duration;
+
+use crate::peer::Count;
+use crate::peer::world::{SECOND, STEP, World, key};
+
+/// Links a new member to `neighbor`. Without one, its tracker says that the room is empty.
+fn introduce(world: &mut World, at: usize, neighbor: Option<usize>) {
+    world.nodes[at].peer.set_count(Count {
+        others: Some(neighbor.map_or(0, |_| at)),
+        is_complete: true,
+        ..Count::default()
+    });
+    if let Some(neighbor) = neighbor {
+        world.link(at, neighbor);
+    }
+    until(world, |it| it.nodes[at].peer.members().is_in());
+}
+
+fn join(world: &mut World, keeps: bool, neighbor: Option<usize>) -> usize {
+    let at = world.add_member(None, keeps, 0);
+    introduce(world, at, neighbor);
+    at
+}
+
+/// Runs until this holds, for a minute at most. Returns how long that took.
+#[track_caller]
+fn until(world: &mut World, holds: impl Fn(&World) -> bool) -> Duration {
+    let start = world.now;
+    while !holds(world) {
+        assert!(world.now < start + 60 * SECOND, "it never happened");
+        world.step();
+    }
+    world.now - start
+}
+
+#[test]
+fn a_successor_whose_neighbours_are_viewers_asks_the_next_writer() {
+    let mut world = World::room(8, 1);
+    let [host, viewer, successor, writer] = [
+        (true, None),
+        (false, Some(0)),
+        (true, Some(1)),
+        (true, Some(1)),
+    ]
+    .map(|(can_write, neighbor)| {
+        let at = world.add_member(Some(key(can_write)), false, 0);
+        introduce(&mut world, at, neighbor);
+        until(&mut world, |it| it.is_current(at));
+        at
+    });
+    world.run(10 * SECOND);
+    world.nodes[successor].is_deaf = true;
+    world.set(host, "score", "1");
+    until(&mut world, |it| it.get(writer, "score").is_some());
+    assert_eq!(world.get(successor, "score"), None);
+    world.leave(host);
+    until(&mut world, |it| it.is_host(successor));
+    assert_eq!(world.board(successor), world.board(viewer));
+    assert!(world.get(successor, "score").is_some());
+}
+
+#[test]
+fn a_member_that_has_waited_for_a_lost_host_polls_again_before_it_takes_over() {
+    let mut world = World::room(8, 1);
+    let host = join(&mut world, false, None);
+    world.run(5 * SECOND);
+    // The host stops before the two others have loaded its states.
+    let successor = join(&mut world, false, Some(host));
+    world.sleep(host);
+    let other = join(&mut world, false, Some(successor));
+    world.crash(host);
+    // The successor polls the other member meanwhile, which has nothing yet.
+    world.run(2 * SECOND);
+    assert!(!world.is_current(successor));
+    world.nodes[successor].is_deaf = true;
+    world.set(other, "score", "1");
+    until(&mut world, |it| it.is_host(successor));
+    assert!(world.get(successor, "score").is_some());
+}
+
+/// No broadcast carries such a write, so the host would go on without it until the room is quiet.
+#[test]
+fn a_write_that_comes_only_through_the_store_reaches_the_host_at_once() {
+    let mut world = World::room(8, 1);
+    let host = join(&mut world, false, None);
+    let keeper = join(&mut world, true, Some(host));
+    let unlinked = join(&mut world, true, None);
+    until(&mut world, |it| {
+        it.is_current(keeper) && it.is_current(unlinked)
+    });
+    world.run(5 * SECOND);
+    world.set(unlinked, "score", "1");
+    until(&mut world, |it| it.get(keeper, "score").is_some());
+    let took = until(&mut world, |it| it.get(host, "score").is_some());
+    assert!(took <= 6 * STEP, "{took:?}");
+}
