@@ -23,6 +23,7 @@
 //!
 //! scenario         reads the files: the network, the steps, the bars
 //! report           compares the measures of a run with the bars
+//! summary          does the same for the median and the worst of several seeds
 //! ```
 
 #![deny(missing_docs)]
@@ -46,6 +47,7 @@ mod report;
 mod run;
 mod scenario;
 mod script;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -56,6 +58,7 @@ mod world;
 pub use report::{Figure, Report};
 pub use run::Progress;
 pub use scenario::Scenario;
+pub use summary::Summary;
 
 /// Runs a scenario with this number of peers.
 ///

@@ -15,7 +15,7 @@ use cap::Cap;
 use clap::Parser;
 use indicatif::{ProgressBar, ProgressStyle};
 use mimalloc::MiMalloc;
-use simulate::{Progress, Report, Scenario, run};
+use simulate::{Progress, Report, Scenario, Summary, run};
 
 /// Counts the allocated bytes.
 #[global_allocator]
@@ -30,6 +30,9 @@ struct Arguments {
     /// Seed of all random choices: the same seed gives the same run
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// Run this many seeds from --seed on, and judge the median and the worst of each measure
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: u64,
     /// Scenario to run (see --list), or "honest", "hostile" or "all" of them
     #[arg(long, default_value = "all")]
     scenario: String,
@@ -40,7 +43,7 @@ struct Arguments {
     #[arg(long)]
     flood: bool,
     /// Print all measures, not only those that have a bar
-    #[arg(long)]
+    #[arg(long, conflicts_with = "seeds")]
     verbose: bool,
     /// List the scenarios and exit
     #[arg(long)]
@@ -71,31 +74,38 @@ fn main() -> anyhow::Result<ExitCode> {
     scenarios
         .iter_mut()
         .for_each(|it| it.floods = arguments.flood);
-    let mut reports = Vec::new();
+    let (mut reports, mut missed) = (Vec::new(), 0);
     for scenario in &scenarios {
-        let report = simulate(scenario, &arguments);
-        print!("{report}");
+        let seeds = (0..arguments.seeds).map(|it| arguments.seed.wrapping_add(it));
+        let runs: Vec<_> = seeds
+            .map(|seed| simulate(scenario, arguments.peers, seed))
+            .collect();
+        let summary = Summary::new(scenario, &runs);
+        match &runs[..] {
+            [report] => print!("{report}"),
+            _ => print!("{summary}"),
+        }
         if arguments.verbose {
-            for (measure, value) in &report.measures {
+            for (measure, value) in &runs[0].measures {
                 println!("    {measure:<40} {value:.3}");
             }
         }
-        reports.push(report);
+        missed += usize::from(!summary.kept());
+        reports.extend(runs);
     }
     if let Some(path) = &arguments.json {
         let json = serde_json::to_string_pretty(&reports)? + "\n";
         std::fs::write(path, json).with_context(|| path.display().to_string())?;
     }
-    let missed = reports.iter().filter(|report| !report.kept()).count();
     if missed > 0 {
-        println!("{missed} of {} scenarios miss a bar", reports.len());
+        println!("{missed} of {} scenarios miss a bar", scenarios.len());
         return Ok(ExitCode::FAILURE);
     }
     println!("all bars kept");
     Ok(ExitCode::SUCCESS)
 }
 
-fn simulate(scenario: &Scenario, arguments: &Arguments) -> Report {
+fn simulate(scenario: &Scenario, peers: usize, seed: u64) -> Report {
     // The bar is drawn on standard error, and only on a terminal.
     let bar = ProgressBar::new(0)
         .with_prefix(scenario.name.clone())
@@ -105,7 +115,6 @@ fn simulate(scenario: &Scenario, arguments: &Arguments) -> Report {
         bar.set_position(progress.passed as u64);
         bar.set_message(progress.peers.to_string());
     };
-    let (peers, seed) = (arguments.peers, arguments.seed);
     let report = run(
         scenario,
         peers,

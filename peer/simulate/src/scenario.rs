@@ -274,6 +274,8 @@ pub(crate) struct Bar {
     pub(crate) at_least: Vec<f64>,
     /// A tighter upper limit for 200 peers or fewer, which is the size that every test run simulates.
     small_at_most: Option<f64>,
+    /// A looser upper limit for the worst of several seeds, if the measure depends on luck. The others then limit the median.
+    pub(crate) worst_at_most: Option<f64>,
     /// Attacks without this bar.
     #[serde(default)]
     except: Vec<AttackKind>,
