@@ -594,19 +594,19 @@ function __wbg_get_imports() {
       const ret = new Array();
       return ret;
     },
-    ________________________1o: function() {
-      const ret = new MessageChannel();
-      return ret;
-    },
-    ________________________1p: function(arg0, arg1) {
+    ________________________1o: function(arg0, arg1) {
       const ret = new Error(getStringFromWasm0(arg0, arg1));
       return ret;
     },
-    ________________________1q: function() {
+    ________________________1p: function() {
       return handleError(function(arg0, arg1) {
         const ret = new URL(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
+    },
+    ________________________1q: function() {
+      const ret = new MessageChannel();
+      return ret;
     },
     ________________________1r: function() {
       const ret = new Object();
@@ -894,19 +894,19 @@ function __wbg_get_imports() {
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_7);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h30bd77d8910742cd);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -931,17 +931,17 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen__convert__closures_____invoke__h30bd77d8910742cd(arg0, arg1) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h30bd77d8910742cd(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07(arg0, arg1);
 }
-function wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_7(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h64f72c6947fd7d5b_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8(arg0, arg1, arg2);
 }
 function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
   const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);
