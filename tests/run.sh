@@ -116,7 +116,6 @@ declare -A debian=(
 # The default steps run without these.
 for_slower_steps=("${FIREFOX:-/usr/bin/firefox-esr}" /usr/sbin/nginx /usr/share/doc/busybox-static c++ caddy certutil ensurepip faketime
   mkfs.exfat mount.exfat-fuse pebble promtool "${pyjwt[@]}")
-nextest_version=0.9.143
 
 target=${CARGO_TARGET_DIR:-target}
 [[ $target == /* ]] || target=$PWD/$target

@@ -53,7 +53,7 @@ jobs:
       # In ~/.cargo/bin it is cached, whereas tests/run.sh would compile it into the target folder each time.
       - name: Install cargo-nextest and Compose
         run: |
-          cargo install cargo-nextest --locked --version "$(sed -n 's/^nextest_version=//p' tests/run.sh)"
+          cargo install cargo-nextest --locked --version "$(sed -n 's/^nextest_version=//p' tests/runner/cargo.sh)"
           curl -fsSL -o /usr/local/bin/docker-compose https://github.com/docker/compose/releases/download/v2.40.3/docker-compose-linux-x86_64
           chmod +x /usr/local/bin/docker-compose
       - name: Run the tests

@@ -14,9 +14,11 @@ cargo_test() { # ARGUMENT...
   return "$status"
 }
 
+nextest_version=0.9.143
+
 install_nextest() {
   has cargo-nextest || CARGO_PROFILE_DEV_DEBUG=false cargo install cargo-nextest --version "$nextest_version" --locked --debug \
-    --root "$target/nextest-tool"
+    --root "${target:?}/nextest-tool"
 }
 
 # .config/nextest.toml says which tests run side by side.
