@@ -360,6 +360,18 @@ fn a_list_from_a_neighbour_that_is_not_in_counts_at_once_only_if_nobody_is_missi
     }
 }
 
+/// Three members that came in one after the other. The first lost its link a second ago.
+fn chain_with_reported_host() -> Graph {
+    let mut graph = Graph::chain(3);
+    for at in 0..3 {
+        graph.nodes[at].rank_last(clocks(graph.now));
+        graph.run(SECOND);
+    }
+    graph.isolate(0);
+    graph.run(SECOND);
+    graph
+}
+
 /// Lets a newcomer enter through node 2. Returns the host that it names first.
 fn first_host(graph: &mut Graph, mut each_step: impl FnMut(&mut Graph)) -> Option<PeerId> {
     let (new, end) = (graph.add(), graph.now + 3 * SECOND);
@@ -381,13 +393,7 @@ fn first_host(graph: &mut Graph, mut each_step: impl FnMut(&mut Graph)) -> Optio
 #[test]
 fn a_newcomer_waits_a_moment_for_a_host_that_has_been_reported() {
     for is_alive in [true, false] {
-        let mut graph = Graph::chain(3);
-        for at in 0..3 {
-            graph.nodes[at].rank_last(clocks(graph.now));
-            graph.run(SECOND);
-        }
-        graph.isolate(0);
-        graph.run(SECOND);
+        let mut graph = chain_with_reported_host();
         let back_at = graph.now + SECOND;
         let host = first_host(&mut graph, |graph| {
             if is_alive && graph.now == back_at {
@@ -401,13 +407,7 @@ fn a_newcomer_waits_a_moment_for_a_host_that_has_been_reported() {
 /// The next host may need this member's writes, and polls only members that are in.
 #[test]
 fn a_member_that_resynchronises_does_not_wait_for_a_host_that_has_been_reported() {
-    let mut graph = Graph::chain(3);
-    for at in 0..3 {
-        graph.nodes[at].rank_last(clocks(graph.now));
-        graph.run(SECOND);
-    }
-    graph.isolate(0);
-    graph.run(SECOND);
+    let mut graph = chain_with_reported_host();
     let start = graph.now;
     let host = first_host(&mut graph, |graph| {
         if graph.now == start + STEP {
