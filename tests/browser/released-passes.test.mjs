@@ -80,8 +80,8 @@ test('the store that the release wrote with a pass opens whole, and its updated 
     await addYjs(peer, kind === 'old page' && SIXTH)
     const { text, ...found } = await peer.page.evaluate(async word => {
       const [board, notes] = [easypeers.state('board', { keep: true }), new yjs.EasypeersProvider(easypeers, new yjs.Doc(), { keep: true })]
-      // This update has not seen the stored ones, so it must lose against them.
-      if (easypeers.canWrite) board.update('visits', () => -1)
+      // An update that has not seen the stored ones must lose against them. In Node, the peer's thread may have loaded them already.
+      if (easypeers.canWrite) board.update('visits', visits => visits ?? -1)
       await Promise.all([board.loaded, notes.loaded])
       const found = { board: board.toJSON(), text: notes.doc.getText('text').toString(), viewKey: easypeers.viewKey, canWrite: easypeers.canWrite }
       if (easypeers.canWrite) {
