@@ -90,8 +90,11 @@ workflows=$PWD/.github/workflows
 (cd "$tools" && node --input-type=module -e '
   import { readFileSync } from "node:fs"
   import { createLinter } from "actionlint"
-  const lint = await createLinter()
-  const found = process.argv.slice(1).flatMap(file => lint(readFileSync(file, "utf8"), file))
+  // A linter can crash when it gets a second file.
+  const lint = async file => (await createLinter())(readFileSync(file, "utf8"), file)
+  const all = []
+  for (const file of process.argv.slice(1)) all.push(...await lint(file))
+  const found = all
     // It is older than the machines that are asked for.
     .filter(({ kind }) => kind !== "runner-label")
   for (const { file, line, message } of found) console.error([file, line, message].join(":"))
