@@ -31,7 +31,11 @@ Object.assign(globalThis, {
     const peer = globalThis.peer = new Peer(id, { host, port, config: { iceServers }, ...options })
     peer.on('open', id => log.push(`open ${id}`))
     peer.on('error', error => log.push(`error ${error.type}`))
-    peer.on('connection', async connection => (await listen(connection)).send('welcome'))
+    peer.on('connection', connection => {
+      const opened = listen(connection)
+      // The greeting shows that the caller's end is open too, so the answer cannot arrive too early.
+      connection.once('data', async () => (await opened).send('welcome'))
+    })
     peer.on('call', call => {
       watch(call)
       call.answer(camera())
