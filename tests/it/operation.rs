@@ -36,6 +36,7 @@ async fn a_reload_denies_what_is_new_in_the_list() {
 
     files.write("deny", format!("{}\n{} taken down\n", hash(1), hash(2)));
     server.reloader().reload(&settings).unwrap();
+    server.metric_becomes("swarms", 0.0).await;
     // The old connection lives, and its next announce is refused.
     client.send(Announce::new(hash(2), peer(1)).text()).await;
     assert_eq!(client.failure().await, "taken down");

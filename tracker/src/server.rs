@@ -158,6 +158,7 @@ impl Reloader {
         let access = self.state.access();
         for connection in &self.state.connections {
             self.state.close_if_denied(&access, &connection);
+            connection.request_peer_check();
         }
         if let Some(relay) = self.state.relay.get() {
             relay.deny(&access.denied_addresses);

@@ -14,11 +14,10 @@ pub fn ask(announce: &mut String) {
     announce.extend([FIELD, "true}"]);
 }
 
-/// The milliseconds that are left, if this announce asks for them and the tracker has been up for less than all.
+/// Whether the text of an announce has the question.
 #[must_use]
-pub fn left(announce: &str, uptime_ms: u64) -> Option<u64> {
-    let left = MILLISECONDS.checked_sub(uptime_ms).filter(|it| *it > 0);
-    left.filter(|_| announce.contains(FIELD))
+pub fn is_asked(announce: &str) -> bool {
+    announce.contains(FIELD)
 }
 
 /// Adds the answer to the JSON of a response.
@@ -39,14 +38,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_client_that_asks_is_told_and_only_at_first() {
+    fn the_question_and_the_answer_are_found_again() {
         let mut announce = r#"{"action":"announce"}"#.to_owned();
-        assert_eq!(left(&announce, 0), None);
+        assert!(!is_asked(&announce));
         ask(&mut announce);
         assert_eq!(announce, r#"{"action":"announce","starting":true}"#);
-        assert_eq!(left(&announce, MILLISECONDS), None);
+        assert!(is_asked(&announce));
         let mut response = br#"{"complete":0}"#.to_vec();
-        tell(&mut response, left(&announce, 1000).unwrap());
+        tell(&mut response, 5000);
         assert_eq!(response, br#"{"complete":0,"starting":5000}"#);
         assert_eq!(read(str::from_utf8(&response).unwrap()), Some(5000));
         assert_eq!(

@@ -64,7 +64,7 @@ async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken
                 .peers_expired
                 .inc_by(expired.peers.len() as u64);
             for connection in expired.peers {
-                connection.on_peer_expired();
+                connection.request_peer_check();
             }
             let gave_way = expired.gave_way as u64;
             state.metrics.swarms_gave_way.inc_by(gave_way);

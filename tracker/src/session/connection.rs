@@ -48,8 +48,8 @@ pub struct Connection {
     close_request: AtomicU8,
     /// See [`Handle::keeps_peer`].
     keeps_peer: AtomicBool,
-    /// Some of its peers have expired, and its own task has not noticed yet.
-    has_expired_peers: AtomicBool,
+    /// Some of its peers may have expired or been denied, and its own task has not noticed yet.
+    needs_peer_check: AtomicBool,
     /// Only for clients that make one offer at a time.
     introductions: OnceLock<Box<Mutex<Introductions>>>,
 }
@@ -131,7 +131,7 @@ impl Connection {
             claimed_us: AtomicU64::new(0),
             close_request: AtomicU8::new(NO_REQUEST),
             keeps_peer: AtomicBool::new(false),
-            has_expired_peers: AtomicBool::new(false),
+            needs_peer_check: AtomicBool::new(false),
             introductions: OnceLock::new(),
         }
     }
@@ -218,15 +218,15 @@ impl Connection {
         self.keeps_peer.store(keeps, Ordering::Relaxed);
     }
 
-    /// Tells the connection's task that one of its peers has expired, which makes room under its limits.
-    pub(crate) fn on_peer_expired(&self) {
-        self.has_expired_peers.store(true, Ordering::Release);
+    /// Tells the connection's task that one of its peers has expired, or that the lists of swarms have changed.
+    pub(crate) fn request_peer_check(&self) {
+        self.needs_peer_check.store(true, Ordering::Release);
         self.wake_owner();
     }
 
-    /// Whether a peer has expired since the last call.
-    pub(super) fn take_expired_peers(&self) -> bool {
-        let flag = &self.has_expired_peers;
+    /// Whether that has happened since the last call.
+    pub(super) fn take_peer_check(&self) -> bool {
+        let flag = &self.needs_peer_check;
         flag.load(Ordering::Relaxed) && flag.swap(false, Ordering::Acquire)
     }
 

@@ -20,6 +20,7 @@ use crate::core::budget::Budget;
 use crate::core::cpu_load::CpuLoad;
 use crate::core::directory::Directory;
 use crate::core::ice::IcePool;
+use crate::core::members::Handle as _;
 use crate::core::pace::{Pace, Usage};
 use crate::core::swarms::{Left, Swarms, Totals};
 use crate::core::topics::Topics;
@@ -97,7 +98,7 @@ impl TrackerState {
             .connections_limit
             .set(settings.max_connections as i64);
         let address = settings.cluster_url.as_ref();
-        let node = address.map(|_| Arc::new(Node::new(&settings, &metrics.cluster)));
+        let node = address.map(|_| Arc::new(Node::new(&settings, &metrics.cluster, clock)));
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         let cores = settings.workers.unwrap_or(cores).min(cores);
         let pace = Pace::new(&settings.announce_interval, settings.egress_budget, cores);
@@ -162,6 +163,13 @@ impl TrackerState {
         let left = self.swarms.leave(info_hash, peer_id, connection)?;
         if left.changed {
             self.counts_changed(*info_hash);
+        }
+        if let Some(node) = self.node().filter(|node| node.is_up())
+            && connection.keeps_peer()
+            && left.complete + left.incomplete == 0
+        {
+            // A read writes our entry at once. Otherwise a newcomer at another node would wait for this member.
+            node.wanted.add(*info_hash, None);
         }
         Ok(left)
     }

@@ -201,7 +201,8 @@ impl Tracker {
                     fallback::tell(&mut reply, [7; 8]);
                 }
                 let uptime_ms = state.restarted.map(|it| it.elapsed().as_millis() as u64);
-                if let Some(left) = uptime_ms.and_then(|it| starting::left(text, it)) {
+                let left = uptime_ms.map(|it| starting::MILLISECONDS.saturating_sub(it));
+                if let Some(left @ 1..) = left.filter(|_| starting::is_asked(text)) {
                     starting::tell(&mut reply, left);
                 }
                 send(client, reply);

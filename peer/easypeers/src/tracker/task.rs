@@ -64,6 +64,9 @@ const GOOD: Duration = Duration::from_secs(30);
 /// Characters of a tracker's reason that are kept. People read them.
 const REASON: usize = 200;
 
+/// After this many announces without a response, a failure means that the tracker has stopped serving the room.
+const REFUSED_ANNOUNCES: u8 = 3;
+
 /// Time between two reasons. Each becomes an event, and thousands of them would push out messages.
 const BETWEEN_REASONS: Duration = Duration::from_secs(1);
 
@@ -364,7 +367,7 @@ impl Task {
             self.schedule.asked(now);
         }
         self.tell(TrackerEvent::Connected(self.id)).await?;
-        let mut signs = Signs::new(now);
+        let (mut signs, mut was_served) = (Signs::new(now), false);
         loop {
             let deficit = self.schedule.deficit();
             let wake = (self.schedule.due())
@@ -386,6 +389,14 @@ impl Task {
                                 && reason == TOKEN_FOR_ANOTHER_ROOM
                             {
                                 return Ok([ACCESS_REFUSED, TOKEN_FOR_ANOTHER_ROOM].concat());
+                            }
+                            was_served |= matches!(message, Ok(ServerMessage::Announced { .. })) && !self.is_evicting;
+                            // A failure does not say what it is about. The first announce of a new connection will show that.
+                            if let Ok(ServerMessage::Failure { reason, .. }) = &message
+                                && was_served
+                                && self.unanswered >= REFUSED_ANNOUNCES
+                            {
+                                return Ok(reason.to_string());
                             }
                             self.on_text(&text, message).await?;
                         }

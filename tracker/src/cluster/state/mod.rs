@@ -4,6 +4,7 @@
 //! Announces read and fill this state without waiting. The [`tasks`](super::tasks) do the rest.
 
 pub(crate) mod dirty;
+pub(crate) mod held_responses;
 pub(crate) mod inbox;
 pub(crate) mod nodes;
 pub(crate) mod others;
@@ -25,8 +26,10 @@ use easypeers_proto::{InfoHash, OfferId, PeerId};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use crate::clock::Clock;
 use crate::cluster::model::Write;
 use crate::cluster::state::dirty::{Dirty, Written};
+use crate::cluster::state::held_responses::{HeldResponses, Response};
 use crate::cluster::state::inbox::Inbox;
 use crate::cluster::state::nodes::Nodes;
 use crate::cluster::state::others::{Others, ViewFreshness};
@@ -66,6 +69,9 @@ pub(crate) struct Node {
     pub(crate) is_avoided: AtomicBool,
     /// When the engine went away.
     pub(crate) away_since_ms: AtomicU64,
+    /// The last call of [`doubt_counts`](Self::doubt_counts).
+    pub(crate) doubted_ms: AtomicU64,
+    clock: Clock,
     /// Seconds that the directory's clock is ahead of ours.
     pub(crate) ahead_s: AtomicI64,
     /// The last ping that came back.
@@ -81,7 +87,10 @@ pub(crate) struct Node {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) outgoing: Outgoing,
     pub(crate) wanted: Wanted,
+    pub(crate) held_responses: Mutex<HeldResponses>,
     pub(crate) dirty: Dirty,
+    /// Entries that are no longer dirty may still be on their way to the engine.
+    pub(crate) is_flushing: AtomicBool,
     pub(crate) written: Mutex<Written>,
     pub(crate) void: Mutex<Vec<Write>>,
     /// Another node has joined: the list must be read again.
@@ -105,7 +114,7 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Node {
-    pub(crate) fn new(settings: &Settings, metrics: &Arc<ClusterMetrics>) -> Self {
+    pub(crate) fn new(settings: &Settings, metrics: &Arc<ClusterMetrics>, clock: Clock) -> Self {
         metrics.configured.set(1);
         Self {
             id: NodeId::new(rand::random()),
@@ -114,6 +123,8 @@ impl Node {
             up: AtomicBool::new(false),
             is_avoided: AtomicBool::new(false),
             away_since_ms: AtomicU64::new(0),
+            doubted_ms: AtomicU64::new(0),
+            clock,
             ahead_s: AtomicI64::new(0),
             pong: AtomicU64::new(0),
             views: Views::new(),
@@ -124,7 +135,9 @@ impl Node {
             inbox: Arc::new(Inbox::new(Arc::clone(metrics))),
             outgoing: Outgoing::new(Arc::clone(metrics)),
             wanted: Wanted::new(Arc::clone(metrics)),
+            held_responses: Mutex::default(),
             dirty: Dirty::new(),
+            is_flushing: AtomicBool::new(false),
             written: Mutex::default(),
             void: Mutex::default(),
             hello: Notify::new(),
@@ -137,10 +150,28 @@ impl Node {
     /// Marks every swarm to be written again, and every entry whose swarm may be gone. The flusher writes a limited number at
     /// a time.
     pub(crate) fn write_all_again<H: Handle>(&self, swarms: &Swarms<H>) {
+        // The other nodes may have to do the same.
+        self.doubt_counts();
         for info_hash in lock(&self.written).drain() {
             self.dirty.mark(info_hash);
         }
         swarms.each(|info_hash| self.dirty.mark(info_hash));
+    }
+
+    /// The counts may lack peers for a few seconds, as they do after the start of a tracker. Clients that ask are told so.
+    pub(crate) fn doubt_counts(&self) {
+        self.doubted_ms
+            .store(self.clock.now_ms(), Ordering::Relaxed);
+    }
+
+    /// Keeps a response until its swarm has been read. Returns whether it does.
+    pub(crate) fn hold_response(&self, response: Response, now_ms: u64) -> bool {
+        let is_held = lock(&self.held_responses).hold(response, now_ms);
+        match is_held {
+            true => self.wanted.add_urgent(response.info_hash),
+            false => self.doubt_counts(),
+        }
+        is_held
     }
 
     pub(crate) fn is_up(&self) -> bool {
@@ -432,7 +463,7 @@ mod tests {
                 announce_interval: Duration::from_secs(shortest)..=Duration::from_secs(longest),
                 ..Settings::default()
             };
-            Node::new(&settings, &Metrics::new().cluster).keep_ms
+            Node::new(&settings, &Metrics::new().cluster, Clock::start()).keep_ms
         };
         assert_eq!(keep_ms(120, 600), 1_200_000);
         assert_eq!(keep_ms(1, 1), MIN_KEEP_MS);

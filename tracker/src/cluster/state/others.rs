@@ -27,6 +27,18 @@ pub(crate) enum ViewFreshness {
 }
 
 impl Others {
+    /// Whether the response to an announce has to wait for a new read. `is_alone`: no other peer of the swarm is on this node.
+    pub(crate) fn need_reading(&self, has_joined: bool, is_alone: bool) -> bool {
+        match self.freshness {
+            ViewFreshness::Away => false,
+            // The read also writes this node's entry, which tells the other nodes of the peer.
+            _ if has_joined && is_alone => true,
+            ViewFreshness::Fresh => false,
+            ViewFreshness::Seen => self.parts.is_empty() && (has_joined || is_alone),
+            ViewFreshness::Aged => self.parts.is_empty(),
+        }
+    }
+
     /// Seeders and leechers elsewhere.
     pub(crate) fn counts(&self) -> (u32, u32) {
         let add = |(complete, incomplete): (u32, u32), part: &Part| {

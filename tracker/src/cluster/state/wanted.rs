@@ -29,11 +29,12 @@ pub(crate) struct WaitingOffers {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Those with offers, which are read first. A client can scrape any number of swarms that do not exist.
-    with_offers: VecDeque<InfoHash>,
-    /// The others, and some that have got offers since.
+    /// Those for which offers or responses wait. They are read first. A client can scrape any number of swarms that do not exist.
+    urgent: VecDeque<InfoHash>,
+    /// The others, and some that have become urgent since.
     scraped: VecDeque<InfoHash>,
-    waiting: HashMap<InfoHash, Vec<WaitingOffers>>,
+    /// Whether each swarm is urgent, and its offers.
+    waiting: HashMap<InfoHash, (bool, Vec<WaitingOffers>)>,
 }
 
 #[derive(Debug)]
@@ -61,15 +62,21 @@ impl Wanted {
 
     /// Asks for a swarm to be read. `offers` wait until that is done.
     pub(crate) fn add(&self, info_hash: InfoHash, offers: Option<WaitingOffers>) {
+        self.insert(info_hash, offers.is_some(), offers);
+    }
+
+    /// Asks for a swarm to be read, because a response waits for that.
+    pub(crate) fn add_urgent(&self, info_hash: InfoHash) {
+        self.insert(info_hash, true, None);
+    }
+
+    fn insert(&self, info_hash: InfoHash, is_urgent: bool, offers: Option<WaitingOffers>) {
         let mut state = self.state();
         let state = &mut *state;
         let waiting = state.waiting.get(&info_hash);
-        let (order, known) = match offers {
-            Some(_) => (
-                &mut state.with_offers,
-                waiting.is_some_and(|offers| !offers.is_empty()),
-            ),
-            None => (&mut state.scraped, waiting.is_some()),
+        let (order, known) = match is_urgent {
+            true => (&mut state.urgent, waiting.is_some_and(|it| it.0)),
+            false => (&mut state.scraped, waiting.is_some()),
         };
         let length = offers.as_ref().map_or(0, |offers| offers.frame.len());
         let bytes = self.bytes.load(Ordering::Relaxed) + length;
@@ -84,7 +91,9 @@ impl Wanted {
             order.push_back(info_hash);
         }
         self.bytes.fetch_add(length, Ordering::Relaxed);
-        state.waiting.entry(info_hash).or_default().extend(offers);
+        let waiting = state.waiting.entry(info_hash).or_default();
+        waiting.0 |= is_urgent;
+        waiting.1.extend(offers);
         self.added.notify_one();
     }
 
@@ -104,13 +113,13 @@ impl Wanted {
         let state = &mut *state;
         let (mut swarms, mut length) = (Vec::new(), 0);
         while swarms.len() < most {
-            let next = state.with_offers.pop_front();
+            let next = state.urgent.pop_front();
             let Some(info_hash) = next.or_else(|| state.scraped.pop_front()) else {
                 // Frees the memory after a burst.
                 *state = State::default();
                 break;
             };
-            if let Some(waiting) = state.waiting.remove(&info_hash) {
+            if let Some((_, waiting)) = state.waiting.remove(&info_hash) {
                 let lengths = waiting.iter().map(|offers| offers.frame.len());
                 length += lengths.sum::<usize>();
                 swarms.push((info_hash, waiting));

@@ -10,6 +10,7 @@ use easypeers_proto::cluster::{Body, Counts, Frame};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
+use super::responses;
 use crate::cluster::model::{Entries, Relay, RelayError, Write};
 use crate::cluster::state::views::Part;
 use crate::cluster::state::wanted::{Taken, WaitingOffers};
@@ -198,6 +199,7 @@ async fn flush_once(
     node.views.tidy(now_ms, node.keep_ms);
     lock(&node.sent).expire(now_ms);
     lock(&node.origins).expire(now_ms);
+    node.is_flushing.store(true, Ordering::SeqCst);
     let dirty = node.dirty.take(FLUSH_MOST);
     let mut writes: Vec<_> = dirty
         .into_iter()
@@ -220,6 +222,7 @@ async fn flush_once(
         }
         timer.observe_duration();
     }
+    node.is_flushing.store(false, Ordering::SeqCst);
     node.metrics
         .directory_entries
         .set(lock(&node.written).len() as i64);
@@ -279,7 +282,7 @@ pub(super) async fn read(
     }
 }
 
-/// Reads the views of some swarms, then deals the offers that wait for them.
+/// Reads the views of some swarms, then sends the responses and deals the offers that wait for them.
 async fn read_once(
     state: Arc<TrackerState>,
     node: Arc<Node>,
@@ -288,11 +291,17 @@ async fn read_once(
 ) {
     let swarms = wanted.swarms.iter();
     let hashes: Vec<_> = swarms.map(|(info_hash, _)| *info_hash).collect();
-    // Our own entries first: of two nodes that do this at once for a new swarm, one sees the
-    // other.
+    let held_before = lock(&node.held_responses).next_number();
+    // Our own entries go first, so of two nodes that do this at once for a new swarm, one sees the other. An entry that the flusher
+    // has taken may not have arrived yet.
+    let is_unwritten = |info_hash: &InfoHash| {
+        node.dirty.unmark(info_hash)
+            || (node.is_flushing.load(Ordering::SeqCst)
+                && lock(&node.held_responses).has(info_hash))
+    };
     let dirty = hashes
         .iter()
-        .filter(|info_hash| !state.is_draining() && node.dirty.unmark(info_hash));
+        .filter(|info_hash| !state.is_draining() && is_unwritten(info_hash));
     let writes: Vec<_> = dirty
         .map(|info_hash| node.entry(&state, *info_hash))
         .collect();
@@ -321,12 +330,15 @@ async fn read_once(
         // An engine that is gone is noticed by others; what was not written is written later.
         Err(_) => {
             node.metrics.errors.inc(Operation::Read);
+            node.doubt_counts();
             writes
                 .iter()
                 .for_each(|write| node.dirty.mark(write.info_hash));
         }
     }
     for (info_hash, waiting) in wanted.swarms.drain(..) {
+        let held = lock(&node.held_responses).take_read(&info_hash, held_before);
+        responses::send(&state, &node, held);
         deal_waiting(&state, &node, info_hash, &waiting);
     }
 }

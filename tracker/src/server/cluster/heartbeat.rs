@@ -170,6 +170,7 @@ impl Node {
     /// Shows the nodes in the metrics, and a change in the log.
     pub(super) fn report(&self, nodes: &Nodes, has_changed: bool) {
         if has_changed {
+            self.doubt_counts();
             let others: Vec<_> = nodes.alive().map(|node| node.to_string()).collect();
             tracing::info!(?others, "nodes beside this one");
         }

@@ -3,6 +3,7 @@
 mod directory;
 mod heartbeat;
 mod removals;
+mod responses;
 mod signals;
 mod traffic;
 
@@ -49,6 +50,7 @@ pub(super) async fn run(
     let receiving = tokio::spawn(traffic::receive(Arc::clone(&state), Arc::clone(&node)));
     tokio::select! {
         () = stop.cancelled() => {}
+        () = responses::send_overdue(Arc::clone(&state), Arc::clone(&node)) => {}
         () = Box::pin(connect_again_and_again(&state, &node, &*engine, &stop)) => {}
     }
     receiving.abort();
@@ -175,6 +177,7 @@ impl Node {
     fn fall(&self, now_ms: u64) {
         if self.up.swap(false, Ordering::Relaxed) {
             self.away_since_ms.store(now_ms, Ordering::Relaxed);
+            self.doubt_counts();
             self.is_avoided.store(false, Ordering::Relaxed);
         }
         self.metrics.up.set(0);

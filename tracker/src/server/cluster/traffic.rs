@@ -62,6 +62,7 @@ impl Node {
         if lock(&self.nodes).lose(frame.to) {
             tracing::info!(node = %frame.to, "a node is gone: it does not listen");
             self.metrics.nodes.dec();
+            self.doubt_counts();
         }
         let Ok(Frame {
             body: Body::Offers(offers),
@@ -119,6 +120,8 @@ fn handle(state: &TrackerState, node: &Node, frame: &Frame<'_>) {
         Body::Leave if !own => {
             let mut nodes = lock(&node.nodes);
             nodes.leave(frame.node);
+            // Its clients are about to reconnect.
+            node.doubt_counts();
             node.metrics.nodes.set(1 + nodes.alive().count() as i64);
         }
         _ => node.metrics.frames_dropped.inc(FrameDropped::Foreign),

@@ -98,7 +98,8 @@ impl Handler for Session {
     }
 
     fn poll(&mut self, connection: &Arc<Connection>, cx: &mut Context<'_>) {
-        if connection.take_expired_peers() {
+        if connection.take_peer_check() {
+            self.remove_unserved(connection);
             self.forget_expired(connection);
         }
         self.poll_claims(connection, cx);

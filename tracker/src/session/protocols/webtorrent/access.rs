@@ -6,9 +6,10 @@ use easypeers_proto::InfoHash;
 
 use super::Session;
 use super::reply::Target;
+use crate::core::members::Handle as _;
 use crate::session::connection::Connection;
 use crate::settings::access::Verdict;
-use crate::telemetry::metrics::Refused;
+use crate::telemetry::metrics::{ClosedBy, Refused};
 
 impl Session {
     /// Whether the client's access token is for this swarm. If it is not, the client gets a failure.
@@ -20,6 +21,19 @@ impl Session {
             (self.state).refuse(connection, target, Refused::Token, text.into());
         }
         is_granted
+    }
+
+    /// Takes the client's peers out of the swarms that the lists no longer allow.
+    pub(super) fn remove_unserved(&self, connection: &Arc<Connection>) {
+        let access = self.state.access();
+        let peers = self.client.peers().iter();
+        for (info_hash, peer_id) in peers.filter(|it| access.verdict(&it.0) != Verdict::Served) {
+            let _ = self.state.leave(info_hash, peer_id, connection);
+            // Such a connection has no other swarm. Released peers report a refusal only at the first announce of a connection.
+            if connection.keeps_peer() && !self.is_served(connection, *info_hash) {
+                connection.request_close(ClosedBy::Protocol);
+            }
+        }
     }
 
     /// Whether the lists of the operator allow the swarm. If they do not, the client gets a failure.

@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use super::Session;
 use super::reply::Target;
 use super::steering::{Receiver, SHORT_INTERVAL, Steering};
-use crate::cluster::state::others::Others;
+use crate::cluster::state::held_responses::Response;
+use crate::cluster::state::others::{Others, ViewFreshness};
 use crate::core::allowance::offer_price;
 use crate::core::client::{MAX_IDS_PER_SWARM, PendingClaim};
 use crate::core::founders::Full;
@@ -46,6 +47,8 @@ struct Granted {
 struct Accepted {
     /// Seeders and leechers on this node.
     counts: (u32, u32),
+    /// Its peer is new in the swarm.
+    joined: bool,
     /// In a cluster: which offers are for peers here.
     allocation: Option<OfferAllocation>,
 }
@@ -95,7 +98,7 @@ impl Session {
         } else {
             granted.count
         };
-        let others = state.node().map(|node| node.others(&info_hash, now_ms));
+        let mut others = state.node().map(|node| node.others(&info_hash, now_ms));
         let request = Request {
             info_hash,
             peer_id,
@@ -141,15 +144,8 @@ impl Session {
                     interval = interval.min(SHORT_INTERVAL);
                 }
             }
-            let (complete, incomplete) = others.as_ref().map_or((0, 0), Others::counts);
-            let response = ServerMessage::Announced {
-                info_hash,
-                interval,
-                complete: complete.saturating_add(accepted.counts.0),
-                incomplete: incomplete.saturating_add(accepted.counts.1),
-            };
             state.metrics.announces.inc(event);
-            state.respond(connection, &response, text, now_ms);
+            self.respond_or_hold(&request, text, interval, &accepted, others.as_mut());
             if state.store.get().is_some() && hints::is_asked(text) {
                 state.followers.add(info_hash, connection);
             }
@@ -173,6 +169,33 @@ impl Session {
             .metrics
             .announce_duration
             .observe(started.elapsed().as_secs_f64());
+    }
+
+    /// Responds at once, unless the node has to read the swarm first. The offers for other nodes then wait for that read too.
+    fn respond_or_hold(
+        &self,
+        request: &Request<'_, Arc<Connection>>,
+        text: &str,
+        interval: u32,
+        accepted: &Accepted,
+        others: Option<&mut Others>,
+    ) {
+        let (state, counts, now_ms) = (&self.state, accepted.counts, request.now_ms);
+        let elsewhere = others.as_deref().map_or((0, 0), Others::counts);
+        let unread = others.filter(|it| it.need_reading(accepted.joined, counts.0 + counts.1 <= 1));
+        let response = Response {
+            connection: request.connection.id(),
+            info_hash: request.info_hash,
+            interval,
+            counts,
+            asked: state.asked(text, unread.is_some(), now_ms),
+        };
+        match state.node().zip(unread) {
+            Some((node, others)) if node.hold_response(response, now_ms) => {
+                others.freshness = ViewFreshness::Aged
+            }
+            _ => state.respond(request.connection, response, elsewhere, now_ms),
+        }
     }
 
     /// Charges the offers that may be relayed.
@@ -270,7 +293,11 @@ impl Session {
                     self.state.counts_changed(info_hash);
                 }
                 let counts = (complete, incomplete);
-                return Some(Accepted { counts, allocation });
+                return Some(Accepted {
+                    counts,
+                    joined,
+                    allocation,
+                });
             }
             Outcome::Owned(owner) => {
                 // Another newcomer was faster.

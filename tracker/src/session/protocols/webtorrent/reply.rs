@@ -2,12 +2,14 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use easypeers_proto::tracker::{
     Action, ClientMessage, DecodeError, ServerMessage, fallback, starting,
 };
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 
+use crate::cluster::state::held_responses::{Asked, Response};
 use crate::session::connection::Connection;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::{Label as _, Refused};
@@ -105,24 +107,47 @@ impl TrackerState {
         self.send_by(connection, message, |_| {}, Connection::send)
     }
 
-    /// Sends the response to an announce, with the extra fields that the text of the announce asks for.
-    pub(super) fn respond(
+    /// Which extra fields the text of an announce asks for. It is searched only for those that the response could have.
+    pub(super) fn asked(&self, announce: &str, may_wait: bool, now_ms: u64) -> Asked {
+        Asked {
+            fallback: self.fallback.get().is_some() && fallback::is_asked(announce),
+            starting: (may_wait || self.starting_for_ms(now_ms) > 0)
+                && starting::is_asked(announce),
+        }
+    }
+
+    /// For how much longer the counts may lack peers that are reconnecting.
+    fn starting_for_ms(&self, now_ms: u64) -> u64 {
+        let since_ms = self
+            .node()
+            .map_or(0, |node| node.doubted_ms.load(Ordering::Relaxed));
+        starting::MILLISECONDS.saturating_sub(now_ms.saturating_sub(since_ms))
+    }
+
+    /// Sends the response to an announce. `elsewhere` are the seeders and leechers on other nodes.
+    pub(crate) fn respond(
         &self,
         connection: &Connection,
-        message: &ServerMessage<'_>,
-        announce: &str,
+        response: Response,
+        elsewhere: (u32, u32),
         now_ms: u64,
     ) {
-        let extend = |response: &mut Vec<u8>| {
-            if let Some(offered) = self.fallback.get().filter(|_| fallback::is_asked(announce)) {
-                fallback::tell(response, offered.nodes.tracker());
+        let message = ServerMessage::Announced {
+            info_hash: response.info_hash,
+            interval: response.interval,
+            complete: response.counts.0.saturating_add(elsewhere.0),
+            incomplete: response.counts.1.saturating_add(elsewhere.1),
+        };
+        let extend = |json: &mut Vec<u8>| {
+            if let Some(offered) = self.fallback.get().filter(|_| response.asked.fallback) {
+                fallback::tell(json, offered.nodes.tracker());
             }
             // Released peers find this field only at the end.
-            if let Some(left_ms) = starting::left(announce, now_ms) {
-                starting::tell(response, left_ms);
+            if let (true, left_ms @ 1..) = (response.asked.starting, self.starting_for_ms(now_ms)) {
+                starting::tell(json, left_ms);
             }
         };
-        self.send_by(connection, message, extend, Connection::send);
+        self.send_by(connection, &message, extend, Connection::send);
     }
 
     pub(crate) fn send_answer(&self, connection: &Connection, message: &ServerMessage<'_>) -> bool {

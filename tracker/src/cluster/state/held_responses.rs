@@ -1,0 +1,95 @@
+//! Responses to announces that wait until their swarm has been read. Sent at once, they could report an occupied room as empty.
+
+use std::collections::HashMap;
+
+use easypeers_proto::InfoHash;
+
+/// The most responses that may wait. Further ones are sent at once, as if their time were up.
+const MAX_RESPONSES: usize = 50_000;
+
+/// Which of this tracker's extra fields an announce has asked for.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Asked {
+    pub(crate) fallback: bool,
+    pub(crate) starting: bool,
+}
+
+/// All of a response but the counts of other nodes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Response {
+    pub(crate) connection: u64,
+    pub(crate) info_hash: InfoHash,
+    pub(crate) interval: u32,
+    /// Seeders and leechers on this node.
+    pub(crate) counts: (u32, u32),
+    pub(crate) asked: Asked,
+}
+
+#[derive(Debug)]
+struct Held {
+    response: Response,
+    /// Its place in the order of arrival. Only a read that begins later can answer it.
+    number: u64,
+    since_ms: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct HeldResponses {
+    by_swarm: HashMap<InfoHash, Vec<Held>>,
+    count: usize,
+    next_number: u64,
+}
+
+impl HeldResponses {
+    /// Returns whether there was room for it.
+    pub(crate) fn hold(&mut self, response: Response, now_ms: u64) -> bool {
+        if self.count == MAX_RESPONSES {
+            return false;
+        }
+        self.by_swarm
+            .entry(response.info_hash)
+            .or_default()
+            .push(Held {
+                response,
+                number: self.next_number,
+                since_ms: now_ms,
+            });
+        self.count += 1;
+        self.next_number += 1;
+        true
+    }
+
+    pub(crate) fn has(&self, info_hash: &InfoHash) -> bool {
+        self.by_swarm.contains_key(info_hash)
+    }
+
+    /// What a read notes before it begins, for [`take_read`](Self::take_read).
+    pub(crate) const fn next_number(&self) -> u64 {
+        self.next_number
+    }
+
+    /// Takes the responses that were held before a read of this swarm began.
+    pub(crate) fn take_read(&mut self, info_hash: &InfoHash, before: u64) -> Vec<Response> {
+        let Some(mut held) = self.by_swarm.remove(info_hash) else {
+            return Vec::new();
+        };
+        let later = held.split_off(held.partition_point(|it| it.number < before));
+        if !later.is_empty() {
+            self.by_swarm.insert(*info_hash, later);
+        }
+        self.count -= held.len();
+        held.into_iter().map(|it| it.response).collect()
+    }
+
+    /// Takes the responses that were held before this time.
+    pub(crate) fn take_overdue(&mut self, before_ms: u64) -> Vec<Response> {
+        let mut overdue = Vec::new();
+        self.by_swarm.retain(|_, held| {
+            let old = held.extract_if(.., |it| it.since_ms < before_ms);
+            overdue.extend(old.map(|it| it.response));
+            !held.is_empty()
+        });
+        self.count -= overdue.len();
+        overdue
+    }
+}
