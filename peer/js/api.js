@@ -546,7 +546,7 @@ export function define (Peer, defaultTracker) {
       })
       this.#left = true
       living.delete(this.#life)
-      await this.#peer.call('leave').catch(closed)
+      await this.#peer.call('depart').catch(error => error.code === 'closed' || warn(`the peer has closed, but ${error.message}.`))
       await this.#peer.ended?.()
       this.#requests.stop()
     }

@@ -1016,7 +1016,7 @@ export class Easypeers {
   resumeTrackers (): Promise<void>
 
   /**
-   * Resolves when every earlier broadcast of this peer has fully arrived at a neighbour. It stops waiting for the values of channels once all other members have closed their peers.
+   * Resolves when every earlier broadcast of this peer has fully arrived at a neighbour that is not leaving. It stops waiting for the values of channels once all other members have closed their peers.
    * @throws Rejects with `not_received` if some have not, and nothing has moved for 15 s.
    * @example
    * ```js

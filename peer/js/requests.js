@@ -103,12 +103,12 @@ export class Requests {
     const { id, name, from, canWrite, user } = request
     const peer = this.#peer()
     // The process may have slept or computed for long since the request arrived, and another member may be the host by now.
-    if (request.isForHost && peer.call('host') !== peer.call('address')) return peer.call('decline', id)
+    if (request.isForHost && !peer.call('servesAsHost')) return peer.call('decline', id)
+    const handler = isAllowed ? this.#handlers.get(name) : undefined
+    if (!handler) return peer.call('noHandler', id)
     const running = new AbortController()
     this.#running.set(id, running)
     try {
-      const handler = isAllowed ? this.#handlers.get(name) : undefined
-      if (!handler) throw new Error('it is no longer available')
       const answer = await handler(decode(request), { from, canWrite, ...user && { user }, signal: running.signal })
       await withValue(answer, (format, data) => peer.call('answer', { id, format }, data))
     } catch (error) {

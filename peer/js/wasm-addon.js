@@ -96,7 +96,7 @@ export function wasmAddon (Peer, waitUntil) {
     /** Resolves to whether a neighbour has every broadcast, once all messages are finished. */
     async finishSends () {
       await Promise.all(this.#sends)
-      return this.#peer.call('"flush"').then(() => true, (/** @type {any} */ error) => error.code === 'closed')
+      return this.#peer.call('"flush"').then(() => this.#peer.call('"depart"')).then(() => true, (/** @type {any} */ error) => error.code === 'closed')
     }
 
     async sayGoodbye () { await this.#peer.call('"leave"') }

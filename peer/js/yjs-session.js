@@ -490,11 +490,15 @@ export class Session {
       if (this.#ourHash() !== before) this.compare()
       return true
     } catch (cause) {
-      const { code, cause: thrown } = /** @type {any} */ (cause)
-      if (hash === UNKNOWN && code === 'no_handler') return true
+      const { code, reason, cause: thrown } = /** @type {any} */ (cause)
+      // That member has closed the document, or never had it. Release 0.1.5 says so in words if it closes while the request is waiting.
+      if (code === 'no_handler' || reason === 'it is no longer available') {
+        if (hash !== UNKNOWN) this.#giveUp(from)
+        return hash === UNKNOWN
+      }
       if (thrown?.code === 'too_long') return this.#onTooLong(from, hash, cause)
       // Other members make up for one that has gone. In Node, the request can fail before the event `leave` arrives.
-      if (code === 'left' || (code === 'unreachable' && !this.#isMember(from))) this.#giveUp(from)
+      if (code === 'left' || code === 'closed' || (code === 'unreachable' && !this.#isMember(from))) this.#giveUp(from)
       const isLoss = code === 'handler_failed'
       if (!stop.signal.aborted) this.#report.error(new Error(`cannot fetch the document "${this.#name}" from ${from}`, { cause }), isLoss)
       return false

@@ -267,16 +267,21 @@ impl Chat {
             let printed = self.on_outcome(&name, outcome);
             result = result.and(printed);
         }
-        if let Err(SendError::NotReceived(lost)) = self.peer.flush().await {
+        let flushed = self.peer.flush().await;
+        result = result.and(self.name_lost(flushed));
+        let departed = self.peer.depart().await;
+        result.and(self.name_lost(departed))
+    }
+
+    fn name_lost(&mut self, outcome: Result<(), SendError>) -> io::Result<()> {
+        let mut result = Ok(());
+        if let Err(SendError::NotReceived(lost)) = outcome {
             self.failed = true;
             for (_, name) in self.sent.iter().filter(|(id, _)| lost.contains(id)) {
                 let why = "no other peer has received it";
-                let printed = self.output.error(&format!("{name} not sent: {why}"));
-                result = result.and(printed);
+                result = result.and(self.output.error(&format!("{name} not sent: {why}")));
             }
         }
-        self.sent.clear();
-        self.peer.close().await;
         result
     }
 

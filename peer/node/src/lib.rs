@@ -156,7 +156,8 @@ impl Peer {
         let exit = runtime()?.spawn(async move {
             let finish = async {
                 sends.closed().await;
-                peer.flush().await
+                peer.flush().await?;
+                peer.depart().await
             };
             let flushed = timeout(FINISH, finish).await;
             // Neighbours that were not told find out by their probes.

@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::{MAX_MESSAGES, Missed};
-use easypeers_proto::{MessageId, PeerId};
 
 use crate::expiring_map::ExpiringMap;
 use crate::message::{LinkId, Signed, prefix};
@@ -110,11 +109,10 @@ impl Cache {
         Some((entry.hops, entry.message.as_ref()?))
     }
 
-    /// An author's broadcasts from this time on, manifests aside.
-    pub(super) fn since(&self, author: PeerId, from_ms: u64) -> impl Iterator<Item = &Arc<Signed>> {
+    /// The messages from this time on, by their authors' clocks.
+    pub(super) fn since(&self, from_ms: u64) -> impl Iterator<Item = &Arc<Signed>> {
         let dated = (self.entries.values()).filter(move |entry| entry.time_ms >= from_ms);
-        let kept = dated.filter_map(|entry| entry.message.as_ref());
-        kept.filter(move |it| it.origin == author && it.kind == Kind::Broadcast)
+        dated.filter_map(|entry| entry.message.as_ref())
     }
 
     /// If messages make room for others: a time from which on a neighbour, too, will still have them all.

@@ -1,7 +1,8 @@
-//! Our own broadcasts that no neighbour is known to have yet.
+//! Our own broadcasts, until a neighbour that stays in the room has vouched for them.
 //!
 //! A neighbour that answers a PING has everything that was sent along its link before, because the PING is as little
 //! urgent as the largest of these messages. A neighbour that has a whole large broadcast says so itself.
+//! If that neighbour says goodbye soon afterwards, the message waits again. `peer::departure` has an example.
 //!
 //! Invariants: time alone ends nothing here, so the application learns of every message that was not received. What one
 //! neighbour does says nothing about the copies that others have, and counts as progress only where a message arrives.
@@ -9,9 +10,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::{MessageId, PeerId};
 
 use crate::message::{LinkId, Signed};
 #[cfg(any(test, fuzzing, debug_assertions))]
@@ -37,6 +38,18 @@ const BYTES: usize = 64 << 10;
 /// Time for an answer. The question may have been lost with its link.
 const AGAIN: Duration = Duration::from_secs(5);
 
+/// How long a neighbour must stay after it has vouched for a message. By then it has passed the message on.
+const VOUCHER_STAY: Duration = Duration::from_secs(5);
+
+/// A neighbour that confirms a message.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Witness {
+    pub(super) link: LinkId,
+    pub(super) peer: PeerId,
+    /// When it started. It hides earlier messages from its application.
+    pub(super) started: Mono,
+}
+
 /// A message that went along a link.
 #[derive(Debug)]
 struct SentCopy {
@@ -45,6 +58,30 @@ struct SentCopy {
     number: u64,
     /// The neighbour has asked for it since. It can do so once, or it would never confirm anything.
     again: bool,
+    witness: Option<Witness>,
+}
+
+impl SentCopy {
+    const fn new(link: LinkId, number: u64) -> Self {
+        Self {
+            link,
+            number,
+            again: false,
+            witness: None,
+        }
+    }
+}
+
+/// Who has had a message that nobody vouches for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reach {
+    Nobody,
+    /// Only neighbours that started after it was sent, so no application has seen it.
+    Latecomers,
+    /// A member that cannot vouch. That is enough if nobody stays in the room.
+    Received,
+    /// It is the message of another member, who has left.
+    Orphan,
 }
 
 #[derive(Debug)]
@@ -54,16 +91,51 @@ struct Ours {
     is_large: bool,
     /// It is a plain message, and does not carry the values of a channel.
     is_plain: bool,
-    /// When it last went out.
+    /// When it first went out, and when it last did.
+    published: Mono,
     sent: Mono,
-    /// Where a small message went in whole, each link once.
+    reach: Reach,
+    /// Where it went in whole, each link once.
     copies: Vec<SentCopy>,
+}
+
+impl Ours {
+    fn unanswered(&self) -> impl Iterator<Item = LinkId> {
+        let copies = self.copies.iter().filter(|copy| copy.witness.is_none());
+        copies.map(|copy| copy.link)
+    }
+
+    fn is_under_way(&self) -> bool {
+        self.unanswered().next().is_some()
+    }
+
+    /// Notes who has the message, and returns a member that can vouch for it.
+    fn find_voucher(&mut self, unreliable: &[PeerId]) -> Option<PeerId> {
+        for witness in self.copies.iter().filter_map(|copy| copy.witness) {
+            // A channel needs no receiver.
+            if self.is_plain && self.reach < Reach::Received && witness.started > self.published {
+                self.reach = Reach::Latecomers;
+                continue;
+            }
+            self.reach = self.reach.max(Reach::Received);
+            if !unreliable.contains(&witness.peer) {
+                return Some(witness.peer);
+            }
+        }
+        None
+    }
 }
 
 /// Our own broadcasts on their way to a first neighbour, oldest first.
 #[derive(Debug)]
-pub(super) struct Handover {
+pub(crate) struct Handover {
     waiting: VecDeque<Ours>,
+    /// Messages for which a member has vouched lately. Their `sent` is the time of that.
+    vouched: VecDeque<(PeerId, Ours)>,
+    /// Members that cannot vouch.
+    unreliable: Vec<PeerId>,
+    /// The token of the question that follows our goodbye, and the links that have not answered it.
+    last_question: (u64, Vec<LinkId>),
     /// Copies sent so far, and how many there were at the last question.
     sent: u64,
     asked: u64,
@@ -86,6 +158,9 @@ impl Handover {
     pub(super) const fn new() -> Self {
         Self {
             waiting: VecDeque::new(),
+            vouched: VecDeque::new(),
+            unreliable: Vec::new(),
+            last_question: (0, Vec::new()),
             sent: 0,
             asked: 0,
             asked_at: Mono::ZERO,
@@ -102,7 +177,8 @@ impl Handover {
     /// Asserts the caps of its tables.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self, neighbors: &Neighbors) {
-        assert!(self.waiting.len() <= OURS, "own broadcasts on their way");
+        let count = self.waiting.len().saturating_add(self.vouched.len());
+        assert!(count <= OURS, "own broadcasts on their way");
         for ours in &self.waiting {
             let links = ours.copies.iter().map(|copy| &copy.link);
             assert!(neighbors.have(links), "links of own broadcasts");
@@ -113,46 +189,123 @@ impl Handover {
         }
     }
 
-    /// The messages that no neighbour is known to have, and when each or one before it last made progress.
-    pub(super) fn waiting(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
-        let is_wanted = move |ours: &&Ours| ours.is_plain || !only_plain;
-        self.waiting.iter().filter(is_wanted).map(|ours| {
-            let moved = match ours.is_large {
-                true => self.fetched,
-                false if ours.copies.is_empty() => Mono::ZERO,
-                false => self.confirmed,
-            };
-            (ours.id, moved.max(ours.sent))
+    /// When this message, or one before it, last made progress.
+    fn moved(&self, ours: &Ours) -> Mono {
+        ours.sent.max(match ours.is_large {
+            true => self.fetched,
+            false if ours.is_under_way() => self.confirmed,
+            false => Mono::ZERO,
         })
     }
 
-    /// Small messages whose links are gone.
-    pub(super) fn stranded(&self) -> impl Iterator<Item = MessageId> {
-        let stranded = |ours: &&Ours| !ours.is_large && ours.copies.is_empty();
+    /// The messages that nobody vouches for, and when each last made progress.
+    pub(super) fn waiting(&self, only_plain: bool) -> impl Iterator<Item = (MessageId, Mono)> {
+        let wanted = self
+            .waiting
+            .iter()
+            .filter(move |ours| ours.is_plain || !only_plain);
+        wanted.map(|ours| (ours.id, self.moved(ours)))
+    }
+
+    /// Those of them that a member has received, and whether we are the author of each.
+    pub(crate) fn received(&self) -> impl Iterator<Item = (MessageId, bool, Mono)> {
+        let received = self.waiting.iter().filter(|it| it.reach >= Reach::Received);
+        received.map(|it| (it.id, it.reach != Reach::Orphan, self.moved(it)))
+    }
+
+    /// Nobody stays in the room, so the messages that a member has received need no voucher.
+    pub(crate) fn release_received(&mut self) {
+        self.waiting.retain(|it| it.reach < Reach::Received);
+    }
+
+    /// The application has learned that these messages were not received. Those that no present member wants must not fail every later flush too.
+    pub(crate) fn on_reported(&mut self, ids: &[MessageId]) {
+        (self.waiting).retain(|it| it.reach == Reach::Nobody || !ids.contains(&it.id));
+    }
+
+    /// Small messages that are on their way to nobody, and have not been sent along this link.
+    pub(super) fn stranded(&self, link: LinkId) -> impl Iterator<Item = MessageId> {
+        let is_elsewhere = move |copy: &SentCopy| copy.witness.is_some() && copy.link != link;
+        let stranded = move |ours: &&Ours| !ours.is_large && ours.copies.iter().all(is_elsewhere);
         self.waiting.iter().filter(stranded).map(|ours| ours.id)
     }
 
     /// A message went out along these links.
     pub(super) fn sent(&mut self, now: Mono, message: &Signed, links: &[LinkId]) {
-        self.sent = self.sent.saturating_add(1);
         self.bytes = self.bytes.saturating_add(message.bytes.len());
-        if self.waiting.len() == OURS {
+        self.add(now, message, links, Reach::Nobody);
+    }
+
+    /// We leave, and may be the only member that has this message of an author who has left.
+    pub(super) fn adopt(&mut self, now: Mono, message: &Signed) {
+        if self.waiting.len().saturating_add(self.vouched.len()) < OURS {
+            self.add(now, message, &[], Reach::Orphan);
+        }
+    }
+
+    fn add(&mut self, now: Mono, message: &Signed, links: &[LinkId], reach: Reach) {
+        self.sent = self.sent.saturating_add(1);
+        self.expire(now);
+        let is_full = self.waiting.len().saturating_add(self.vouched.len()) == OURS;
+        if is_full && self.vouched.pop_front().is_none() {
             self.waiting.pop_front();
         }
         let is_large = message.kind == Kind::Manifest;
         let links = links.iter().filter(|_| !is_large);
-        let copies = links.map(|link| SentCopy {
-            link: *link,
-            number: self.sent,
-            again: false,
-        });
         self.waiting.push_back(Ours {
             id: message.id,
             is_large,
             is_plain: message.lane() == Lane::PLAIN,
+            published: now,
             sent: now,
-            copies: copies.collect(),
+            reach,
+            copies: links.map(|link| SentCopy::new(*link, self.sent)).collect(),
         });
+    }
+
+    pub(super) fn expire(&mut self, now: Mono) {
+        while (self.vouched.front()).is_some_and(|(_, it)| now >= it.sent + VOUCHER_STAY) {
+            self.vouched.pop_front();
+        }
+    }
+
+    pub(crate) fn unreliable(&self) -> &[PeerId] {
+        &self.unreliable
+    }
+
+    /// From now on these members cannot vouch, and what they have vouched for lately waits again.
+    pub(super) fn set_unreliable(&mut self, now: Mono, members: Vec<PeerId>) {
+        self.expire(now);
+        for (voucher, mut ours) in std::mem::take(&mut self.vouched).into_iter().rev() {
+            if members.contains(&voucher) {
+                // The other neighbours are asked again, because their answers were not noted.
+                (ours.sent, self.sent) = (now, self.sent.saturating_add(1));
+                self.waiting.push_front(ours);
+            } else {
+                self.vouched.push_front((voucher, ours));
+            }
+        }
+        self.unreliable = members;
+        self.find_vouchers(now);
+    }
+
+    /// Returns whether any message has found one.
+    fn find_vouchers(&mut self, now: Mono) -> bool {
+        let before = self.waiting.len();
+        for mut ours in std::mem::take(&mut self.waiting) {
+            match ours.find_voucher(&self.unreliable) {
+                Some(voucher) => self
+                    .vouched
+                    .push_back((voucher, Ours { sent: now, ..ours })),
+                None => self.waiting.push_back(ours),
+            }
+        }
+        self.waiting.len() < before
+    }
+
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Ours> {
+        let vouched = self.vouched.iter_mut().map(|(_, ours)| ours);
+        self.waiting.iter_mut().chain(vouched)
     }
 
     /// A message was also sent along this link, to a neighbour that asked for it.
@@ -163,14 +316,10 @@ impl Handover {
         };
         let number = self.sent.saturating_add(1);
         match ours.copies.iter_mut().find(|copy| copy.link == link) {
-            Some(copy) if copy.again => return,
+            Some(copy) if copy.again || copy.witness.is_some() => return,
             // The first copy was lost.
             Some(copy) => (copy.number, copy.again) = (number, true),
-            None => ours.copies.push(SentCopy {
-                link,
-                number,
-                again: false,
-            }),
+            None => ours.copies.push(SentCopy::new(link, number)),
         }
         // Not before the next question.
         self.sent = number;
@@ -183,31 +332,58 @@ impl Handover {
     }
 
     /// A neighbour says that it has this large message.
-    pub(super) fn on_whole(&mut self, now: Mono, id: &MessageId) {
-        let at = self.waiting.iter().position(|ours| ours.id == *id);
-        if at.and_then(|at| self.waiting.remove(at)).is_some() {
+    pub(super) fn on_whole(&mut self, now: Mono, witness: Witness, id: &MessageId) {
+        if let Some(ours) = self.all_mut().find(|ours| ours.id == *id) {
+            ours.copies.retain(|copy| copy.link != witness.link);
+            ours.copies.push(SentCopy {
+                witness: Some(witness),
+                ..SentCopy::new(witness.link, 0)
+            });
+        }
+        if self.find_vouchers(now) {
             self.fetched = now;
         }
     }
 
     /// Whether an answer would change anything.
     pub(super) fn awaits_answer(&self) -> bool {
-        self.waiting.iter().any(|ours| !ours.copies.is_empty())
+        self.waiting.iter().any(Ours::is_under_way)
     }
 
     /// A neighbour answers a PING, which may be one of the usual probes.
-    pub(super) fn on_answer(&mut self, now: Mono, link: LinkId, token: u64) {
+    pub(super) fn on_answer(&mut self, now: Mono, witness: Witness, token: u64) {
         if token > self.asked {
             return;
         }
-        let before = self.waiting.len();
-        let has = |copy: &SentCopy| copy.link == link && copy.number <= token;
-        (self.waiting).retain(|ours| !ours.copies.iter().any(has));
-        if self.waiting.len() < before {
-            self.confirmed = now;
-            self.witness = Some(link);
+        if token >= self.last_question.0 {
+            self.last_question.1.retain(|link| *link != witness.link);
         }
-        self.is_hurried &= self.awaits_answer();
+        let copies = self.waiting.iter_mut().flat_map(|ours| &mut ours.copies);
+        for copy in copies.filter(|copy| copy.link == witness.link && copy.number <= token) {
+            copy.witness = Some(witness);
+        }
+        if self.find_vouchers(now) {
+            self.confirmed = now;
+            self.witness = Some(witness.link);
+        }
+        self.is_hurried &= !self.waiting.is_empty();
+    }
+
+    /// Returns the token of the question that follows our goodbye along these links.
+    pub(super) fn ask_last(&mut self, now: Mono, links: &[LinkId]) -> u64 {
+        self.sent = self.sent.saturating_add(1);
+        (self.asked, self.asked_at) = (self.sent, now);
+        self.questions = TokenBucket::full(now, QUESTIONS);
+        self.last_question = (self.sent, links.to_vec());
+        self.sent
+    }
+
+    pub(super) const fn is_leaving(&self) -> bool {
+        self.last_question.0 > 0
+    }
+
+    pub(crate) const fn awaits_last_answers(&self) -> bool {
+        !self.last_question.1.is_empty()
     }
 
     /// The application waits until the messages so far have arrived.
@@ -235,8 +411,8 @@ impl Handover {
         let is_stream = !is_hurried && !self.questions.has(now, QUESTIONS);
         self.bytes = 0;
         let got_all = |link: &LinkId| {
-            let mut sent = self.waiting.iter().filter(|ours| !ours.copies.is_empty());
-            sent.all(|ours| ours.copies.iter().any(|copy| copy.link == *link))
+            let mut sent = self.waiting.iter().filter(|ours| ours.is_under_way());
+            sent.all(|ours| ours.unanswered().any(|other| other == *link))
         };
         let witness = self
             .witness
@@ -246,18 +422,21 @@ impl Handover {
         if let Some(link) = witness {
             return Some((self.sent, vec![link]));
         }
-        let copies = self.waiting.iter().flat_map(|ours| &ours.copies);
-        let mut links: Vec<LinkId> = copies.map(|copy| copy.link).collect();
+        let mut links: Vec<LinkId> = self.waiting.iter().flat_map(Ours::unanswered).collect();
         links.sort_unstable();
         links.dedup();
         Some((self.sent, links))
     }
 
     pub(super) fn forget_link(&mut self, now: Mono, link: LinkId) {
-        for ours in &mut self.waiting {
-            let before = ours.copies.len();
+        self.last_question.1.retain(|other| *other != link);
+        for (_, ours) in &mut self.vouched {
             ours.copies.retain(|copy| copy.link != link);
-            if before > 0 && ours.copies.is_empty() {
+        }
+        for ours in &mut self.waiting {
+            let was_under_way = ours.is_under_way();
+            ours.copies.retain(|copy| copy.link != link);
+            if was_under_way && !ours.is_under_way() {
                 // Another neighbour may come and ask for it.
                 ours.sent = now;
             }
@@ -266,76 +445,4 @@ impl Handover {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::message;
-
-    const ALICE: LinkId = LinkId(1);
-    const BOB: LinkId = LinkId(2);
-
-    fn left(handover: &Handover) -> usize {
-        handover.waiting(false).count()
-    }
-
-    /// It reads everything and answers everything. It only asks for our last message all the time.
-    #[test]
-    fn a_neighbour_that_asks_again_and_again_keeps_nothing_from_being_confirmed() {
-        for answers in [ALICE, BOB] {
-            let mut handover = Handover::new();
-            handover.sent(Mono::ZERO, &message(1, 10), &[ALICE, BOB]);
-            let (mut now, mut asked) = (Mono::ZERO, 0);
-            while left(&handover) > 0 {
-                now += Duration::from_millis(10);
-                let question = handover.ask(now);
-                handover.sent_again(now, &message(1, 10).id, ALICE);
-                if let Some((token, links)) = question {
-                    assert_eq!(links, [ALICE, BOB]);
-                    handover.on_answer(now, answers, token);
-                    asked += 1;
-                }
-                assert!(asked <= 2, "it had two copies");
-                assert!(handover.waiting.iter().all(|ours| ours.copies.len() <= 2));
-            }
-        }
-    }
-
-    #[test]
-    fn in_a_stream_one_neighbour_is_asked_once_a_second_unless_the_application_waits() {
-        let mut handover = Handover::new();
-        let (mut now, mut pings) = (Mono::ZERO, 0);
-        for at in 0..60 * 30 {
-            now += Duration::from_secs(1) / 60;
-            handover.sent(now, &message(at, 10), &[ALICE, BOB]);
-            if let Some((token, links)) = handover.ask(now) {
-                pings += if at < 60 * 10 { 0 } else { links.len() };
-                handover.on_answer(now, links[0], token);
-            }
-        }
-        assert!((19..=21).contains(&pings), "{pings} in 20 s");
-        handover.sent(now, &message(9999, 10), &[ALICE, BOB]);
-        now = handover.deadline().unwrap();
-        assert_eq!(handover.ask(now).unwrap().1, [ALICE], "who does not answer");
-        handover.hurry();
-        assert_eq!(handover.ask(now + HURRIED).unwrap().1, [ALICE, BOB]);
-    }
-
-    /// A caller that waits learns that the message did not arrive.
-    #[test]
-    fn only_what_arrives_is_progress() {
-        let mut handover = Handover::new();
-        let sent = Duration::from_secs(5);
-        handover.sent(sent, &message(1, 10), &[ALICE]);
-        let (token, _) = handover.ask(sent).unwrap();
-        for second in 6..100 {
-            let now = Duration::from_secs(second);
-            handover.on_answer(now, BOB, token);
-            handover.on_answer(now, ALICE, 0);
-            handover.on_whole(now, &message(9, 10).id);
-            let first = handover.waiting(false).next();
-            assert_eq!(first, Some((message(1, 10).id, sent)));
-        }
-        handover.forget_link(Duration::from_secs(100), ALICE);
-        assert_eq!(handover.stranded().count(), 1);
-        assert_eq!(handover.deadline(), None, "nobody can answer");
-    }
-}
+mod tests;

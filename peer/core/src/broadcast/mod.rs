@@ -2,7 +2,7 @@
 //! a tracker. All others go along one tree, and the other neighbours only hear of them.
 //!
 //! - `publisher`: our own messages that wait.
-//! - `handover`: our own messages that no neighbour is known to have yet.
+//! - `handover`: our own messages that no neighbour is known to have yet. `confirming` asks the neighbours about them.
 //! - `authors`: how much an author may say, and what it said.
 //! - `strangers`: how many authors may speak for the first time.
 //! - `traffic`: whether the room is busy. `announcements`: what neighbours outside the tree hear.
@@ -19,6 +19,7 @@
 mod announcements;
 mod authors;
 mod cache;
+mod confirming;
 mod delivery;
 mod digests;
 mod handover;
@@ -53,6 +54,7 @@ use crate::tree::{Grafts, Tree};
 use announcements::Announcements;
 use authors::Authors;
 use cache::Cache;
+use confirming::witness;
 use digests::{Called, Digests};
 use handover::Handover;
 use large::LargeMessages;
@@ -166,7 +168,7 @@ pub struct Broadcast {
     order: Order,
     digests: Digests,
     large: LargeMessages,
-    handover: Handover,
+    pub(crate) handover: Handover,
     counters: Counters,
     out: Vec<Output>,
     additions: Additions,
@@ -239,23 +241,31 @@ impl Broadcast {
                 let served = (self.large).on_request(now, link, &request, &mut self.out);
                 add(&mut self.counters.forwarded, served.forwarded);
                 add(&mut self.counters.rejected, served.rejected);
-                if request.indices.is_empty() {
-                    self.handover.on_whole(now, &request.message);
+                if request.indices.is_empty()
+                    && let Some(witness) = witness(clocks, neighbors, link)
+                {
+                    self.handover.on_whole(now, witness, &request.message);
                 }
                 if served.done {
                     // There may be room for the next one.
                     self.flush(clocks, neighbors);
                     self.fetch_queued(now, neighbors);
                 }
-                if served.ours {
+                if served.ours
+                    || (served.forwarded > 0
+                        && self.handover.received().any(|it| it.0 == request.message))
+                {
                     self.handover.note_piece(now);
                 }
             }
             Input::Answered(link, token) => {
                 self.on_round_trip(now, neighbors, link);
-                self.handover.on_answer(now, link, token);
-                if neighbors.is_up(link) {
-                    self.offer_stranded(now, neighbors, link);
+                if let Some(witness) = witness(clocks, neighbors, link) {
+                    self.handover.on_answer(now, witness, token);
+                    match self.handover.unreliable().contains(&witness.peer) {
+                        true => self.offer_to_next(now, neighbors, Some(link)),
+                        false => self.offer_stranded(now, neighbors, link),
+                    }
                 }
             }
             Input::LinkUp(link) => {
@@ -272,11 +282,7 @@ impl Broadcast {
             Input::Replaced { old, new } => self.leave_link(now, neighbors, old, Some(new)),
             Input::CopiesLost(link) => {
                 self.handover.forget_link(now, link);
-                // The same neighbour is asked only if there is no other.
-                let links = neighbors.mesh_links().map(|(id, _)| id);
-                if let Some(next) = links.max_by_key(|id| *id != link) {
-                    self.offer_stranded(now, neighbors, next);
-                }
+                self.offer_to_next(now, neighbors, Some(link));
             }
             // The tree mends itself.
             Input::Incomplete | Input::Graft(_) => {}
@@ -366,6 +372,7 @@ impl Broadcast {
         self.authors.expire(now);
         self.recent.expire(now);
         self.order.expire(now);
+        self.handover.expire(now);
     }
 
     pub(crate) fn forget_link(&mut self, now: Mono, link: LinkId) {

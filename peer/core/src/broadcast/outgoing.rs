@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Gossip, IHave, MAX_MESSAGES, Pushed};
+use easypeers_proto::wire::frame::{Gossip, Pushed};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::announcements::Announced;
 use super::publisher::Pending;
 use super::{
     Arrival, Broadcast, LATE, MAX_HAS, Output, Source, Unsent, class, has_tree, is_current, large,
-    send,
 };
 use crate::count::add;
 use crate::message::{Class, LinkId, Signed};
@@ -56,7 +55,7 @@ fn is_named(has: &[PeerId], peer: PeerId) -> bool {
 }
 
 /// Whether this neighbour can take a message of this kind.
-fn may_have(neighbors: &Neighbors, link: LinkId, message: &Signed) -> bool {
+pub(super) fn may_have(neighbors: &Neighbors, link: LinkId, message: &Signed) -> bool {
     message.extension().is_none() || is_current(neighbors, link)
 }
 
@@ -207,17 +206,6 @@ impl Broadcast {
         }
     }
 
-    /// Asks the neighbours whether our latest broadcasts have arrived, if it is time.
-    pub(super) fn ask_for_arrivals(&mut self, clocks: Now, neighbors: &Neighbors) {
-        if let Some((token, links)) = self.handover.ask(clocks.mono) {
-            self.out.push(Output::Send {
-                links,
-                frame: neighbors.ping(clocks, token).into(),
-                class: Class::OwnBulk,
-            });
-        }
-    }
-
     /// Sends to every neighbour but the author, the sender and those that are known to have it: in whole or, along
     /// lazy links, by its id.
     pub(super) fn push(
@@ -337,9 +325,8 @@ impl Broadcast {
         if links.is_empty() || !self.traffic.is_busy(clocks.mono) || self.traffic.is_covered() {
             return;
         }
-        for message in self
-            .cache
-            .since(neighbors.me(), clocks.wall_ms.saturating_sub(LAST_MS))
+        let recent = self.cache.since(clocks.wall_ms.saturating_sub(LAST_MS));
+        for message in recent.filter(|it| it.origin == neighbors.me() && it.kind == Kind::Broadcast)
         {
             self.out.push(Output::SendGossip {
                 links: links.clone(),
@@ -360,22 +347,6 @@ impl Broadcast {
         kept.map(|(hops, message)| (hops, Arc::clone(message)))
     }
 
-    /// Tells a neighbour of our messages whose copies are all lost. What it does not ask for, it has.
-    pub(super) fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        let stranded = self.handover.stranded();
-        let kept = stranded.filter(|id| {
-            let message = self.cache.get(id);
-            message.is_some_and(|(_, message)| may_have(neighbors, link, message))
-        });
-        let ids: Vec<MessageId> = kept.take(MAX_MESSAGES).collect();
-        for id in &ids {
-            self.handover.sent_again(now, id, link);
-        }
-        if !ids.is_empty() {
-            self.out.push(send(link, IHave { ids, pull: true }));
-        }
-    }
-
     /// Sends a kept message to a neighbour that asked for it.
     pub(super) fn resend(
         &mut self,
@@ -389,7 +360,7 @@ impl Broadcast {
             return;
         };
         let ours = message.origin == neighbors.me();
-        if ours {
+        if ours || self.handover.is_leaving() {
             self.handover.sent_again(now, id, link);
         }
         add(&mut self.counters.forwarded, u64::from(!ours));

@@ -6,8 +6,9 @@ use std::time::Duration;
 use super::{Members, rank};
 use crate::time::{Mono, Now, ms};
 
-/// Time for the other trackers to answer, after one has said that nobody is there.
-const OTHER_TRACKERS: Duration = Duration::from_secs(1);
+/// How long a newcomer that has found no member waits for the remaining trackers. With a round trip of 600 ms, DNS, TCP, TLS, the
+/// WebSocket's handshake and the announce take 3 s.
+const SLOW_TRACKER_WAIT: Duration = Duration::from_millis(3500);
 
 /// From the first link until we are in, if all that the trackers count are listed and none of them is in. They have joined at
 /// the same moment, or run an older release.
@@ -19,6 +20,9 @@ const SOME_ARE_MISSING: Duration = Duration::from_secs(10);
 /// A neighbour that has been in for less than this may be a visitor that is about to leave. If it were a newcomer's only way to the
 /// room, the newcomer's first messages would leave with it. So the newcomer waits up to this long for another neighbour.
 const VISIT: Duration = Duration::from_secs(1);
+
+/// The longest list that a member passes on while it fetches it.
+const MAX_RECORDS_PASSED_ON: u32 = 20;
 
 /// What a newcomer knows besides its list.
 #[derive(Debug, Clone, Copy, Default)]
@@ -79,7 +83,7 @@ impl Members {
         let grace = if census.is_complete {
             Duration::ZERO
         } else {
-            OTHER_TRACKERS
+            SLOW_TRACKER_WAIT
         };
         let since = |first: &mut Option<Mono>, holds: bool| {
             *first = holds.then(|| first.unwrap_or(now.mono));
@@ -102,7 +106,7 @@ impl Members {
         let due = [
             fetched_since.filter(|_| has_list).map(|it| it + wait),
             alone.map(|it| it + grace),
-            linked.map(|it| it + patience + longer),
+            linked.map(|it| it + patience.max(grace * u32::from(is_newcomer)) + longer),
             fetched_since.map(|it| it + NOBODY_IS_IN + longer),
         ];
         let due = due.into_iter().flatten().min();
@@ -114,7 +118,13 @@ impl Members {
         self.entering.due = due.into_iter().chain(ask).min();
     }
 
-    fn is_anybody_in(&self) -> bool {
+    /// Whether fetched records are news for the other neighbours. Those may have resynchronised together with this member, and would
+    /// otherwise choose a host from a partial list for a second.
+    pub(super) const fn passes_answers_on(&self) -> bool {
+        self.entering.patience.is_some() && self.list.digest.count <= MAX_RECORDS_PASSED_ON
+    }
+
+    pub(crate) fn is_anybody_in(&self) -> bool {
         self.list().any(|it| rank::of(it).is_some())
     }
 

@@ -62,6 +62,9 @@ impl Members {
             let is_stranger = self.entering.is_in
                 && known.is_none_or(|it| !it.is_listed())
                 && rank::of(&record).is_some();
+            if known.is_some_and(|it| it.status == Status::Absent) && !record.has_left() {
+                self.on_absent_member_back();
+            }
             self.list.put(now, &record, &mut self.out);
             self.batches.on_record(now);
             if record.has_left() {
@@ -72,7 +75,7 @@ impl Members {
                     link.is_leaving |= link.peer == record.address();
                 }
             }
-            if frame.is_news || is_refutation {
+            if frame.is_news || is_refutation || self.passes_answers_on() {
                 self.batches.is_urgent |= !is_join || record.has_left();
                 self.pass_on(Some(from), |link| link.add_record(&record));
             }
@@ -89,6 +92,13 @@ impl Members {
         for (address, incarnation) in frame.lost {
             self.on_report(now, from, address, incarnation);
         }
+    }
+
+    /// A split of the room has healed, so the other members that missed the roll call are fetched again too.
+    fn on_absent_member_back(&mut self) {
+        self.list.forget_absent();
+        self.roll_call.want();
+        self.links.values_mut().for_each(|link| link.asked = None);
     }
 
     fn take_early_report(&mut self, address: PeerId) -> Option<(LinkId, u64)> {
@@ -128,6 +138,8 @@ impl Members {
             return false;
         };
         link.forget_records(record);
+        // A member that is handing on its last messages may link to us after its goodbye has arrived.
+        link.is_leaving |= address == link.peer && record.has_left();
         let is_new = match self.list.get(address) {
             _ if address == self.own.address() => incarnation > self.own.incarnation(),
             Some(known) if incarnation <= known.record.incarnation() => {
@@ -135,7 +147,10 @@ impl Members {
                     // It has restarted, and has to sign above its earlier run.
                     link.records.push(Arc::clone(&known.record));
                     self.batches.is_urgent = true;
-                } else if known.status == Status::Gone && !record.has_left() {
+                } else if !record.has_left()
+                    && (known.status == Status::Gone
+                        || (known.status == Status::Absent && address == link.peer))
+                {
                     self.batches.is_urgent = true;
                     if known.record.has_left() {
                         link.records.push(Arc::clone(&known.record));

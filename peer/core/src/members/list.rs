@@ -226,6 +226,10 @@ impl List {
         self.digest.count < before
     }
 
+    pub(super) fn forget_absent(&mut self) {
+        self.entries.retain(|it| it.status != Status::Absent);
+    }
+
     /// Forgets the members that were taken off the list without a goodbye.
     pub(super) fn forget_lost(&mut self) {
         (self.entries).retain(|it| it.is_listed() || it.record.has_left());

@@ -381,7 +381,10 @@ impl Members {
             self.sign(outdated, true);
         }
         self.compare(now);
-        if self.next_batch().is_some_and(|due| due <= now) {
+        if self
+            .next_batch()
+            .is_some_and(|due| due <= now || self.has_left())
+        {
             self.batches.last = Some(now);
             self.flush();
         }
@@ -436,6 +439,9 @@ impl Members {
     }
 
     fn sign(&mut self, outdated: u64, is_here: bool) {
+        if self.has_left() {
+            return;
+        }
         let about = is_here.then_some((self.about.0.as_str(), self.about.1.as_str()));
         let incarnation = rank::next(outdated.max(self.own.incarnation()), self.entering.is_in);
         let own = Arc::new(Record::sign_with_pass(
@@ -462,6 +468,17 @@ impl Members {
     pub fn leave(&mut self) {
         self.sign(self.outdated.unwrap_or(0), false);
         self.flush();
+    }
+
+    pub(crate) fn has_left(&self) -> bool {
+        self.own.has_left()
+    }
+
+    /// The neighbours that have said goodbye. While we are a newcomer that `misses_members`, these are also the other newcomers.
+    pub(crate) fn unreliable_neighbors(&self, misses_members: bool) -> Vec<PeerId> {
+        let is_apart = misses_members && !self.is_in() && !self.is_anybody_in();
+        let links = self.links.values().filter(|it| it.is_leaving || is_apart);
+        links.map(|it| it.peer).collect()
     }
 
     /// The next thing to be done or known.

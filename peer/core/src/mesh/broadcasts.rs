@@ -1,8 +1,8 @@
 //! What a driver can ask and tell about broadcasts, apart from [`Input`](super::Input) and [`Output`](super::Output).
 
-use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::Capabilities;
+use easypeers_proto::{MessageId, PeerId};
 
 use super::Mesh;
 use crate::broadcast::{Arrival, Delivered};
@@ -61,6 +61,49 @@ impl Mesh {
     /// The application waits for our [`unconfirmed`](Self::unconfirmed) broadcasts: ask the neighbours about them soon.
     pub fn hurry(&mut self, now: Now) {
         self.turn(now, false, |mesh| mesh.broadcast.hurry());
+    }
+
+    /// Names the members that cannot vouch for a broadcast. Returns whether they have changed.
+    pub(crate) fn set_unreliable(&mut self, now: Now, members: Vec<PeerId>) -> bool {
+        let has_changed = self.broadcast.handover.unreliable() != members;
+        if has_changed {
+            (self.broadcast).set_unreliable(now.mono, &self.neighbors, members);
+            self.route_broadcasts(now);
+            self.due = self.deadline();
+        }
+        has_changed
+    }
+
+    /// The broadcasts that only such members have, whether we are the author of each, and when it last made progress.
+    pub(crate) fn received_by_leavers(&self) -> Vec<(MessageId, bool, Mono)> {
+        self.broadcast.handover.received().collect()
+    }
+
+    /// Nobody stays in the room, so those broadcasts wait no longer. Returns whether there were any.
+    pub(crate) fn release_received(&mut self) -> bool {
+        let has_any = self.broadcast.handover.received().next().is_some();
+        if has_any {
+            self.broadcast.handover.release_received();
+            self.due = self.deadline();
+        }
+        has_any
+    }
+
+    /// The application has learned that these broadcasts were not received.
+    pub(crate) fn on_reported(&mut self, ids: &[MessageId]) {
+        self.broadcast.handover.on_reported(ids);
+        self.due = self.deadline();
+    }
+
+    /// We have said goodbye, and ask the neighbours to confirm that.
+    pub(crate) fn ask_before_leaving(&mut self, now: Now, has_left: &dyn Fn(PeerId) -> bool) {
+        (self.broadcast).ask_before_leaving(now, &self.neighbors, has_left);
+        self.route_broadcasts(now);
+        self.due = self.deadline();
+    }
+
+    pub(crate) const fn awaits_last_answers(&self) -> bool {
+        self.broadcast.handover.awaits_last_answers()
     }
 
     /// Whether the check of this broadcast's signature can wait: it came along its author's own link, and would not be sent on at

@@ -94,9 +94,12 @@ impl Documents {
         standing.is_current && keeper.is_none_or(|it| it.is_current(standing.is_linked))
     }
 
-    /// Whether a store may have writes to a state that this peer has had no chance to see.
-    pub(super) fn lacks_stored_state(&self, is_linked: bool) -> bool {
-        (self.keepers.iter()).any(|it| it.kind == Kind::State && it.lacks_store(is_linked))
+    /// Whether all states are current. The host runs requests only then.
+    #[must_use]
+    pub fn are_states_current(&self, wall_ms: u64) -> bool {
+        let standing = self.standing(wall_ms);
+        let mut kept = self.keepers.iter().filter(|it| it.kind == Kind::State);
+        (standing.is_current || !self.is_open) && kept.all(|it| it.is_current(standing.is_linked))
     }
 
     /// Whether a state has been current, or has all that is in reach.

@@ -155,7 +155,7 @@ impl Peer {
             }
             members::Output::Join(record) => {
                 self.signal.on_admitted(record.address());
-                self.sender.is_deserted = false;
+                self.has_last_member_left = false;
                 self.show(record, around);
             }
             members::Output::Update(record) => {
@@ -164,7 +164,8 @@ impl Peer {
             members::Output::Leave(record) => {
                 // Without a link, it was given up and has said nothing.
                 let is_linked = self.mesh.neighbors().next().is_some();
-                self.sender.is_deserted = is_linked && self.members.list().next().is_none();
+                let is_hidden = |it: &Arc<Record>| self.hidden.contains(&it.address());
+                self.has_last_member_left = is_linked && self.members.list().all(is_hidden);
                 self.hidden.retain(|it| *it != record.address());
                 if self.members.is_lost(record.address()) {
                     self.room.on_vanished();
@@ -173,6 +174,7 @@ impl Peer {
             }
             members::Output::Goodbye(address) => {
                 self.signal.on_goodbye(self.now.mono, address);
+                self.on_member_goodbye(address);
                 if self.has_passes() {
                     // The goodbye may be the only record that arrives of a short visit.
                     self.release(address, around);

@@ -10,11 +10,13 @@
 //! - `sender`, `signer`: our broadcasts. `direct`, `callers`: our direct messages, and who waits for their receipts.
 //! - `latest`: values of channels of which only the newest counts.
 //! - `items`, `early`, `requests`: members, and what arrives for channels and handlers.
+//! - `departure`: how the last messages and the goodbye reach a member that stays.
 //! - `gate`: whose links and messages count. `renewal`: this peer's own pass.
 //! - `life`, `sleep`: resynchronising and being current. `room`, `documents`: the host and the shared states. `keep`: documents in a store.
 
 pub mod bridged;
 mod callers;
+mod departure;
 mod direct;
 mod documents;
 mod early;
@@ -49,6 +51,7 @@ use easypeers_proto::wire::frame::Addition;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
 use self::callers::Callers;
+use self::departure::Departure;
 pub use self::documents::{Documents, SharedDocuments, Standing};
 use self::early::Early;
 pub use self::interface::{
@@ -104,6 +107,9 @@ pub struct Peer {
     renewal: Renewal,
     room: Room,
     pacer: Pacer,
+    departure: Departure,
+    /// The member list has become empty while this peer had a link.
+    has_last_member_left: bool,
     /// As of the end of the last turn.
     stretch: Stretch,
     /// Listed members that the application does not allow.
@@ -162,6 +168,8 @@ impl Peer {
             renewal: Renewal::default(),
             room,
             pacer: Pacer::default(),
+            departure: Departure::default(),
+            has_last_member_left: false,
             stretch: Stretch::default(),
             hidden: Vec::new(),
             is_sending: false,
@@ -291,10 +299,13 @@ impl Peer {
             } | signal::Input::Invite { .. }
         );
         let (mesh, members, lacks_pass) = (&self.mesh, &self.members, self.lacks_pass());
+        // After its goodbye, this peer wants new links only to hand messages on.
+        let is_done = members.has_left() && mesh.received_by_leavers().is_empty();
         self.signal.handle(now.mono, input, |peer| {
             mesh.is_neighbor(*peer)
                 || mesh.is_banned(*peer)
                 || lacks_pass
+                || is_done
                 || !around.allows(*peer)
                 || (is_from_mesh && members.is_gone(*peer) && !members.is_lost(*peer))
                 || (is_from_v1 && mesh.is_v1_neighbor(*peer))
@@ -443,6 +454,7 @@ impl Peer {
             }
             Step::Enter => {
                 self.enter();
+                self.advance_departure();
                 Step::Room
             }
             Step::Room => {
@@ -473,6 +485,7 @@ impl Peer {
             room.reduce(|some, other| some || other)
         };
         let is_alone = self.is_alone();
+        self.sender.is_deserted = self.is_deserted();
         (self.sender).next(self.now, mesh, has_room, is_alone, &mut self.signer)
     }
 
@@ -485,7 +498,12 @@ impl Peer {
             Event::Hurry => self.mesh.hurry(self.now),
             Event::Cut(data) => self.out.push_back(Output::Cut(data)),
             Event::Answer(room::WRITES, _) => self.room.on_writes_sent(),
-            Event::Answer(call, result) => self.out.push_back(Output::Answer(call, result)),
+            Event::Answer(call, result) => {
+                if let Err(Failure::NotReceived(ids)) = &result {
+                    self.mesh.on_reported(ids);
+                }
+                self.out.push_back(Output::Answer(call, result));
+            }
         }
     }
 
@@ -509,6 +527,7 @@ impl Peer {
             self.passes_deadline(),
             self.sender.deadline(),
             self.pacer.deadline(),
+            self.departure.deadline,
         ];
         deadlines.into_iter().flatten().min()
     }

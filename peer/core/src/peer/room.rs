@@ -1,6 +1,7 @@
 //! Being in, the host and the shared states: runs their cores as the [`Life`] of the membership says, and shows the results to the
 //! application.
 
+mod headcount;
 mod host;
 mod states;
 #[cfg(test)]
@@ -13,6 +14,7 @@ use easypeers_proto::wire::frame::Roster;
 use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 
+use self::headcount::Headcount;
 use self::host::Resignation;
 use super::life::{Facts, Life, Need};
 use super::sleep::{Rest, Sleep};
@@ -44,7 +46,8 @@ pub(super) struct Room {
     is_viewer: bool,
     life: Life,
     sleep: Sleep,
-    count: Count,
+    pub(super) count: Count,
+    headcount: Headcount,
     /// Every tracker has failed since the last count.
     has_lost_trackers: bool,
     has_been_in: bool,
@@ -83,6 +86,7 @@ impl Room {
             life: Life::default(),
             sleep: Sleep::default(),
             count: Count::default(),
+            headcount: Headcount::default(),
             has_lost_trackers: false,
             has_been_in: false,
             exchange,
@@ -286,6 +290,11 @@ impl Peer {
 
     /// Whether the room has no other member. With the trackers switched off, nobody can tell.
     pub(super) fn is_alone(&self) -> bool {
+        self.seems_alone() && (self.room.count.is_complete || self.members.is_in())
+    }
+
+    /// The same, but a tracker that has not answered yet may know better.
+    fn seems_alone(&self) -> bool {
         self.room.count.others == Some(0) && self.room.life.is_alone(self.now, self.facts())
     }
 
@@ -308,6 +317,7 @@ impl Peer {
         if let Some(woke) = self.room.sleep.take_check(now) {
             self.close_links(woke);
         }
+        self.count_heads();
         let mut facts = self.facts();
         let knew_others = facts.knows_others;
         while let Some(need) = self.room.life.watch(self.now, facts) {
@@ -336,9 +346,17 @@ impl Peer {
         }
         let count = self.room.count;
         // With the trackers switched off, there is nobody to wait for.
-        let is_alone = self.is_alone() || (count.is_off && facts.is_empty);
+        let is_alone = self.seems_alone() || (count.is_off && facts.is_empty);
+        // The members of a tracker that has just restarted are still on their way back, so newcomers must not settle for each other.
+        let is_uncounted = count.is_starting
+            && self.misses_members()
+            && facts.knows_others
+            && !self.members.is_anybody_in();
         let census = Census {
-            others: facts.others.filter(|it| *it > 0 || is_alone),
+            others: match is_uncounted {
+                true => Some(usize::MAX),
+                false => facts.others.filter(|it| *it > 0 || is_alone),
+            },
             is_complete: count.is_complete || count.is_off,
             is_linked: facts.is_linked,
         };

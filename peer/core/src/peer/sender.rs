@@ -29,7 +29,7 @@ pub const CHANNEL: u8 = 7;
 const HELD_UP: Duration = Duration::from_millis(250);
 
 /// Time without progress after which messages count as lost.
-const PATIENCE: Duration = Duration::from_secs(15);
+pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Bytes that a broadcast of this size sends to neighbours unasked: itself, or the hashes of its pieces.
 const fn unasked(size: usize) -> usize {
@@ -329,7 +329,7 @@ impl Sender {
         for (mut ids, call) in std::mem::take(&mut self.flushes) {
             ids.retain(|id| waiting.contains_key(id));
             let moved = ids.iter().filter_map(|id| waiting.get(id)).max();
-            let result = match moved.map(|moved| *moved + PATIENCE) {
+            let result = match moved.map(|moved| *moved + FLUSH_TIMEOUT) {
                 None => Ok(Answer::Flushed),
                 Some(end) if now < end => {
                     self.flushes.push((ids, call));

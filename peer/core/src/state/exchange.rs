@@ -420,9 +420,10 @@ impl Exchange {
             // While we waited for an earlier member, its last writes may have reached a partner that had answered already.
             partner.has_answered &= was_first || !self.is_first;
             let has_business = partner.question.is_some() || partner.theirs.is_some();
-            let is_listed = members.get(*address).is_some() && allows(*address);
-            let stays = rank.is_some()
-                || (is_listed && (partner.is_guest || (has_business && link.is_some())));
+            let is_guest = partner.is_guest && members.get(*address).is_some();
+            // A neighbour that returns may ask before its new record has put it back on the list.
+            let is_wanted = is_guest || (has_business && link.is_some());
+            let stays = rank.is_some() || (is_wanted && allows(*address));
             // A partner that has lost its link to us drops our question and withdraws its answer.
             if !stays || (partner.link.is_some() && link != partner.link) {
                 self.asked.take_if(|(asked, _)| asked == address);

@@ -174,7 +174,7 @@ impl Easypeers {
         .await?
     }
 
-    /// Waits until each broadcast that was sent before this call has fully reached at least one neighbour, and each
+    /// Waits until each broadcast that was sent before this call has fully reached a neighbour that is not leaving, and each
     /// direct message has its [`Receipt`]. There is no time limit while there is progress. It stops waiting for the
     /// broadcasts of channels once all other members have closed their peers.
     ///
@@ -414,19 +414,41 @@ impl Easypeers {
         // Nothing that a removed user has sent can arrive any more.
         if self.status().code != "removed" {
             let _ = self.flush().await;
+            let _ = self.depart().await;
         }
         self.leave().await;
+    }
+
+    /// The last step of [`close`](Self::close), for this project's programs and bindings.
+    ///
+    /// # Errors
+    /// [`SendError::NotReceived`] with the broadcasts that only leaving members have, although somebody stays.
+    #[doc(hidden)]
+    pub async fn depart(&self) -> Result<(), SendError> {
+        let (reply, handed_over) = oneshot::channel();
+        self.end(Some(reply)).await;
+        handed_over.await.unwrap_or(Ok(()))
     }
 
     /// Says goodbye and ends without [flushing](Self::flush). Neighbours have 5 s to take what waits for them. The others,
     /// and messages above 16 KiB that nobody has in whole yet, are lost.
     pub async fn leave(&self) {
+        self.end(None).await;
+    }
+
+    async fn end(&self, handed_over: Option<oneshot::Sender<Result<(), SendError>>>) {
         self.shared.files.leave();
         self.keeping.stop();
         let (reply, done) = oneshot::channel();
-        if self.commands.send(Command::Close { reply }).await.is_ok() {
+        let close = Command::Close { handed_over, reply };
+        if self.commands.send(close).await.is_ok() {
             let _ = done.await;
         }
+    }
+
+    #[cfg(feature = "javascript")]
+    pub(crate) fn serves_as_host(&self) -> bool {
+        self.shared.serves_as_host(self.address())
     }
 
     async fn ask<T>(

@@ -39,6 +39,8 @@ enum Call {
     Disconnect(String),
     UseTrackers(bool),
     Leave,
+    /// Leaves once a member that stays has the last messages.
+    Depart,
     /// The argument is an id for `Abort`.
     Ready(u64),
     Joined(u64),
@@ -49,6 +51,7 @@ enum Call {
     Me,
     ViewKey,
     Host,
+    ServesAsHost,
     Resign,
     /// How far the membership has caught up.
     Standing,
@@ -92,6 +95,8 @@ enum Call {
     },
     /// This peer is no longer the host, so it has not run the request with this id.
     Decline(u64),
+    /// The handler of the request with this id has been removed since the request arrived.
+    NoHandler(u64),
     /// The browser tab runs again after it was frozen, or is shown again.
     Resume,
     Block(String),
@@ -190,6 +195,7 @@ impl Binding {
                 Call::Me => now(events::member(&peer.me())),
                 Call::ViewKey => now(peer.view_key()),
                 Call::Host => now(peer.host().map(|it| it.to_string())),
+                Call::ServesAsHost => now(peer.serves_as_host()),
                 Call::Resign => later(async move { peer.resign().await }),
                 Call::Standing => now(state::standing(&peer)),
                 Call::Listened(serial) => done(|| {
@@ -261,6 +267,10 @@ impl Binding {
                 Call::Decline(id) => {
                     done(|| self.requests.answer(id, Err(RequestError::declined())))
                 }
+                Call::NoHandler(id) => {
+                    let error = AppError::NoHandler(String::new());
+                    done(|| self.requests.answer(id, Err(error.into())))
+                }
                 Call::Resume => done(|| peer.resume()),
                 Call::Block(address) => parse(&address).map(|it| peer.block(it)).map(now)?,
                 Call::Unblock(address) => parse(&address).map(|it| peer.unblock(it)).map(now)?,
@@ -272,6 +282,7 @@ impl Binding {
                 Call::WatchFile(id, known) => later(self.transfers.clone().watch(id, known)),
                 Call::StopFile(id) => done(|| self.transfers.stop(id)),
                 Call::Keep(call) => self.documents.call(&peer, &self.requests, call)?,
+                Call::Depart => later(async move { peer.depart().await }),
                 Call::Leave => later(async move {
                     peer.leave().await;
                     Ok::<_, Failure>(())

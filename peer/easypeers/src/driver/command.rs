@@ -77,6 +77,8 @@ pub(crate) enum Command {
         reply: Reply<()>,
     },
     Close {
+        /// With it, the links stay open until a member that stays has the last messages. It gets the result of that.
+        handed_over: Option<Reply<Result<(), SendError>>>,
         reply: Reply<()>,
     },
 }

@@ -80,7 +80,7 @@ impl Handlers {
         rt::spawn(async move {
             let work = AssertUnwindSafe(async {
                 // The process may have been stopped since the request arrived.
-                if asker.is_for_host && shared.host(me) != Some(me) {
+                if asker.is_for_host && !shared.serves_as_host(me) {
                     return Err(RequestError::declined());
                 }
                 handler(value, asker).await

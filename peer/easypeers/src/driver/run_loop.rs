@@ -184,6 +184,8 @@ pub(super) struct Membership {
     recheck_at: Option<Mono>,
     /// What the last [`Event::Role`] has said.
     is_host: bool,
+    /// See [`Command::Close`].
+    handed_over: Option<Reply<Result<(), SendError>>>,
     /// In a room with passes: where they come from, and the task that last fetched one.
     account: Option<Account>,
     fetching: Option<rt::TaskGuard>,
@@ -270,6 +272,7 @@ impl Membership {
             accepts_bridged: options.accept_bridged,
             recheck_at: options.allow.is_some().then(|| clock.now() + RECHECK),
             is_host: false,
+            handed_over: None,
             account,
             fetching: None,
             credentials,
@@ -300,6 +303,9 @@ impl Membership {
         if matches!(end, End::Rejoin { .. }) {
             self.finish_sends().await;
             self.finish();
+        } else if let Some(reply) = self.handed_over.take() {
+            self.depart(reply).await;
+            self.finish();
         }
         let rest = self.peer.deliver_rest(self.clock.both());
         if let End::Rejoin { delivered, .. } = &mut end {
@@ -320,11 +326,30 @@ impl Membership {
         let ((reply, broadcasts), (caller, directs)) = (oneshot::channel(), oneshot::channel());
         (self.peer).flush(self.clock.both(), self.calls.add(Caller::Flush(reply)));
         (self.peer).flush_directs(self.calls.add(Caller::Flush(caller)));
-        self.on_time();
-        // Without commands, the loop ends when this sender is dropped.
-        let (running, mut no_commands) = mpsc::channel(1);
         let wait = async move {
             rt::timeout(FINISH, async { tokio::join!(broadcasts, directs) }).await;
+        };
+        self.run_during(wait).await;
+    }
+
+    /// Says goodbye to the members, and runs until the links are no longer needed.
+    async fn depart(&mut self, reply: Reply<Result<(), SendError>>) {
+        let (caller, departed) = oneshot::channel();
+        let call = self.calls.add(Caller::Flush(caller));
+        self.peer.depart(self.clock.both(), call, &self.io);
+        let wait = async move {
+            let _ = reply.send(departed.await.unwrap_or(Ok(())));
+        };
+        self.run_during(wait).await;
+    }
+
+    /// Runs the loop without taking commands, until `wait` has ended.
+    async fn run_during(&mut self, wait: impl Future<Output = ()>) {
+        self.on_time();
+        // The loop ends when this sender is dropped.
+        let (running, mut no_commands) = mpsc::channel(1);
+        let wait = async move {
+            wait.await;
             drop(running);
         };
         tokio::join!(wait, Box::pin(self.until_end(&mut no_commands)));

@@ -76,6 +76,11 @@ impl Shared {
         host.filter(|it| *it != me || self.states.lock().is_awake(self.states.wall_ms()))
     }
 
+    /// Whether a request for the host may run at this moment.
+    pub(crate) fn serves_as_host(&self, me: PeerId) -> bool {
+        self.host(me) == Some(me) && self.states.lock().are_states_current(self.states.wall_ms())
+    }
+
     /// Whether this peer links to a member and delivers what it sends.
     pub(crate) fn allows(&self, address: PeerId) -> bool {
         let is_blocked = self.lock().blocked.contains_key(&address);

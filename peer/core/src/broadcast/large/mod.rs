@@ -244,6 +244,11 @@ impl LargeMessages {
         Some((held.hops, &held.message))
     }
 
+    /// Whether we have all of this message, and none of the neighbours that we told of it has.
+    pub(super) fn is_only_here(&self, id: &MessageId) -> bool {
+        (self.held.whole.get(id)).is_some_and(|held| !held.has_arrived && !held.readers.is_empty())
+    }
+
     /// The manifest was passed on to these neighbours, which may want the pieces from us.
     pub(super) fn told(&mut self, now: Mono, id: &MessageId, links: impl Iterator<Item = LinkId>) {
         if let Some(held) = self.held.get_mut(id) {

@@ -208,7 +208,7 @@ impl Keeper {
     }
 
     /// Whether the store has not been read in this round, although it may yet be, and no link makes up for that.
-    pub(super) fn lacks_store(&self, is_linked: bool) -> bool {
+    fn lacks_store(&self, is_linked: bool) -> bool {
         let has_document = self.is_read || (self.is_loaded && is_linked);
         !has_document && self.progress.trouble.as_ref().is_none_or(Trouble::may_end)
     }

@@ -46,15 +46,14 @@ impl Peer {
         self.room.host == Some(self.me) && self.room.resignation.is_none()
     }
 
-    /// Whether this peer runs requests that are meant for the host. Its handlers would take a state that it could not load for an
-    /// empty one, so the requests wait for that.
+    /// Whether this peer runs requests that are meant for the host.
     pub(in crate::peer) fn takes_host_requests(&self) -> bool {
         self.holds_role()
-            && !self
+            && self
                 .room
                 .documents
                 .lock()
-                .lacks_stored_state(self.is_linked())
+                .are_states_current(self.now.wall_ms)
     }
 
     /// Hands the role of the host to the next member, and goes to the end of the line.
@@ -156,6 +155,7 @@ impl Peer {
         let knows_room = self.members.is_in() || self.is_linked();
         let was_taking_over = std::mem::take(&mut self.room.is_taking_over);
         let host = match first {
+            _ if self.members.has_left() => None,
             Some((_, first)) if !knows_room && old != Some(first) => None,
             Some((_, first)) => self.room.has_been_in.then_some(first),
             None if own.is_none() || !self.room.life.may_host() => None,

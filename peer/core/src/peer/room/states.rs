@@ -9,7 +9,6 @@ use easypeers_proto::wire::item::Item;
 
 use super::WRITES;
 use crate::direct::MAX_MESSAGE;
-use crate::members::rank;
 use crate::peer::life::Progress;
 use crate::peer::{CHANNEL, Encoded, Origin, Output, Peer};
 use crate::state::{Around, Exchange};
@@ -126,8 +125,7 @@ impl Peer {
     /// Puts this peer's writes that may still be under way before a request or its answer, so the receiver reads them first.
     pub(in crate::peer) fn after_writes(&mut self, to: PeerId, message: Encoded) -> Encoded {
         let (room, key) = (&mut self.room, (to, message.stream));
-        // A member that is never in runs a release without states.
-        if !room.has_documents || self.members.get(to).is_none_or(|it| rank::of(it).is_none()) {
+        if !room.has_documents || to == self.me {
             return message;
         }
         let had = room.ahead.iter().find(|(other, _)| *other == key);

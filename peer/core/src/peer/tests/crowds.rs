@@ -269,6 +269,21 @@ fn members_that_leave_together_are_off_every_list_within_seconds() {
     assert!(lost_goodbyes > 0);
 }
 
+#[test]
+fn members_that_close_together_are_off_every_list_within_two_seconds() {
+    for (size, seeds) in [(4, 0..5), (14, 0..20), (60, 0..3)] {
+        for seed in seeds {
+            let mut world = room(size, seed);
+            let began = world.now;
+            world.close(&Vec::from_iter(0..size - 3), |_| {});
+            assert!(world.now < began + 2 * SECOND);
+            for at in world.awake() {
+                assert_eq!(world.nodes[at].peer.members().list().count(), 2);
+            }
+        }
+    }
+}
+
 /// These members get no turn for this long, and then they all get one.
 fn stall(world: &mut World, members: &[usize], time: Duration) {
     members.iter().for_each(|at| world.sleep(*at));

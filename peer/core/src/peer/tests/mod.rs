@@ -5,9 +5,11 @@
 //! - `room`: the application and the rules that are checked. `tally`, `successor`: two more rules. `parts`: the one excuse.
 //! - `mishaps`: what happens to the room. `host`, `takeover`: tests of how the role passes on.
 //! - `stale`: members with old data. `crowds`: large and overloaded rooms. `passes`: expiry, renewal and removal.
+//! - `leaving`: the last messages of members that close.
 
 mod crowds;
 mod host;
+mod leaving;
 mod mishaps;
 mod parts;
 mod passes;
@@ -34,6 +36,14 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
 #[test]
 fn the_same_holds_while_passes_expire_and_users_are_removed() {
     try_seeds("PASS_SEEDS", "0..100", true);
+}
+
+/// These have a split that heals right after a roll call, a member with a partial list, and a question that overtakes a record.
+#[test]
+fn rare_seeds_hold_too() {
+    for (seed, has_passes) in [(6528, false), (17107, false), (2992, true)] {
+        live(seed, has_passes);
+    }
 }
 
 fn try_seeds(variable: &str, default: &str, has_passes: bool) {

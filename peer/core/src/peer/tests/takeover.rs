@@ -96,3 +96,23 @@ fn a_write_that_comes_only_through_the_store_reaches_the_host_at_once() {
     let took = until(&mut world, |it| it.get(host, "score").is_some());
     assert!(took <= 6 * STEP, "{took:?}");
 }
+
+#[test]
+fn parts_that_meet_right_after_a_roll_call_agree_on_the_host_within_seconds() {
+    let mut world = World::room(8, 1);
+    // The members form a path, whose middle crashes.
+    for at in 0..7usize {
+        join(&mut world, false, at.checked_sub(1));
+    }
+    world.run(5 * SECOND);
+    world.crash(3);
+    let listed = |world: &World, at: usize| world.nodes[at].peer.members().list().count();
+    until(&mut world, |it| {
+        it.awake().iter().all(|at| listed(it, *at) == 2)
+    });
+    world.link(2, 6);
+    let took = until(&mut world, |it| {
+        it.awake().iter().all(|at| it.host(*at) == Some(0))
+    });
+    assert!(took < 5 * SECOND, "{took:?}");
+}

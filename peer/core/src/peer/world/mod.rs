@@ -182,6 +182,37 @@ impl World {
         (self.nodes[at].is_alive, self.nodes[at].due) = (false, None);
     }
 
+    /// These nodes close together, as the library does it: each flushes, says goodbye, and stops when it may. `meanwhile` runs at
+    /// every step. Returns how many broadcasts each has reported as lost.
+    pub(crate) fn close(
+        &mut self,
+        nodes: &[usize],
+        mut meanwhile: impl FnMut(&mut Self),
+    ) -> Vec<usize> {
+        let mut calls: Vec<_> = (nodes.iter().map(|at| self.call(*at, Peer::flush))).collect();
+        let (mut lost, end) = (vec![0; nodes.len()], self.now + 60 * SECOND);
+        while nodes.iter().any(|at| self.nodes[*at].is_alive) {
+            assert!(self.now < end, "closing takes for ever");
+            for (place, &at) in nodes.iter().enumerate() {
+                match self.nodes[at].answers.remove(&calls[place]) {
+                    None => continue,
+                    Some(Err(Failure::NotReceived(ids))) => lost[place] += ids.len(),
+                    Some(result) => assert_eq!(result, Ok(Answer::Flushed)),
+                }
+                match self.nodes[at].peer.members().has_left() {
+                    true => self.leave(at),
+                    false => {
+                        calls[place] =
+                            self.call(at, |peer, now, call| peer.depart(now, call, &Plain))
+                    }
+                }
+            }
+            self.step();
+            meanwhile(self);
+        }
+        lost
+    }
+
     /// A node stops running. What arrives for it waits.
     pub(crate) fn sleep(&mut self, at: usize) {
         (self.nodes[at].is_asleep, self.nodes[at].due) = (true, None);
@@ -319,6 +350,10 @@ impl World {
                 if reconnects {
                     self.lose_tracker(at);
                 }
+            }
+            // The count that the test has given still holds, unless the peer has discarded it.
+            Output::AskTrackers { .. } if node.peer.room.count.others.is_some() => {
+                node.peer.room.count.is_complete = true
             }
             Output::Signal(output) if self.makes_links => self.connect(at, &output),
             Output::AskPass => self.ask_for_pass(at),

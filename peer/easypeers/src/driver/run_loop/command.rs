@@ -80,7 +80,10 @@ impl Membership {
                 self.tell_count();
                 let _ = reply.send(());
             }
-            Command::Close { reply } => return Some(End::Closed(Some(reply))),
+            Command::Close { handed_over, reply } => {
+                self.handed_over = handed_over;
+                return Some(End::Closed(Some(reply)));
+            }
             Command::Rejoin { change, reply } => match change.address {
                 Some(address) if !self.credentials.accepts_v1 && !self.is_ours(address) => {
                     let _ = reply.send(Err(SendError::ForeignAddress(address)));

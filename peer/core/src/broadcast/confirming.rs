@@ -1,0 +1,117 @@
+//! The frames with which neighbours are asked to confirm our broadcasts. [`handover`](super::handover) keeps the results.
+
+use std::time::Duration;
+
+use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES};
+use easypeers_proto::{MessageId, PeerId};
+
+use super::handover::Witness;
+use super::outgoing::may_have;
+use super::{Broadcast, Output, send};
+use crate::message::{Class, LinkId};
+use crate::neighbors::Neighbors;
+use crate::time::{Mono, Now};
+
+/// A leaving member hands on messages of this age, in milliseconds, if their authors have left.
+const ORPHAN_AGE_MS: u64 = 15_000;
+
+/// The most such messages. Each IHAVE of them costs a round trip.
+const MAX_ORPHANS: usize = 4 * MAX_MESSAGES;
+
+/// The neighbour at the other end of a link that is up.
+pub(super) fn witness(now: Now, neighbors: &Neighbors, id: LinkId) -> Option<Witness> {
+    let link = neighbors.get(id)?;
+    let its_time_ms = neighbors.wall_ms_at(now, id).unwrap_or(now.wall_ms);
+    let uptime = Duration::from_millis(its_time_ms.saturating_sub(link.said().epoch));
+    Some(Witness {
+        link: id,
+        peer: link.peer,
+        // Its clock may have been set since it started.
+        started: now.mono.saturating_sub(uptime).min(link.up_since()?),
+    })
+}
+
+impl Broadcast {
+    /// Asks the neighbours whether our latest broadcasts have arrived, if it is time.
+    pub(super) fn ask_for_arrivals(&mut self, clocks: Now, neighbors: &Neighbors) {
+        if let Some((token, links)) = self.handover.ask(clocks.mono) {
+            self.out.push(Output::Send {
+                links,
+                frame: neighbors.ping(clocks, token).into(),
+                class: Class::OwnBulk,
+            });
+        }
+    }
+
+    /// Tells a neighbour of our messages whose copies are all lost. What it does not ask for, it has.
+    pub(super) fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
+        let stranded = self.handover.stranded(link);
+        let kept = stranded.filter(|id| {
+            let message = self.cache.get(id);
+            message.is_some_and(|(_, message)| may_have(neighbors, link, message))
+        });
+        let ids: Vec<MessageId> = kept.take(MAX_MESSAGES).collect();
+        for id in &ids {
+            self.handover.sent_again(now, id, link);
+        }
+        if !ids.is_empty() {
+            self.out.push(send(link, IHave { ids, pull: true }));
+        }
+    }
+
+    /// Offers the stranded messages to the best neighbour. The one that has `lost` them is asked only if there is no other.
+    pub(super) fn offer_to_next(&mut self, now: Mono, neighbors: &Neighbors, lost: Option<LinkId>) {
+        let unreliable = self.handover.unreliable();
+        let links = neighbors.mesh_links();
+        let best =
+            links.max_by_key(|(id, link)| (!unreliable.contains(&link.peer), Some(*id) != lost));
+        if let Some((link, _)) = best {
+            self.offer_stranded(now, neighbors, link);
+        }
+    }
+
+    pub(crate) fn set_unreliable(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        members: Vec<PeerId>,
+    ) {
+        self.handover.set_unreliable(now, members);
+        self.offer_to_next(now, neighbors, None);
+    }
+
+    /// We have said goodbye. Takes on the recent messages of authors that have left, and sends a PING to every neighbour.
+    pub(crate) fn ask_before_leaving(
+        &mut self,
+        clocks: Now,
+        neighbors: &Neighbors,
+        has_left: &dyn Fn(PeerId) -> bool,
+    ) {
+        let links: Vec<LinkId> = neighbors.mesh_links().map(|(id, _)| id).collect();
+        let recent = self
+            .cache
+            .since(clocks.wall_ms.saturating_sub(ORPHAN_AGE_MS));
+        let orphans = recent.filter(|it| {
+            let may_be_lacking = it.kind == Kind::Broadcast || self.large.is_only_here(&it.id);
+            it.origin != neighbors.me() && has_left(it.origin) && may_be_lacking
+        });
+        let orphans: Vec<_> = orphans.collect();
+        for message in orphans
+            .iter()
+            .skip(orphans.len().saturating_sub(MAX_ORPHANS))
+        {
+            self.handover.adopt(clocks.mono, message);
+        }
+        // They are offered to the first neighbour that answers.
+        let token = self.handover.ask_last(clocks.mono, &links);
+        if links.is_empty() {
+            return;
+        }
+        self.out.push(Output::Send {
+            links,
+            frame: neighbors.ping(clocks, token).into(),
+            class: Class::OwnBulk,
+        });
+    }
+}

@@ -1,0 +1,120 @@
+//! Makes sure that messages and goodbyes reach a member that stays, however many members leave at the same time.
+//!
+//! A broadcast counts as safe once a neighbour has *vouched* for it, by confirming that it has a copy. Two kinds of neighbour cannot
+//! vouch: one that has said goodbye, and a newcomer that has not found the rest of the room yet.
+//!
+//! A member that closes keeps its links open for a moment after its goodbye, and goes on forwarding:
+//!
+//! ```text
+//! Anna                       Ben                        Chloe, who stays
+//!  | -- message, PING ------> |                          |
+//!  | <---------------- PONG - |                          |   Ben has vouched for the message.
+//!  | -- goodbye, PING ------> |                          |
+//!  | <------------- goodbye - | -- both goodbyes ------> |   Ben leaves too, so his word no longer counts.
+//!  | -- message, PING ---------------------------------> |
+//!  | <-------------------------------------------- PONG - |   Anna may close her links.
+//! ```
+//!
+//! If Ben had answered Anna's second PING before his goodbye, Anna would have left. Ben would then have handed her message on himself.
+
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+
+use super::sender::FLUSH_TIMEOUT;
+use super::{Answer, Call, Failure, Output, Peer, Surroundings};
+use crate::time::{Mono, Now};
+
+/// How long the neighbours get to confirm our goodbye.
+const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// After another member's goodbye, more of them are expected for this long, plus a round trip.
+const NEXT_GOODBYE_WAIT: Duration = Duration::from_millis(250);
+
+/// The longest time that a leaving member forwards goodbyes. In a large room, they may never stop.
+const LONGEST_FORWARDING: Duration = Duration::from_millis(1500);
+
+/// How long a leaving member tries to hand on the messages of authors that have left before it.
+const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default)]
+pub(super) struct Departure {
+    /// The caller that waits until the links may be closed, and the time of our goodbye.
+    waiting: Option<(Call, Mono)>,
+    /// When the last goodbye of another member arrived.
+    last_goodbye: Option<Mono>,
+    pub(super) deadline: Option<Mono>,
+}
+
+impl Peer {
+    /// Says goodbye to the members, and answers when the links may be closed. It fails with those of our broadcasts that only leaving
+    /// members have, although somebody stays. Follow with [`deliver_rest`](Self::deliver_rest) and [`leave`](Self::leave).
+    pub fn depart(&mut self, now: Now, call: Call, around: &dyn Surroundings) {
+        self.set_time(now);
+        self.members.leave();
+        self.find_host();
+        self.departure.waiting = Some((call, now.mono));
+        // The goodbye has to be on each link before the PING that asks about it.
+        while let Some(output) = self.members.poll_output() {
+            self.on_members_output(output, around);
+        }
+        let members = &self.members;
+        (self.mesh).ask_before_leaving(now, &|author| members.get(author).is_none());
+    }
+
+    pub(super) fn on_member_goodbye(&mut self, member: PeerId) {
+        self.departure.last_goodbye = Some(self.now.mono);
+        // Its link may be gone by the end of this turn.
+        self.update_unreliable(Some(member));
+    }
+
+    /// Tells the mesh which members cannot vouch for a message.
+    fn update_unreliable(&mut self, also: Option<PeerId>) {
+        let mut members = self.members.unreliable_neighbors(self.misses_members());
+        members.extend(also);
+        self.is_sending |= self.mesh.set_unreliable(self.now, members);
+    }
+
+    /// Whether all other members have said goodbye.
+    pub(super) fn is_deserted(&self) -> bool {
+        self.has_last_member_left && !self.misses_members()
+    }
+
+    pub(super) fn advance_departure(&mut self) {
+        self.update_unreliable(None);
+        if self.is_deserted() || (!self.is_linked() && self.is_counted_alone()) {
+            self.is_sending |= self.mesh.release_received();
+        }
+        let Some((call, began)) = self.departure.waiting else {
+            return;
+        };
+        let received = self.mesh.received_by_leavers();
+        let ends = received.iter().map(|&(_, is_ours, moved)| match is_ours {
+            true => moved + FLUSH_TIMEOUT,
+            false => moved + ORPHAN_TIMEOUT,
+        });
+        let end = ends.max().max(self.end_of_goodbyes(began));
+        self.departure.deadline = end.filter(|end| self.now.mono < *end);
+        if self.departure.deadline.is_none() {
+            self.departure.waiting = None;
+            let lost: Vec<_> = received.iter().filter(|it| it.1).map(|it| it.0).collect();
+            let result = match lost.is_empty() {
+                true => Ok(Answer::Flushed),
+                false => Err(Failure::NotReceived(lost)),
+            };
+            self.out.push_back(Output::Answer(call, result));
+        }
+    }
+
+    /// Until when the links are needed for our goodbye and for those of other members.
+    fn end_of_goodbyes(&self, began: Mono) -> Option<Mono> {
+        let round_trip = (self.mesh.neighbors().map(|it| it.rtt).max()?).unwrap_or_default();
+        let listed = self.members.list().take(2).count();
+        let ours = (listed > 0 && self.mesh.awaits_last_answers()).then(|| began + GOODBYE_TIMEOUT);
+        // Forwarding takes two other members: one that leaves, and one that has to hear of it.
+        let last = self.departure.last_goodbye.filter(|_| listed > 1);
+        let others =
+            last.map(|it| (it + NEXT_GOODBYE_WAIT + round_trip).min(began + LONGEST_FORWARDING));
+        ours.max(others)
+    }
+}
