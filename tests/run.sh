@@ -51,7 +51,7 @@ declare -A about=(
   [simulator]='meshes in virtual time, and one whose hostile members use all floods at once'
   [deploy]='the files of deploy/ and the workflows, then real proxies, Prometheus and coturn'
   [browser]="peers in Chromium and Node, and the tracker's page"
-  [browser-rest]='most other tests/browser/*.test.mjs: Firefox, real clients and releases'
+  [browser-rest]='most other tests/browser/*.test.mjs: the table of promises, Firefox, WebKit, real clients and releases'
   [packages]='the npm packages as their users get them'
   [network]='peers over slow and lossy links, and behind NATs'
   [readme]="the README's first commands, with the programs of this build"
@@ -111,11 +111,13 @@ declare -A debian=(
   [tmux]=tmux
   [turnserver]=coturn
   [unzip]=unzip
+  [WebKitWebDriver]=webkit2gtk-driver
+  [Xvfb]=xvfb
 )
 
 # The default steps run without these.
 for_slower_steps=("${FIREFOX:-/usr/bin/firefox-esr}" /usr/sbin/nginx /usr/share/doc/busybox-static c++ caddy certutil ensurepip faketime
-  mkfs.exfat mount.exfat-fuse pebble promtool "${pyjwt[@]}")
+  mkfs.exfat mount.exfat-fuse pebble promtool "${pyjwt[@]}" WebKitWebDriver Xvfb)
 
 target=${CARGO_TARGET_DIR:-target}
 [[ $target == /* ]] || target=$PWD/$target
@@ -282,7 +284,7 @@ step_deploy() {
 
 step_browser() { browser_step browser "${browsers[0]}"; }
 
-step_browser-rest() { browser_step browser-rest "${browsers[@]}" "${pyjwt[@]}" certutil redis-server turnserver; }
+step_browser-rest() { browser_step browser-rest "${browsers[@]}" "${pyjwt[@]}" certutil redis-server turnserver WebKitWebDriver Xvfb; }
 
 step_packages() {
   can_run all npm "${browsers[0]}" || return 0
@@ -344,7 +346,7 @@ step_slow() {
   if can_run 'files on exFAT' mkfs.exfat mount.exfat-fuse; then
     part cargo_test --workspace --test it -- --ignored --nocapture files::
   fi
-  can_run all npm ensurepip "${browsers[@]}" turnserver WebKitWebDriver Xvfb || return 0
+  can_run all npm ensurepip "${browsers[@]}" redis-server turnserver WebKitWebDriver Xvfb || return 0
   if [ -z "${AQUATIC_WS:-}" ]; then
     part cargo install aquatic_ws --version 0.9.0 --locked --debug --no-default-features --root "$target/aquatic"
     export AQUATIC_WS=$target/aquatic/bin/aquatic_ws
@@ -487,8 +489,6 @@ for index in "${!steps[@]}"; do
 done
 steps=("${steps[@]}")
 [ ${#steps[@]} -gt 0 ] || { echo 'This part has no steps.' && exit; }
-# These are large, and only one step needs them.
-! is_among slow "${steps[@]}" || debian+=([WebKitWebDriver]=webkit2gtk-driver [Xvfb]=xvfb)
 wanted=() npm_folders=(deploy/js tests/{js,browser})
 for step in "${steps[@]}"; do
   is_among "$step" quick "${default_steps[@]}" || for_slower_steps=() npm_folders=(deploy/js tests/{js,browser,packages,net})

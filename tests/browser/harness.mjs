@@ -333,7 +333,7 @@ export async function pagePeer (opened, topic, options = {}) {
  * A page in a window of its own that Playwright does not know, since it keeps the pages that it knows visible: with
  * `hide` another tab of the window comes to the front. As Playwright's page as far as `pagePeer` needs it.
  */
-async function openHideable (browser, url) {
+export async function openHideable (browser, url) {
   const session = await browser.newBrowserCDPSession()
   const { browserContextId } = await session.send('Target.createBrowserContext')
   await session.send('Browser.grantPermissions', { browserContextId, permissions: ['videoCapture', 'audioCapture'] })
@@ -390,9 +390,9 @@ export async function install () {
 }
 
 /** A Node process that runs what it is told, with the globals of pages/peer.js. As Playwright's page as far as `pagePeer` needs it. */
-async function openNode (cwd) {
+export async function openNode (cwd) {
   const child = fork(path.join(here, 'node-peer.mjs'), { cwd, serialization: 'advanced', stdio: ['ignore', 'inherit', 'pipe', 'ipc'] })
-  const opened = { errors: [], sockets: [], ended: null }
+  const opened = { errors: [], sockets: [], ended: null, child }
   const waiting = new Map()
   let ready = false
   let id = 0

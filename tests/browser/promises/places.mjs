@@ -1,0 +1,32 @@
+// Where a member runs: a Node process or a browser tab. A place has `page.evaluate` and `close`, and a process also has `child`.
+import { startFirefox } from '../firefox.mjs'
+import { openHideable, openNode } from '../harness.mjs'
+import { withoutAddon } from '../project.mjs'
+import { SIXTH, serveReleased } from '../released.mjs'
+import { startWebKit } from '../webkit.mjs'
+
+const pageOf = ({ lab }, origin = lab.tracker.http) => `${lab.site.url}/peer.html#${origin}`
+
+export const node = async ({ lab }) => openNode(await lab.nodeFolder())
+
+export const nodeWithoutAddon = async room => openNode(await room.shared('no addon', async () => withoutAddon(await room.lab.nodeFolder(), 'plain')))
+
+export const chromium = async room => ({ ...await openHideable(room.lab.browser, pageOf(room)), cachesPages: true })
+
+export async function released (room) {
+  const server = await serveReleased(SIXTH)
+  room.atEnd(server.stop)
+  return { ...await openHideable(room.lab.browser, pageOf(room, server.http)), release: SIXTH }
+}
+
+export async function firefox (room) {
+  const browser = await startFirefox()
+  room.atEnd(browser.stop)
+  return browser.open(pageOf(room), undefined, 'window')
+}
+
+export async function webKit (room) {
+  const browser = await startWebKit()
+  room.atEnd(browser.stop)
+  return browser.open(pageOf(room))
+}
