@@ -287,7 +287,7 @@ step_browser() { browser_step browser "${browsers[0]}"; }
 step_browser-rest() { browser_step browser-rest "${browsers[@]}" "${pyjwt[@]}" certutil redis-server turnserver WebKitWebDriver Xvfb; }
 
 step_packages() {
-  can_run all npm "${browsers[0]}" || return 0
+  can_run all npm "${browsers[0]}" WebKitWebDriver Xvfb || return 0
   build --quiet
   package_tests "$target/debug/tracker"
 }

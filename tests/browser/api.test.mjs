@@ -22,6 +22,7 @@ class Peer {
   checkChannel () {}
   flush () { return new Promise(() => {}) }
   async leave () { this.left++ }
+  depart () { return this.leave() }
 }
 
 const Easypeers = define(Peer, 'ws://localhost:3000')

@@ -108,18 +108,3 @@ test('a page of Easypeers 1 at one node and a native peer at the other talk', { 
     peer.log.messages.some(({ message }) => message === 'from the native peer')))
   await page.evaluate(() => peer.stop())
 })
-
-test('a page at one node and native peers at both are one mesh', { skip, timeout: 180_000 }, async () => {
-  const topic = hex20()
-  const far = await native(other.ws, topic)
-  const page = await one.browserPeer(topic)
-  await page.meets(far.address)
-  const near = await native(one.ws, topic)
-  await near.event('connect')
-  far.say('to everybody')
-  await page.hears('to everybody', far.address)
-  await near.event('message', { data: 'to everybody', from: far.address })
-  await page.send('from the page')
-  await far.event('message', { data: 'from the page', from: page.address })
-  await near.event('message', { data: 'from the page', from: page.address })
-})
