@@ -1,9 +1,13 @@
 //! Decides when a newcomer is *in*: it has the list of a member that is in, or the trackers say that nobody is there. It then
 //! signs a record that ranks after all that it knows.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use easypeers_proto::crypto::record::Record;
+
 use super::{Members, rank};
+use crate::mesh::LinkId;
 use crate::time::{Mono, Now, ms};
 
 /// How long a newcomer that has found no member waits for the remaining trackers. With a round trip of 600 ms, DNS, TCP, TLS, the
@@ -118,10 +122,19 @@ impl Members {
         self.entering.due = due.into_iter().chain(ask).min();
     }
 
-    /// Whether fetched records are news for the other neighbours. Those may have resynchronised together with this member, and would
-    /// otherwise choose a host from a partial list for a second.
-    pub(super) const fn passes_answers_on(&self) -> bool {
-        self.entering.patience.is_some() && self.list.digest.count <= MAX_RECORDS_PASSED_ON
+    /// Passes a fetched record on to the neighbours that know only us. They may have come in with that partial list, and would choose
+    /// a host from it.
+    pub(super) fn share_with_dependants(&mut self, from: LinkId, record: &Arc<Record>) {
+        for (id, link) in self.links.iter_mut() {
+            let knows_only_us = link.roster.is_some_and(|(it, _)| it.count <= 2);
+            if *id != from
+                && knows_only_us
+                && !self.entering.is_in
+                && self.list.digest.count <= MAX_RECORDS_PASSED_ON
+            {
+                link.add_record(record);
+            }
+        }
     }
 
     pub(crate) fn is_anybody_in(&self) -> bool {

@@ -75,9 +75,11 @@ impl Members {
                     link.is_leaving |= link.peer == record.address();
                 }
             }
-            if frame.is_news || is_refutation || self.passes_answers_on() {
+            if frame.is_news || is_refutation {
                 self.batches.is_urgent |= !is_join || record.has_left();
                 self.pass_on(Some(from), |link| link.add_record(&record));
+            } else {
+                self.share_with_dependants(from, &record);
             }
             if let Some(link) = self.links.get_mut(&from) {
                 link.asked.take_if(|_| !frame.is_news);
