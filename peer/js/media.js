@@ -51,6 +51,13 @@ const isLive = (/** @type {MediaStreamTrack} */ track) => track.readyState === '
 /** The track that has taken the place of each replaced one. @type {WeakMap<MediaStreamTrack, MediaStreamTrack>} */
 const successors = new WeakMap()
 
+/**
+ * Keeps replaced tracks alive for as long as their successor. WebKit otherwise collects the object of a stopped track, and its stream
+ * then returns a new object that has no successor, so muting it would leave the user audible.
+ * @type {WeakMap<MediaStreamTrack, Set<MediaStreamTrack>>}
+ */
+const predecessors = new WeakMap()
+
 /** Firefox names the source in a setting of its own. @param {MediaStreamTrack} track */
 function isScreen (track) {
   const { displaySurface, mediaSource } = /** @type {any} */ (track.getSettings())
@@ -67,6 +74,7 @@ function handOver (old, track) {
   if (old === track) return
   if (successors.delete(track)) Reflect.deleteProperty(track, 'enabled')
   successors.set(old, track)
+  predecessors.set(track, new Set(predecessors.get(track)).add(old))
   // Somebody whose camera is off still wants a shared screen to be seen.
   if (isScreen(track)) return
   track.enabled &&= old.enabled
