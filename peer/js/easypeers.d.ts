@@ -310,19 +310,30 @@ export interface SharedState<T = Record<string, any>> {
    */
   set<Key extends keyof T & string> (key: Key, value: T[Key]): void
   /**
-   * Computes a key's new value from its present one, writes it and returns it. Use it for counters and defaults. If this peer has missed
-   * newer writes, for example during an outage, its update loses against them. It is no transaction: of two members' updates from the same value,
-   * one is lost.
+   * Computes a key's new value from its present one, writes it and returns it. It is no transaction: of two members' updates from the same
+   * value, one is lost. Use it for defaults, and for values that one member writes at a time. Unlike `set`, it does not win merely because
+   * it was made later, so an old copy does not reset a value that has advanced further.
    * @param key The map key, of at most 255 bytes.
-   * @param change Called once, at once, with a copy of the value or `undefined`. If it returns the same JSON, nothing is written.
-   * @throws What `change` throws. `bad_value` if it returns a promise, `undefined` or anything else that is not JSON. `too_long`, `read_only` or
+   * @param change Called once, at once, with a copy of the value or `undefined`. If it returns the same JSON, or `undefined` for a
+   * missing key, nothing is written.
+   * @throws What `change` throws. `bad_value` if it returns a promise, `undefined` for a key that has a value, or anything else that is not JSON. `too_long`, `read_only` or
    * `closed`. Nothing is changed then.
    * @example
    * ```js
-   * const round = peer.state('game').update('round', round => (round ?? 0) + 1)
+   * const myLikes = peer.state('likes').update(peer.address, count => (count ?? 0) + 1)
    * ```
    */
   update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key]): T[Key]
+  /**
+   * Changes a value only if it exists, so that a deleted item stays deleted.
+   * @param key The map key.
+   * @param change Returns `undefined` if it gets `undefined`.
+   * @example
+   * ```js
+   * peer.state('todos').update('milk', todo => todo && { ...todo, done: true })
+   * ```
+   */
+  update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key] | undefined): T[Key] | undefined
   /**
    * Removes a key for all members.
    * @param key The map key.

@@ -78,6 +78,7 @@ export function openState (name, peer, onOpen) {
       value.then(undefined, () => {})
       throw failure('bad_value', 'the function of update has returned a promise. It must not be async: await what it needs first')
     }
+    if (value === undefined && old === undefined) return undefined
     if (value === undefined) throw failure('bad_value', 'the function of update has returned undefined. Return the new value, or call delete to remove the key')
     const json = jsonOf('the value', value)
     if (json !== oldJson) write({ update: read[1] }, key, json)

@@ -77,6 +77,16 @@ test('update calls its function once, and writes the result unless it is the sam
   assert.deepEqual(changes, [['round', 1], ['list', []], ['list', ['milk']], ['round', undefined], ['round', null]])
 })
 
+test('an update can leave a deleted key deleted', { timeout }, () => {
+  const todos = join(hex20()).state('todos')
+  todos.set('milk', { done: false })
+  todos.delete('milk')
+  const changes = []
+  todos.on('change', change => changes.push(change))
+  assert.equal(todos.update('milk', todo => todo && { done: true }), undefined)
+  assert.deepEqual([todos.toJSON(), changes], [{}, []])
+})
+
 test('an update that fails changes nothing', { timeout }, async () => {
   const peer = join(hex20(), { key: Easypeers.newKey() })
   const game = peer.state('game')
