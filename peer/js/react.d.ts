@@ -1,5 +1,14 @@
 import type { Channel, ChannelContext, Easypeers, EasypeersError, LoginOptions, Member, Options, Status } from 'easypeers'
 
+/** The options of `usePeer` for a user who logs in. */
+export interface UseLoginOptions extends LoginOptions {
+  /**
+   * Gets the `pass_failed` of each failed login, in place of the error boundary, so an application can start without a network. The hook
+   * then tries again, with pauses of up to 15 s, and at once when the browser comes online. Pass `null` as the topic to stop it.
+   */
+  onLoginError?: (error: EasypeersError) => void
+}
+
 /**
  * Joins a room for as long as the component is mounted. It returns `null` while the library loads, during server rendering, and
  * without a topic. The other hooks accept `null`, so you can call them unconditionally.
@@ -13,7 +22,7 @@ import type { Channel, ChannelContext, Easypeers, EasypeersError, LoginOptions, 
  * const peer = usePeer('chess club', { trackers: 'ws://localhost:3000' })
  * ```
  */
-export function usePeer (topic: string | null | undefined, options?: Options | (Options & LoginOptions)): Easypeers | null
+export function usePeer (topic: string | null | undefined, options?: Options | (Options & UseLoginOptions)): Easypeers | null
 
 /**
  * Returns the other members of the room, and renders again when one joins, changes its profile or leaves.
@@ -87,7 +96,8 @@ export interface Persistence {
  * @param initial Shown while the key has no value. It is never written to the room.
  * @param options The state's `name` and `keep`, or just the name as a string.
  * @returns The value, a setter, and how far the state is. `set(value)` writes at once. `set(now => next)` waits until the state is loaded
- * and `current`, and then calls `state.update`, so it does not overwrite what this peer has not seen.
+ * and `current`, and then calls `state.update`, so it does not overwrite what this peer has not seen. During an outage, the hook shows
+ * its result meanwhile. The function runs again if the value changes before it is written.
  * @example
  * ```js
  * const [title, setTitle, { loaded, saved, error }] = useSharedState(peer, 'title', 'Untitled', { keep: true })
@@ -105,8 +115,8 @@ export interface SharedMap<T = Record<string, any>> extends Persistence {
   values: string extends keyof T ? T : Partial<T>
   /** Writes a value at once. */
   set: <Key extends keyof T & string>(key: Key, value: T[Key]) => void
-  /** Waits until the state is loaded and `current`, and then calls `state.update`. */
-  update: <Key extends keyof T & string>(key: Key, next: (now: T[Key] | undefined) => T[Key]) => void
+  /** Waits until the state is loaded and `current`, and then calls `state.update`. During an outage, `values` shows its result meanwhile. */
+  update: <Key extends keyof T & string>(key: Key, next: (now: T[Key] | undefined) => T[Key] | undefined) => void
   /** Removes a key at once. */
   delete: (key: keyof T & string) => void
 }

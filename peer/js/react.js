@@ -3,7 +3,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 
 /** @typedef {import('easypeers').Easypeers} Easypeers */
-/** @typedef {import('easypeers').Options & Partial<import('easypeers').LoginOptions>} Options */
+/** @typedef {import('easypeers').Options & Partial<import('easypeers/react').UseLoginOptions>} Options */
 /** @typedef {import('easypeers').SharedState} State */
 /** @typedef {Easypeers | null | undefined} MaybePeer */
 
@@ -16,6 +16,10 @@ const NO_VALUES = {}
 /** @type {import('easypeers').Status} */
 const STARTING = { state: 'connecting', code: 'connecting', reason: 'there is no peer yet', links: 0, trackers: 0 }
 const ignore = () => {}
+
+/** Milliseconds before a failed login is repeated. The delay doubles from the first value to the second. */
+const FIRST_LOGIN_DELAY = 1000
+const MAX_LOGIN_DELAY = 15_000
 
 // ---------------------------------------------------------------- the package, which is imported without holding up the first paint
 
@@ -44,11 +48,20 @@ function onLoadError (event) {
   })
 }
 
+/** In older versions of Safari, the import would block the page unless we wait for its download here. See module.js. */
+async function importPackage () {
+  let download
+  Reflect.set(globalThis, Symbol.for('easypeers wait for download'), (/** @type {Promise<void>} */ promise) => { download = promise })
+  const module = await import('easypeers')
+  await download
+  Peer = module.default
+}
+
 /** Each call after a failure tries again. @returns {Promise<void>} */
 function load () {
   globalThis.addEventListener?.('easypeers:loaderror', onLoadError)
   retry()
-  imported ??= import('easypeers').then(module => { Peer = module.default }, error => {
+  imported ??= importPackage().catch(error => {
     imported = undefined
     if (error.code) throw error
     // Before 2026, browsers remembered a failed script for the life of the page (whatwg/html pull request 10327).
@@ -79,7 +92,35 @@ function useLatest (value) {
   return latest
 }
 
-/** @typedef {{ key: string, about: string, peer: Easypeers | null, isClosed?: boolean, timer?: ReturnType<typeof setTimeout> }} Held */
+/** @typedef {{ key: string, about: string, peer: Easypeers | null, isClosed?: boolean, timer?: ReturnType<typeof setTimeout>, wake?: () => void }} Held */
+
+/**
+ * Logs in. If the application has `onLoginError`, it tries again until that works or the component no longer wants the peer.
+ * @param {() => Promise<Easypeers>} attempt
+ * @param {Held} held
+ * @param {{ current: Options }} latest
+ */
+async function logIn (attempt, held, latest) {
+  for (let delay = FIRST_LOGIN_DELAY; !held.isClosed; delay = Math.min(2 * delay, MAX_LOGIN_DELAY)) {
+    try {
+      return await attempt()
+    } catch (/** @type {any} */ error) {
+      const { onLoginError } = latest.current
+      if (held.isClosed || !onLoginError || error.code !== 'pass_failed') throw error
+      onLoginError(error)
+    }
+    await new Promise(resolve => {
+      const wake = held.wake = () => {
+        clearTimeout(timer)
+        globalThis.removeEventListener?.('online', wake)
+        resolve(undefined)
+      }
+      // The jitter spreads the users of a backend that has restarted.
+      const timer = setTimeout(wake, delay * (1 - Math.random() / 4))
+      globalThis.addEventListener?.('online', wake)
+    })
+  }
+}
 
 /** @param {string | null | undefined} topic @param {Options} [options] */
 export function usePeer (topic, options = {}) {
@@ -107,15 +148,16 @@ export function usePeer (topic, options = {}) {
     if (held.current?.key !== key) {
       /** @type {Held} */
       const started = { key, about, peer: null }
-      const take = (/** @type {Easypeers} */ peer) => {
-        if (started.isClosed) return peer.close()
+      const take = (/** @type {Easypeers | undefined} */ peer) => {
+        if (!peer || started.isClosed) return peer?.close()
         started.peer = peer
         firstMoments.set(peer, since)
         if (held.current === started) setMade(started)
       }
       const given = withLatestFunctions(options, latest)
-      if (typeof given.pass !== 'function') take(new Peer(topic, given))
-      else Peer.login(topic, { ...given, pass: given.pass }).then(take, error => held.current === started && fail(error))
+      const [Class, { pass }] = [Peer, given]
+      if (typeof pass !== 'function') take(new Class(topic, given))
+      else logIn(() => Class.login(topic, { ...given, pass }), started, latest).then(take, error => held.current === started && fail(error))
       held.current = started
     }
     const mine = held.current
@@ -127,6 +169,7 @@ export function usePeer (topic, options = {}) {
         if (held.current === mine) held.current = null
         setMade(other => other === mine ? null : other)
         mine.isClosed = true
+        mine.wake?.()
         mine.peer?.close()
       })
     }
@@ -151,7 +194,10 @@ export function usePeer (topic, options = {}) {
  * @param {{ current: Options }} latest
  * @returns {Options}
  */
-function withLatestFunctions (options, latest) {
+function withLatestFunctions ({ onLoginError, ...options }, latest) {
+  if (onLoginError !== undefined && typeof onLoginError !== 'function') {
+    throw Object.assign(new TypeError('onLoginError must be a function'), { code: 'invalid_argument' })
+  }
   const { allow, token, pass } = options
   const newToken = () => latest.current.token
   return {
@@ -278,9 +324,13 @@ export function useChannel (peer, name, onMessage) {
   }, [name, withPeer])
 }
 
+/** @typedef {(now: any) => unknown} Update */
 /**
- * The updates that wait until their state is current, by key, and the hooks that show whether there are any.
- * @typedef {{ updates: Map<string, (() => void)[]>, listeners: Set<() => void>, isSettled: boolean }} Deferred
+ * @typedef {object} Deferred
+ * @property {Map<string, Update[]>} updates those that wait until their state is current, by key
+ * @property {Set<() => void>} listeners the hooks that show these updates
+ * @property {boolean} isSettled no update waits
+ * @property {() => boolean} hasLoaded whether the state has been ready before, so that its values are worth showing
  */
 
 /** All hooks share them, which keeps their order. @type {WeakMap<State, Deferred>} */
@@ -301,15 +351,18 @@ function deferredOf (peer, state) {
   if (known) return known
   /** @type {Deferred['updates']} */
   const updates = new Map()
+  let wasReady = false
+  const hasLoaded = () => (wasReady ||= isReady(state)) && healthOf(state).isLoaded()
   /** @type {Deferred} */
-  const made = { updates, listeners: new Set(), get isSettled () { return updates.size === 0 } }
+  const made = { updates, listeners: new Set(), hasLoaded, get isSettled () { return updates.size === 0 } }
   deferred.set(state, made)
   const runUpdates = () => {
-    if (made.isSettled || !isReady(state)) return
+    if (!hasLoaded() || made.isSettled || !isReady(state)) return
     for (const [key, waiting] of updates) {
-      for (const update of waiting) {
+      // An update leaves the queue first, or a hook would show it on top of its own result.
+      for (let update; (update = waiting.shift());) {
         try {
-          update()
+          state.update(key, update)
         } catch (error) {
           queueMicrotask(() => { throw error })
         }
@@ -325,20 +378,79 @@ function deferredOf (peer, state) {
 }
 
 /**
+ * Makes an update run again only for another value. So what it has shown while it waited, such as a random id, is also what it writes.
+ * @param {Update} update
+ * @returns {Update}
+ */
+function memoized (update) {
+  /** @type {{ json: string, result: unknown } | undefined} */
+  let last
+  return now => {
+    const json = JSON.stringify(now)
+    if (!last || last.json !== json) last = { json, result: update(now) }
+    return last.result
+  }
+}
+
+/**
+ * The value of a key with its waiting updates applied, so that users see their own changes during an outage.
+ * @param {Easypeers} peer
+ * @param {State} state
+ * @param {string} key
+ */
+function optimisticValue (peer, state, key) {
+  const { updates, hasLoaded } = deferredOf(peer, state)
+  const waiting = updates.get(key)
+  if (!waiting || !hasLoaded() || !peer.canWrite) return state.get(key)
+  let json = JSON.stringify(state.get(key))
+  const copy = () => json && JSON.parse(json)
+  for (const update of waiting) {
+    try {
+      const result = update(copy())
+      if (!(result instanceof Promise)) json = JSON.stringify(result) ?? json
+    } catch {
+      // The error is reported if the update still fails when it is written.
+    }
+  }
+  return copy()
+}
+
+/** @param {Easypeers} peer @param {State} state */
+function optimisticValues (peer, state) {
+  const changed = [...deferredOf(peer, state).updates.keys()].map(key => [key, optimisticValue(peer, state, key)])
+  return { ...state.toJSON(), ...Object.fromEntries(changed.filter(([, value]) => value !== undefined)) }
+}
+
+/**
+ * Calls the listener for each change of the state, and without an argument when its waiting updates change.
+ * @param {Easypeers} peer
+ * @param {State} state
+ * @param {(change?: { key: string }) => void} listener
+ */
+function listenToValues (peer, state, listener) {
+  const { listeners } = deferredOf(peer, state)
+  listeners.add(listener)
+  state.on('change', listener)
+  return () => {
+    listeners.delete(listener)
+    state.off('change', listener)
+  }
+}
+
+/**
  * An update that is made from an old value would be lost, so it waits until the state has what the room and the store have.
  * @param {Easypeers} peer
  * @param {State} state
  * @param {boolean} isKept
  * @param {string} key
- * @param {(now: any) => unknown} next
+ * @param {Update} next
  */
 function updateWhenReady (peer, state, isKept, key, next) {
   const waiting = deferredOf(peer, state)
   const { updates } = waiting
-  const update = () => { state.update(key, next) }
-  if (updates.has(key)) updates.get(key)?.push(update)
-  else if (isReady(state)) update()
-  else updates.set(key, [update])
+  if (updates.has(key)) updates.get(key)?.push(memoized(next))
+  else if (isReady(state)) state.update(key, next)
+  else updates.set(key, [memoized(next)])
   if (waiting.isSettled) return
   if (isKept) documentsOf(peer).waitFor(state, waiting)
   for (const listener of waiting.listeners) listener()
@@ -371,7 +483,7 @@ function useOpenState (peer, name, keep) {
     return {
       set: (/** @type {string} */ key, /** @type {unknown} */ value) => overwrite(key, state => state.set(key, value)),
       delete: (/** @type {string} */ key) => overwrite(key, state => state.delete(key)),
-      update: (/** @type {string} */ key, /** @type {(now: any) => unknown} */ next) =>
+      update: (/** @type {string} */ key, /** @type {Update} */ next) =>
         withState((peer, state) => updateWhenReady(peer, state, !!keep, key, next))
     }
   }, [name, String(keep), withPeer])
@@ -379,24 +491,21 @@ function useOpenState (peer, name, keep) {
   const progress = useValue(() => {
     let loaded = false
     if (!peer || !state) return undefined
-    const health = healthOf(state)
+    const [health, waiting] = [healthOf(state), deferredOf(peer, state)]
     return {
       read: () => ({
-        loaded: loaded ||= isReady(state),
-        saved: state.saved && (deferred.get(state)?.isSettled ?? true),
+        loaded: loaded ||= waiting.hasLoaded(),
+        saved: state.saved && waiting.isSettled,
         error: /** @type {import('easypeers').EasypeersError | null} */ (health.error)
       }),
       listen (changed) {
-        const listener = () => {
-          loaded ||= isReady(state)
-          changed()
-        }
-        const lists = [deferredOf(peer, state).listeners, health.watchers]
-        for (const list of lists) list.add(listener)
-        state.on('change', listener).on('saved', listener).on('current', listener)
+        const stop = listenToValues(peer, state, changed)
+        health.watchers.add(changed)
+        state.on('saved', changed).on('current', changed)
         return () => {
-          for (const list of lists) list.delete(listener)
-          state.off('change', listener).off('saved', listener).off('current', listener)
+          stop()
+          health.watchers.delete(changed)
+          state.off('saved', changed).off('current', changed)
         }
       }
     }
@@ -416,12 +525,11 @@ export function useSharedState (peer, key, initial, options = {}) {
   const fallback = useMemo(() => typeof initial === 'function' ? initial() : initial, [name, key])
   const { state, writers, progress } = useOpenState(peer, name, keep)
 
-  const value = useValue(() => state && {
-    read: () => state.get(key),
-    listen (changed) {
-      const listener = (/** @type {{ key: string }} */ change) => { if (change.key === key) changed() }
-      state.on('change', listener)
-      return () => state.off('change', listener)
+  const value = useValue(() => {
+    if (!peer || !state) return undefined
+    return {
+      read: () => optimisticValue(peer, state, key),
+      listen: changed => listenToValues(peer, state, change => { if (!change || change.key === key) changed() })
     }
   }, undefined, [state, key])
 
@@ -456,7 +564,8 @@ export function useSharedMap (peer, name = 'default', { keep } = {}) {
   // React looks at a store after each change. Counting them lets us copy the state only once for each render.
   const changes = useValue(() => {
     let count = 0
-    return state && {
+    if (!peer || !state) return undefined
+    return {
       read: () => count,
       listen (changed) {
         const listener = () => {
@@ -465,14 +574,13 @@ export function useSharedMap (peer, name = 'default', { keep } = {}) {
         }
         // It may have changed since the render.
         count++
-        state.on('change', listener)
-        return () => state.off('change', listener)
+        return listenToValues(peer, state, listener)
       }
     }
   }, 0, [state])
 
   const shown = useRef(NO_VALUES)
-  const values = useMemo(() => reuse(shown.current, state?.toJSON() ?? NO_VALUES), [state, changes])
+  const values = useMemo(() => reuse(shown.current, peer && state ? optimisticValues(peer, state) : NO_VALUES), [state, changes])
   useEffect(() => { shown.current = values }, [values])
   return useMemo(() => ({ values, ...writers, ...progress }), [values, writers, progress])
 }

@@ -1,15 +1,16 @@
 import type { Easypeers, EasypeersError } from 'easypeers'
 import type { EasypeersProvider, ProviderOptions } from 'easypeers/yjs'
-import type { AbstractType } from 'yjs'
+import type { AbstractType, Doc } from 'yjs'
 
-export type UseProviderOptions = Pick<ProviderOptions, 'keep' | 'connect'>
+export type UseProviderOptions = Pick<ProviderOptions, 'keep' | 'connect'> & { doc?: Doc }
 
 /**
  * Returns a provider for a Yjs document, which is its `doc`, or `null` while there is no peer. Components with the same peer and name
  * share one provider, and it survives StrictMode and hot reload. They render again when its `ProviderStatus` changes.
  * @param peer The result of `usePeer`.
  * @param name The name of the document.
- * @param options `keep` and `connect`, as for the provider.
+ * @param options `keep` and `connect`, as for the provider. `doc` is a document of your own, which you can show and edit before there is
+ * a peer. The hook never destroys it. Pass another one when the room or the name changes, or its content is copied there.
  * @example
  * ```js
  * const provider = useProvider(peer, 'notes', { keep: true })

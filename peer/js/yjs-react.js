@@ -4,7 +4,7 @@ import { Doc } from 'yjs'
 
 /** @typedef {import('easypeers').Easypeers} Easypeers */
 /** @typedef {import('easypeers/yjs').EasypeersProvider} Provider */
-/** @typedef {{ provider: Provider, settings: string, users: number, timer?: ReturnType<typeof setTimeout>, stopWaiting?: () => void }} Shared */
+/** @typedef {{ provider: Provider, settings: string, givenDoc?: Doc, users: number, timer?: ReturnType<typeof setTimeout>, stopWaiting?: () => void }} Shared */
 
 /** @type {typeof import('easypeers/yjs').EasypeersProvider | undefined} */
 let Provider
@@ -29,7 +29,7 @@ function close (documents, name) {
   clearTimeout(shared?.timer)
   shared?.stopWaiting?.()
   shared?.provider.destroy()
-  shared?.provider.doc.destroy()
+  if (!shared?.givenDoc) shared?.provider.doc.destroy()
 }
 
 /**
@@ -64,8 +64,9 @@ function closeWhenSaved (peer, documents, name, shared) {
  * @param {string} name
  * @param {import('easypeers/yjs/react').UseProviderOptions} options
  */
-export function useProvider (peer, name = 'yjs', options = {}) {
+export function useProvider (peer, name = 'yjs', { doc, ...options } = {}) {
   const settings = JSON.stringify([options.keep || false, options.connect ?? true])
+  const fits = (/** @type {Shared} */ shared) => shared.settings === settings && shared.givenDoc === doc
   const [made, setMade] = useState(/** @type {{ peer: Easypeers, name: string, shared: Shared } | null} */ (null))
   const [isLoaded, setLoaded] = useState(!!Provider)
 
@@ -76,12 +77,12 @@ export function useProvider (peer, name = 'yjs', options = {}) {
     const documents = open.get(peer) ?? new Map()
     open.set(peer, documents)
     const other = documents.get(name)
-    if (other && other.settings !== settings) {
+    if (other && !fits(other)) {
       if (other.users > 0) throw Object.assign(new TypeError(`the document "${name}" is in use with other options`), { code: 'invalid_argument' })
       close(documents, name)
     }
     /** @type {Shared} */
-    const shared = documents.get(name) ?? { provider: new Provider(peer, new Doc(), { ...options, channel: name }), settings, users: 0 }
+    const shared = documents.get(name) ?? { provider: new Provider(peer, doc ?? new Doc(), { ...options, channel: name }), settings, givenDoc: doc, users: 0 }
     documents.set(name, shared)
     clearTimeout(shared.timer)
     shared.users++
@@ -95,9 +96,9 @@ export function useProvider (peer, name = 'yjs', options = {}) {
         closeWhenSaved(peer, documents, name, shared)
       })
     }
-  }, [peer, name, settings, isLoaded])
+  }, [peer, name, settings, doc, isLoaded])
 
-  const provider = made && made.peer === peer && made.name === name && made.shared.settings === settings ? made.shared.provider : null
+  const provider = made && made.peer === peer && made.name === name && fits(made.shared) ? made.shared.provider : null
   useProviderStatus(provider)
   return provider
 }

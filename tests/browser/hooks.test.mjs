@@ -22,6 +22,7 @@ import { useChannel, usePeer, useSharedMap, useSharedState, useStatus } from 'ea
 import { useProvider, useProviderStatus, useYjsValue } from 'easypeers/yjs/react'
 import { Component, StrictMode, useEffect } from 'react'
 import { createRoot } from 'react-dom/client'
+import { Doc } from 'yjs'
 
 function List ({ topic, trackers, name, keep, token }) {
   const peer = app.peer = usePeer(topic, { trackers, ...token && { token: () => (app.tokens.push(token), token) } })
@@ -79,8 +80,8 @@ function Likes ({ topic, trackers, keep, password }) {
   return <p>{[likes, loaded, saved, error?.code].join()}</p>
 }
 
-function Board ({ topic, trackers }) {
-  const board = app.board = useSharedMap(app.peer = usePeer(topic, { trackers }), 'board', { keep: true })
+function Board ({ topic, trackers, keep = true }) {
+  const board = app.board = useSharedMap(app.peer = usePeer(topic, { trackers }), 'board', { keep })
   const cards = Object.entries(board.values).map(([id, card]) => id + card.votes).sort()
   return <p>{[cards.join('+'), board.loaded, board.saved].join()}</p>
 }
@@ -90,6 +91,16 @@ function Outline ({ topic, trackers, keep }) {
   const { loaded, saved, error } = useProviderStatus(provider)
   const lines = useYjsValue(provider?.doc.getArray('lines')) ?? []
   return <p>{[lines.join('+'), loaded, saved, error?.code].join()}</p>
+}
+
+function Offline ({ topic, trackers }) {
+  usePeer(topic, { trackers, pass: () => Promise.reject(new Error(topic)), onLoginError: error => app.errors.push(error.cause.message) })
+  return null
+}
+
+function Own ({ topic, trackers }) {
+  const provider = useProvider(usePeer(topic, { trackers }), 'outline', { keep: true, doc: app.doc })
+  return <p>{[useYjsValue(app.doc.getArray('lines')).join('+'), provider?.saved].join()}</p>
 }
 
 class Boundary extends Component {
@@ -102,9 +113,11 @@ const root = createRoot(document.querySelector('main'), { onCaughtError () {} })
 globalThis.app = {
   token: '',
   tokens: [],
+  errors: [],
+  doc: new Doc(),
   providers: new Set(),
   render (kind, props) {
-    const Kind = { Board, Likes, List, Outline, Rooms, Status, Texts }[kind]
+    const Kind = { Board, Likes, List, Offline, Outline, Own, Rooms, Status, Texts }[kind]
     // StrictMode would greet twice.
     root.render(Kind && <Boundary>{Kind === Rooms ? <Kind {...props} /> : <StrictMode><Kind {...props} /></StrictMode>}</Boundary>)
   }
@@ -349,26 +362,57 @@ test('a document that is closed while the store is out of reach stays open until
   lab.allowErrors(refusedRequest(502))
 })
 
-test('an update that waits for its state is not saved', { skip, timeout }, async t => {
+/** Opens a component, waits until it shows `text`, and takes the store away until `endOutage` is called. */
+async function openInOutage (t, kind, stateName, text, props) {
   let isDown = false
   const proxy = await startProxy(lab.tracker, () => { if (isDown) throw new Error() })
   t.after(proxy.stop)
-  const ann = await open('List', { topic: hex20(), name: 'Ann', keep: proxy.ws })
-  await ann.shows('Ann,true,true')
+  lab.allowErrors(refusedRequest(502))
+  const ann = await open(kind, { ...props, keep: proxy.ws })
+  await ann.shows(text)
   isDown = true
-  await ann.page.evaluate(() => {
-    app.state = app.peer.state('default').on('error', () => {})
+  await ann.page.evaluate(name => {
+    app.state = app.peer.state(name).on('error', () => {})
     // A hidden page looks at its store once more.
     Object.defineProperty(document, 'hidden', { value: true })
     document.dispatchEvent(new Event('visibilitychange'))
-  })
+  }, stateName)
   await ann.page.waitForFunction(() => !app.state.current)
+  return { ...ann, endOutage: () => { isDown = false } }
+}
+
+test('an update that waits for its state shows, and is not saved', { skip, timeout }, async t => {
+  const ann = await openInOutage(t, 'List', 'default', 'Ann,true,true', { topic: hex20(), name: 'Ann' })
   assert.equal(await ann.page.evaluate(() => (app.set(list => [...list, 'Bob']), app.peer.saved)), false)
-  await ann.shows('Ann,true,false')
-  isDown = false
+  await ann.shows('Ann+Bob,true,false')
+  ann.endOutage()
   await ann.shows('Ann+Bob,true,true')
   assert.equal(await ann.page.evaluate(() => app.peer.saved), true)
-  lab.allowErrors(refusedRequest(502))
+})
+
+test('updates show during an outage, and run again only where the value has changed meanwhile', { skip, timeout }, async t => {
+  const ann = await openInOutage(t, 'Board', 'board', ',true,true', { topic: hex20() })
+  await ann.page.evaluate(() => {
+    app.calls = { a: 0, b: 0, c: 0 }
+    for (const id of 'abc') app.board.set(id, { votes: 1 })
+    for (const id of 'aabc') {
+      app.board.update(id, card => {
+        app.calls[id]++
+        if (card) card.votes++
+        return card
+      })
+    }
+  })
+  await ann.shows('a3+b2+c2,true,false')
+  // These bypass the hook, as the writes of other members do.
+  await ann.page.evaluate(() => {
+    app.state.set('b', { votes: 10 })
+    app.state.delete('c')
+  })
+  await ann.shows('a3+b11,true,false')
+  ann.endOutage()
+  await ann.shows('a3+b11,true,true')
+  assert.deepEqual(await ann.page.evaluate(() => [app.state.toJSON(), app.calls]), [{ a: { votes: 3 }, b: { votes: 11 } }, { a: 2, b: 2, c: 2 }])
 })
 
 test('a click waits while the store refuses a token, and the hook returns the error until then', { skip, timeout }, async t => {
@@ -450,6 +494,33 @@ test("a component follows a provider's status and the content of a Yjs type", { 
   for (const one of [ann, bob]) await one.shows('One+Two,true,true,')
   await bob.page.evaluate(() => app.provider.doc.getArray('lines').get(1).insert(3, '!'))
   for (const one of [ann, bob]) await one.shows('One+Two!,true,true,')
+})
+
+test('with onLoginError, a failed login is repeated until its topic is given up', { skip, timeout }, async () => {
+  const ann = await open('Offline', { topic: 'first' })
+  await ann.page.waitForFunction(() => app.errors.length >= 2)
+  await ann.render({ topic: 'second' })
+  const errors = await until('the second topic has failed three times', () => ann.page.evaluate(() => {
+    dispatchEvent(new Event('online'))
+    return app.errors.filter(topic => topic === 'second').length >= 3 && app.errors
+  }))
+  assert.match(errors.join(' '), /^(first )+second( second)+$/)
+  await ann.shows('')
+})
+
+test("an application's own document takes edits without a peer, and outlives its provider", { skip, timeout }, async () => {
+  const topic = hex20()
+  const ann = await open('Own', { topic: null })
+  for (const [line, all] of [['One', 'One'], ['Two', 'One+Two']]) {
+    await ann.page.evaluate(line => app.doc.getArray('lines').push([line]), line)
+    await ann.shows(`${all},`)
+    await ann.render({ topic })
+    await ann.shows(`${all},true`)
+    await ann.render({ topic: null })
+    await ann.shows(`${all},`)
+  }
+  await (await open('Outline', { topic, keep: true })).shows('One+Two,true,true,')
+  assert.equal(await ann.page.evaluate(() => app.doc.isDestroyed), false)
 })
 
 test("the manual's recipe", { skip, timeout }, async () => {
