@@ -66,4 +66,29 @@ const offerRetry = error => new Promise((resolve, reject) => {
   if (globalThis.dispatchEvent?.(event) !== false) reject(error)
 })
 
-while (isBrowser && !isLoaded) await fetchAndStart().catch(cause => offerRetry(notLoaded(url, cause)))
+async function loadInBackground () {
+  while (!isLoaded) await fetchAndStart().catch(cause => offerRetry(notLoaded(url, cause)))
+}
+
+/**
+ * With WebKit's bug, a second importer would also run before the application's own modules that wait for this one. So there we avoid
+ * the `await` if we can. Returns whether that has worked.
+ */
+function avoidAwait () {
+  // The bug cannot be detected synchronously. Only WebKit's errors have `line`, and Safari 27 has added `Suspending` along with the fix.
+  const hasBug = 'line' in new Error() && !globalThis.WebAssembly?.Suspending
+  // A synchronous request bypasses the service worker, so an installed application would freeze on a bad network.
+  if (!hasBug || globalThis.navigator?.serviceWorker?.controller) return false
+  // The hooks and the demo page wait for the download themselves, which keeps the page responsive.
+  const waitFor = globalThis[Symbol.for('easypeers wait for download')]
+  try {
+    if (waitFor) waitFor(loadInBackground())
+    else load()
+    return true
+  } catch {
+    // The asynchronous download reports the failure, and can be repeated.
+    return false
+  }
+}
+
+if (isBrowser && !avoidAwait()) await loadInBackground()

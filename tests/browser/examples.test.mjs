@@ -1,19 +1,15 @@
 // The folder examples/, built with its own command and used as a person would.
 /* global easypeers */
 import assert from 'node:assert/strict'
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cp, readFile } from 'node:fs/promises'
-import { createServer } from 'node:http'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { openSlowly } from './bundled.mjs'
 import { Lab, hex20, standIn, trackerProgram, until } from './harness.mjs'
 import { project } from './project.mjs'
+import { serveExamples } from './sites.mjs'
 
-const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.wasm': 'application/wasm' }
 const skip = standIn ? 'needs the binary of the tracker' : false
 const lab = new Lab()
 let folder, site
@@ -23,27 +19,17 @@ if (skip) {
   before(async () => {
     await lab.start({ args: ['--no-stun', '--store', path.join(await lab.nodeFolder(), 'documents.db')], flags: ['--use-fake-device-for-media-stream', '--autoplay-policy=no-user-gesture-required', '--mute-audio'] })
     folder = await project(lab)
-    const examples = fileURLToPath(new URL('../../examples', import.meta.url))
-    await cp(examples, folder, { recursive: true, filter: source => !['node_modules', 'dist'].includes(path.basename(source)) })
-    await promisify(execFile)('npm', ['run', 'build'], { cwd: folder })
-    site = createServer(({ url }, response) => {
-      const name = path.basename(url.split('?')[0])
-      readFile(path.join(folder, 'dist', name)).then(
-        body => response.writeHead(200, { 'content-type': TYPES[path.extname(name)] }).end(body),
-        () => response.writeHead(404).end())
-    })
-    await once(site.listen(0, '127.0.0.1'), 'listening')
+    site = await serveExamples(folder)
   })
   afterEach(() => lab.clean())
   after(async () => {
-    site?.closeAllConnections()
-    site?.close()
+    site?.stop()
     await lab.stop()
   })
 }
 
 const open = async (example, topic) =>
-  (await lab.openUrl(`http://127.0.0.1:${site.address().port}/${example}.html?tracker=${lab.ws}#${topic}`, { viewport: { width: 800, height: 520 } }, 'example')).page
+  (await lab.openUrl(`${site.url}/${example}.html?tracker=${lab.ws}#${topic}`, { viewport: { width: 800, height: 520 } }, 'example')).page
 
 const says = (page, selector, expected) => until(`${selector} says ${expected}`, async () =>
   expected.test(await page.locator(selector).textContent()), 90_000)
@@ -150,7 +136,7 @@ test('game: the host refuses a move out of turn, and the game goes on without it
 
 test('editor and game: they show before the WebAssembly is there, and try a failed download again', { skip, timeout: 240_000 }, async () => {
   for (const [example, first, selector, words] of [['editor', '.cm-content', '#status', /^Saved/], ['game', '#here', '#here', /You are the host/]]) {
-    const { page, download } = await openSlowly(lab, `http://127.0.0.1:${site.address().port}/${example}.html?tracker=${lab.ws}#${hex20()}`)
+    const { page, download } = await openSlowly(lab, `${site.url}/${example}.html?tracker=${lab.ws}#${hex20()}`)
     await page.locator(first).click()
     await page.keyboard.type('early')
     await download.fail()

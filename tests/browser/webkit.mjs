@@ -1,4 +1,5 @@
 // WebKitGTK's MiniBrowser on a virtual screen, driven over W3C WebDriver. Its pages have `evaluate` alone, as those of firefox.mjs.
+// Debian builds it without WebRTC, so its peers link through the tracker.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -14,6 +15,12 @@ async function freePort () {
   const { port } = server.address()
   await new Promise(resolve => server.close(resolve))
   return port
+}
+
+/** Waits until an element has this text. It also takes the pages of other browsers. */
+export async function says (page, selector, pattern) {
+  const text = () => page.evaluate(selector => document.querySelector(selector)?.textContent ?? '', selector)
+  await until(`${selector} says ${pattern}`, async () => pattern.test(await text())).catch(async error => assert.fail(`${error.message}, but "${await text()}"`))
 }
 
 /** Starts it with one window: `{ version, open(url, isReady), stop() }`. */

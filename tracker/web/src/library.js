@@ -11,8 +11,13 @@ export async function loadLibrary (onFailure) {
     if (/too old/.test(event.error.message)) return
     event.preventDefault()
     onFailure(event.retry)
-  });
-  ({ Easypeers } = await import('easypeers'))
+  })
+  // In older versions of Safari, the import would block the page unless we wait for its download here.
+  let download
+  Reflect.set(globalThis, Symbol.for('easypeers wait for download'), (/** @type {Promise<void>} */ promise) => { download = promise })
+  const module = await import('easypeers')
+  await download
+  Easypeers = module.Easypeers
 }
 
 /** @param {() => void} onclick */
