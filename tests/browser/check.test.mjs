@@ -79,7 +79,15 @@ test('a wrong clock and a browser without WebRTC are named', options, async t =>
     Date.now = () => now() - 3_600_000
     delete globalThis.RTCPeerConnection
   })
-  expect(await check(t, ['--no-stun'], { prepare }), 'Tracker OK, Clock Failed, WebRTC Failed', /60 min behind/)
+  expect(await check(t, ['--no-stun'], { prepare }), 'Tracker OK, Clock Failed, WebRTC Warning, Fallback OK', /60 min behind/)
+})
+
+test('a browser fails without WebAssembly, and without WebRTC only if the tracker carries no links', options, async t => {
+  const without = name => ({ prepare: page => page.addInitScript(name => { delete globalThis[name] }, name) })
+  expect(await check(t, ['--no-stun'], without('WebAssembly')),
+    'WebAssembly Failed, Tracker OK, Clock OK, UDP Unknown, NAT Unknown, Relay OK, Fallback OK', /out of reach[^]*cannot be a peer/)
+  expect(await check(t, ['--no-stun', '--fallback-budget', '0'], without('RTCPeerConnection')),
+    'Tracker OK, Clock OK, WebRTC Failed, Fallback Unknown', /out of reach/)
 })
 
 test('the page asks for a token, uses one, and keeps it out of the report', options, async t => {

@@ -25,6 +25,9 @@ function within (ms, late, listen) {
  */
 const beside = name => new URL(name + location.search, location.href)
 
+/** Validates a module with one type, whose parameters need SIMD and reference types, as the library does. */
+export const canRunWebAssembly = () => !!globalThis.WebAssembly?.validate(Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0))
+
 /** Whether the tracker answers over a WebSocket. */
 export async function trackerAnswers () {
   const socket = new WebSocket(beside('./').href.replace(/^http/, 'ws'))

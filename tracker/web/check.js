@@ -2,7 +2,7 @@
 // the same in a terminal. A fault is only a warning if a relay or the WebSocket fallback makes up for it.
 //
 // It asks only the servers that a peer of this tracker would ask, and none if the tracker does not say which.
-import { askStun, askTracker, trackerAnswers, tryFallback, tryRelay } from './check-probes.js'
+import { askStun, askTracker, canRunWebAssembly, trackerAnswers, tryFallback, tryRelay } from './check-probes.js'
 
 /** @typedef {'ok' | 'warning' | 'failed' | 'unknown'} Verdict */
 /** @typedef {{ check: string, verdict: Verdict, text: string, advice?: string, url?: string }} Finding */
@@ -133,12 +133,22 @@ function withFallback (findings, works) {
   return [...findings.map(soften), found('ok', 'Where WebRTC fails, the tracker carries everything but audio and video, end-to-end encrypted.')]
 }
 
+/** @type {(hasFallback: boolean) => Finding[]} */
+const withoutWebRtc = hasFallback => withFallback([
+  about('WebRTC')('failed', 'This browser has no WebRTC, or it is switched off. Direct links and calls need it.',
+    'Switch it on in the settings or in the extension that blocks it.')
+], hasFallback)
+
 /** @type {(found: (findings: Finding[]) => void) => Promise<void>} */
 async function examine (found) {
+  if (!canRunWebAssembly()) {
+    found([about('WebAssembly')('failed', 'This browser is too old, or has WebAssembly switched off, so it cannot be a peer.',
+      "Use Chrome 96, Firefox 90, Safari 16.4 or newer. In Safari's Lockdown Mode, exclude this site.")])
+  }
   const [answers, { status, servers, ahead }] = await Promise.all([trackerAnswers(), askTracker()])
   found([tracker(answers, status), clock(ahead)])
   if (!globalThis.RTCPeerConnection) {
-    found([about('WebRTC')('failed', 'This browser has no WebRTC, or it is switched off.', 'Switch it on in the settings or in the extension that blocks it.')])
+    found(withoutWebRtc(await tryFallback()))
   } else if (servers || status === 204) {
     found(withFallback(...await Promise.all([network(servers ?? (isLocal ? [] : [{ urls: DEFAULT_STUN }])), tryFallback()])))
   } else {
