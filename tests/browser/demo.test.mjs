@@ -67,6 +67,22 @@ for (const { size, viewport, number } of [
   })
 }
 
+test('where WebRTC is blocked, only three demo peers stay, and a pause does not claim independence', { skip, timeout: 240_000 }, async () => {
+  const script = () => {
+    // Without a TURN server, such a connection has no candidates.
+    globalThis.RTCPeerConnection = class extends RTCPeerConnection {
+      constructor () { super({ iceTransportPolicy: 'relay' }) }
+    }
+  }
+  const { page, sockets } = await lab.ownPage(hex20(), { demo: true, script })
+  await until('they have started', async () => await demoPeers(page) > 3)
+  await until('most have left', async () => await demoPeers(page) === 3, 150_000)
+  // Four peers have six links with two sockets each, and the visitor has one for announces.
+  await until('few sockets are left', () => sockets.filter(({ closed }) => !closed).length <= 13)
+  await page.click('#pause')
+  await says(page, 'sentence', /^Connected to 3 demo peers.* It still carries the links that lack WebRTC\.$/)
+})
+
 test('demo peers make room for people', { skip, timeout: 240_000 }, async () => {
   const topic = hex20()
   const { page, close } = await lab.ownPage(topic, { demo: true })

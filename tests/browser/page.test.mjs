@@ -395,6 +395,18 @@ test('on a phone, a short topic and every line of code are shown whole', { skip 
   assert.ok(await fits('#snippet'))
 })
 
+test('on a phone, the button that opens the settings also closes them', { skip }, async () => {
+  const { page } = await lab.ownPage(hex20(), { viewport: { width: 390, height: 664 } })
+  for (const view of ['map', 'chat']) {
+    if (view === 'chat') await page.click('#chat-tab')
+    await page.click('#settings summary')
+    await page.getByRole('button', { name: 'Apply' }).click()
+    if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/settings-${view}.png` })
+    await page.click('#settings summary')
+    assert.equal(await page.isVisible('#settings-form'), false)
+  }
+})
+
 test('/stats fits a phone', { skip }, async () => {
   const { page } = await lab.openUrl(`${lab.tracker.http}stats`, { viewport: { width: 390, height: 844 } })
   assert.deepEqual(await violations(page), [])

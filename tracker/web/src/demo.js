@@ -5,6 +5,10 @@ import { prefer, preferences } from './storage.js'
 
 /** With so few links, not everybody is everybody's neighbour. Phones run fewer. */
 const DEMO = matchMedia('(max-width: 40rem), (pointer: coarse)').matches ? { peers: 10, links: 3 } : { peers: 12, links: 4 }
+/** Without WebRTC, each link within this page takes two WebSockets of the tracker, so the page runs only this many demo peers. */
+const PEERS_WITHOUT_WEBRTC = 3
+/** If demo peers have had only the fallback for this many milliseconds, we assume that WebRTC is blocked. */
+const WEBRTC_TIMEOUT = 20_000
 /** Demo peers that leave for each person who joins. */
 const PLACES = 4
 /** Milliseconds between two demo peers that start. */
@@ -18,9 +22,15 @@ let unseen = 0
 
 export const demoPeers = () => extras.filter(({ isDemo }) => isDemo)
 
+function mostDemoPeers () {
+  const links = demoPeers().flatMap(({ peer }) => peer.peers())
+  const isBlocked = links.every(({ transport }) => transport === 'websocket') && links.some(({ up }) => up > WEBRTC_TIMEOUT)
+  return !globalThis.RTCPeerConnection || isBlocked ? PEERS_WITHOUT_WEBRTC : DEMO.peers
+}
+
 function startNext () {
   starting = 0
-  if (isPaused || !preferences.demo || strangers().length || demoPeers().length >= DEMO.peers) return
+  if (isPaused || !preferences.demo || strangers().length || demoPeers().length >= mostDemoPeers()) return
   const peer = addExtra(true, { maxPeers: DEMO.links })
   const told = new Set()
   peer.on('message', ({ direct, from }) => {
@@ -55,7 +65,7 @@ function tend () {
     if (isQuiet) extra.peer.pauseTrackers()
     else extra.peer.resumeTrackers()
   }
-  if (demo.length > Math.max(0, DEMO.peers - PLACES * strangers().length)) removeExtras(settled.slice(0, 1))
+  if (demo.length > Math.max(0, mostDemoPeers() - PLACES * strangers().length)) removeExtras(settled.slice(0, 1))
 }
 
 export function startDemo () {

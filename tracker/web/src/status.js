@@ -8,6 +8,12 @@ import { query } from './place.js'
 /** What the tracker said, if it refuses this page. */
 let refusal = ''
 
+function whilePaused () {
+  const links = me.peers()
+  if (links.length === 0) return 'Nobody can be met without it'
+  return links.some(({ transport }) => transport === 'websocket') ? 'It still carries the links that lack WebRTC' : 'The mesh is on its own'
+}
+
 function sentence () {
   const { links, trackers, state, reason } = me.status()
   const apart = [...graph.nodes.values()].filter(({ id, isLocal }) => isLocal && !graph.paths.has(id))
@@ -21,7 +27,7 @@ function sentence () {
   }
   if (links && isAlone && !isPaused && !trouble) parts.push('Nobody else is here yet')
   if (trackers === 0 && !navigator.onLine) parts.push('This device is offline')
-  if (isPaused) parts.push('Tracker paused', links ? 'The mesh is on its own' : 'Nobody can be met without it')
+  if (isPaused) parts.push('Tracker paused', whilePaused())
   else if (refusal) parts.push(`Refused: ${refusal}`)
   else if (trouble) parts.push(trouble)
   if (trouble.startsWith('nobody else is here yet')) parts.push('Open a second tab or add peers')
