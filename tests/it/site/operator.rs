@@ -89,6 +89,21 @@ async fn the_log_says_why_a_file_is_not_served() {
 }
 
 #[tokio::test]
+async fn a_service_worker_with_the_manuals_denylist_causes_no_warning() {
+    let mut manual = include_str!("../../../docs/store.md").lines();
+    let denylist = manual.find(|line| line.contains("navigateFallbackDenylist"));
+    let folder = built(&[("index.html", ""), ("sw.js", denylist.unwrap())]);
+    let server = serve(&folder);
+    let worker = get(&server, "/sw.js", "Service-Worker: script").await;
+    assert_eq!(worker.status, 200);
+    // A warning about the worker would come before this one.
+    fs::remove_dir_all(folder.path("dist")).unwrap();
+    assert_eq!(server.get("/").await.status, 404);
+    server.wait_for_log("mount the folder above it");
+    assert!(!server.stderr().contains("service worker"));
+}
+
+#[tokio::test]
 async fn an_unreadable_page_is_named() {
     let folder = built(&[("index.html", "")]);
     fs::set_permissions(folder.path("dist/index.html"), Permissions::from_mode(0o0)).unwrap();

@@ -11,7 +11,8 @@ mod find;
 mod secrets;
 mod send;
 
-use std::io::ErrorKind;
+use std::fs::File;
+use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::time::Duration;
@@ -29,6 +30,11 @@ use crate::clock::Clock;
 /// The log has the same problem at most this often, and at most [`MOST_PROBLEMS`] in that time.
 const QUIET: Duration = Duration::from_secs(60);
 const MOST_PROBLEMS: usize = 16;
+
+/// A part of the pattern with which docs/store.md keeps a service worker away from our routes.
+const WORKER_DENYLIST: &str = "easypeers|check";
+/// How much of a service worker is searched for that pattern.
+const MAX_WORKER_BYTES: u64 = 1 << 20;
 
 /// Content codings, smallest first, and the extension of a file that a build has compressed.
 const PRECOMPRESSED: [(&str, &str); 3] = [("br", ".br"), ("zstd", ".zst"), ("gzip", ".gz")];
@@ -118,14 +124,6 @@ impl Site {
             Ok((Opened::Other(response), _)) => return response,
             Err(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         };
-        if request.contains_key("service-worker") {
-            self.service_worker.call_once(|| {
-                tracing::warn!(
-                    "--site: the application has a service worker. If that answers every address, it hides \
-                     /easypeers/, /check and the links of peer send; docs/store.md says what to exclude"
-                );
-            });
-        }
         if content.coding.is_none() && may_compress(&request) {
             let now = self.clock.elapsed();
             self.compressor.shrink(&mut content, &request, now).await;
@@ -148,6 +146,9 @@ impl Site {
                 Content::open(&path).map_err(|error| Problem::Unreadable(path.clone(), error))?;
             if let Some(what) = content.secret {
                 return Err(Problem::Secret(path, what));
+            }
+            if request.contains_key("service-worker") {
+                self.check_service_worker(&path);
             }
             let precompressed = PRECOMPRESSED.iter().find_map(|&(coding, extension)| {
                 if !may_compress(request) || !accepts(request, coding) {
@@ -178,6 +179,24 @@ impl Site {
                 _ => not_found(),
             })
         })
+    }
+
+    /// Warns once of a service worker that lacks the manual's denylist. Blocks.
+    fn check_service_worker(&self, path: &Path) {
+        if self.service_worker.is_completed() {
+            return;
+        }
+        let mut script = Vec::new();
+        let read =
+            File::open(path).and_then(|file| file.take(MAX_WORKER_BYTES).read_to_end(&mut script));
+        if read.is_ok() && !String::from_utf8_lossy(&script).contains(WORKER_DENYLIST) {
+            self.service_worker.call_once(|| {
+                tracing::warn!(
+                    "--site: the application has a service worker. If that answers every address, it hides \
+                     /easypeers/, /check and the links of peer send; docs/store.md says what to exclude"
+                );
+            });
+        }
     }
 
     fn log(&self, problem: &Problem) {
