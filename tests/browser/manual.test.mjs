@@ -16,6 +16,7 @@ import { serveJsx } from './bundled.mjs'
 import { metric } from './clients.mjs'
 import { Lab, hex20, standIn, startTracker, trackerProgram, until } from './harness.mjs'
 import { blocks, pages, snippet, withTracker } from './manual.mjs'
+import { refusedRequest } from './page-errors.mjs'
 import { project } from './project.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : false
@@ -128,8 +129,9 @@ const SCENARIOS = {
     const [one, two] = [await open(), await open()]
     for (const page of [one, two]) await page.getByText('Pizza').click()
     for (const page of [one, two]) await shows(page, /Pizza: 2\s*Sushi: 0\s*2 here/)
-    await one.fill('input', 'Dinner?')
-    await until('the question has changed', async () => await two.inputValue('input') === 'Dinner?')
+    one.once('dialog', dialog => dialog.accept('Dinner?'))
+    await one.getByText('Change').click()
+    await shows(two, /^Dinner\?$/, 'h1')
   },
 
   async 'docs/react.md Board.jsx' ({ open }) {
@@ -192,8 +194,8 @@ async function startWithKeys (t, cwd) {
   return tracker
 }
 
-/** These need other tools. tests/packages/packages.test.mjs and tests/install/next.test.mjs run them. */
-const RUN_ELSEWHERE = ['Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js', 'app/pass/route.js']
+/** These need other tools. The tests in tests/packages and tests/install run them. */
+const RUN_ELSEWHERE = ['shopping.jsx', 'vite.config.mjs', 'Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js', 'app/pass/route.js']
 const programsOf = page => blocks(page).filter(({ file, language }) => file && language !== 'rust' && !RUN_ELSEWHERE.includes(file))
 const transcriptsOf = page => blocks(page).filter(({ language, code }) => language === 'console' && code.startsWith('$ node ')).map(({ code }) => code)
 
@@ -260,6 +262,28 @@ test('docs/authentication.md: Python admits a writer and a viewer, and removes o
   delete team.zoë
   await python('remove', 'Café', 'zoë')
   await until('Zoë is removed', () => anna.members().length === 0 && zoe.status().code === 'removed')
+})
+
+test('docs/pictures.md: a picture counts as unsaved while the store is out of reach, and can be erased', { skip, timeout }, async () => {
+  const [functions] = snippet('docs/pictures.md', '// pictures.mjs').split('const options')
+  const url = await serveJsx(lab, folder, 'pictures', `${functions}
+    const peer = new Easypeers('${hex20()}', { trackers: '${lab.ws}' })
+    let id
+    globalThis.app = {
+      peer,
+      save: () => { id = savePicture(peer, new Blob(['A rose'])) },
+      load: async () => loadPicture(peer, await id).then(blob => blob.text(), error => error.code),
+      erase: async () => withPicture(peer, await id, (_, provider) => provider.erase())
+    }`)
+  const { page } = await lab.openUrl(url, {}, 'manual')
+  const app = await page.waitForFunction(() => globalThis.app)
+  for (const status of [502, 410]) lab.allowErrors(refusedRequest(status))
+  await page.route('**/easypeers/store', route => route.fulfill({ status: 502 }))
+  await app.evaluate(({ save }) => save())
+  await until('the peer is unsaved', () => app.evaluate(({ peer }) => !peer.saved))
+  await page.unrouteAll()
+  assert.deepEqual(await app.evaluate(async ({ load, peer }) => [await load(), peer.saved]), ['A rose', true])
+  assert.equal(await app.evaluate(({ erase, load }) => erase().then(load)), 'deleted')
 })
 
 /** Runs in a page. Other libraries would ask their public ICE servers. */

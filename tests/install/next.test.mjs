@@ -66,7 +66,7 @@ async function works (t, folder, ...args) {
   const { page } = tab
   await page.getByText('1 here').waitFor({ timeout: 120_000 })
   assert.equal((await fetch(`${url}/question`, { method: 'POST', body: 'Tea or coffee?' })).status, 204)
-  await until('the page has the question', async () => await page.inputValue('input') === 'Tea or coffee?')
+  await until('the page has the question', async () => await page.textContent('h1') === 'Tea or coffee?')
   await page.goto('about:blank')
   // The lab would take the socket for hot reloading for one to another tracker.
   tab.sockets = tab.sockets.filter(socket => new URL(socket.url).host !== new URL(url).host)
