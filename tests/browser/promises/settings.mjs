@@ -20,6 +20,7 @@ const tracker = {
     }
   },
   'a near and a far tracker': {
+    isFar: true,
     async start (room) {
       const far = await moveAway(room.atEnd, await ours(room), 600)
       return { anna: [far], others: [far, await ours(room, 'second tracker')] }
@@ -78,7 +79,7 @@ const access = {
   }
 }
 
-/** Where Anna and Ben run, if not in Node with the addon. Visitors share the place of Ben. */
+/** Where Anna and Ben run, if not in Node with the addon. */
 const runtime = {
   Node: {},
   'Node without the addon': { Ben: places.nodeWithoutAddon },
@@ -119,7 +120,9 @@ const arrival = {
     async run (room) {
       await room.anna.arrive()
       await room.prepare()
-      const visitors = [1, 2, 3].map(number => room.member(`Visitor ${number}`, room.ben.place))
+      // A browser opens one WebSocket to a server after the other, which would put a far tracker out of reach for the last visitor.
+      const { place } = room.row.tracker.isFar ? room.chloe : room.ben
+      const visitors = [1, 2, 3].map(number => room.member(`Visitor ${number}`, place))
       await Promise.all([room.ben.arrive(), room.chloe.arrive(), ...visitors.map(visitor => visitor.arrive({ isVisitor: true }))])
     }
   },

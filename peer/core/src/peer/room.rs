@@ -128,6 +128,7 @@ impl Room {
             self.exchange.poll_timeout(),
             self.life.poll_timeout(),
             self.sleep.poll_timeout(),
+            self.headcount.deadline,
             self.resignation.map(|it| it.deadline),
         ];
         deadlines.into_iter().flatten().min()
@@ -347,13 +348,8 @@ impl Peer {
         let count = self.room.count;
         // With the trackers switched off, there is nobody to wait for.
         let is_alone = self.seems_alone() || (count.is_off && facts.is_empty);
-        // The members of a tracker that has just restarted are still on their way back, so newcomers must not settle for each other.
-        let is_uncounted = count.is_starting
-            && self.misses_members()
-            && facts.knows_others
-            && !self.members.is_anybody_in();
         let census = Census {
-            others: match is_uncounted {
+            others: match self.doubts_company() {
                 true => Some(usize::MAX),
                 false => facts.others.filter(|it| *it > 0 || is_alone),
             },

@@ -116,3 +116,28 @@ fn parts_that_meet_right_after_a_roll_call_agree_on_the_host_within_seconds() {
     });
     assert!(took < 5 * SECOND, "{took:?}");
 }
+
+/// The far tracker counts the host and nobody else yet, so neither count exceeds what the two newcomers have met.
+#[test]
+fn newcomers_that_meet_at_a_near_tracker_wait_for_the_host_at_a_far_one() {
+    let mut world = World::room(8, 1);
+    let host = join(&mut world, false, None);
+    let newcomers = [(); 2].map(|()| world.add_member(None, false, 0));
+    world.link(newcomers[0], newcomers[1]);
+    for step in 0..120 {
+        let count = Count {
+            others: Some(1),
+            is_complete: step >= 36,
+            ..Count::default()
+        };
+        for at in newcomers {
+            world.act(at, |peer, _| peer.set_count(count));
+            assert_eq!(world.host(at), None, "after {step} steps");
+        }
+        world.step();
+    }
+    world.link(newcomers[0], host);
+    until(&mut world, |it| {
+        newcomers.iter().all(|at| it.host(*at) == Some(host))
+    });
+}
