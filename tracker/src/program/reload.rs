@@ -1,0 +1,60 @@
+//! Reloads the settings on SIGHUP. If any file cannot be used, all settings stay as they were.
+
+use std::ffi::OsString;
+
+use easypeers_cli::platform::signals::Signals;
+use easypeers_cli::platform::supervisor::{self, State};
+use tracker::cli::{Invocation, Parsed, Written, read};
+use tracker::log::Filter;
+use tracker::{Reloader, keep_turn_secret};
+
+use super::process::environment;
+
+/// What the tracker was started with.
+pub(crate) struct Start {
+    pub(crate) arguments: Vec<OsString>,
+    pub(crate) written: Written,
+}
+
+/// On every SIGHUP, reads command line, environment and files again and applies what may change.
+pub(super) async fn reload(mut hangups: Signals, reloader: Reloader, filter: Filter, start: Start) {
+    loop {
+        hangups.next().await;
+        supervisor::notify(State::Reloading);
+        reload_once(&reloader, &filter, &start);
+        supervisor::notify(State::Ready);
+    }
+}
+
+fn reload_once(reloader: &Reloader, filter: &Filter, start: &Start) {
+    let (settings, warnings, written) = match read(start.arguments.clone(), &environment()) {
+        Ok(Parsed {
+            invocation: Invocation::Serve(settings),
+            warnings,
+            written,
+        }) => (settings, warnings, written),
+        Ok(_) => return,
+        Err(error) => {
+            reloader.failed();
+            tracing::error!(%error, "reload failed, everything stays as it was");
+            return;
+        }
+    };
+    let unkept = keep_turn_secret(&settings).err();
+    if let Err(error) = reloader.reload(&settings) {
+        tracing::error!(%error, "reload failed, everything stays as it was");
+        return;
+    }
+    filter.set(settings.log_level.into());
+    for text in warnings.iter().chain(&unkept) {
+        tracing::warn!("{text}");
+    }
+    let waiting = start.written.need_restart(&written);
+    if !waiting.is_empty() {
+        tracing::warn!(
+            "changes of {} take effect only after a restart",
+            waiting.join(", ")
+        );
+    }
+    tracing::info!("reloaded lists, origins, keys, TLS files and log level");
+}

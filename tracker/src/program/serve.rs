@@ -1,0 +1,101 @@
+//! Runs the server until a signal stops it, and keeps the supervisor informed.
+
+use anyhow::Context;
+use easypeers_cli::platform::signals::{self, Signals};
+use easypeers_cli::platform::supervisor::{self, State};
+use tracker::cli::unknown_variables;
+use tracker::settings::LogFormat;
+use tracker::{Inherited, Reloader, Server, Settings, keep_turn_secret};
+
+use super::banner;
+use super::check::{unreached_domain, unused_port};
+use super::process::{environment, raise_fd_limit};
+use super::reload::{Start, reload};
+
+pub(crate) fn serve(settings: Settings, warnings: &[String], start: Start) -> anyhow::Result<()> {
+    // This changes the environment, so it must happen while there is only one thread.
+    let inherited = Inherited::from_env().context("cannot use the inherited sockets")?;
+    let is_json = settings.log_format == LogFormat::Json;
+    let filter = tracker::log::start(is_json, settings.log_level.into())
+        .context("cannot start a thread for the log")?;
+    let unkept = keep_turn_secret(&settings).err();
+    for text in unknown_variables(&environment())
+        .iter()
+        .chain(warnings)
+        .chain(&unkept)
+    {
+        tracing::warn!("{text}");
+    }
+    let fd_limit = raise_fd_limit();
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    if let Some(workers) = settings.workers {
+        runtime.worker_threads(workers);
+    }
+    let runtime = runtime
+        .enable_all()
+        .build()
+        .context("cannot start the runtime")?;
+    let result = runtime.block_on(async move {
+        let format = settings.log_format;
+        let name =
+            (settings.tls_self_signed.as_ref()).and_then(|_| settings.tls_name.first().cloned());
+        // First of all, because reading long lists takes a while, and a signal may arrive meanwhile.
+        signals::ignore_others()?;
+        let hangups = Signals::reload()?;
+        if let Some(store) = &settings.store.store {
+            tracker::check_store_kind(store).await?;
+        }
+        let server = Server::bind_or_inherit(settings, inherited)?;
+        let watchdog = tokio::spawn(watchdog(server.reloader()));
+        let reloads = tokio::spawn(reload(hangups, server.reloader(), filter, start));
+        // This comes before the tracker says that it serves, because a supervisor may send a signal
+        // right after that.
+        let mut stop = Signals::stop()?;
+        let listens = server.listens();
+        for text in unused_port(listens)
+            .iter()
+            .chain(&unreached_domain(server.domain(), listens))
+        {
+            tracing::warn!("{text}");
+        }
+        banner::print(&server, name.as_deref(), format, fd_limit);
+        supervisor::notify(State::Ready);
+        let shutdown = async {
+            stop.next().await;
+            supervisor::notify(State::Stopping);
+            // A second signal stops at once.
+            tokio::spawn(async move {
+                stop.next().await;
+                tracing::warn!("second signal: exiting at once");
+                tracker::log::flush();
+                #[expect(clippy::exit, reason = "the operator asked twice")]
+                std::process::exit(1);
+            });
+        };
+        server.run(shutdown).await;
+        reloads.abort();
+        watchdog.abort();
+        tracing::info!("stopped");
+        Ok(())
+    });
+    // Does not wait for a look-up of a host's name that hangs.
+    runtime.shutdown_background();
+    result
+}
+
+/// Feeds the watchdog, but only if the sweep has gone through all connections and swarms since the
+/// last time. A lock that is never released stops the sweep, and so the tracker is restarted.
+async fn watchdog(server: Reloader) {
+    let Some(interval) = supervisor::watchdog_interval() else {
+        return;
+    };
+    let mut ticks = tokio::time::interval(interval);
+    let mut seen = None;
+    loop {
+        ticks.tick().await;
+        let sweeps = server.sweeps();
+        if seen.replace(sweeps) != Some(sweeps) {
+            supervisor::notify(State::Alive);
+        }
+    }
+}
