@@ -18,6 +18,9 @@ use std::path::Path;
 
 use zeroize::Zeroizing;
 
+pub use self::pem::PemFile;
+pub use self::secrets::is_public;
+
 /// The most that is read from a pipe or a device, which may never end. Over a million infohashes fit.
 const MAX_STREAM: u64 = 64 << 20;
 

@@ -4,6 +4,7 @@
 
 pub(crate) mod accounts;
 mod crypto;
+mod key_file;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,12 +13,10 @@ use easypeers_cli::file::{self, Text};
 use easypeers_proto::InfoHash;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
-use pem::Pem;
-use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde::{Deserialize, Deserializer, Serialize};
-use sha2::{Digest as _, Sha256};
 
 use self::accounts::User;
+use self::key_file::keys;
 use super::Settings;
 use crate::clock::{unix_ms, unix_s};
 
@@ -27,9 +26,6 @@ const MAX_TOKEN: usize = 4096;
 /// Seconds by which the clock of the host that makes tokens may differ from this one.
 const SKEW_S: u64 = 60;
 pub(crate) const SKEW_MS: u64 = SKEW_S * 1000;
-
-/// Bytes of a secret for HS256 (RFC 7518, section 3.2).
-const LEAST_SECRET: usize = 32;
 
 /// What is in front of the 32 bytes of a public Ed25519 key in DER (RFC 8410, section 4).
 pub(super) const ED25519_PUBLIC: [u8; 12] = [
@@ -145,7 +141,7 @@ fn seconds<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
 /// The public key, or the SHA-256 of the secret.
 type KeyId = [u8; 32];
 
-/// The keys of one file. Each of them admits, and the first one signs.
+/// The keys of one file. Each of them admits, and the first one that is not public signs.
 #[derive(Debug)]
 pub(crate) struct TokenKeys(Vec<TokenKey>);
 
@@ -156,6 +152,38 @@ struct TokenKey {
     admits: DecodingKey,
     /// Missing if the key is a public one.
     signs: Option<EncodingKey>,
+}
+
+impl TokenKey {
+    /// Checks the signature, the times and the audience of a token, and returns its claims.
+    fn read(&self, token: &str) -> jsonwebtoken::errors::Result<Presented> {
+        let mut rules = Validation::new(self.algorithm);
+        rules.leeway = SKEW_S;
+        rules.validate_nbf = true;
+        if accounts::algorithm(token).as_deref() != Some(accounts::ED25519) {
+            return decode(token, &self.admits, &rules).map(|token| token.claims);
+        }
+        // `jsonwebtoken` does not know this name, so its rules are repeated here.
+        if self.algorithm != Algorithm::EdDSA || !is_signed_by(token, &self.admits) {
+            return Err(ErrorKind::InvalidSignature.into());
+        }
+        let claims: serde_json::Value = accounts::claims(token).ok_or(ErrorKind::InvalidToken)?;
+        let presented = Presented::deserialize(&claims)?;
+        let has_begun = |nbf| seconds(nbf).is_ok_and(|nbf| nbf <= unix_s() + SKEW_S);
+        if presented.exp.saturating_add(SKEW_S) < unix_s() {
+            Err(ErrorKind::ExpiredSignature.into())
+        } else if claims["aud"].is_null() && claims.get("nbf").is_none_or(has_begun) {
+            Ok(presented)
+        } else {
+            Err(ErrorKind::InvalidToken.into())
+        }
+    }
+}
+
+fn is_signed_by(jwt: &str, key: &DecodingKey) -> bool {
+    let (message, signature) = jwt.rsplit_once('.').unwrap_or_default();
+    jsonwebtoken::crypto::verify(signature, message.as_bytes(), key, Algorithm::EdDSA)
+        .unwrap_or(false)
 }
 
 impl TokenKeys {
@@ -189,10 +217,7 @@ impl TokenKeys {
             return Err("this access token is not valid here: it is too long");
         }
         for key in &self.0 {
-            let mut rules = Validation::new(key.algorithm);
-            rules.leeway = SKEW_S;
-            rules.validate_nbf = true;
-            match decode::<Presented>(token, &key.admits, &rules).map(|token| token.claims) {
+            match key.read(token) {
                 Ok(claims) => {
                     let swarms = claims.infohashes.map(|swarms| {
                         let swarms = swarms.iter().map(|swarm| swarm.parse());
@@ -236,15 +261,15 @@ impl TokenKeys {
     }
 
     pub(super) fn is_from_issuer(&self, jwt: &str) -> bool {
-        let (message, signature) = jwt.rsplit_once('.').unwrap_or_default();
-        self.issuers().any(|key| {
-            jsonwebtoken::crypto::verify(signature, message.as_bytes(), key, Algorithm::EdDSA)
-                .unwrap_or(false)
-        })
+        self.issuers().any(|key| is_signed_by(jwt, key))
     }
 
     fn sign(&self, claims: &Claims) -> Result<String, &'static str> {
-        let key = self.0.first().ok_or("it has no key")?;
+        let key = self
+            .0
+            .iter()
+            .min_by_key(|key| key.signs.is_none())
+            .ok_or("it has no key")?;
         let signs = key.signs.as_ref();
         let signs =
             signs.ok_or("a public key makes no tokens; name the file with the private key")?;
@@ -282,81 +307,6 @@ fn key_error(path: &Path, error: io::Error) -> TokenError {
     let error = super::secret::or_as_value(path, error, "EASYPEERS_TOKEN_SECRET");
     let path = path.to_owned();
     TokenError::Key { path, error }
-}
-
-/// Ed25519 keys in PEM, or a secret for HS256 on each line.
-fn keys(text: &Text) -> io::Result<Vec<TokenKey>> {
-    crypto::install();
-    let pem = text.pem()?;
-    if pem.is_empty() {
-        return secrets(text);
-    }
-    let blocks = pem::parse_many(pem.as_bytes())
-        .map_err(|_| io::Error::other("it is damaged PEM; copy the whole key again"))?;
-    let keys: Option<_> = blocks.iter().map(ed25519).collect();
-    keys.ok_or_else(|| {
-        io::Error::other(
-            "it has a PEM block that is no Ed25519 key; make one with \
-             `openssl genpkey -algorithm ed25519`",
-        )
-    })
-}
-
-fn secrets(text: &Text) -> io::Result<Vec<TokenKey>> {
-    let lines = text.secrets(LEAST_SECRET)?;
-    let Some(first) = lines.first() else {
-        return Err(io::Error::other(
-            "it has no complete key, only comments or empty lines; make one with `openssl rand -hex 32`",
-        ));
-    };
-    let mut keys = Vec::new();
-    for line in &lines {
-        let short = "is too short: a secret needs 32 characters or more; make one with \
-                     `openssl rand -hex 32`";
-        keys.push(secret(line.text).ok_or_else(|| line.error(short))?);
-        if lines.len() > 1 && line.text.contains(' ') {
-            tracing::warn!(
-                "--token-key: line {} has words and counts as a secret; if it is a note, put # and a \
-                 space in front",
-                line.number
-            );
-        }
-    }
-    // The first release took a byte order mark for a part of the secret. Its tokens stay valid.
-    if text.has_utf8_mark() && first.number == 1 {
-        keys.extend(secret(&format!("\u{feff}{}", first.text)));
-    }
-    Ok(keys)
-}
-
-fn secret(line: &str) -> Option<TokenKey> {
-    let line = Some(line.as_bytes()).filter(|line| line.len() >= LEAST_SECRET)?;
-    Some(TokenKey {
-        id: Sha256::digest(line).into(),
-        algorithm: Algorithm::HS256,
-        admits: DecodingKey::from_secret(line).ok()?,
-        signs: Some(EncodingKey::from_secret(line).ok()?),
-    })
-}
-
-fn ed25519(pem: &Pem) -> Option<TokenKey> {
-    let der = pem.contents();
-    let pair;
-    let (public, signs) = match pem.tag() {
-        "PUBLIC KEY" => (der.strip_prefix(&ED25519_PUBLIC)?, None),
-        "PRIVATE KEY" => {
-            pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(der).ok()?;
-            let signs = EncodingKey::from_ed_der(der);
-            (pair.public_key().as_ref(), Some(signs))
-        }
-        _ => return None,
-    };
-    Some(TokenKey {
-        id: public.try_into().ok()?,
-        algorithm: Algorithm::EdDSA,
-        admits: DecodingKey::from_ed_der(public),
-        signs,
-    })
 }
 
 #[cfg(test)]

@@ -4,13 +4,26 @@ use std::io;
 
 use zeroize::Zeroizing;
 
-use super::{Text, line_error};
+use super::secrets::LITERAL;
+use super::{Line, Text, line_error};
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
 
 const DER: &str = "it is binary, and PEM is needed; convert it with `openssl x509 -inform der`, \
     `openssl pkey -inform der` or `openssl pkcs12 -nodes`";
+
+/// A file with PEM blocks, and what else it has.
+#[expect(missing_debug_implementations, reason = "it may hold private keys")]
+#[non_exhaustive]
+pub struct PemFile<'a> {
+    /// See [`Text::pem`].
+    pub strict: Zeroizing<String>,
+    /// The line on which each block begins.
+    pub beginnings: Vec<Line<'a>>,
+    /// The text between the blocks, apart from comments. Each line says whether `secret:` stands above it.
+    pub others: Vec<(Line<'a>, bool)>,
+}
 
 impl Text {
     /// The PEM blocks in the strict form that every parser reads. Comments and text between blocks are left out.
@@ -19,18 +32,41 @@ impl Text {
     /// # Errors
     /// A block that does not end, or a binary certificate or key.
     pub fn pem(&self) -> io::Result<Zeroizing<String>> {
+        self.pem_file().map(|file| file.strict)
+    }
+
+    /// The PEM blocks and the text between them.
+    ///
+    /// # Errors
+    /// Those of [`pem`](Self::pem).
+    pub fn pem_file(&self) -> io::Result<PemFile<'_>> {
+        let (mut beginnings, mut others, mut is_literal) = (Vec::new(), Vec::new(), false);
         let mut strict = Zeroizing::new(String::with_capacity(2 * self.bytes.len()));
         // The last line of the open block, and the number of its first one.
         let mut open: Option<(String, usize)> = None;
-        for line in self.lines().filter(|line| !line.is_comment()) {
+        for line in self.lines() {
+            let is_secret =
+                std::mem::replace(&mut is_literal, open.is_none() && line.text == LITERAL);
+            let part = |text| Line {
+                number: line.number,
+                text,
+            };
+            if is_secret && line.is_text && !line.text.contains(BEGIN) {
+                others.push((part(line.text), true));
+                continue;
+            } else if is_literal || line.is_comment() {
+                continue;
+            }
             let mut rest = line.text;
             while !rest.is_empty() {
                 let Some((end, _)) = &open else {
-                    let begun = rest.split_once(BEGIN);
-                    let Some((label, body)) = begun.and_then(|(_, rest)| rest.split_once(DASHES))
-                    else {
+                    let (before, begun) = rest.split_once(BEGIN).unwrap_or_default();
+                    let Some((label, body)) = begun.split_once(DASHES) else {
+                        others.push((part(rest), false));
                         break;
                     };
+                    others.extend((!before.is_empty()).then(|| (part(before), false)));
+                    beginnings.push(part(rest));
                     strict.extend([BEGIN, label, DASHES, "\n"]);
                     open = Some((format!("-----END {label}{DASHES}"), line.number));
                     rest = body;
@@ -57,7 +93,11 @@ impl Text {
             None if strict.is_empty() && self.bytes.starts_with(b"0") && self.is_binary() => {
                 Err(io::Error::other(DER))
             }
-            None => Ok(strict),
+            None => Ok(PemFile {
+                strict,
+                beginnings,
+                others,
+            }),
             open => Err(unfinished(open)),
         }
     }

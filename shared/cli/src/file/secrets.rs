@@ -6,7 +6,7 @@ use std::io;
 use super::{Line, RawLine, Text};
 
 /// The line after this one is a secret, whatever it looks like.
-const LITERAL: &str = "secret:";
+pub(super) const LITERAL: &str = "secret:";
 
 /// Parts of public keys in the formats of OpenSSH, RFC 4716, PGP and PEM, and of the DER in them.
 const PUBLIC: [&str; 11] = [
@@ -84,7 +84,9 @@ impl RawLine<'_> {
     }
 }
 
-fn is_public(text: &str) -> bool {
+/// Whether this text has a public key in one of the usual formats.
+#[must_use]
+pub fn is_public(text: &str) -> bool {
     // A JSON Web Key, unless it holds a secret (RFC 7518, section 6.1).
     let is_jwk = text.contains("\"kty\"") && !text.contains("\"oct\"");
     is_jwk || PUBLIC.iter().any(|part| text.contains(part))

@@ -5,7 +5,6 @@
 
 use data_encoding::BASE64URL_NOPAD;
 use easypeers_proto::InfoHash;
-use jsonwebtoken::{Algorithm, decode_header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -14,6 +13,9 @@ pub(crate) const MAX_LIFETIME_MS: u64 = 3_600_000;
 
 /// Bytes of a removal. Peers accept no longer one.
 pub(crate) const MAX_REMOVAL: usize = 1400;
+
+/// The name that RFC 9864 gives to EdDSA with our curve.
+pub(super) const ED25519: &str = "Ed25519";
 
 /// What a user token says.
 #[derive(Debug)]
@@ -65,7 +67,7 @@ impl Removal {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         #[derive(Deserialize)]
         struct Claims {
-            aud: String,
+            aud: serde_json::Value,
             iat: f64,
             sub: String,
             infohash: Option<String>,
@@ -81,13 +83,28 @@ impl Removal {
             issued_ms: milliseconds(claims.iat),
             text: text.to_owned(),
         };
-        (claims.aud == "easypeers-removal" && !removal.user.is_empty()).then_some(removal)
+        // The audience may be a list (RFC 7519, section 4.1.3).
+        let audiences = claims
+            .aud
+            .as_array()
+            .map_or_else(|| std::slice::from_ref(&claims.aud), Vec::as_slice);
+        (audiences.iter().any(|it| it == "easypeers-removal") && !removal.user.is_empty())
+            .then_some(removal)
     }
 }
 
-/// The claims of a JWT whose header names EdDSA.
-fn claims<T: DeserializeOwned>(text: &str) -> Option<T> {
-    if decode_header(text).ok()?.alg != Algorithm::EdDSA {
+/// The algorithm that the header of a JWT names.
+pub(super) fn algorithm(text: &str) -> Option<String> {
+    let header = BASE64URL_NOPAD
+        .decode(text.split_once('.')?.0.as_bytes())
+        .ok()?;
+    let header: serde_json::Value = serde_json::from_slice(&header).ok()?;
+    header["alg"].as_str().map(str::to_owned)
+}
+
+/// The claims of a JWT whose header names EdDSA or Ed25519.
+pub(super) fn claims<T: DeserializeOwned>(text: &str) -> Option<T> {
+    if !matches!(&*algorithm(text)?, "EdDSA" | ED25519) {
         return None;
     }
     let (_, payload) = text.rsplit_once('.')?.0.split_once('.')?;

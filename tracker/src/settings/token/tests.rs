@@ -1,3 +1,7 @@
+use data_encoding::{BASE64, BASE64_MIME, BASE64URL_NOPAD, HEXLOWER};
+use serde_json::json;
+
+use super::key_file::secret;
 use super::*;
 
 const PRIVATE: &str = "-----BEGIN PRIVATE KEY-----\n\
@@ -169,5 +173,85 @@ fn other_files_are_refused_with_advice() {
     ] {
         let error = keys(&Text::new(text.as_bytes())).unwrap_err().to_string();
         assert!(error.contains(advice), "{text}: {error}");
+    }
+}
+
+#[test]
+fn an_encoded_or_misplaced_key_is_refused_with_its_line() {
+    let encoded = BASE64.encode(PUBLIC.as_bytes());
+    let wide: Vec<u8> = PUBLIC.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (text, advice) in [
+        (encoded.clone(), "line 1 is an encoded key"),
+        (
+            format!("{SECRET}\nKEY=\"{encoded}\""),
+            "line 2 is an encoded key",
+        ),
+        (format!("secret:\n{encoded}"), "line 2 is an encoded key"),
+        (format!("{PUBLIC}{encoded}"), "line 4 is an encoded key"),
+        (BASE64.encode(&wide), "line 1 is an encoded key"),
+        (
+            HEXLOWER.encode(PUBLIC.as_bytes()),
+            "line 1 is an encoded key",
+        ),
+        (
+            BASE64_MIME.encode(PRIVATE.as_bytes()),
+            "line 1 is an encoded key",
+        ),
+        (format!("{PUBLIC}{SECRET}"), "line 4 stands beside PEM"),
+        (format!("{SECRET}{PUBLIC}"), "line 1 stands beside PEM"),
+        (
+            format!("{PUBLIC}{}", &PUBLIC[1..]),
+            "line 5 is a public key",
+        ),
+        (
+            format!("{PUBLIC}{}", PUBLIC.replace('/', "!")),
+            "line 4 begins damaged",
+        ),
+    ] {
+        let error = keys(&Text::new(text.as_bytes())).unwrap_err().to_string();
+        assert!(
+            error.contains(advice) && !error.contains(SECRET),
+            "{text}: {error}"
+        );
+    }
+}
+
+#[test]
+fn a_file_may_have_pem_keys_notes_and_marked_secrets() {
+    let dump = "d7:5a:98:01:82:b1:0a:b7:d5:4b:fe:d3:c9:64:07:";
+    let keys = parse(&format!(
+        "The PUBLIC KEY of our backend, made in May\n{PUBLIC}pub:\n  {dump}\nsecret:\n{SECRET}"
+    ));
+    assert_eq!(keys.0.len(), 2);
+    for signer in [&parse(PRIVATE), &parse(SECRET), &keys] {
+        assert!(keys.grant(Some(&token(signer, unix_s() + 9))).is_ok());
+    }
+}
+
+#[test]
+fn both_names_of_the_algorithm_have_the_same_rules() {
+    let (keys, now) = (parse(PRIVATE), unix_s());
+    for (claims, is_valid) in [
+        (json!({"exp": now - 30, "nbf": now + 30}), true),
+        (json!({"exp": now - 90}), false),
+        (json!({"exp": now, "nbf": now + 900}), false),
+        (json!({"exp": now, "aud": "easypeers-pass"}), false),
+        (json!({"exp": now, "aud": ["easypeers-pass"]}), false),
+        (json!({}), false),
+    ] {
+        let [old, new] = ["EdDSA", "Ed25519"].map(|name| {
+            let parts = [&json!({"alg": name}), &claims];
+            let message = parts
+                .map(|it| BASE64URL_NOPAD.encode(it.to_string().as_bytes()))
+                .join(".");
+            let key = keys.0[0].signs.as_ref().unwrap();
+            let signature = jsonwebtoken::crypto::sign(message.as_bytes(), key, Algorithm::EdDSA);
+            let token = format!("{message}.{}", signature.unwrap());
+            for other in [SECRET, &PRIVATE.replace("rn9g", "rn9h")] {
+                assert!(parse(other).grant(Some(&token)).is_err());
+            }
+            keys.grant(Some(&token)).map(drop)
+        });
+        assert_eq!((new, new.is_ok()), (old, is_valid), "{claims}");
     }
 }

@@ -1,0 +1,162 @@
+//! Reads the file of `--token-key`: Ed25519 keys in PEM, and secrets for HS256.
+//!
+//! Every entry is either used or refused with its line. Nothing that others may know becomes a secret.
+
+use std::io;
+
+use data_encoding::{BASE64_NOPAD, HEXLOWER_PERMISSIVE};
+use easypeers_cli::file::{Line, Text, is_public};
+use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey};
+use pem::Pem;
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
+use sha2::{Digest as _, Sha256};
+
+use super::{ED25519_PUBLIC, TokenKey, crypto};
+
+/// Bytes of a secret for HS256 (RFC 7518, section 3.2).
+const LEAST_SECRET: usize = 32;
+
+const ENCODED: &str = "is an encoded key rather than a secret, and others may know it; decode it, as with \
+    `base64 -d`, so that it begins with -----BEGIN";
+const NOT_PEM: &str = "is a public key without its own BEGIN and END lines; copy the whole PEM file that \
+    `tracker keygen` has written";
+
+/// The keys in the order of their lines.
+pub(super) fn keys(text: &Text) -> io::Result<Vec<TokenKey>> {
+    crypto::install();
+    let file = text.pem_file()?;
+    if file.strict.is_empty() {
+        return secrets(text);
+    }
+    let mut keys = Vec::new();
+    for ((start, _), line) in file
+        .strict
+        .match_indices("-----BEGIN ")
+        .zip(&file.beginnings)
+    {
+        let block = pem::parse(&file.strict[start..])
+            .map_err(|_| line.error("begins damaged PEM; copy the whole key again"))?;
+        let other = "begins a PEM block that is no Ed25519 key; make one with `openssl genpkey -algorithm ed25519`";
+        keys.push((
+            line.number,
+            ed25519(&block).ok_or_else(|| line.error(other))?,
+        ));
+    }
+    for (line, is_secret) in &file.others {
+        match is_secret {
+            true => keys.push((line.number, checked_secret(line)?)),
+            false => check_note(line)?,
+        }
+    }
+    keys.sort_by_key(|(number, _)| *number);
+    Ok(keys.into_iter().map(|(_, key)| key).collect())
+}
+
+/// PEM allows any text between its blocks, such as a title or the output of `openssl pkey -text`. Refuses what looks like a key.
+fn check_note(line: &Line<'_>) -> io::Result<()> {
+    let is_key = |word: &str| word.len() >= LEAST_SECRET && word.contains(char::is_alphanumeric);
+    let is_dump = line.text.split(':').all(|byte| byte.len() <= 2);
+    let cure = "if it is a secret, put the line `secret:` above it; if it is a note, put # and a space in front";
+    if line.text.len() < LEAST_SECRET || is_dump {
+        return Ok(());
+    }
+    if line.text.split_whitespace().any(is_key) {
+        checked_secret(line)?;
+    }
+    if is_key(line.text) && !line.text.contains(char::is_whitespace) {
+        return Err(line.error(&format!(
+            "stands beside PEM keys and would be ignored; {cure}"
+        )));
+    }
+    tracing::warn!("--token-key: line {} is ignored; {cure}", line.number);
+    Ok(())
+}
+
+fn checked_secret(line: &Line<'_>) -> io::Result<TokenKey> {
+    if is_public(line.text) {
+        return Err(line.error(NOT_PEM));
+    }
+    for text in decodings(line.text) {
+        // If a private key is spread over several lines, each would be a secret, and the first can be guessed.
+        if is_public(&text) || (text.contains("-----BEGIN ") && !text.contains("-----END ")) {
+            return Err(line.error(ENCODED));
+        } else if text.contains("-----BEGIN ") {
+            tracing::warn!(
+                "--token-key: line {} is an encoded private key and counts as an HS256 secret; logins need the public key in PEM",
+                line.number
+            );
+        }
+    }
+    let short =
+        "is too short: a secret needs 32 characters or more; make one with `openssl rand -hex 32`";
+    secret(line.text).ok_or_else(|| line.error(short))
+}
+
+/// What the words of a line say if they are base64 or hex, of a text in UTF-8 or UTF-16.
+fn decodings(line: &str) -> impl Iterator<Item = String> {
+    let words = line.split(|it: char| !it.is_ascii_alphanumeric() && !"+/-_".contains(it));
+    let decoded = words.flat_map(|word| {
+        let digits = word[..word.len() / 4 * 4]
+            .replace('-', "+")
+            .replace('_', "/");
+        [&BASE64_NOPAD, &HEXLOWER_PERMISSIVE].map(|it| it.decode(digits.as_bytes()))
+    });
+    decoded
+        .flatten()
+        .map(|bytes| String::from_utf8_lossy(&bytes).replace('\0', ""))
+}
+
+fn secrets(text: &Text) -> io::Result<Vec<TokenKey>> {
+    let lines = text.secrets(LEAST_SECRET)?;
+    let Some(first) = lines.first() else {
+        return Err(io::Error::other(
+            "it has no complete key, only comments or empty lines; make one with `openssl rand -hex 32`",
+        ));
+    };
+    let mut keys = Vec::new();
+    for line in &lines {
+        keys.push(checked_secret(line)?);
+        if lines.len() > 1 && line.text.contains(' ') {
+            tracing::warn!(
+                "--token-key: line {} has words and counts as a secret; if it is a note, put # and a \
+                 space in front",
+                line.number
+            );
+        }
+    }
+    // The first release took a byte order mark for a part of the secret. Its tokens stay valid.
+    if text.has_utf8_mark() && first.number == 1 {
+        keys.extend(secret(&format!("\u{feff}{}", first.text)));
+    }
+    Ok(keys)
+}
+
+pub(super) fn secret(line: &str) -> Option<TokenKey> {
+    let line = Some(line.as_bytes()).filter(|line| line.len() >= LEAST_SECRET)?;
+    Some(TokenKey {
+        id: Sha256::digest(line).into(),
+        algorithm: Algorithm::HS256,
+        admits: DecodingKey::from_secret(line).ok()?,
+        signs: Some(EncodingKey::from_secret(line).ok()?),
+    })
+}
+
+fn ed25519(pem: &Pem) -> Option<TokenKey> {
+    let der = pem.contents();
+    let pair;
+    let (public, signs) = match pem.tag() {
+        "PUBLIC KEY" => (der.strip_prefix(&ED25519_PUBLIC)?, None),
+        "PRIVATE KEY" => {
+            pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(der).ok()?;
+            let signs = EncodingKey::from_ed_der(der);
+            (pair.public_key().as_ref(), Some(signs))
+        }
+        _ => return None,
+    };
+    Some(TokenKey {
+        id: public.try_into().ok()?,
+        algorithm: Algorithm::EdDSA,
+        admits: DecodingKey::from_ed_der(public),
+        signs,
+    })
+}
