@@ -50,6 +50,7 @@ export function readPem (name, pem, kind) {
   const text = given.replaceAll('\0', '').replace(/\\+[nr]/g, '\n').replace(/[^ -~\r\n]/g, ' ').replace(/^ *#.*/gm, '')
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----([^]*?)-----END \1-----/g)]
   if (blocks.length === 0) throw refusal(text.includes('-----BEGIN') ? 'is cut short, because it has no END line' : 'is not PEM text')
+  if (text.match(/--(BEGIN|END) /g)?.length !== 2 * blocks.length) throw refusal('has a key that is cut short, because it lacks its BEGIN or END line')
   const fitting = blocks.filter(([, label]) => label === `${kind} KEY`)
   if (fitting.length === 0) throw refusal(`begins with "BEGIN ${blocks[0][1]}" instead of "BEGIN ${kind} KEY"`)
   return fitting.map(([, , body]) => {

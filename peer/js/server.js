@@ -3,6 +3,7 @@
 import { kindOf, warnOfUnknown } from './checks.js'
 import { failure, invalid } from './errors.js'
 import { infohashOf, keyFor, keyPair, newEditKey, readPem, signJwt, utf8 } from './server-keys.js'
+import { InFlightLimit } from './server-limit.js'
 
 // Peers refuse a pass that is above one of these three limits.
 const MAX_TTL = 3600
@@ -11,8 +12,6 @@ const MAX_PUBLIC_KEYS = 8
 
 /** Milliseconds that the tracker has to accept a removal. */
 const TIMEOUT = 10_000
-/** More removals wait for their turn, so that a bulk removal stays below the tracker's limit of connections for one IP address. */
-const MAX_IN_FLIGHT = 8
 /** The tracker refuses a removal whose time is more milliseconds off than this. */
 const MAX_SKEW = 60_000
 const REFUSALS = ['bad_removal', 'too_many_removals', 'unavailable']
@@ -122,11 +121,9 @@ export class Issuer {
   #seed
   #publicKeys
   #url
-  /** @type {ReturnType<typeof keyPair> | undefined} */
+  /** @type {Awaited<ReturnType<typeof keyPair>> | undefined} */
   #keyPair
-  #inFlight = 0
-  /** One entry for each call of `remove` that waits. @type {{ resolve: (value?: unknown) => void, reject: (error: unknown) => void }[]} */
-  #waiting = []
+  #limit = new InFlightLimit(1.5 * TIMEOUT)
 
   /** @param {import('easypeers/server').IssuerOptions} options */
   constructor (options) {
@@ -142,7 +139,8 @@ export class Issuer {
 
   static newKey () { return newEditKey() }
 
-  #keys () { return this.#keyPair ??= keyPair(this.#seed) }
+  /** Only the result is kept, because a request in Cloudflare Workers must not wait for the promise of another. */
+  async #keys () { return this.#keyPair ??= await keyPair(this.#seed) }
 
   /** @param {import('easypeers/server').PassOptions} options */
   async pass (options) {
@@ -173,20 +171,14 @@ export class Issuer {
     if (topic !== undefined) checkText('topic', topic)
     checkId('userId', userId)
     checkUser({ id: userId })
-
-    if (this.#inFlight < MAX_IN_FLIGHT) this.#inFlight++
-    else await new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }))
-    try {
-      await this.#removeNow(topic, userId)
-    } catch (error) {
-      // At a tracker that hangs, the timeouts of thousands of calls would add up to hours.
-      if (/** @type {any} */ (error).code === 'timeout') for (const { reject } of this.#waiting.splice(0)) reject(error)
-      throw error
-    } finally {
-      const next = this.#waiting.shift()
-      if (next) next.resolve()
-      else this.#inFlight--
+    const other = Object.keys(options).find(name => name !== 'topic' && name !== 'userId')
+    if (topic === undefined && other !== undefined) {
+      throw invalid(`remove has no option "${other}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`)
     }
+
+    // A test network has no connections to limit, and its tests may have stopped the timers.
+    const work = () => this.#removeNow(topic, userId)
+    await (new URL(this.#url).hostname.endsWith('.easypeers.invalid') ? work() : this.#limit.run(work))
   }
 
   /** A removal gets its time only here, because the tracker refuses an old one. @param {string | undefined} topic @param {string} userId */

@@ -98,6 +98,7 @@ test('a wrong key or URL is refused at once, and is not repeated', async () => {
     ...[key, 'private.pem', ''].map(text => [text, /not PEM text/])
   ]) await fails(() => issuerWith({ privateKey: given }), 'bad_key', message)
   await fails(() => issuerWith({ publicKeys: [privateKey] }), 'bad_key', /publicKeys\[0\]/)
+  for (const cut of [publicKey.slice(0, 60), publicKey.slice(27)]) await fails(() => issuerWith({ publicKeys: [publicKey + cut] }), 'bad_key', /cut short/)
   await fails(() => new Issuer(privateKey), 'invalid_argument', /an object like/)
   for (const options of [
     { privateKey: undefined }, { publicKeys: publicKey }, { publicKeys: Array.from({ length: 8 }, () => newPair().publicKey) },
@@ -115,6 +116,13 @@ test('wrong arguments are named', async () => {
   await fails(() => issue({ user: { id: '7', size: 1n } }), 'bad_value', /JSON/)
   for (const given of [key.slice(0, -1), key.replace('01', '02'), privateKey, viewKey]) await fails(() => issue({ key: given, canWrite: true }), 'bad_key', /^key/)
   for (const options of [undefined, {}, { userId: 7 }, { userId: '7', topic: null }]) await fails(() => issuerWith().remove(options), 'invalid_argument', /must be/)
+})
+
+test('a wrong name for the topic does not remove the user from every room', async t => {
+  const { tracker, posts } = await listen(t)
+  t.mock.method(console, 'warn', () => {})
+  await fails(() => issuerWith({ tracker }).remove({ room: 'team', userId: '7' }), 'invalid_argument', /no option "room".*"topic"/)
+  assert.deepEqual(posts, [])
 })
 
 test('a removal goes beside the store, and names its room if it has one', async t => {
