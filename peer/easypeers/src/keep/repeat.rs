@@ -3,10 +3,13 @@
 //!
 //! The first request stays in flight, so a slow store or network loses nothing. The store may carry out several copies, in
 //! any order. That is harmless, because a document takes a record any number of times, and a second compaction is refused.
+//!
+//! All of a browser's connections to the store may have died silently, and it opens a new one only when a request is cancelled.
+//! So once several copies hang, each new copy replaces an old one.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::task::Poll;
 use std::time::Duration;
@@ -25,24 +28,34 @@ const UPLOAD_RATE: usize = 2_000;
 /// An answer that took longer counts as this slow, so that one large transfer does not stop the repetition of later requests.
 const SLOWEST: Duration = Duration::from_secs(5);
 
-/// How often one request is sent at most. Browsers open six HTTP/1.1 connections to a host.
-const MAX_SENDS: usize = 5;
+/// How many copies of one request are in flight at most. Browsers open six HTTP/1.1 connections to a host.
+const MAX_IN_FLIGHT: usize = 5;
 
-/// The requests that one peer has in flight, each with a flag that is set when a part of its answer arrives.
+/// The requests of one peer.
 #[derive(Debug, Default)]
-pub(super) struct Downloads(Mutex<Vec<Weak<AtomicBool>>>);
+pub(super) struct Downloads {
+    /// For each request in flight, the oldest first, a flag that is set when a part of its answer arrives.
+    flags: Mutex<Vec<Weak<AtomicBool>>>,
+    /// How many requests have succeeded.
+    answers: AtomicUsize,
+}
 
 impl Downloads {
     fn add(&self) -> Arc<AtomicBool> {
-        let (has_progress, mut all) = (Arc::default(), lock(&self.0));
+        let (has_progress, mut all) = (Arc::default(), lock(&self.flags));
         all.retain(|it| it.strong_count() > 0);
         all.push(Arc::downgrade(&has_progress));
         has_progress
     }
 
+    fn is_oldest(&self, request: &Weak<AtomicBool>) -> bool {
+        let all = lock(&self.flags);
+        (all.iter().find(|it| it.strong_count() > 0)).is_some_and(|it| it.ptr_eq(request))
+    }
+
     /// While a long answer is arriving, other requests are probably just queued behind it.
     fn is_receiving(&self) -> bool {
-        let all = lock(&self.0);
+        let all = lock(&self.flags);
         (all.iter().filter_map(Weak::upgrade)).any(|it| it.load(Ordering::Relaxed))
     }
 }
@@ -73,20 +86,18 @@ impl<'a> Repeater<'a> {
         let upload = Duration::from_secs((size / UPLOAD_RATE) as u64);
         let pause = PAUSE.max(2 * self.slowest) + upload;
         let (clock, downloads) = (Clock::start(), self.downloads);
-        let start = |now| {
-            (
-                now,
-                Box::pin(send(time.saturating_sub(now), downloads.add())),
-            )
-        };
-        let mut in_flight = vec![start(Duration::ZERO)];
-        let (mut sends, mut due) = (1, pause);
+        let start = |now, flag| (now, Box::pin(send(time.saturating_sub(now), flag)));
+        let (flag, answers) = (downloads.add(), downloads.answers.load(Ordering::Relaxed));
+        let first = Arc::downgrade(&flag);
+        let mut in_flight = vec![start(Duration::ZERO, flag)];
+        let mut due = pause;
         loop {
             let wait = due.saturating_sub(clock.now());
             match rt::timeout(wait, first_of(&mut in_flight)).await {
                 Some((_, Err(trouble))) if trouble.is_passing() && !in_flight.is_empty() => {}
                 Some((began, result)) => {
                     if result.is_ok() {
+                        downloads.answers.fetch_add(1, Ordering::Relaxed);
                         let took = clock.now().saturating_sub(began).min(SLOWEST);
                         self.slowest = took.max(self.slowest * 3 / 4);
                     }
@@ -95,10 +106,17 @@ impl<'a> Repeater<'a> {
                 None => {
                     let now = clock.now();
                     due = now + pause;
-                    if sends < MAX_SENDS && due <= time && !downloads.is_receiving() {
-                        in_flight.push(start(now));
-                        sends += 1;
+                    if due > time || downloads.is_receiving() {
+                        continue;
                     }
+                    if in_flight.len() == MAX_IN_FLIGHT {
+                        // The first requests of six documents would take all connections. So while the store answers
+                        // nothing at all, only one of them stays.
+                        let is_answering = downloads.answers.load(Ordering::Relaxed) != answers;
+                        let keeps_first = is_answering || downloads.is_oldest(&first);
+                        in_flight.remove(usize::from(keeps_first));
+                    }
+                    in_flight.push(start(now, downloads.add()));
                 }
             }
         }
@@ -182,7 +200,8 @@ mod tests {
             (200, &[Answers(5), Fails("unavailable")], ("ok", 5, 3)),
             (200, &[Hangs, Fails("deleted")], ("deleted", 2, 2)),
             (200, &[Fails("unreachable")], ("unreachable", 0, 1)),
-            (200, &[Hangs], ("unreachable", TIME, MAX_SENDS)),
+            (200, &[Hangs], ("unreachable", TIME, 7)),
+            (200, &[Answers(13), Hangs], ("ok", 13, 7)),
             // Large documents on slow networks have the bandwidth to themselves.
             (200, &[Streams(300)], ("ok", 300, 1)),
             (50_000, &[Answers(16)], ("ok", 16, 1)),
@@ -190,6 +209,33 @@ mod tests {
         ] {
             let outcome = post(&mut Repeater::new(&Downloads::default()), size, fates).await;
             assert_eq!(outcome, (code.to_owned(), seconds, sends));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn any_number_of_documents_gets_past_the_six_dead_connections_of_a_browser() {
+        for documents in 1..20 {
+            let (downloads, clock) = (Downloads::default(), Clock::start());
+            let (connections, dead) = (&tokio::sync::Semaphore::new(6), &Cell::new(6u8));
+            let send = |time, flag| async move {
+                let answer = rt::timeout(time, async {
+                    let _held = (flag, connections.acquire().await);
+                    if dead.replace(dead.get().saturating_sub(1)) > 0 {
+                        std::future::pending::<()>().await;
+                    }
+                    Vec::new()
+                });
+                answer.await.ok_or_else(Trouble::unreachable)
+            };
+            let loads = (0..documents).map(|_| async {
+                let mut repeater = Repeater::new(&downloads);
+                repeater
+                    .run(200, Duration::from_secs(30), send)
+                    .await
+                    .unwrap();
+            });
+            futures_util::future::join_all(loads).await;
+            assert!(clock.now().as_secs() <= 12, "{documents}");
         }
     }
 
