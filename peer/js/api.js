@@ -4,6 +4,7 @@ import { abortable } from './abort.js'
 import { Backlog } from './backlog.js'
 import { openChannel } from './channel.js'
 import { bytesOf, callable, hex, kindOf, object, shown, text, warnOfUnknown, whole } from './checks.js'
+import { Credentials } from './credentials.js'
 import { DOCUMENTS, Documents } from './documents.js'
 import { failure, invalid } from './errors.js'
 import { Failures } from './failures.js'
@@ -194,10 +195,8 @@ export function define (Peer, defaultTracker) {
     #token
     #pass
     #onLogin
-    /** What `#token` or `#pass` returned first. */
-    #firstFetched
-    /** What `self` was before the page was left. Its `user` stands in until the next pass. */
-    #earlierSelf
+    #credentials = new Credentials()
+    #isClosing = false
     /** How often the states had become current when the listeners last had their turn. */
     #listened = 0
     #blocked = new Set()
@@ -226,9 +225,12 @@ export function define (Peer, defaultTracker) {
       comeBack: () => {
         this.#left = false
         const old = this.#peer
-        this.#earlierSelf = this.self
+        // The last pass decides the key, the role and the user until the next one arrives.
+        const login = this.#pass && old.call('login')
+        this.#options.key = login?.key ?? this.#options.key
+        this.#credentials.cancelAll()
         this.#start()
-        this.#peer.call('setClockOffset', old.call('clockOffset'))
+        if (login) this.#peer.call('resumeLogin', login)
         this.#documents.takeOver(old)
         for (const { takeOver } of this.#states.values()) takeOver(old)
       },
@@ -265,10 +267,9 @@ export function define (Peer, defaultTracker) {
       const reason = await new Promise(resolve => { peer.#onLogin = resolve })
       if (reason) {
         living.delete(peer.#life)
+        peer.#credentials.cancelAll()
         throw failure('pass_failed', reason, { cause: peer.#failures.tokenError ?? new Error(reason) })
       }
-      // A page that comes back needs the room's key before its next pass arrives.
-      peer.#options.key = JSON.parse(peer.#firstFetched).key
       return peer
     }
 
@@ -295,28 +296,23 @@ export function define (Peer, defaultTracker) {
     }
 
     /** For a pass, `url` is the peer address that it has to name. */
-    async #fetchToken ({ id, url }) {
-      const peer = this.#peer
+    #fetchToken ({ id, url }) {
       this.#failures.tokenError = undefined
-      try {
-        const topic = this.#topic
-        const fetched = await (this.#pass ? this.#pass({ topic, address: url }) : this.#token(url, { topic, address: this.address }))
-        this.#firstFetched ??= fetched
-        peer.call('answer', { id, format: 'bytes' }, Uint8Array.from(text('a token', fetched), sign => Math.min(sign.charCodeAt(0), 127)))
-      } catch (error) {
-        this.#failures.tokenError = error
-        peer.call('fail', { id, reason: String(error?.message ?? error) })
-      }
+      const request = { topic: this.#topic, address: this.#pass ? url : this.address }
+      const call = request => this.#pass ? this.#pass(request) : this.#token(url, request)
+      this.#credentials.fetch(this.#peer, id, request, call, error => { this.#failures.tokenError = error })
     }
 
     #emit (name, value) {
       if (name === 'states') return this.#look()
       if (name === 'login') return this.#onLogin(value)
       if (name === 'token') return this.#fetchToken(value)
+      if (name === 'warning') return warnOnce(value)
       // In Node, the mesh may have used an answer that is a moment old.
       const isAllowed = !value.from || (!this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true))
       if (name === 'keep') return this.#documents.take(value)
       if (name === 'request') return this.#requests.run(value, isAllowed || value.from === this.address)
+      if (name === 'cancel') this.#credentials.cancel(value)
       if (name === 'cancel') return this.#requests.cancel(value)
       if (name === 'io') return this.#files.serve(value)
       if (name === 'file') {
@@ -329,6 +325,7 @@ export function define (Peer, defaultTracker) {
       if (name === 'message') return this.#backlog.take(value)
       this.#listeners.emit(this, name, value)
       if (name === 'connect') leaveLast()
+      if (name === 'state' && this.#isClosing) this.#leaveIfRemoved()
       if (name === 'state') this.#failures.note(this.#paused && value.code === 'no_tracker' ? undefined : value)
       if (name === 'host' && value === this.address) this.#failures.onHost()
     }
@@ -402,7 +399,7 @@ export function define (Peer, defaultTracker) {
       await abortable(signal, id => this.#moved.then(() => this.#peer.call('joined', id)), id => this.#peer.call('abort', id))
     }
 
-    get self () { return { ...this.#earlierSelf, ...withUser(this.#peer.call('me')) } }
+    get self () { return withUser(this.#peer.call('me')) }
     get viewKey () { return this.#peer.call('viewKey') }
     get canWrite () { return this.self.canWrite }
     get host () { return this.#peer.call('host') }
@@ -531,13 +528,17 @@ export function define (Peer, defaultTracker) {
       return this
     }
 
+    /** Nothing that a removed user has sent can arrive any more, and leaving ends the waits of `close`. */
+    #leaveIfRemoved () {
+      if (!this.#pass || this.status().code !== 'removed') return
+      this.#left = true
+      this.#peer.call('leave').catch(closed)
+    }
+
     async close () {
       const closing = this.#documents.size > 0 && this.#documents.close()
-      // Nothing that a removed user has sent can arrive any more, so leaving first ends the waits below.
-      if (this.#pass && this.status().code === 'removed') {
-        this.#left = true
-        this.#peer.call('leave').catch(closed)
-      }
+      this.#isClosing = true
+      this.#leaveIfRemoved()
       if (closing) await closing
       await this.#outbox.settled()
       // What could not be sent keeps nobody from leaving.
@@ -549,6 +550,7 @@ export function define (Peer, defaultTracker) {
       await this.#peer.call('depart').catch(error => error.code === 'closed' || warn(`the peer has closed, but ${error.message}.`))
       await this.#peer.ended?.()
       this.#requests.stop()
+      this.#credentials.cancelAll()
     }
   }
   seeThroughProxies(Easypeers)

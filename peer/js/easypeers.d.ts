@@ -565,7 +565,7 @@ export interface Options {
    * Returns an access token for a tracker that requires one, or `''` for none. It is called for each connection to the tracker and when
    * a store refuses the last token, and must answer within 10 s. It gets the tracker's URL, and this peer's topic and address.
    */
-  token?: (tracker: string, peer: { topic: string, address: string }) => string | Promise<string>
+  token?: (tracker: string, peer: CredentialRequest) => string | Promise<string>
   /**
    * How many links this peer keeps, from 2 to 64. It does not limit the size of the room. Default: 6. With 2, a room can fall apart for
    * minutes. Unless you set it, a peer in a room of more than seven keeps only about three links through the tracker.
@@ -652,13 +652,19 @@ export interface Events {
   lagged: number
 }
 
+/**
+ * What the functions `token` and `pass` get: the room's topic, this peer's address, and an `AbortSignal` for `fetch`. The signal aborts when
+ * the peer gives up the call. It is not enumerable and has the type `any`, so the whole object still fits `JSON.stringify` and `URLSearchParams`.
+ */
+export type CredentialRequest = { topic: string, address: string, readonly signal?: any }
+
 /** The options of `Easypeers.login`. The pass brings the room's key and the access token. */
 export interface LoginOptions extends Omit<Options, 'key' | 'password' | 'token' | 'identifier' | 'address' | 'compat' | 'acceptBridged'> {
   /**
    * Fetches the text of a new pass from your backend, within 10 s. It is called once, and again at half of each pass's lifetime or
-   * after a refusal. After a failure it is called again with growing pauses, until you close the peer.
+   * after a refusal. After a failure it is called again with growing pauses, until you close the peer. Every pass must have the same `user.id`.
    */
-  pass: (peer: { topic: string, address: string }) => string | Promise<string>
+  pass: (peer: CredentialRequest) => string | Promise<string>
 }
 
 /** A peer in one room. It runs until you call `close()` or its tab is closed. In Node it keeps the process running. */
@@ -935,7 +941,7 @@ export class Easypeers {
    * ```js
    * const peer = await Easypeers.login('board', {
    *   trackers: 'ws://localhost:3000',
-   *   pass: async request => (await fetch('/api/pass', { method: 'POST', body: JSON.stringify(request) })).text()
+   *   pass: async request => (await fetch('/api/pass', { method: 'POST', body: JSON.stringify(request), signal: request.signal })).text()
    * })
    * peer.on('join', ({ user }) => console.log(user?.id))
    * ```
@@ -1040,6 +1046,7 @@ export class Easypeers {
   /**
    * Leaves the room. It first finishes every earlier `send` and saves kept documents, and then says goodbye to neighbours and trackers.
    * It never rejects, but prints a warning if messages could not be sent. Listeners get messages until it resolves.
+   * If `saved` is false afterwards, the last changes have not reached the store, and this peer will not try again.
    * @example
    * ```js
    * await peer.close()

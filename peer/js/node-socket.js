@@ -4,6 +4,9 @@ import { WebSocket } from 'ws'
 
 const PROXY = 'the headers Upgrade and Connection'
 
+/** Milliseconds for the tracker to answer a close frame. By itself, `ws` would keep a dead connection for 30 s. */
+const CLOSE_TIMEOUT = 2000
+
 /**
  * Why a connection did not open, in the words of the native peer. Without any, the peer asks the tracker itself why it refuses access.
  * @param {Error & { code?: string }} error
@@ -32,6 +35,12 @@ export class Socket extends WebSocket {
     this.on('open', () => { hasOpened = true })
     // An error without a listener would be thrown. The event `close` follows it.
     this.on('error', error => { if (!hasOpened) this.#failure = reasonOf(error) })
+  }
+
+  /** @param {number} [code] @param {string | Buffer} [reason] */
+  close (code, reason) {
+    super.close(code, reason)
+    setTimeout(() => { if (this.bufferedAmount === 0) this.terminate() }, CLOSE_TIMEOUT).unref()
   }
 
   /** @param {string | symbol} name @param {any[]} values */

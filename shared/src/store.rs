@@ -27,6 +27,15 @@ const ANSWER_HEAD: usize = 9;
 /// Apart from this byte, such a request is a load from [`START`].
 const ERASE: u8 = 4;
 
+const APPEND: u8 = 2;
+
+/// Whether this encoded request appends a record.
+#[doc(hidden)]
+#[must_use]
+pub fn is_append(request: &[u8]) -> bool {
+    request.get(MAGIC.len()) == Some(&APPEND)
+}
+
 /// Names one record of one log. It is opaque to clients, and never used again, even after a restore.
 pub type Mark = [u8; 16];
 
@@ -108,7 +117,7 @@ impl<'a> Request<'a> {
     pub fn encode(&self) -> Vec<u8> {
         let (action, mark, record) = match self.action {
             Action::Load { after } => (1, after, &[][..]),
-            Action::Append { record } => (2, START, record),
+            Action::Append { record } => (APPEND, START, record),
             Action::Compact { through, snapshot } => (3, through, snapshot),
         };
         let info_hash = self.info_hash.as_bytes();

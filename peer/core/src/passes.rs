@@ -1,11 +1,14 @@
 //! Judges passes: holds the backend's keys, its time, the removals that it has signed, and the pass behind each link.
 //!
 //! Expiry is judged by the backend's time, which this peer's own pass tells it, so a wrong clock locks nobody out.
+//!
+//! Members learn the backend's keys at different times, so a signature of an unknown key does not prove a forgery. Whatever has
+//! such a signature is ignored, and its sender is not punished.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::crypto::pass::{Issuers, MAX_LIFETIME_MS, Pass, Removal};
+use easypeers_proto::crypto::pass::{Issuers, Login, MAX_LIFETIME_MS, Pass, Removal};
 use easypeers_proto::{InfoHash, PeerId};
 
 use crate::map::Map;
@@ -22,10 +25,17 @@ const ALWAYS_SHARED: usize = 128;
 /// How long a removal is kept. The extra minute allows for a backend whose servers have different clocks.
 const KEPT_MS: u64 = MAX_LIFETIME_MS + 60_000;
 
+/// How far a pass may be dated into the future, where no removal would void it. A tracker allows one minute, and the other is for
+/// the error in this peer's idea of the backend's time.
+const MAX_AHEAD_MS: u64 = 120_000;
+
+/// After this many removals that could not be taken, the further ones of a link are ignored. Each costs a signature check.
+const MAX_VOID_REMOVALS: usize = 4 * ALWAYS_SHARED;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Valid,
-    /// Expired or removed. An honest neighbour may not know that yet.
+    /// Expired, removed, or signed by an unknown key. An honest neighbour may not know that yet.
     Void,
     Forged,
 }
@@ -36,6 +46,15 @@ struct Kept {
     removal: Removal,
     jwt: String,
     is_shared: bool,
+}
+
+/// The other end of an admitted link.
+#[derive(Debug)]
+pub(crate) struct Link {
+    pub(crate) peer: PeerId,
+    /// The pass that it has shown.
+    pub(crate) pass: Option<Arc<Pass>>,
+    pub(crate) void_removals: usize,
 }
 
 #[derive(Debug)]
@@ -52,8 +71,9 @@ pub(crate) struct Passes {
     removals: Vec<Kept>,
     /// Removals that the neighbours have yet to get.
     pub(crate) news: Vec<String>,
-    /// The other end of each admitted link, and the pass that it has shown.
-    pub(crate) links: Map<LinkId, (PeerId, Option<Arc<Pass>>)>,
+    pub(crate) links: Map<LinkId, Link>,
+    /// The backend has just dropped a key, so the signatures of the known passes have to be checked again.
+    pub(crate) has_dropped_key: bool,
 }
 
 impl Passes {
@@ -67,14 +87,32 @@ impl Passes {
             removals: Vec::new(),
             news: Vec::new(),
             links: Map::default(),
+            has_dropped_key: false,
         }
     }
 
     /// Our own pass has just been issued.
     pub(crate) fn on_issued(&mut self, now: Now, own: &Pass, issuers: Issuers) {
         let issued_ms = own.issued_ms;
+        self.has_dropped_key = issuers.lacks_any_of(&self.issuers);
+        if self.has_dropped_key {
+            self.next_expiry_ms = 0;
+        }
         (self.anchor, self.now_ms, self.issuers) = ((now, issued_ms), issued_ms, issuers);
-        (self.removals).retain(|it| it.removal.issued_ms.saturating_add(KEPT_MS) > issued_ms);
+        self.removals.retain(|it| {
+            it.removal.issued_ms.saturating_add(KEPT_MS) > issued_ms
+                && (!self.has_dropped_key || self.issuers.verify(&it.jwt))
+        });
+    }
+
+    /// Whether our next pass is void already. A removal counts only if that pass still names the key that signed it.
+    pub(crate) fn voids(&self, login: &mut Login) -> bool {
+        let found = self.find(login.pass.user.id()).ok();
+        found
+            .and_then(|at| self.removals.get(at))
+            .is_some_and(|it| {
+                login.pass.issued_ms <= it.removal.issued_ms && login.issuers.verify(&it.jwt)
+            })
     }
 
     /// The clock that has advanced more counts. The monotonic one stops during a sleep, and the wall clock can be set back.
@@ -98,7 +136,7 @@ impl Passes {
     }
 
     /// Whether a removal voids this pass. If so, the neighbours get that removal.
-    pub(crate) fn is_removed(&mut self, pass: &Pass) -> bool {
+    fn is_removed(&mut self, pass: &Pass) -> bool {
         let found = self.find(pass.user.id()).ok();
         let kept = found.and_then(|at| self.removals.get_mut(at));
         if let Some(kept) = kept.filter(|it| pass.issued_ms <= it.removal.issued_ms) {
@@ -110,9 +148,12 @@ impl Passes {
         false
     }
 
-    /// Whether a pass whose signature was verified has neither expired nor been removed.
+    /// Whether a pass whose signature was verified still counts.
     pub(crate) fn is_in_force(&mut self, pass: &Pass) -> bool {
-        if self.is_removed(pass) || pass.expires_ms <= self.now_ms {
+        if self.is_removed(pass)
+            || pass.expires_ms <= self.now_ms
+            || (self.has_dropped_key && !self.issuers.verify(&pass.jwt))
+        {
             return false;
         }
         self.next_expiry_ms = self.next_expiry_ms.min(pass.expires_ms);
@@ -127,20 +168,35 @@ impl Passes {
         known: Option<&Arc<Pass>>,
     ) -> Verdict {
         let is_same = |other: Option<&Arc<Pass>>| other.is_some_and(|it| it.jwt == pass.jwt);
-        let is_genuine = pass.address == address
-            && pass.room == self.room
-            && (is_same(known)
-                || self.links.values().any(|it| is_same(it.1.as_ref()))
-                || self.issuers.verify(&pass.jwt));
-        match is_genuine {
-            true if self.is_in_force(pass) => Verdict::Valid,
-            true => Verdict::Void,
-            false => Verdict::Forged,
+        if pass.address != address || pass.room != self.room {
+            return Verdict::Forged;
+        }
+        let is_genuine = is_same(known)
+            || self.links.values().any(|it| is_same(it.pass.as_ref()))
+            || (pass.issued_ms <= self.now_ms.saturating_add(MAX_AHEAD_MS)
+                && self.issuers.verify(&pass.jwt));
+        match is_genuine && self.is_in_force(pass) {
+            true => Verdict::Valid,
+            false => Verdict::Void,
         }
     }
 
-    /// Takes a removal. A new one makes all passes due for another look. [`Verdict::Void`] means that there is no room for it.
-    pub(crate) fn add_removal(&mut self, jwt: &str) -> Verdict {
+    /// Takes a removal from a neighbour, or else from a tracker.
+    pub(crate) fn take_removal(&mut self, jwt: &str, from: Option<LinkId>) -> Verdict {
+        let link = from.and_then(|it| self.links.get(&it));
+        if link.is_some_and(|it| it.void_removals >= MAX_VOID_REMOVALS) {
+            return Verdict::Void;
+        }
+        let verdict = self.add_removal(jwt);
+        if let (Verdict::Void, Some(link)) = (verdict, from.and_then(|it| self.links.get_mut(&it)))
+        {
+            link.void_removals = link.void_removals.saturating_add(1);
+        }
+        verdict
+    }
+
+    /// A new removal makes all passes due for another look. [`Verdict::Void`] also means that there is no room for it.
+    fn add_removal(&mut self, jwt: &str) -> Verdict {
         let removal = Removal::parse(jwt).filter(|it| it.room.is_none_or(|it| it == self.room));
         let Some(removal) = removal else {
             return Verdict::Forged;
@@ -152,11 +208,8 @@ impl Passes {
         {
             return Verdict::Valid;
         }
-        if known.is_none() && self.removals.len() >= MAX_REMOVALS {
+        if (known.is_none() && self.removals.len() >= MAX_REMOVALS) || !self.issuers.verify(jwt) {
             return Verdict::Void;
-        }
-        if !self.issuers.verify(jwt) {
-            return Verdict::Forged;
         }
         let is_shared = self.removals.len() < ALWAYS_SHARED || known.is_some_and(|it| it.is_shared);
         if is_shared {

@@ -9,6 +9,8 @@ mod tests;
 
 use std::sync::Arc;
 
+use sha2::{Digest, Sha256};
+
 use self::jwt::Object;
 pub use self::jwt::{Issuers, MAX_JWT, sign};
 use super::key::Key;
@@ -47,16 +49,59 @@ const BAD_SIGNATURE: PassError =
 const BAD_KEY: PassError =
     PassError("\"key\" must be the room's edit key for a writer, and its view key for a viewer");
 
+/// A short hash of a user's id, which a peer puts into the high bits of the sequence numbers of its messages.
+///
+/// Several users can have the same peer address one after the other, if they log in with the same identity. The mark shows which
+/// of them wrote a message. It need not resist an attack, because only the owner of the identity can sign for that address.
+/// Messages of release 0.1.5 have the default mark, which fits every user.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct UserMark(u32);
+
+impl UserMark {
+    /// The low bits of a sequence number, which count the messages. With a mark of 24 bits, the number takes nine bytes.
+    const COUNTER_BITS: u32 = 39;
+
+    fn of_id(id: &str) -> Self {
+        let [a, b, c, ..]: [u8; 32] = Sha256::digest(id.as_bytes()).into();
+        Self(u32::from_be_bytes([0, a, b, c]).max(1))
+    }
+
+    #[must_use]
+    pub const fn of_sequence(sequence: u64) -> Self {
+        Self((sequence >> Self::COUNTER_BITS) as u32)
+    }
+
+    /// The number after which this user's sequence numbers begin.
+    #[must_use]
+    pub const fn base_sequence(self) -> u64 {
+        (self.0 as u64) << Self::COUNTER_BITS
+    }
+
+    /// Whether this user may have written a message with this mark.
+    #[must_use]
+    pub fn fits(self, user: &User) -> bool {
+        self == Self::default() || self == user.mark()
+    }
+}
+
 /// A user, exactly as the application's backend has signed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct User(Arc<(String, String)>);
+pub struct User(Arc<(String, String, UserMark)>);
 
 impl User {
     #[doc(hidden)]
     #[must_use]
     pub fn parse(json: &str) -> Option<Self> {
         let id = Object::parse(json)?.text("id")?;
-        (json.len() <= MAX_USER && !id.is_empty()).then(|| Self(Arc::new((id, json.to_owned()))))
+        let mark = UserMark::of_id(&id);
+        (json.len() <= MAX_USER && !id.is_empty())
+            .then(|| Self(Arc::new((id, json.to_owned(), mark))))
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mark(&self) -> UserMark {
+        self.0.2
     }
 
     /// The user's `id`. All tabs and devices of a user have the same.
@@ -99,7 +144,7 @@ impl Pass {
     }
 
     fn read(jwt: &str, claims: &Object<'_>, user: User) -> Option<Arc<Self>> {
-        claims.text("aud").filter(|it| it == "easypeers-pass")?;
+        claims.is_for("easypeers-pass").then_some(())?;
         let (issued_ms, expires_ms) = (claims.milliseconds("iat")?, claims.milliseconds("exp")?);
         (expires_ms.checked_sub(issued_ms)).filter(|it| (1..=MAX_LIFETIME_MS).contains(it))?;
         Some(Arc::new(Self {
@@ -128,7 +173,7 @@ impl Removal {
     pub fn parse(jwt: &str) -> Option<Self> {
         let claims = jwt::claims(jwt)?;
         let claims = Object::parse(&claims)?;
-        claims.text("aud").filter(|it| it == "easypeers-removal")?;
+        claims.is_for("easypeers-removal").then_some(())?;
         Some(Self {
             room: match claims.raw("infohash").filter(|it| it.get() != "null") {
                 Some(_) => Some(claims.text("infohash")?.parse().ok()?),
@@ -144,6 +189,7 @@ impl Removal {
 #[expect(missing_debug_implementations, reason = "the token is a secret")]
 pub struct Login {
     pub key: Arc<Key>,
+    pub key_text: String,
     pub issuers: Issuers,
     /// The access token for trackers.
     pub token: String,
@@ -166,6 +212,7 @@ impl Login {
         let mut login = Self {
             pass: Pass::parse(&text("pass")?)?,
             key: Arc::new(text("key")?.parse().map_err(|_| BAD_KEY)?),
+            key_text: text("key")?,
             issuers: (fields.raw("issuers").and_then(Issuers::read)).ok_or(BAD_SIGNATURE)?,
             token: text("token")?,
         };

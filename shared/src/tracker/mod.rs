@@ -4,6 +4,8 @@
 //! send. docs/internals/protocol.md lists the fields and what is tolerated. Session descriptions (`offer`,
 //! `answer`) are never decoded: they are borrowed as raw JSON and relayed byte for byte.
 
+#[doc(hidden)]
+pub mod anonymous;
 pub mod client;
 pub mod error;
 #[doc(hidden)]

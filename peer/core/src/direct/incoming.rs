@@ -168,5 +168,6 @@ fn delivery(last: &Arrived<'_>, bytes: Vec<u8>) -> Option<Delivery> {
         hops: last.hops,
         time_ms: last.time_ms,
         is_late: false,
+        sequence: last.sequence,
     })
 }

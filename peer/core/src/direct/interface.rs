@@ -107,6 +107,8 @@ pub struct Delivery {
     pub time_ms: u64,
     /// Later messages of its sender no longer waited for it.
     pub is_late: bool,
+    /// The sequence number of one of its parts.
+    pub(crate) sequence: u64,
 }
 
 /// What direct messages want done or known.

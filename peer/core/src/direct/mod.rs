@@ -114,6 +114,11 @@ impl Directs {
             .accept(now, (to, stream), Content::Binary, items)
     }
 
+    /// Later conversations get sequence numbers above this one.
+    pub(crate) fn count_from(&mut self, base: u64) {
+        self.outgoing.highest = self.outgoing.highest.max(base);
+    }
+
     /// Ends these messages to a receiver in one stream, although they have no receipt yet.
     pub(crate) fn withdraw(&mut self, lane: Lane, these: &dyn Fn(Ticket) -> bool) {
         self.outgoing.withdraw(lane, these, &mut self.out);

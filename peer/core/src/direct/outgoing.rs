@@ -64,7 +64,7 @@ pub(super) struct Outgoing {
     routed: Map<MessageId, Routed>,
     along_routes: usize,
     /// No receiver has got a higher number.
-    highest: u64,
+    pub(super) highest: u64,
     tickets: u64,
     /// Unfinished messages, and what they count towards [`QUEUE_BYTES`].
     count: usize,

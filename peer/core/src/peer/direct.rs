@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::wire::frame::Addition;
 
 use super::callers::Waiter;
@@ -197,6 +198,7 @@ impl Peer {
                 let origin = Origin {
                     id: delivery.id,
                     from: delivery.from,
+                    user: UserMark::of_sequence(delivery.sequence),
                     is_direct: true,
                     is_late: delivery.is_late,
                 };

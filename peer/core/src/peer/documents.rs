@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use easypeers_proto::crypto::kept::{DocumentKeys, Kind};
 use easypeers_proto::crypto::key::Key;
+use easypeers_proto::crypto::pass::{Login, User};
 use easypeers_proto::tracker::hints::Prefix;
 use easypeers_proto::wire::state::Write;
 use easypeers_proto::{InfoHash, PeerId};
@@ -41,6 +42,8 @@ pub struct Documents {
     pub tables: Tables,
     /// In a topic with a key. It must be set before the first membership.
     pub key: Option<Arc<Key>>,
+    /// In a room with passes: the user of the last pass. Its id never changes.
+    pub user: Option<User>,
     /// The application has opened a state, or any document.
     pub is_open: bool,
     pub is_used: bool,
@@ -208,13 +211,31 @@ impl Documents {
         self.swarm == self.home
     }
 
-    /// Takes the room's key that has come with a pass. It is the edit key or the view key, by the user's present role.
-    pub fn set_key(&mut self, topic: &str, key: &Arc<Key>) {
-        for keeper in &mut self.keepers {
-            let keys = DocumentKeys::with_key(topic, key, keeper.kind, &keeper.name);
-            keeper.set_keys(self.home, keys);
+    /// Why this peer cannot go on with this pass. Its documents and waiting messages belong to one room and one user.
+    #[must_use]
+    pub fn conflict_with(&self, login: &Login) -> Option<&'static str> {
+        let pass = &login.pass;
+        if (self.key.as_ref()).is_some_and(|it| it.room(&pass.room) != login.key.room(&pass.room)) {
+            return Some("the room has another key now. Close this peer, and log in again");
         }
-        self.key = Some(Arc::clone(key));
+        (self
+            .user
+            .as_ref()
+            .is_some_and(|it| it.id() != pass.user.id()))
+        .then_some("the pass is for another user than before. Close this peer, and log in again")
+    }
+
+    /// Takes the user and the room's key from a pass. That is the edit key or the view key, by the user's present role.
+    pub fn adopt(&mut self, topic: &str, login: &Login) {
+        for keeper in &mut self.keepers {
+            let keys = DocumentKeys::with_key(topic, &login.key, keeper.kind, &keeper.name);
+            keeper.set_keys(self.home, keys);
+            if login.pass.can_write {
+                keeper.undo_refused_writes(&mut self.tables);
+            }
+        }
+        self.key = Some(Arc::clone(&login.key));
+        self.user = Some(login.pass.user.clone());
     }
 
     /// Starts to keep a document.
@@ -316,6 +337,7 @@ impl SharedDocuments {
         Self(Arc::new(Mutex::new(Documents {
             tables: Tables::new(is_json),
             key: None,
+            user: None,
             is_open: false,
             is_used: false,
             is_closed: false,

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
+use easypeers_proto::crypto::pass::User;
 
 use super::interface::{Origin, Output};
 use crate::direct::MAX_MESSAGE;
@@ -85,9 +86,10 @@ impl Early {
         self.held.last_mut()
     }
 
-    /// The oldest items of this sender.
-    pub(super) fn take(&mut self, from: PeerId) -> Option<Held> {
-        let at = self.held.iter().position(|it| it.origin.from == from)?;
+    /// The oldest items of this sender, and of this user if one is given.
+    pub(super) fn take(&mut self, from: PeerId, user: Option<&User>) -> Option<Held> {
+        let is_meant = |it: Origin| it.from == from && user.is_none_or(|user| it.user.fits(user));
+        let at = self.held.iter().position(|it| is_meant(it.origin))?;
         Some(self.held.remove(at))
     }
 
@@ -113,6 +115,7 @@ impl Early {
 #[cfg(test)]
 mod tests {
     use easypeers_proto::MessageId;
+    use easypeers_proto::crypto::pass::UserMark;
 
     use super::*;
 
@@ -120,6 +123,7 @@ mod tests {
         Origin {
             id: MessageId::new([0; 20]),
             from: PeerId::new([from; 20]),
+            user: UserMark::default(),
             is_direct: false,
             is_late: false,
         }
@@ -139,7 +143,7 @@ mod tests {
         assert!(!early.hold(Mono::ZERO, origin(3), &vec![0; MAX_MESSAGE], false));
         assert_eq!(early.overdue(PATIENCE), None);
         assert_eq!(early.overdue(early.deadline().unwrap()), Some(from));
-        let taken = std::iter::from_fn(|| early.take(from));
+        let taken = std::iter::from_fn(|| early.take(from, None));
         assert_eq!(taken.map(|it| it.items).collect::<Vec<_>>(), [[1], [3]]);
         assert!(!early.hold(PATIENCE, origin(1), &[4], false));
         early.on_listed(from);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::wire::frame::{self, Addition, Frame, Pushed, SignalKind};
 use easypeers_proto::{MessageId, OfferId, PeerId};
 
@@ -255,6 +256,7 @@ impl Peer {
         let origin = Origin {
             id: message.id,
             from: message.origin,
+            user: UserMark::of_sequence(message.sequence),
             is_direct: false,
             is_late,
         };

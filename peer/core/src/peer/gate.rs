@@ -2,17 +2,17 @@
 //! with passes also fails closed:
 //!
 //! - A link comes up only after its other end has shown a valid pass, and ends with that pass.
-//! - Nothing is delivered from an author whose record, and so whose pass, is unknown.
+//! - Nothing is delivered from an author whose record, and so whose pass, is unknown or is that of another user.
 //! - A removal goes to the neighbours before anything that this peer writes afterwards.
 
 use easypeers_proto::PeerId;
-use easypeers_proto::crypto::pass::Pass;
+use easypeers_proto::crypto::pass::{Pass, UserMark};
 use easypeers_proto::wire::frame::{self, Frame};
 
 use super::{Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::mesh::{Input, LinkId};
 use crate::message::Class;
-use crate::passes::Verdict;
+use crate::passes::{Link, Verdict};
 use crate::time::Now;
 
 impl Peer {
@@ -26,18 +26,29 @@ impl Peer {
         self.has_passes() && self.members.user(address).is_none()
     }
 
-    /// Whether something that this author has sent may be delivered now.
-    pub(super) fn admits(&mut self, author: PeerId, around: &dyn Surroundings) -> bool {
-        if self.is_unproven(author) {
+    /// Whether this room needs passes, and this peer knows of no valid one for the user who wrote this message.
+    pub(super) fn lacks_author(&self, origin: Origin) -> bool {
+        self.has_passes() && (self.members.user(origin.from)).is_none_or(|it| !origin.user.fits(it))
+    }
+
+    /// The mark of the user at the other end of a link.
+    pub(super) fn user_at(&self, link: LinkId) -> Option<UserMark> {
+        let link = self.members.passes.as_ref()?.links.get(&link)?;
+        Some(link.pass.as_ref()?.user.mark())
+    }
+
+    /// Whether this message may be delivered now.
+    pub(super) fn admits(&mut self, origin: Origin, around: &dyn Surroundings) -> bool {
+        if self.lacks_author(origin) {
             self.out.push_back(Output::Rejected);
             return false;
         }
-        around.allows(author)
+        around.allows(origin.from)
     }
 
     /// Delivers a plain message of this size. In a room with passes, it first waits for its author's record.
     pub(super) fn deliver_plain(&mut self, origin: Origin, message: Output, size: usize) {
-        if !self.is_unproven(origin.from) {
+        if !self.lacks_author(origin) {
             self.out.push_back(message);
         } else if !self.early.hold_plain(self.now.mono, origin, message, size) {
             self.out.push_back(Output::Rejected);
@@ -56,7 +67,14 @@ impl Peer {
             } => match (&self.renewal.pass, keys) {
                 (Some(own), Some(_)) => {
                     passes.links.retain(|link, _| self.mesh.has_link(*link));
-                    passes.links.insert(link, (peer, None));
+                    passes.links.insert(
+                        link,
+                        Link {
+                            peer,
+                            pass: None,
+                            void_removals: 0,
+                        },
+                    );
                     let (own, removals) = (own.jwt.clone(), passes.shared());
                     self.send_passes(&[link], own, &removals);
                     return true;
@@ -66,7 +84,7 @@ impl Peer {
             Input::Frame {
                 link,
                 frame: Frame::Neighbor(_),
-            } if passes.links.get(&link).is_none_or(|it| it.1.is_none()) => link,
+            } if passes.links.get(&link).is_none_or(|it| it.pass.is_none()) => link,
             _ => return true,
         };
         self.out.push_back(Output::Rejected);
@@ -103,12 +121,16 @@ impl Peer {
 
     pub(super) fn on_passes(&mut self, link: LinkId, frame: &frame::Passes) {
         if let Some(passes) = &mut self.members.passes
-            && let Some(&(peer, _)) = passes.links.get(&link)
+            && let Some(&Link { peer, .. }) = passes.links.get(&link)
             && !frame.own.is_empty()
         {
             let pass = Pass::parse(&frame.own).ok();
             match (pass.as_ref()).map_or(Verdict::Forged, |it| passes.judge(it, peer, None)) {
-                Verdict::Valid => drop(passes.links.insert(link, (peer, pass))),
+                Verdict::Valid => {
+                    if let Some(link) = passes.links.get_mut(&link) {
+                        link.pass = pass;
+                    }
+                }
                 Verdict::Void => self.out.push_back(Output::Rejected),
                 Verdict::Forged => self.broken_rule(link),
             }
@@ -120,10 +142,8 @@ impl Peer {
     pub fn on_removals(&mut self, now: Now, from: Option<LinkId>, removals: &str) {
         self.set_time(now);
         for jwt in removals.split(' ').filter(|it| !it.is_empty()) {
-            match (
-                self.members.passes.as_mut().map(|it| it.add_removal(jwt)),
-                from,
-            ) {
+            let passes = self.members.passes.as_mut();
+            match (passes.map(|it| it.take_removal(jwt, from)), from) {
                 (Some(Verdict::Valid), _) => {}
                 (Some(Verdict::Forged), Some(link)) => self.broken_rule(link),
                 _ => self.out.push_back(Output::Rejected),
@@ -132,7 +152,7 @@ impl Peer {
         self.check_passes();
     }
 
-    /// Ends the memberships and the links whose passes have expired or were removed.
+    /// Ends the memberships and the links whose passes no longer count.
     pub(super) fn check_passes(&mut self) {
         let Some(passes) = &mut self.members.passes else {
             return;
@@ -143,7 +163,7 @@ impl Peer {
             // The expiry of our own pass was noticed when the time was set.
             is_removed = (self.renewal.pass.as_ref()).is_some_and(|it| !passes.is_in_force(it));
             let links = std::mem::take(&mut passes.links);
-            for (link, (_, pass)) in links.iter() {
+            for (link, Link { pass, .. }) in links.iter() {
                 if self.mesh.has_link(*link)
                     && pass.as_ref().is_some_and(|it| !passes.is_in_force(it))
                 {
@@ -152,6 +172,9 @@ impl Peer {
             }
             passes.links = links;
             self.members.evict(self.now.mono);
+            if let Some(passes) = &mut self.members.passes {
+                passes.has_dropped_key = false;
+            }
         } else if passes.news.is_empty() {
             return;
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::wire::frame::{Addition, Frame, Latest, Pushed};
@@ -196,6 +197,7 @@ pub struct Origin {
     /// The broadcast or the direct message that carried them.
     pub id: MessageId,
     pub from: PeerId,
+    pub(super) user: UserMark,
     pub is_direct: bool,
     pub is_late: bool,
 }

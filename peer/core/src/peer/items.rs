@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use easypeers_proto::crypto::pass::{User, UserMark};
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame::Addition;
 use easypeers_proto::wire::item::{Item, ItemKind};
@@ -57,13 +58,13 @@ impl Peer {
         if !around.allows(origin.from) {
             return;
         }
-        if self.awaits_join(origin.from) {
-            let is_unproven = self.is_unproven(origin.from);
+        let is_unproven = self.lacks_author(origin);
+        if is_unproven || self.awaits_join(origin.from) {
             // The application never sees such a question, and in a crowd the viewer's record takes seconds to get here.
             if origin.is_direct && !is_unproven && self.room.is_viewers_question(body.as_bytes()) {
                 return self.deliver_items(origin, body);
             }
-            let is_gone = self.members.is_gone(origin.from);
+            let is_gone = !is_unproven && self.members.is_gone(origin.from);
             if (self.early).hold(self.now.mono, origin, body.as_bytes(), is_gone) {
                 return;
             }
@@ -82,8 +83,14 @@ impl Peer {
 
     /// Delivers the items that have waited for the `join` of this member.
     pub(super) fn release(&mut self, from: PeerId, around: &dyn Surroundings) {
-        while let Some(held) = self.early.take(from) {
-            match (self.admits(from, around), held.plain) {
+        let user = self.members.user(from).cloned();
+        self.release_of(from, user.as_ref(), around);
+    }
+
+    /// With a `user`, the items of other users at this address go on waiting.
+    fn release_of(&mut self, from: PeerId, user: Option<&User>, around: &dyn Surroundings) {
+        while let Some(held) = self.early.take(from, user) {
+            match (self.admits(held.origin, around), held.plain) {
                 (false, _) => {}
                 (true, Some(message)) => self.out.push_back(message),
                 (true, None) => self.deliver_items(held.origin, Body::Bytes(held.items)),
@@ -94,7 +101,7 @@ impl Peer {
     /// Delivers the items whose wait is over at this time.
     pub(super) fn release_early(&mut self, now: Mono, around: &dyn Surroundings) {
         while let Some(from) = self.early.overdue(now) {
-            self.release(from, around);
+            self.release_of(from, None, around);
         }
     }
 
@@ -103,6 +110,7 @@ impl Peer {
         let origin = Origin {
             id: MessageId::new([0; 20]),
             from: self.me,
+            user: UserMark::default(),
             is_direct: true,
             is_late: false,
         };

@@ -104,17 +104,18 @@ impl Peer {
             }
             _ => return,
         };
-        // Values that overtake the `join` of their sender would be old after the wait. A newer one follows, or a reliable copy.
-        if !around.allows(from.peer) || self.awaits_join(from.peer) {
-            return;
-        }
-        self.release(from.peer, around);
         let origin = Origin {
             id: NO_ID,
             from: from.peer,
+            user: self.user_at(from.link).unwrap_or_default(),
             is_direct,
             is_late: false,
         };
+        // Values that overtake the `join` of their sender would be old after the wait. A newer one follows, or a reliable copy.
+        if !around.allows(from.peer) || self.awaits_join(from.peer) || self.lacks_author(origin) {
+            return;
+        }
+        self.release(from.peer, around);
         if let Some(body) = self.without_old(from.peer, Body::Bytes(items.to_vec()), true) {
             self.out.push_back(Output::Items(origin, body));
         }

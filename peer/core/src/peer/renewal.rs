@@ -54,9 +54,9 @@ impl Peer {
     }
 
     /// Whether a pass is of use. It is not if it was removed, or is the last one again, which would tell a wrong time.
-    pub fn is_new_pass(&mut self, pass: &Pass) -> bool {
-        self.members.last_issued_ms() != Some(pass.issued_ms)
-            && (self.members.passes.as_mut()).is_some_and(|it| !it.is_removed(pass))
+    pub fn is_new_pass(&self, login: &mut Login) -> bool {
+        self.members.last_issued_ms() != Some(login.pass.issued_ms)
+            && (self.members.passes.as_ref()).is_some_and(|it| !it.voids(login))
     }
 
     /// [`Output::AskPass`] has brought no new pass.
@@ -83,6 +83,10 @@ impl Peer {
             key, issuers, pass, ..
         } = login;
         passes.on_issued(now, &pass, issuers);
+        let has_dropped_key = passes.has_dropped_key;
+        let base = pass.user.mark().base_sequence();
+        self.signer.count_from(base);
+        self.directs.count_from(base);
         let new = Renewal {
             pass: Some(Arc::clone(&pass)),
             ask_at_ms: Some(pass.issued_ms.midpoint(pass.expires_ms)),
@@ -92,7 +96,12 @@ impl Peer {
         self.tell_neighbors(pass.jwt.clone());
         self.set_role(pass.can_write);
         self.members.set_pass(pass, key);
-        if old.pass.is_none() && !is_first {
+        let listed = self.members.list().count();
+        self.check_passes();
+        if has_dropped_key && self.members.list().count() < listed {
+            // They are about to return with new passes, and one of them may still be the host.
+            self.come_online(true);
+        } else if old.pass.is_none() && !is_first {
             self.come_online(old.had_company);
         }
     }

@@ -61,6 +61,11 @@ impl Signer {
         }
     }
 
+    /// Later messages get sequence numbers above this one.
+    pub(super) fn count_from(&mut self, base: u64) {
+        self.sequence = self.sequence.max(base);
+    }
+
     pub(super) fn crypto(&self) -> &dyn Crypto {
         &*self.crypto
     }

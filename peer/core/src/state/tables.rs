@@ -53,7 +53,7 @@ pub struct Change {
 #[derive(Debug, Clone)]
 struct Entry {
     now: Change,
-    /// 0 in an entry of another swarm, which only remains to be reported as deleted.
+    /// 0 in an entry that was undone or is of another swarm, which only remains to be reported as deleted.
     time: u64,
     fingerprint: u64,
     /// The version at which the application could see a change, or 0.
@@ -371,6 +371,34 @@ impl Tables {
         let writes = self.table(name).map(|it| it.encode(&lacks));
         // The first byte is the format.
         writes.filter(|it| it.len() > 1).unwrap_or_default()
+    }
+
+    /// Undoes the writes to a state that `other` lacks.
+    pub(crate) fn revert_to(&mut self, name: &str, other: &Self) {
+        let lacking = self.lacking_in(name, other);
+        let at = self.tables.iter().position(|it| it.name == name);
+        let (Some(at), Ok(writes)) = (at, Write::decode_all(&lacking)) else {
+            return;
+        };
+        self.version = self.version.saturating_add(1);
+        for Write { key, author, .. } in writes {
+            let theirs = other.table(name).and_then(|it| it.get(key));
+            let entry = Entry {
+                now: theirs.map_or_else(
+                    || Change {
+                        key: key.to_owned(),
+                        value: None,
+                        author,
+                    },
+                    |it| it.now.clone(),
+                ),
+                time: theirs.map_or(0, |it| it.time),
+                fingerprint: theirs.map_or(0, |it| it.fingerprint),
+                changed: self.version,
+                written: 0,
+            };
+            self.replace(at, key, Some(entry));
+        }
     }
 
     /// Each state that has own writes after a version, with those.

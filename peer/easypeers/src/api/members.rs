@@ -66,7 +66,7 @@ impl Easypeers {
     #[must_use]
     pub fn me(&self) -> Member {
         let about = self.shared.lock().about.clone();
-        let user = self.shared.lock().user.clone();
+        let user = self.states().lock().user.clone();
         Member::new(
             self.address(),
             &about.name,

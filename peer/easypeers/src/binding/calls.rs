@@ -44,9 +44,9 @@ enum Call {
     /// The argument is an id for `Abort`.
     Ready(u64),
     Joined(u64),
-    /// A page that comes back keeps what its passes have shown about the clock.
-    ClockOffset,
-    SetClockOffset(Json),
+    /// A page that comes back keeps what its last pass has shown: the key, the user and the time.
+    Login,
+    ResumeLogin(Json),
     Abort(u64),
     Me,
     ViewKey,
@@ -188,10 +188,18 @@ impl Binding {
                 Call::Joined(id) => {
                     self.abortable(id, async move { Ok(peer.joined().await.map(Entry::ok)?) })
                 }
-                Call::ClockOffset => now(peer.states().clock_offset()),
-                Call::SetClockOffset(offset) => {
-                    done(|| peer.states().set_clock_offset(offset.as_i64().unwrap_or(0)))
+                Call::Login => {
+                    let key = self.pass.as_ref().and_then(|it| it.lock().key_text.clone());
+                    let user = peer.me().user;
+                    now(
+                        json!({"key": key, "user": user.as_ref().map(crate::User::json), "offset": peer.states().clock_offset()}),
+                    )
                 }
+                Call::ResumeLogin(login) => done(|| {
+                    peer.states()
+                        .set_clock_offset(login["offset"].as_i64().unwrap_or(0));
+                    peer.states().lock().user = login["user"].as_str().and_then(crate::User::parse);
+                }),
                 Call::Me => now(events::member(&peer.me())),
                 Call::ViewKey => now(peer.view_key()),
                 Call::Host => now(peer.host().map(|it| it.to_string())),

@@ -28,7 +28,8 @@ pub struct Entries {
     /// With the revision that JavaScript was last told of.
     states: (Arc<States>, u64),
     /// Events wait until the result of the login has been told, because only then can the application listen.
-    login: Option<Arc<PassToken>>,
+    is_logging_in: bool,
+    pass: Option<Arc<PassToken>>,
 }
 
 impl Entries {
@@ -37,13 +38,15 @@ impl Entries {
         events: Events,
         requests: mpsc::Receiver<Entry>,
         transfers: Transfers,
-        login: Option<Arc<PassToken>>,
+        pass: Option<Arc<PassToken>>,
+        is_logging_in: bool,
     ) -> Self {
         Self {
             events,
             requests,
             transfers,
-            login,
+            is_logging_in,
+            pass,
             ready: VecDeque::new(),
             states: (Arc::clone(peer.states()), 0),
         }
@@ -51,13 +54,13 @@ impl Entries {
 
     /// The next one, or `None` when the peer has ended. Nothing is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<Entry> {
-        if let Some(pass) = &self.login {
+        if let Some(pass) = self.pass.as_ref().filter(|_| self.is_logging_in) {
             let result = tokio::select! {
                 biased;
                 result = pass.logged_in() => result,
                 entry = self.requests.recv() => return entry,
             };
-            self.login = None;
+            self.is_logging_in = false;
             return Some(Entry::new("login", result.err().map(|it| it.to_string())));
         }
         while self.ready.is_empty() {
@@ -83,7 +86,12 @@ impl Entries {
             Event::Connect(peer) => Entry::new("connect", peer.to_string()),
             Event::Disconnect(peer) => Entry::new("disconnect", peer.to_string()),
             Event::Message(received) => message(received),
-            Event::State(now) => Entry::new("state", status(&now)),
+            Event::State(now) => {
+                if let Some(warning) = self.pass.as_ref().and_then(|it| it.lock().warning.take()) {
+                    self.ready.push_back(Entry::new("warning", warning));
+                }
+                Entry::new("state", status(&now))
+            }
             Event::Lagged(lost) => Entry::new("lagged", lost),
             Event::Join(who) => Entry::new("join", member(&who)),
             Event::Update(who) => Entry::new("update", member(&who)),

@@ -31,7 +31,7 @@ pub use events::Entries;
 
 use self::files::Transfers;
 use self::requests::Requests;
-use crate::model::LinkError;
+use crate::model::{LinkError, PassToken};
 use crate::rt::Boxed;
 use crate::{Allow, AppError, Data, Easypeers, Identity, JoinError, Nickname, SendError};
 
@@ -40,6 +40,7 @@ use crate::{Allow, AppError, Data, Easypeers, Identity, JoinError, Nickname, Sen
 pub struct Binding {
     peer: Easypeers,
     compat: bool,
+    pass: Option<Arc<PassToken>>,
     requests: Requests,
     transfers: Transfers,
     documents: keep::Documents,
@@ -61,19 +62,24 @@ impl Binding {
         options.identity = Some(identity(seed)?);
         options.allow = allow;
         let compat = options.compat;
+        let pass = options.token.as_ref().and_then(|it| it.pass.clone());
         // A page that comes back has the key, and has logged in before.
-        let pass = options
-            .token
-            .as_ref()
-            .and_then(|it| it.pass.clone())
-            .filter(|_| options.key.is_none());
+        let is_logging_in = options.key.is_none();
         let (peer, events) = Easypeers::join_with_events(topic, options).await?;
         let transfers = Transfers::new(requests.clone());
-        let entries = Entries::new(&peer, events, for_handlers, transfers.clone(), pass);
+        let entries = Entries::new(
+            &peer,
+            events,
+            for_handlers,
+            transfers.clone(),
+            pass.clone(),
+            is_logging_in,
+        );
         Ok((
             Self {
                 peer,
                 compat,
+                pass,
                 requests,
                 transfers,
                 documents: keep::Documents::default(),

@@ -37,11 +37,8 @@ impl Account {
         let text = self.function.call(address.to_string()).await;
         let fetched = text.and_then(|text| {
             let login = Login::parse(&text, &room, address).map_err(|it| it.to_string())?;
-            let key = self.shared.states.lock().key.clone();
-            if key.is_some_and(|it| it.room(&room) != login.key.room(&room)) {
-                return Err(
-                    "the room has another key now. Close this peer, and log in again".into(),
-                );
+            if let Some(conflict) = self.shared.states.lock().conflict_with(&login) {
+                return Err(conflict.into());
             }
             if clock.wall_ms().abs_diff(clock.started_ms()) > TOLERANCE_MS {
                 return Err("this device has slept before it answered".into());
@@ -60,8 +57,8 @@ impl Account {
             let is_wrong = ahead_ms.unsigned_abs() > TOLERANCE_MS;
             states.set_clock_offset(if is_wrong { ahead_ms } else { 0 });
         }
-        states.lock().set_key(&self.topic, &login.key);
-        self.shared.lock().user = Some(login.pass.user.clone());
+        states.lock().adopt(&self.topic, login);
+        self.token.lock().key_text = Some(login.key_text.clone());
     }
 
     /// Returns whether the peer has the room's key, without which no membership can begin.

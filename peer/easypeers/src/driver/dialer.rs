@@ -321,10 +321,15 @@ impl Dialer {
         let (results, mut answers) = mpsc::channel(self.trackers.len());
         for tracker in self.trackers.clone() {
             let (results, token) = (results.clone(), self.token.clone());
+            let mut named = self.named.subscribe();
             rt::spawn(async move {
-                if let Ok(url) = Token::add(token.as_ref(), &tracker).await
-                    && let Some(servers) = tracker::ice_servers(&url).await
-                {
+                let dialer_dropped = async { while named.changed().await.is_ok() {} };
+                let servers = tokio::select! {
+                    biased;
+                    () = dialer_dropped => None,
+                    servers = tracker::ice_servers(&tracker, token.as_ref()) => servers,
+                };
+                if let Some(servers) = servers {
                     let _ = results.send(Job::IceServers(servers)).await;
                 }
             });

@@ -44,6 +44,16 @@ pub(super) struct Snapshot {
     pub(super) quic: (u64, u64),
 }
 
+/// Why a peer has no pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum PassLoss {
+    Expired,
+    /// A removal has voided the pass. That may be only a change of role, which the backend's next answer will show.
+    Voided,
+    /// The backend has given no new pass after the removal.
+    Removed,
+}
+
 /// Counts, the state in words, and whom to tell.
 #[derive(Debug)]
 pub(super) struct Report {
@@ -52,8 +62,7 @@ pub(super) struct Report {
     trackers: TrackerStatus,
     /// This peer has a password or a key.
     has_secret: bool,
-    /// Its user was removed, and has had no pass since.
-    pub(super) is_removed: bool,
+    pass_loss: Option<PassLoss>,
     /// The state as it was last told.
     status: Status,
     timeout: Duration,
@@ -86,7 +95,7 @@ impl Report {
             status: trackers.status(0, max_peers),
             trackers,
             has_secret: false,
-            is_removed: false,
+            pass_loss: None,
             timeout,
             lagged: 0,
             lost: 0,
@@ -159,9 +168,25 @@ impl Report {
         self.trackers.note_failed(reason, false);
     }
 
+    pub(super) const fn on_pass_lost(&mut self, is_removed: bool) {
+        self.pass_loss = Some(if is_removed {
+            PassLoss::Voided
+        } else {
+            PassLoss::Expired
+        });
+    }
+
+    pub(super) fn on_no_pass(&mut self) {
+        if self.pass_loss == Some(PassLoss::Voided) {
+            self.pass_loss = Some(PassLoss::Removed);
+        }
+    }
+
     /// A pass has arrived, so earlier failures to get one are over.
     pub(super) fn on_pass(&mut self) {
-        self.is_removed = false;
+        if self.pass_loss.take().is_some() {
+            self.trackers.forget_link_failures();
+        }
         self.trackers.forget_pass_failures();
     }
 
@@ -241,9 +266,12 @@ impl Report {
         status
             .reason
             .extend(remark.into_iter().flat_map(|remark| [", ", remark]));
-        if self.is_removed {
+        if self.pass_loss == Some(PassLoss::Removed) {
             (status.state, status.code) = (State::Offline, "removed");
             "this user has been removed from the room".clone_into(&mut status.reason);
+        } else if self.pass_loss == Some(PassLoss::Voided) {
+            (status.state, status.code) = (State::Connecting, "connecting");
+            "fetching a new pass".clone_into(&mut status.reason);
         }
         (status != self.status).then(|| {
             self.status = status.clone();

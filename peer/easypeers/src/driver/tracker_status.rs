@@ -159,6 +159,11 @@ impl TrackerStatus {
         }
     }
 
+    /// The links have ended for lack of a pass, which says nothing about the network.
+    pub(super) fn forget_link_failures(&mut self) {
+        (self.failed, self.is_link_lost) = (None, false);
+    }
+
     pub(super) const fn note_link_lost(&mut self) {
         self.is_link_lost = true;
     }

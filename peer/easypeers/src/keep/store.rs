@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use easypeers_core::peer::keep::Trouble;
-use easypeers_proto::store::{PATH, SIGNED_MAGIC};
+use easypeers_proto::store::{PATH, SIGNED_MAGIC, is_append};
 
 use super::repeat::Repeater;
 use crate::model::{Token, TrackerUrl};
@@ -65,8 +65,11 @@ impl Store {
             {
                 Err(it) if may_be_old && (it.code == "bad_token" || it.code == "forbidden") => {
                     (self.signed, may_be_old) = (None, false);
-                    if let Some(pass) = &pass {
-                        pass.on_refused(&url, &it.words);
+                    if pass
+                        .as_ref()
+                        .is_some_and(|pass| !pass.on_refused(&url, &it.words))
+                    {
+                        return Err(it);
                     }
                 }
                 result => return result,
@@ -81,7 +84,12 @@ impl Store {
         body: &[u8],
         time: Duration,
     ) -> Result<Vec<u8>, Trouble> {
-        let send = |time, has_progress| self.send(url, body.to_vec(), time, has_progress);
+        // Chromium keeps the connection of a request that outlives its page even after an abort, so loads and copies do without.
+        let outlives_page = AtomicBool::new(is_append(body));
+        let send = |time, has_progress| {
+            let outlives_page = outlives_page.swap(false, Ordering::Relaxed);
+            self.send(url, body.to_vec(), outlives_page, time, has_progress)
+        };
         match repeater {
             Some(repeater) => repeater.run(body.len(), time, send).await,
             None => Box::pin(send(time, Arc::default())).await,
@@ -93,12 +101,14 @@ impl Store {
         &self,
         url: &TrackerUrl,
         body: Vec<u8>,
+        outlives_page: bool,
         time: Duration,
         has_progress: Arc<AtomicBool>,
     ) -> Result<Vec<u8>, Trouble> {
         let path = url.path_of(PATH.trim_start_matches('/'));
         let has_key = body.starts_with(&SIGNED_MAGIC);
-        let mut post = pin!((self.connector).post(url, &path, body, Arc::clone(&has_progress)));
+        let mut post =
+            pin!((self.connector).post(url, &path, body, outlives_page, Arc::clone(&has_progress)));
         let answer = loop {
             let answer = rt::timeout(time, &mut post).await;
             if answer.is_some() || !has_progress.swap(false, Ordering::Relaxed) {

@@ -2,15 +2,20 @@
 
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use easypeers_proto::crypto::pass::Login;
 use tokio::sync::Notify;
 
 use super::join_error::JoinError;
 use super::tracker_url::TrackerUrl;
+use crate::rt::Clock;
 
 /// What our tracker says about the token of a user that was removed.
 pub(crate) const REMOVED: &str = "has been removed";
+
+/// The shortest and the longest time between two passes that are fetched because of refusals.
+const REFUSAL_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 #[derive(Default)]
 pub(crate) struct PassToken {
@@ -29,6 +34,12 @@ pub(crate) struct State {
     pub(crate) fetched: Option<Result<(Login, i64), String>>,
     /// News for the driver: a tracker has refused the token, and whether that was because of a removal.
     pub(crate) refusal: Option<bool>,
+    /// When a refusal last led to a new pass, and the time until the next one may. It ends when a tracker accepts a connection.
+    pub(crate) pause: Option<(Clock, Duration)>,
+    /// The text of the room's key in the last pass. A page that comes back from the browser's cache starts with it.
+    pub(crate) key_text: Option<String>,
+    /// A warning that JavaScript has yet to print.
+    pub(crate) warning: Option<String>,
 }
 
 impl PassToken {
@@ -66,13 +77,33 @@ impl PassToken {
         }
     }
 
-    /// A tracker has refused this URL. However many connections report the same token, the application is asked only once.
-    pub(crate) fn on_refused(&self, url: &TrackerUrl, reason: &str) {
+    /// A tracker has refused this URL, on any of its routes. Returns whether another token is at hand or on its way. However many
+    /// connections report the same token, the application is asked only once. During a pause, the token stays in use for other trackers.
+    pub(crate) fn on_refused(&self, url: &TrackerUrl, reason: &str) -> bool {
         let mut state = self.lock();
-        if matches!(&state.token, Some(Ok(token)) if url.to_string().ends_with(token.as_str())) {
-            (state.token, state.refusal) = (None, Some(reason.contains(REMOVED)));
-            self.has_news.notify_one();
+        if !matches!(&state.token, Some(Ok(token)) if url.to_string().ends_with(token.as_str())) {
+            return true;
         }
+        let (shortest, longest) = REFUSAL_PAUSES;
+        let pause = match state.pause {
+            Some((since, pause)) if since.now() < pause => return false,
+            Some((since, pause)) if since.now() < 2 * longest => longest.min(2 * pause),
+            _ => shortest,
+        };
+        state.pause = Some((Clock::start(), pause));
+        (state.token, state.refusal) = (None, Some(reason.contains(REMOVED)));
+        self.has_news.notify_one();
+        true
+    }
+
+    /// A tracker has said that it knows no user for this peer's connection.
+    pub(crate) fn on_ignored(&self, url: &TrackerUrl) {
+        let words = " does not check who is logged in, so nobody can be removed and former members can use its store. \
+            Start it with your backend's public key in --token-key.";
+        let warning = ["the tracker at ", url.authority(), words].concat();
+        #[cfg(not(target_family = "wasm"))]
+        crate::rt::warn_once(warning.clone());
+        self.lock().warning = Some(warning);
     }
 }
 

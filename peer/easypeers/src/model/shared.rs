@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use easypeers_core::map::Map;
 use easypeers_proto::PeerId;
-use easypeers_proto::crypto::pass::User;
 use futures_util::future::BoxFuture;
 
 use super::app::{About, Allow, Member, Request, Value};
@@ -30,8 +29,6 @@ pub(crate) type Handler =
 #[derive(Default)]
 pub(crate) struct AppState {
     pub(crate) about: About,
-    /// The user of our last pass.
-    pub(crate) user: Option<User>,
     pub(crate) handlers: HashMap<String, Handler>,
     pub(crate) blocked: Map<PeerId, ()>,
     /// The members that the application was told of.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
+use super::pass_token::PassToken;
 use super::token::Token;
 use super::tracker_url::TrackerUrl;
 use crate::rt::Clock;
@@ -40,6 +41,11 @@ impl SignedUrl {
         }))
     }
 
+    /// Where the tokens come from in a room with passes.
+    pub(crate) fn pass(&self) -> Option<&PassToken> {
+        self.0.token.as_ref()?.pass.as_deref()
+    }
+
     /// Returns the URL with the last token, unless that one is `spent` or older than `max_age`. Then
     /// it asks the application for another.
     pub(crate) async fn get(
@@ -54,8 +60,7 @@ impl SignedUrl {
         };
         let good = last().clone().filter(is_good);
         // The token of a pass is at hand, and may have been renewed.
-        let has_pass = self.0.token.as_ref().is_some_and(|it| it.pass.is_some());
-        if let Some(signed) = good.filter(|_| !has_pass) {
+        if let Some(signed) = good.filter(|_| self.pass().is_none()) {
             return Ok(signed);
         }
         let url = Arc::new(Token::add(self.0.token.as_ref(), &self.0.url).await?);

@@ -62,9 +62,10 @@ impl Token {
         }
     }
 
-    /// The URL with a fresh token, or why there is none. A URL that has a token keeps it.
+    /// The URL with a fresh token, or why there is none. A URL keeps its own token only in a room without passes,
+    /// because removals neither void a plain token nor reach its holder.
     pub(crate) async fn add(token: Option<&Self>, url: &TrackerUrl) -> Result<TrackerUrl, String> {
-        let Some(token) = token.filter(|_| !url.has_token()) else {
+        let Some(token) = token.filter(|it| it.pass.is_some() || !url.has_token()) else {
             return Ok(url.clone());
         };
         let (failed, fetched) = match &token.pass {
@@ -89,6 +90,17 @@ impl fmt::Debug for Token {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn only_the_token_of_a_pass_replaces_that_of_the_url() {
+        let plain = Token::new(|_| async { Ok::<_, String>("fetched".to_owned()) });
+        let passes = plain.clone().for_passes();
+        passes.pass.as_ref().unwrap().set(Ok("user".to_owned()));
+        let url = "ws://a/b?token=old&c=d&token=older".parse().unwrap();
+        assert_eq!(Token::add(Some(&plain), &url).await.unwrap(), url);
+        let signed = Token::add(Some(&passes), &url).await.unwrap();
+        assert_eq!(signed.to_string(), "ws://a/b?c=d&token=user");
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_function_that_hangs_fails_after_ten_seconds() {

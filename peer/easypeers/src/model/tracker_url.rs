@@ -100,13 +100,20 @@ impl TrackerUrl {
         self.path.contains("?token=") || self.path.contains("&token=")
     }
 
-    /// The URL with this access token, unless that is empty. `None` if it has characters that no token has.
+    /// The URL with this access token in place of its own, unless the new one is empty. `None` if it has characters that no token has.
     pub(crate) fn with_token(&self, token: &str) -> Option<Self> {
         let is_plain = |it: u8| it.is_ascii_alphanumeric() || b"-_.~".contains(&it);
         let mut url = self.clone();
         if !token.is_empty() {
-            let joint = if url.path.contains('?') { "&" } else { "?" };
-            url.path.extend([joint, "token=", token]);
+            let (path, query) = self.path.split_once('?').unwrap_or((&self.path, ""));
+            url.path = [path, "?"].concat();
+            for other in query
+                .split('&')
+                .filter(|it| !it.is_empty() && !it.starts_with("token="))
+            {
+                url.path.extend([other, "&"]);
+            }
+            url.path.extend(["token=", token]);
         }
         token.bytes().all(is_plain).then_some(url)
     }

@@ -19,8 +19,8 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{BinaryType, CloseEvent, MessageEvent, Response, WebSocket};
 
 use super::{
-    Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, access_refused, closed_by_tracker,
-    no_answer,
+    Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource, access_refused,
+    closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
 use crate::rt;
@@ -47,6 +47,9 @@ const NO_UPGRADE: &str = "it answers over HTTP but opens no WebSocket (check tha
 /// How long the next attempt waits for the tracker to say why it has refused the last one.
 const EXPLAIN: Duration = Duration::from_secs(3);
 
+/// How long a request that outlives its page goes on after it was given up. If the page is being left, this time never passes.
+const ABORT_DELAY: Duration = Duration::from_millis(500);
+
 thread_local! {
     /// Bytes of such requests that are under way.
     static KEPT_ALIVE: Cell<usize> = const { Cell::new(0) };
@@ -56,6 +59,22 @@ thread_local! {
 extern "C" {
     #[wasm_bindgen(catch, js_name = fetch)]
     async fn fetch(url: &str, options: &JsValue) -> Result<JsValue, JsValue>;
+
+    type AbortController;
+
+    #[wasm_bindgen(constructor)]
+    fn new() -> AbortController;
+}
+
+/// Aborts an unfinished request when it is dropped. Otherwise the request would keep one of the browser's six connections to the host.
+struct AbortOnDrop(Option<AbortController>);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        if let Some(controller) = &self.0 {
+            call(controller, "abort");
+        }
+    }
 }
 
 /// Makes connections.
@@ -89,7 +108,7 @@ impl Connector {
             return ended;
         }
         let (path, unused) = (url.path_of("ice.json"), AtomicBool::new(false));
-        let options = JsValue::UNDEFINED;
+        let options = js_sys::Object::new();
         let answer = rt::timeout(EXPLAIN, request(url, &path, &options, MAX_ANSWER, &unused)).await;
         let refusal = (answer.flatten()).and_then(|(status, body)| match (status, body.first()) {
             // A development server answers every path, but with HTML.
@@ -99,13 +118,16 @@ impl Connector {
         refusal.map_or(ended, Ended::from)
     }
 
-    /// A resource of the tracker's host. `None` without an answer in time, `Some(None)` if there is no such resource, a large
-    /// one, or one that this page may not read.
-    pub(crate) async fn get(&self, url: &TrackerUrl, path: &str) -> Option<Option<Vec<u8>>> {
+    /// A resource of the tracker's host. `None` without an answer in time, and the status 0 for a resource that is too large
+    /// or that this page may not read.
+    pub(crate) async fn get(&self, url: &TrackerUrl, path: &str) -> Option<Resource> {
         // A page cannot tell a host that refuses from one that is not there.
-        let (options, unused) = (JsValue::UNDEFINED, AtomicBool::new(false));
+        let (options, unused) = (js_sys::Object::new(), AtomicBool::new(false));
         let answer = rt::timeout(GET, request(url, path, &options, MAX_ANSWER, &unused)).await?;
-        Some(answer.and_then(|(status, body)| (status / 100 == 2).then_some(body)))
+        Some(match answer.unwrap_or_default() {
+            (200..300, body) => Ok(body),
+            refusal => Err(refusal),
+        })
     }
 
     /// The status and the body of the answer. `None` without one.
@@ -114,19 +136,28 @@ impl Connector {
         url: &TrackerUrl,
         path: &str,
         body: Vec<u8>,
+        outlives_page: bool,
         has_progress: Arc<AtomicBool>,
     ) -> Option<(u16, Vec<u8>)> {
         let options = js_sys::Object::new();
         let set = |name: &str, value: JsValue| js_sys::Reflect::set(&options, &name.into(), &value);
         set("method", "POST".into()).ok()?;
         set("body", Uint8Array::from(&*body).into()).ok()?;
-        let share = Some(body.len()).filter(|it| KEPT_ALIVE.get() + it <= KEEP_ALIVE);
+        let share =
+            Some(body.len()).filter(|it| outlives_page && KEPT_ALIVE.get() + it <= KEEP_ALIVE);
         set("keepalive", share.is_some().into()).ok()?;
         KEPT_ALIVE.set(KEPT_ALIVE.get() + share.unwrap_or(0));
-        // The browser counts the request until it ends, also if the caller gives it up.
-        let (url, path, (done, answer)) = (url.clone(), path.to_owned(), oneshot::channel());
+        let (url, path, (mut done, answer)) = (url.clone(), path.to_owned(), oneshot::channel());
         rt::spawn(async move {
-            let answer = request(&url, &path, &options, MAX_LOG, &has_progress).await;
+            let given_up = async {
+                done.closed().await;
+                rt::sleep(share.map_or(Duration::ZERO, |_| ABORT_DELAY)).await;
+            };
+            let answer = tokio::select! {
+                biased;
+                answer = request(&url, &path, &options, MAX_LOG, &has_progress) => answer,
+                () = given_up => None,
+            };
             KEPT_ALIVE.set(KEPT_ALIVE.get() - share.unwrap_or(0));
             let _ = done.send(answer);
         });
@@ -144,6 +175,9 @@ async fn request(
 ) -> Option<(u16, Vec<u8>)> {
     let scheme = if url.is_secure() { "https" } else { "http" };
     let resource = format!("{scheme}://{}{path}", url.authority());
+    let controller = AbortController::new();
+    js_sys::Reflect::set(options, &"signal".into(), &field(&controller, "signal")?).ok()?;
+    let mut unfinished = AbortOnDrop(Some(controller));
     let response: Response = fetch(&resource, options).await.ok()?.dyn_into().ok()?;
     let mut body = Vec::new();
     // An answer with a status such as 204 has no stream.
@@ -160,6 +194,7 @@ async fn request(
             return None;
         }
     }
+    unfinished.0.take();
     Some((response.status(), body))
 }
 

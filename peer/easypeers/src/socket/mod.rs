@@ -36,8 +36,11 @@ const GET: Duration = Duration::from_secs(15);
 /// The start of the reason if a tracker refuses this peer's access token or origin.
 pub(crate) const ACCESS_REFUSED: &str = "access refused: ";
 
+/// The body that a GET has brought, or else the status and the text of the refusal.
+pub(crate) type Resource = Result<Vec<u8>, (u16, Vec<u8>)>;
+
 /// Why there is no connection to a tracker, or none any more.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ended {
     pub(crate) reason: String,
     /// The tracker asks not to be tried again before this time has passed.

@@ -35,7 +35,7 @@ use url::Url;
 use self::proxy::Proxy;
 use self::words::{io_words, websocket_words};
 use super::{
-    CONNECT, Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, access_refused,
+    CONNECT, Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource, access_refused,
     closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
@@ -72,6 +72,12 @@ impl Connector {
             Some(proxy) => Err(proxy.blame(&no_answer(patience)).into()),
             None => Err(no_answer(patience).into()),
         })
+    }
+
+    /// The answer to an upgrade has already said why it was refused.
+    #[expect(clippy::unused_async, reason = "a browser has to ask")]
+    pub(crate) async fn explain(&self, _: &TrackerUrl, ended: Ended) -> Ended {
+        ended
     }
 
     async fn upgrade(&self, url: &TrackerUrl) -> Result<Socket, Ended> {
@@ -139,28 +145,22 @@ impl Connector {
         rt::timeout(CONNECT, Box::pin(ask)).await?
     }
 
-    /// A resource of the tracker's host. `None` without an answer or with one that is too large, `Some(None)` if there is
-    /// no such resource. A refusal counts as that too, and is logged.
-    pub(crate) async fn get(&self, url: &TrackerUrl, path: &str) -> Option<Option<Vec<u8>>> {
+    /// A resource of the tracker's host. `None` without an answer or with one that is too large.
+    pub(crate) async fn get(&self, url: &TrackerUrl, path: &str) -> Option<Resource> {
         let fetch = async {
             let (stream, _) = self.open(url).await.ok()?;
             let request = Request::get(path).header(HOST, url.authority());
             let response = exchange(stream, request).await.ok()?;
             let status = response.status();
-            // 204 is a resource too: our tracker's, when it names no servers.
-            if matches!(status, StatusCode::OK | StatusCode::NO_CONTENT) {
-                let body = Limited::new(response.into_body(), MAX_ANSWER).collect();
-                return Some(Some(body.await.ok()?.to_bytes().into()));
-            }
-            // Trackers that serve no files answer with one of these.
-            if !matches!(status.as_u16(), 400 | 404 | 405 | 410) {
-                let file = path.split('?').next().unwrap_or_default();
-                rt::warn_once(format!(
-                    "{} answered {status} for {file}, so its STUN and TURN servers are not known",
-                    url.shown()
-                ));
-            }
-            Some(None)
+            let body = Limited::new(response.into_body(), MAX_ANSWER).collect();
+            Some(match status {
+                // 204 is a resource too: our tracker's, when it names no servers.
+                StatusCode::OK | StatusCode::NO_CONTENT => Ok(body.await.ok()?.to_bytes().into()),
+                StatusCode::UNAUTHORIZED => {
+                    Err((401, body.await.unwrap_or_default().to_bytes().into()))
+                }
+                _ => Err((status.as_u16(), Vec::new())),
+            })
         };
         rt::timeout(GET, Box::pin(fetch)).await?
     }
@@ -171,11 +171,14 @@ impl Connector {
         url: &TrackerUrl,
         path: &str,
         body: Vec<u8>,
+        _outlives_page: bool,
         has_progress: Arc<AtomicBool>,
     ) -> Option<(u16, Vec<u8>)> {
         let (stream, _) = rt::timeout(CONNECT, Box::pin(self.open(url))).await?.ok()?;
         let request = Request::post(path).header(HOST, url.authority());
-        let response = exchange_with(stream, request, body.into()).await.ok()?;
+        // Without the guard, a connection that is given up would wait until its upload has drained.
+        let exchanged = exchange_with(stream, request, body.into(), rt::spawn_guarded);
+        let (response, _connection) = exchanged.await.ok()?;
         let status = response.status().as_u16();
         let body = response.into_body().map_frame(move |frame| {
             has_progress.store(true, Ordering::Relaxed);
@@ -208,14 +211,17 @@ async fn exchange(
     stream: Box<dyn Stream>,
     request: http::request::Builder,
 ) -> Result<http::Response<Incoming>, String> {
-    exchange_with(stream, request, Bytes::new()).await
+    let (response, ()) = exchange_with(stream, request, Bytes::new(), rt::spawn).await?;
+    Ok(response)
 }
 
-async fn exchange_with(
+/// `spawn` starts the task that drives the connection.
+async fn exchange_with<T>(
     stream: Box<dyn Stream>,
     request: http::request::Builder,
     body: Bytes,
-) -> Result<http::Response<Incoming>, String> {
+    spawn: fn(rt::Boxed<()>) -> T,
+) -> Result<(http::Response<Incoming>, T), String> {
     let request = request.body(Full::new(body));
     let request = request.map_err(|error| error.to_string())?;
     let mut builder = http1::Builder::new();
@@ -224,9 +230,11 @@ async fn exchange_with(
         .handshake(TokioIo::new(stream));
     let (mut sender, connection) = ready.await.map_err(|error| error.to_string())?;
     // Its errors reach the sender as well.
-    rt::spawn(async move { drop(connection.with_upgrades().await) });
+    let task = spawn(Box::pin(
+        async move { drop(connection.with_upgrades().await) },
+    ));
     let response = sender.send_request(request).await;
-    response.map_err(|error| error.to_string())
+    Ok((response.map_err(|error| error.to_string())?, task))
 }
 
 /// A connection to a tracker.

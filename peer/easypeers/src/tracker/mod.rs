@@ -219,7 +219,6 @@ impl Trackers {
                 id: TrackerId::new(index),
                 has_token: token.is_some(),
                 signed_url: SignedUrl::new(url.clone(), token.cloned()),
-                pass: token.and_then(|it| it.pass.clone()),
                 signed: None,
                 is_eager: false,
                 follows: false,
@@ -237,6 +236,7 @@ impl Trackers {
                 schedule: Schedule::new(timeout, Deficit::Alone),
                 clock: Clock::start(),
                 joined: false,
+                is_new_connection: true,
                 is_prepared: false,
                 was_cut_off: false,
                 is_evicting: false,
@@ -379,13 +379,34 @@ impl Trackers {
 ///
 /// They are in `ice.json` in the tracker's folder, since a proxy may serve it below a path. If there is no such file, the
 /// path means nothing, and the one at the root of the host counts.
-pub(crate) async fn ice_servers(url: &TrackerUrl) -> Option<Option<Vec<IceServer>>> {
-    let connector = Connector::new();
-    let (path, root) = (url.path_of("ice.json"), url.at_root("/ice.json"));
-    let mut file = connector.get(url, &path).await?;
-    if file.is_none() && path != root {
-        file = connector.get(url, &root).await?;
-    }
+///
+/// The refusal of a pass's token leads to a new pass, and counts as no answer.
+pub(crate) async fn ice_servers(
+    url: &TrackerUrl,
+    token: Option<&Token>,
+) -> Option<Option<Vec<IceServer>>> {
+    let (connector, pass) = (Connector::new(), token.and_then(|it| it.pass.as_ref()));
+    let mut is_second_try = false;
+    let file = loop {
+        let url = Token::add(token, url).await.ok()?;
+        let (path, root) = (url.path_of("ice.json"), url.at_root("/ice.json"));
+        let mut answer = connector.get(&url, &path).await?;
+        if let (Err((401, body)), Some(pass)) = (&answer, pass) {
+            if is_second_try || !pass.on_refused(&url, &String::from_utf8_lossy(body)) {
+                return None;
+            }
+            is_second_try = true;
+            continue;
+        }
+        #[cfg(not(target_family = "wasm"))]
+        warn_if_refused(&url, &path, &answer);
+        if answer.is_err() && path != root {
+            answer = connector.get(&url, &root).await?;
+            #[cfg(not(target_family = "wasm"))]
+            warn_if_refused(&url, &root, &answer);
+        }
+        break answer.ok();
+    };
     let Some(mut servers) = file.and_then(|file| named_servers(&file)) else {
         return Some(None);
     };
@@ -394,6 +415,21 @@ pub(crate) async fn ice_servers(url: &TrackerUrl) -> Option<Option<Vec<IceServer
         server.urls.truncate(ICE_SERVERS);
     }
     Some(Some(servers))
+}
+
+#[cfg(not(target_family = "wasm"))]
+fn warn_if_refused(url: &TrackerUrl, path: &str, answer: &crate::socket::Resource) {
+    // Trackers that serve no files answer with one of these.
+    if let Err((status, _)) = answer
+        && !matches!(status, 400 | 404 | 405 | 410)
+        && let Ok(status) = http::StatusCode::from_u16(*status)
+    {
+        let file = path.split('?').next().unwrap_or_default();
+        rt::warn_once(format!(
+            "{} answered {status} for {file}, so its STUN and TURN servers are not known",
+            url.shown()
+        ));
+    }
 }
 
 /// The servers until a tracker names some: a public STUN server, or none if every tracker is local,

@@ -7,5 +7,7 @@ pub async fn is_moved(url: &TrackerUrl) -> bool {
     let answer = Connector::new()
         .get(url, &url.path_of("easypeers/healthz"))
         .await;
-    answer.flatten().is_some_and(|body| body == b"ok\n")
+    answer
+        .and_then(Result::ok)
+        .is_some_and(|body| body == b"ok\n")
 }

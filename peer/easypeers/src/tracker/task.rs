@@ -6,7 +6,7 @@ use std::time::Duration;
 use easypeers_proto::json::Json;
 use easypeers_proto::tracker::client::{Announce, Answer, ClientMessage, Event, Offer, Scrape};
 use easypeers_proto::tracker::server::{PEER_ID_IN_USE, ServerMessage, ServerMessageError};
-use easypeers_proto::tracker::{fallback, hints, starting};
+use easypeers_proto::tracker::{anonymous, fallback, hints, starting};
 use easypeers_proto::wire::sdp::own_hosts;
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use rand::RngExt;
@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use super::routes::Routes;
 use super::{Command, STOP, TrackerEvent, TrackerId, Wish, Wishes};
 use crate::link::websocket::{Fallback, Refusal};
-use crate::model::{PassToken, Signed, SignedUrl};
+use crate::model::{Signed, SignedUrl};
 use crate::rt::{self, Clock};
 use crate::socket::{ACCESS_REFUSED, CONNECT, Connector, Ended, Received, Socket};
 use crate::text::visible;
@@ -91,7 +91,6 @@ pub(super) struct Task {
     pub(super) id: TrackerId,
     pub(super) has_token: bool,
     pub(super) signed_url: SignedUrl,
-    pub(super) pass: Option<Arc<PassToken>>,
     /// What the last connection has used. The next one gets another token.
     pub(super) signed: Option<Signed>,
     pub(super) is_eager: bool,
@@ -115,6 +114,8 @@ pub(super) struct Task {
     pub(super) clock: Clock,
     /// Whether this connection has announced.
     pub(super) joined: bool,
+    /// The tracker has not accepted an announce with the token of this connection yet.
+    pub(super) is_new_connection: bool,
     /// Whether the announce of the next connection is being prepared.
     pub(super) is_prepared: bool,
     /// Whether the last connection was given up without the tracker's knowledge, so the tracker may still hold our id.
@@ -248,16 +249,14 @@ impl Task {
         }
     }
 
-    /// If this reason is the refusal of a pass's token, asks for another pass.
+    /// If this reason is the refusal of a pass's token, asks for another pass. Returns whether one is coming.
     fn renews_pass(&self, reason: &str) -> bool {
         let refused = self
             .signed
             .as_ref()
             .filter(|_| reason.starts_with(ACCESS_REFUSED));
-        let refused = self.pass.as_ref().zip(refused);
-        refused
-            .inspect(|(pass, signed)| pass.on_refused(&signed.url, reason))
-            .is_some()
+        let refused = self.signed_url.pass().zip(refused);
+        refused.is_some_and(|(pass, signed)| pass.on_refused(&signed.url, reason))
     }
 
     /// One connection, from connecting to its end. Returns why it ended.
@@ -272,7 +271,6 @@ impl Task {
             let connected = self.connector.connect(&url, self.patience).await;
             self.connect_time = clock.now();
             self.patience = (2 * self.connect_time).clamp(CONNECT, LONGEST_CONNECT);
-            #[cfg(target_family = "wasm")]
             if let Err(ended) = connected {
                 return Err(self.connector.explain(&url, ended).await);
             }
@@ -357,6 +355,7 @@ impl Task {
     /// Serves an open connection. Returns why it ended.
     async fn serve(&mut self, socket: &mut Socket) -> Result<String, Left> {
         self.joined = false;
+        self.is_new_connection = true;
         self.unanswered = 0;
         self.is_evicting = false;
         self.reply_by = None;
@@ -524,6 +523,9 @@ impl Task {
                     if self.may_be_starting {
                         starting::ask(&mut announce);
                     }
+                    if event == Event::Started && self.signed_url.pass().is_some() {
+                        anonymous::ask(&mut announce);
+                    }
                     if self.follows {
                         hints::ask(&mut announce);
                     }
@@ -624,6 +626,13 @@ impl Task {
                 };
                 self.unanswered = unanswered;
                 self.schedule.interval(Duration::from_secs(interval.into()));
+                if let (Some(pass), Some(signed)) = (self.signed_url.pass(), &self.signed) {
+                    if anonymous::is_told(text) {
+                        pass.on_ignored(&signed.url);
+                    } else if std::mem::take(&mut self.is_new_connection) {
+                        pass.lock().pause = None;
+                    }
+                }
                 if let Some(id) = fallback::read(text) {
                     let fallback = Fallback {
                         id,

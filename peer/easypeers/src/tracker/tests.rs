@@ -389,12 +389,12 @@ async fn ice_servers_come_from_the_trackers_host() {
             let answer = format!("HTTP/1.1 {status}\r\nContent-Type: x\r\n\r\n{body}");
             stream.write_all(answer.as_bytes()).await.unwrap();
         };
-        let (found, ()) = tokio::join!(ice_servers(&url), serve);
+        let (found, ()) = tokio::join!(ice_servers(&url, None), serve);
         let found = found.expect("an answer");
         assert_eq!(found.map(|found| found.len()), servers, "{status} {body}");
     }
     drop(server);
-    assert_eq!(ice_servers(&url).await, None, "nobody is there");
+    assert_eq!(ice_servers(&url, None).await, None, "nobody is there");
 }
 
 #[tokio::test]
@@ -429,7 +429,7 @@ async fn ice_servers_are_looked_for_in_the_trackers_folder_then_at_the_root() {
                 stream.write_all(answer.as_bytes()).await.unwrap();
             }
         };
-        let (found, ()) = tokio::join!(ice_servers(&url), serve);
+        let (found, ()) = tokio::join!(ice_servers(&url, None), serve);
         let is_found = is_there || expected.len() == 2;
         assert_eq!(found.unwrap().is_some(), is_found, "{path}");
     }
@@ -491,7 +491,7 @@ async fn ice_servers_may_come_in_chunks() {
         stream.write_all(answer.as_bytes()).await.unwrap();
         assert_eq!(stream.read(&mut [0; 1]).await.unwrap(), 0, "closed");
     };
-    let (found, ()) = tokio::join!(ice_servers(&url), serve);
+    let (found, ()) = tokio::join!(ice_servers(&url, None), serve);
     assert_eq!(found.unwrap().unwrap()[0].urls, ["stun:a"]);
 }
 

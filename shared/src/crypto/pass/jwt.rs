@@ -51,6 +51,15 @@ impl<'a> Object<'a> {
         json::text(self.raw(key)?).map(String::from)
     }
 
+    /// Whether the claim `aud` is this audience, or a list that has it (RFC 7519, section 4.1.3).
+    pub(super) fn is_for(&self, audience: &str) -> bool {
+        let is_it = |it: &serde_json::Value| it.as_str() == Some(audience);
+        match self.raw("aud").and_then(|it| it.get().parse().ok()) {
+            Some(serde_json::Value::Array(list)) => list.iter().any(is_it),
+            one => one.as_ref().is_some_and(is_it),
+        }
+    }
+
     /// Reads a time in seconds, which may have a fraction.
     pub(super) fn milliseconds(&self, key: &str) -> Option<u64> {
         let seconds: serde_json::Value = self.raw(key)?.get().parse().ok()?;
@@ -78,6 +87,12 @@ impl Issuers {
             issuers.keys.push(PublicKeys::new(bytes));
         }
         Some(issuers)
+    }
+
+    /// Whether one of the earlier keys is missing here.
+    #[must_use]
+    pub fn lacks_any_of(&self, earlier: &Self) -> bool {
+        earlier.keys.iter().any(|it| !self.keys.contains(it))
     }
 
     /// Whether one of the keys has signed this token.

@@ -104,6 +104,8 @@ fn each_fault_of_a_login_has_its_own_message() {
 #[test]
 fn claims_out_of_their_range_are_refused() {
     for (claim, value, expected) in [
+        ("aud", json!(["easypeers-removal"]), BAD_CLAIMS),
+        ("aud", json!([]), BAD_CLAIMS),
         ("aud", json!("easypeers-removal"), BAD_CLAIMS),
         ("exp", json!(1_800_003_601), BAD_CLAIMS),
         ("exp", json!(1_800_000_000), BAD_CLAIMS),
@@ -152,4 +154,14 @@ proptest! {
         text["pass"] = jwt.into();
         prop_assert!(login(&text).is_err());
     }
+}
+
+/// The SHA-256 of "7" begins with 790269.
+#[test]
+fn the_mark_of_a_user_is_part_of_the_wire_format() {
+    let [user, other] = [r#"{"id":"7"}"#, r#"{"id":"8"}"#].map(|it| User::parse(it).unwrap());
+    assert_eq!(user.mark().base_sequence(), 0x79_0269 << 39);
+    let mark = UserMark::of_sequence(user.mark().base_sequence() + 1_000_000_000);
+    assert!(mark.fits(&user) && !mark.fits(&other));
+    assert!(UserMark::of_sequence(1).fits(&other));
 }

@@ -45,11 +45,7 @@ impl Trouble {
 
     #[must_use]
     pub fn unreachable() -> Self {
-        // A page cannot tell the two apart, because a tracker without the route sends no CORS header.
-        Self::new(
-            "unreachable",
-            "it does not answer, or is no tracker with --store. Changes are saved when it is back",
-        )
+        Self::new("unreachable", "it does not answer")
     }
 
     #[must_use]

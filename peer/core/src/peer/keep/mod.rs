@@ -120,6 +120,8 @@ pub struct Keeper {
     is_away: bool,
     /// A state was written there.
     has_strayed: bool,
+    /// The application was told that its last writes are not saved, because the user has become a viewer.
+    has_refused_writes: bool,
     step: Option<Step>,
     job: Option<Job>,
     goal: Goal,
@@ -161,6 +163,7 @@ impl Keeper {
             state: (kind == Kind::State).then(KeptState::new),
             is_away: false,
             has_strayed: false,
+            has_refused_writes: false,
             step: None,
             job: None,
             goal: Goal::Save,
@@ -184,6 +187,14 @@ impl Keeper {
         match &mut self.log {
             Some(log) => log.keys = keys,
             None => self.log = Some(Log::new(topic, keys)),
+        }
+    }
+
+    /// The user can write again. Writes that were refused meanwhile must not spread now, so a state goes back to the store's copy.
+    /// Later writes of other members return when the peer resynchronises.
+    pub(super) fn undo_refused_writes(&mut self, tables: &mut Tables) {
+        if let (true, Some(state)) = (std::mem::take(&mut self.has_refused_writes), &self.state) {
+            tables.revert_to(&self.name, &state.stored);
         }
     }
 
@@ -480,6 +491,7 @@ impl Keeper {
             Step::Unsaved if bytes.is_empty() => self.on_saved(now),
             Step::Unsaved if !log.can_write() => {
                 if self.saving.own > self.progress.saved.own {
+                    self.has_refused_writes = true;
                     let words = "this user can no longer write, so the last changes are not saved";
                     return Err(Trouble::new("read_only", words));
                 }
@@ -528,7 +540,7 @@ impl Keeper {
     }
 
     fn on_saved(&mut self, now: Mono) {
-        self.refused = None;
+        (self.refused, self.has_refused_writes) = (None, false);
         if self.goal == Goal::Rescue(false) {
             // The log may lack more.
             return self.restart = Some(Goal::Save);

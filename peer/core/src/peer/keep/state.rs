@@ -6,7 +6,7 @@ use crate::state::Tables;
 #[derive(Debug)]
 pub(super) struct KeptState {
     /// What the log is known to have.
-    stored: Tables,
+    pub(super) stored: Tables,
     /// The last answer to `Unsaved`.
     sent: Vec<u8>,
     /// While the peer is in another swarm: the state as it was in that of the topic.

@@ -151,6 +151,42 @@ impl Room {
         self.world.backend().denied.clear();
     }
 
+    /// The backend replaces its key in the manual's three steps, or at once because it has leaked.
+    fn rotate_key(&mut self, has_leaked: bool) {
+        let (new, lifetime) = (
+            self.world.backend().signer + 1,
+            self.world.backend().lifetime,
+        );
+        let pause = if has_leaked { Duration::ZERO } else { lifetime };
+        for former_user in 100..110 {
+            self.world.remove(former_user);
+        }
+        self.run(SECOND);
+        self.world.backend().keys.push(new);
+        self.run(pause);
+        self.world.backend().signer = new;
+        self.run(pause);
+        self.world.backend().keys = vec![new];
+        if has_leaked {
+            // The tracker refuses the tokens of the old key.
+            for at in self.world.awake() {
+                self.world.act(at, |peer, _| peer.renew_pass());
+            }
+            self.run(SECOND);
+        }
+    }
+
+    /// For a while, somebody else is logged in where this member runs.
+    fn change_user(&mut self, at: usize, time: Duration) {
+        self.world.nodes[at].account.user = 200;
+        self.run(time);
+        for node in &self.world.nodes {
+            let user = node.peer.members().user(self.world.nodes[at].me);
+            assert!(user.is_none_or(|it| it.id() == at.to_string()), "{user:?}");
+        }
+        self.world.nodes[at].account.user = at;
+    }
+
     /// Members keep asking for numbers while every host resigns.
     fn pass_the_role_on(&mut self) {
         for step in 0..40 {
@@ -170,7 +206,7 @@ impl Room {
         let (awake, rng) = (self.world.awake(), &mut self.world.rng);
         let (at, coins): (_, (bool, bool)) = (*awake.choose(rng).unwrap(), rng.random());
         let time = SECOND * *[1, 3, 7, 15, 30].choose(rng).unwrap();
-        let kind = rng.random_range(0..if self.world.backend.is_some() { 17 } else { 12 });
+        let kind = rng.random_range(0..if self.world.backend.is_some() { 19 } else { 12 });
         let now = self.world.now;
         println!("{now:?}: mishap {kind} for {at} of {awake:?}, {coins:?}, {time:?}");
         let may_go = (awake.iter()).any(|it| *it != at && !self.members[*it].is_viewer);
@@ -195,6 +231,8 @@ impl Room {
                 self.world.backend().is_down = false;
             }
             14..17 => self.remove_for(at, time),
+            17 => self.rotate_key(coins.0),
+            18 => self.change_user(at, 2 * time),
             _ if awake.len() < 6 => drop(self.add(coins.0)),
             _ => {}
         }

@@ -388,3 +388,77 @@ fn a_newcomer_gets_a_list_that_takes_several_frames() {
         assert_eq!((members.is_in(), members.list().count()), (true, at));
     }
 }
+
+#[test]
+fn nobody_is_punished_for_the_removals_of_a_dropped_key() {
+    let mut world = room(1, HOUR);
+    (10..30).for_each(|user| world.remove(user));
+    steps(&mut world, SECOND);
+    (world.backend().signer, world.backend().keys) = (10, vec![9, 10]);
+    force(&mut world, 0, |_| {});
+    world.backend().keys = vec![10];
+    add(&mut world);
+    steps(&mut world, 5 * SECOND);
+    assert_together(&world, 0..2);
+}
+
+#[test]
+fn the_passes_and_removals_of_a_leaked_key_end_when_it_is_dropped() {
+    let mut world = room(3, HOUR);
+    let tomorrow = world.claims(0)["iat"].as_f64().unwrap() + 86_400.0;
+    let removal = json!({"aud": "easypeers-removal", "iat": tomorrow, "sub": "1"});
+    world.backend().removals.push(sign(&ISSUER, &removal));
+    steps(&mut world, SECOND);
+    assert_eq!(world.degree(1), 0);
+    (world.backend().signer, world.backend().keys) = (10, vec![10]);
+    force(&mut world, 0, |_| {});
+    assert_apart(&mut world, [0, 2]);
+    assert_together(&world, 0..2);
+}
+
+#[test]
+fn a_member_that_drops_a_key_before_the_others_does_not_become_a_second_host() {
+    let mut world = room(3, HOUR);
+    (world.backend().signer, world.backend().keys) = (10, vec![10]);
+    force(&mut world, 2, |_| {});
+    steps(&mut world, 3 * SECOND);
+    assert!(world.is_host(0) && !world.is_host(2));
+    (0..2).for_each(|at| force(&mut world, at, |_| {}));
+    steps(&mut world, 10 * SECOND);
+    assert_together(&world, 0..3);
+}
+
+#[test]
+fn a_pass_that_is_dated_into_the_future_admits_nobody() {
+    let mut world = room(2, HOUR);
+    let stranger = add(&mut world);
+    world.backend().denied.push(stranger);
+    let mut claims = world.claims(stranger);
+    for name in ["iat", "exp"] {
+        claims[name] = (claims[name].as_f64().unwrap() + 600.0).into();
+    }
+    let pass = Pass::parse(&sign(&ISSUER, &claims)).unwrap();
+    force(&mut world, stranger, |it| it.pass = pass);
+    assert_apart(&mut world, [0, stranger]);
+}
+
+#[test]
+fn a_message_waits_for_the_record_of_the_user_who_wrote_it() {
+    let mut world = room(2, HOUR);
+    // The messages of user 2 overtake its record, while user 1 is still known at the same address.
+    world.nodes[1].account.user = 2;
+    let base = world.login(1).pass.user.mark().base_sequence();
+    world.nodes[1].peer.signer.count_from(base);
+    world.nodes[1].peer.directs.count_from(base);
+    world.broadcast(1, b"to all");
+    world.send_to(1, world.nodes[0].me, b"to one");
+    let delivered = |world: &World| {
+        let is_message = |it: &&Output| matches!(it, Output::Broadcast { .. } | Output::Direct(_));
+        world.nodes[0].events.iter().filter(is_message).count()
+    };
+    steps(&mut world, 5 * SECOND);
+    assert_eq!(delivered(&world), 0);
+    force(&mut world, 1, |_| {});
+    steps(&mut world, SECOND);
+    assert_eq!(delivered(&world), 2);
+}

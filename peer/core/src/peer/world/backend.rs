@@ -9,7 +9,7 @@ use easypeers_proto::crypto::pass::{Login, sign};
 use rand::RngExt;
 use serde_json::{Value, json};
 
-use super::{STEP, World, key};
+use super::{STEP, TOPIC, World, key};
 use crate::testing::clocks;
 
 pub(crate) static ISSUER: LazyLock<Identity> = LazyLock::new(|| Identity::from_seed(&[9; 32]));
@@ -22,16 +22,25 @@ pub(crate) struct Backend {
     pub(crate) denied: Vec<usize>,
     /// What the tracker has accepted.
     pub(crate) removals: Vec<String>,
+    /// The seed of the key that signs, and those of the keys that its passes name.
+    pub(crate) signer: u8,
+    pub(crate) keys: Vec<u8>,
 }
 
 impl Backend {
-    pub(crate) const fn new(lifetime: Duration) -> Self {
+    pub(crate) fn new(lifetime: Duration) -> Self {
         Self {
             lifetime,
             is_down: false,
             denied: Vec::new(),
             removals: Vec::new(),
+            signer: 9,
+            keys: vec![9],
         }
+    }
+
+    fn sign(&self, claims: &Value) -> String {
+        sign(&Identity::from_seed(&[self.signer; 32]), claims)
     }
 }
 
@@ -60,20 +69,24 @@ impl World {
 
     pub(crate) fn login(&self, at: usize) -> Login {
         let node = &self.nodes[at];
-        let public = ISSUER.public().as_bytes()[..32].iter();
+        let backend = self.backend.as_ref().unwrap();
+        let public = |seed: &u8| {
+            let keys = *Identity::from_seed(&[*seed; 32]).public().as_bytes();
+            keys.map(|byte| format!("{byte:02x}"))[..32].concat()
+        };
         let text = json!({
             "version": 1,
             "key": if node.account.can_write { Key::edit_text(&[1; 32]) } else { key(true).view_text() },
-            "issuers": [public.map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()],
+            "issuers": backend.keys.iter().map(public).collect::<Vec<_>>(),
             "token": "",
-            "pass": sign(&ISSUER, &self.claims(at)),
+            "pass": backend.sign(&self.claims(at)),
         });
         Login::parse(&text.to_string(), &node.topic, node.me).unwrap()
     }
 
     pub(crate) fn removal(&self, user: usize) -> String {
         let claims = json!({"aud": "easypeers-removal", "iat": self.seconds(Duration::ZERO), "sub": user.to_string()});
-        sign(&ISSUER, &claims)
+        self.backend.as_ref().unwrap().sign(&claims)
     }
 
     /// The backend removes a user, and refuses it further passes.
@@ -105,12 +118,16 @@ impl World {
         let is_served =
             node.is_online && !backend.is_down && !backend.denied.contains(&account.user);
         if account.answer_at.take_if(|it| *it <= self.now).is_some() {
-            let login = is_served.then(|| self.login(at));
-            self.act(at, |peer, now| {
-                match login.filter(|it| peer.is_new_pass(&it.pass)) {
-                    Some(login) => peer.on_pass(now, login),
-                    None => peer.on_no_pass(now),
-                }
+            let mut login = is_served.then(|| self.login(at));
+            let (peer, documents) = (&self.nodes[at].peer, &self.nodes[at].documents);
+            let login = login
+                .take_if(|it| documents.lock().conflict_with(it).is_none() && peer.is_new_pass(it));
+            if let Some(login) = &login {
+                documents.lock().adopt(TOPIC, login);
+            }
+            self.act(at, |peer, now| match login {
+                Some(login) => peer.on_pass(now, login),
+                None => peer.on_no_pass(now),
             });
         } else if node.client.since.is_some()
             && !account.ignores_removals

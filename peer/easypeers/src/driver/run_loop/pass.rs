@@ -18,7 +18,7 @@ impl Membership {
             account.token.lock().token = None;
         }
         self.io.shared.files.end_with(None);
-        self.io.report.is_removed = is_removed;
+        self.io.report.on_pass_lost(is_removed);
         self.tell_status();
     }
 
@@ -42,13 +42,17 @@ impl Membership {
         let is_ours = |room, address| {
             (room, address) == (self.credentials.info_hash, self.credentials.address)
         };
-        let (token, is_other_user) = match fetched {
-            Ok((login, ahead_ms))
-                if is_ours(login.pass.room, login.pass.address)
-                    && self.peer.is_new_pass(&login.pass) =>
+        let fetched = fetched.and_then(|(mut login, ahead_ms)| {
+            match is_ours(login.pass.room, login.pass.address) && self.peer.is_new_pass(&mut login)
             {
+                true => Ok((login, ahead_ms)),
+                false => Err(STALE.to_owned()),
+            }
+        });
+        let (token, has_user_changed) = match fetched {
+            Ok((login, ahead_ms)) => {
                 let (members, pass) = (self.peer.members(), &login.pass);
-                let is_other_user = members
+                let has_user_changed = members
                     .user(pass.address)
                     .is_some_and(|it| *it != pass.user)
                     || members.can_write(pass.address) != pass.can_write;
@@ -56,11 +60,12 @@ impl Membership {
                 self.clock = self.io.shared.states.corrected(self.clock);
                 let token = login.token.clone();
                 self.peer.on_pass(self.clock.both(), login);
-                (Ok(token), is_other_user)
+                (Ok(token), has_user_changed)
             }
-            failed => {
+            Err(reason) => {
+                self.io.report.on_no_pass();
                 self.peer.on_no_pass(self.clock.both());
-                (Err(failed.err().unwrap_or_else(|| STALE.to_owned())), false)
+                (Err(reason), false)
             }
         };
         // The old pass may have expired just now, which clears the token.
@@ -76,7 +81,7 @@ impl Membership {
             account.token.set(token);
         }
         self.tell_status();
-        if is_other_user {
+        if has_user_changed {
             self.io
                 .report
                 .tell(Event::State(self.io.report.status().clone()));

@@ -8,9 +8,9 @@ use easypeers_proto::crypto::noise::{Handshake, Keys, prologue};
 use easypeers_proto::tracker::fallback::{self, Notice, Pause};
 
 use super::{Link, Refusal, turns};
-use crate::model::SignedUrl;
+use crate::model::{SignedUrl, TrackerUrl};
 use crate::rt::{self, Clock};
-use crate::socket::{Connector, Received, Socket};
+use crate::socket::{ACCESS_REFUSED, Connector, Ended, Received, Socket};
 
 /// The least time that a connection gets to open. One that was started on a network which has
 /// since gone away never opens, so it is better to try again soon.
@@ -53,8 +53,11 @@ impl Fallback {
                 let connected = self.connector.connect(&url, patience).await;
                 drop(turn);
                 // A browser does not learn why it was refused, so any quick failure may mean that the token has expired.
-                if connected.is_err() && clock.now() < patience {
-                    spent.get_or_insert(signed);
+                if let (Err(ended), None) = (&connected, &spent)
+                    && clock.now() < patience
+                {
+                    self.renew_refused_pass(&signed.url, ended).await;
+                    spent = Some(signed);
                 }
                 if let Ok(mut socket) = self.refusal.note(connected)
                     && is_paired(&mut socket).await
@@ -73,6 +76,17 @@ impl Fallback {
             }
             rt::sleep(pause).await;
             pause = PAUSES.1.min(pause * 3 / 2);
+        }
+    }
+
+    /// Asks for a new pass if the tracker has refused the token of this one. The signalling connection may not notice that,
+    /// because a tracker checks the age of a token only when a socket opens.
+    async fn renew_refused_pass(&self, url: &TrackerUrl, ended: &Ended) {
+        if let Some(pass) = self.url.pass() {
+            let reason = self.connector.explain(url, ended.clone()).await.reason;
+            if reason.starts_with(ACCESS_REFUSED) {
+                pass.on_refused(url, &reason);
+            }
         }
     }
 }

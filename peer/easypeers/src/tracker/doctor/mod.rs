@@ -63,7 +63,12 @@ pub async fn examine(topic: &str, options: &Options) -> Vec<Finding> {
     let servers = match &options.ice_servers {
         IceServers::Only(servers) => Some(servers.clone()),
         IceServers::Auto => {
-            let lists = join_all(reached.into_iter().map(tracker::ice_servers)).await;
+            let lists = join_all(
+                reached
+                    .into_iter()
+                    .map(|url| tracker::ice_servers(url, None)),
+            )
+            .await;
             named(lists, options)
         }
     };

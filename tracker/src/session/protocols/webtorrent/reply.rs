@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use easypeers_proto::tracker::{
-    Action, ClientMessage, DecodeError, ServerMessage, fallback, starting,
+    Action, ClientMessage, DecodeError, ServerMessage, anonymous, fallback, starting,
 };
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 
@@ -141,6 +141,9 @@ impl TrackerState {
         let extend = |json: &mut Vec<u8>| {
             if let Some(offered) = self.fallback.get().filter(|_| response.asked.fallback) {
                 fallback::tell(json, offered.nodes.tracker());
+            }
+            if connection.grant().user().is_none() {
+                anonymous::tell_if_asked(response, announce);
             }
             // Released peers find this field only at the end.
             if let (true, left_ms @ 1..) = (response.asked.starting, self.starting_for_ms(now_ms)) {

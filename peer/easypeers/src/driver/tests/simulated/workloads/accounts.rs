@@ -108,3 +108,18 @@ async fn a_login_fails_with_the_reason() {
     let error = builder.password("secret").login(fails).await.unwrap_err();
     assert_eq!(error.code(), "invalid_argument");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_tracker_with_another_key_is_answered_with_ever_fewer_passes() {
+    let tracker =
+        RealTracker::start(|it| it.token_secret = "0123456789abcdef".repeat(2).parse().ok());
+    let room = Room::new(&tracker, "team", Udp::Works).with_accounts(true);
+    let person = room.join().await;
+    let _kept = person.peer.state("board").unwrap().keep().unwrap();
+    let calls = || room.backend.as_ref().unwrap().calls.load(Relaxed);
+    sleep(seconds(40)).await;
+    assert!((4..=7).contains(&calls()), "{}", calls());
+    sleep(seconds(300)).await;
+    assert!((10..=17).contains(&calls()), "{}", calls());
+    assert_eq!(person.peer.status().code, "tracker_refused");
+}

@@ -1,0 +1,40 @@
+// Calls the application's function `token` or `pass` when the mesh asks for it, and aborts the calls that the mesh gives up.
+import { text } from './checks.js'
+
+/** @typedef {{ topic: string, address: string }} Request */
+
+export class Credentials {
+  /** The calls that have not returned yet, by their ids. @type {Map<number, AbortController>} */
+  #running = new Map()
+
+  /**
+   * Hands the function's result to the mesh.
+   * @param {import('./batch.js').Peer} peer
+   * @param {number} id
+   * @param {Request} request
+   * @param {(request: Request) => unknown} call
+   * @param {(error: unknown) => void} onError
+   */
+  async fetch (peer, id, request, call, onError) {
+    const controller = new AbortController()
+    const { signal } = controller
+    this.#running.set(id, controller)
+    try {
+      // Applications send the whole request to their backends, so the signal must not be enumerable.
+      const fetched = text('a token', await call(Object.defineProperty(request, 'signal', { value: signal })))
+      peer.call('answer', { id, format: 'bytes' }, Uint8Array.from(fetched, sign => Math.min(sign.charCodeAt(0), 127)))
+    } catch (/** @type {any} */ error) {
+      if (!signal.aborted) onError(error)
+      peer.call('fail', { id, reason: String(error?.message ?? error) })
+    }
+    if (!signal.aborted) this.#running.delete(id)
+  }
+
+  /** @param {number} id */
+  cancel (id) {
+    this.#running.get(id)?.abort()
+    this.#running.delete(id)
+  }
+
+  cancelAll () { for (const id of this.#running.keys()) this.cancel(id) }
+}
