@@ -20,6 +20,9 @@ import { failure, invalid } from './errors.js'
 /** Milliseconds between two reports of other members' changes. Rust uses them to tell which hints of the tracker need no load. */
 const NOTICE_PAUSE = 1000
 
+const LOST = 'The document is closed, so they are lost unless another member or a local copy has them'
+const RETRIED = 'Changes are saved when it is back, if the document is still open then'
+
 let lastNumber = 0
 
 /** @param {[string, string] | undefined} error */
@@ -116,7 +119,7 @@ export class Kept {
     // Rust has seen the write to a state, and asks nothing here.
     this.#call('check').then((/** @type {unknown} */ error) => {
       this.#isReported = false
-      if (!error && !this.isSaved) this.changed()
+      if (!error && !this.#closed && !this.isSaved) this.changed()
     })
   }
 
@@ -170,7 +173,7 @@ export class Kept {
       this.#last.isSaved = !error && !this.#isChangedSince
       this.#registry.onClosed()
       if (wasDeleted) return false
-      if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}`))
+      if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST}`))
       else if (!wasSaved) this.#owner.onProgress()
       return !error
     })
@@ -179,6 +182,7 @@ export class Kept {
   /** Takes news or a question from Rust. @param {{ error?: [string, string], id: number, question?: string, data: Uint8Array }} entry */
   take ({ error, id, question, data }) {
     if (error?.[0] === 'deleted' && !this.#closed) return this.#onDeleted(failure(...error))
+    if (error?.[0] === 'unreachable') error[1] += `. ${RETRIED}`
     // `close` reports how its attempts end.
     if (error) return this.#closed && error[0] !== 'bad_record' ? undefined : this.#owner.onError(failure(...error))
     if (!question) return this.#owner.onProgress()
