@@ -48,10 +48,15 @@ export class Documents {
   /** The peer is not saved until this has settled. It replaces what had the same key. @param {unknown} key @param {Unsaved} unsaved */
   waitFor (key, unsaved) { this.#unsaved.set(key, unsaved) }
 
-  /** A Yjs document that has never been connected has a change, which stays unsaved until it is. @param {string} name @param {unknown} keep */
-  waitForConnection (name, keep) {
+  /**
+   * A Yjs document has a change that this peer cannot save now. By default, it stays unsaved until the document is connected.
+   * @param {string} name
+   * @param {unknown} keep
+   * @param {Unsaved} unsaved
+   */
+  waitForYjs (name, keep, unsaved = { isSettled: false }) {
     const url = storeOf(keep)
-    if (url !== undefined) this.waitFor(keyOf('yjs', name, url), { isSettled: false })
+    if (url !== undefined) this.waitFor(keyOf('yjs', name, url), unsaved)
   }
 
   /** Something may have settled. */

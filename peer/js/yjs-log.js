@@ -95,6 +95,12 @@ export class YjsLog {
     return hasGained
   }
 
+  /** Whether the log has all that the document had at this snapshot. @param {Y.Snapshot} snapshot */
+  has ({ sv, ds }) {
+    return [...sv].every(([client, clock]) => clock <= (this.#clocks.get(client) ?? 0)) &&
+      sizeOf(union(this.#deletions, ds.clients)) === sizeOf(this.#deletions)
+  }
+
   /** Replaces the log by a snapshot without deleted content, even if the document itself keeps that with `gc: false`. */
   async compact () {
     this.#compactions++

@@ -44,8 +44,9 @@ export interface ProviderEvents {
   peers: { added: string[], removed: string[], webrtcPeers: string[], bcPeers: string[] }
   /**
    * Something has failed: the store, fetching the document, handing edits over, or reading a member's update. Other causes are a listener that
-   * threw (`listener_failed`), a viewer's edit (`read_only`), a viewer with content that the writer lacks (`diverged`), and a document that is too
-   * large to fetch (`too_long`). The provider goes on, except after `deleted`. Without a listener, errors that may lose data are console warnings.
+   * threw (`listener_failed`), a viewer's edit (`read_only`), content that the writers lack or have refused (`diverged`), and a document that is too
+   * large to fetch (`too_long`). The provider goes on, except after `deleted`, or `diverged` for a writer.
+   * Without a listener, errors that may lose data are console warnings.
    */
   error: Error & { code?: string }
 }

@@ -1,6 +1,7 @@
 // The provider of Yjs: connects a document to a topic (yjs-session.js) and to a store (yjs-log.js), and reports how far it is.
 import Easypeers from 'easypeers'
 import { Awareness } from 'y-protocols/awareness'
+import { snapshot } from 'yjs'
 import { HEALTH, createHealth } from './health.js'
 import { YjsLog } from './yjs-log.js'
 import { Session, isEmpty } from './yjs-session.js'
@@ -19,6 +20,13 @@ const REFUSALS = ['no_store', 'old_store', 'wrong_secret', 'bad_token', 'forbidd
 
 /** The awareness of the last provider that each document has had. @type {WeakMap<import('yjs').Doc, Awareness>} */
 const lastAwareness = new WeakMap()
+
+/**
+ * Documents with edits that were refused, each with the view key of its room. Yjs cannot take an edit back, so such a document is
+ * never connected for a logged-in writer of that room.
+ * @type {WeakMap<import('yjs').Doc, string | null | undefined>}
+ */
+const withRefusedEdits = new WeakMap()
 
 const ignore = () => {}
 
@@ -81,6 +89,11 @@ export class EasypeersProvider {
   /** With a view key: where a warning goes, and whether the document has a local edit. @type {((message: string) => void) | undefined} */
   #warnViewer
   #hasStrayEdits = false
+  /**
+   * The document as it was when its writer became a viewer with unsaved edits. Another member may still save those.
+   * @type {{ snapshot: import('yjs').Snapshot, isSettled: boolean } | undefined}
+   */
+  #lastEdits
   /** Another member's update has been applied, and the transactions that it caused have not ended yet. */
   #followsRemote = false
   #afterTransactions = () => { this.#followsRemote = false }
@@ -91,19 +104,28 @@ export class EasypeersProvider {
     const { clientID } = this.doc
     if (local && this.#followsRemote && origin === null && beforeState.get(clientID) === afterState.get(clientID)) return
     this.#hasOfflineEdits ||= !this.#session && origin !== this
-    if (!this.#kept && !this.#session && typeof this.#source !== 'string' && this.#source.canWrite) {
-      documentsOf(this.#source).waitForConnection(this.#channel, this.#keep)
-    }
-    if (!this.#warnViewer || !local || origin === this) return
+    const given = typeof this.#source === 'string' ? undefined : this.#source
+    if ((!this.#kept || this.#hasStrayEdits) && !this.#session && given?.canWrite) documentsOf(given).waitForYjs(this.#channel, this.#keep)
+    if (!local || origin === this || (this.#session && !this.#warnViewer)) return
+    // A pass may have changed the role while the provider was disconnected, or a moment ago.
+    const warn = given?.self.user ? !given.canWrite && documentsOf(given).warnOnce : this.#warnViewer
+    if (!warn) return
     this.#hasStrayEdits = true
+    this.#lastEdits = undefined
+    withRefusedEdits.set(this.doc, given?.viewKey)
     const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`
-    if (!this.#emit('error', failure('read_only', message))) this.#warnViewer(message)
+    if (!this.#emit('error', failure('read_only', message))) warn(message)
   }
 
   /** A new pass may change the peer's role, on which all of a connection depends. */
   #onPeerState = () => {
     if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return
-    this.#hasStrayEdits = !this.peer.canWrite && this.#kept?.isSettled === false
+    if (!this.peer.canWrite && this.#kept?.isSettled === false && !this.peer.saved) {
+      this.#hasStrayEdits = true
+      this.#lastEdits = { snapshot: snapshot(this.doc), isSettled: false }
+      withRefusedEdits.set(this.doc, this.peer.viewKey)
+      documentsOf(this.peer).waitForYjs(this.#channel, this.#keep, this.#lastEdits)
+    }
     this.disconnect()
     this.connect()
   }
@@ -196,6 +218,7 @@ export class EasypeersProvider {
     if (this.#session) return
     const peer = typeof this.#source === 'string' ? new Easypeers(this.#source, this.#options) : this.#source
     const documents = documentsOf(peer)
+    if (withRefusedEdits.get(this.doc) === peer.viewKey && peer.self.user && peer.canWrite) return this.#refuseToConnect(documents)
     const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() })
     const onError = (/** @type {Error & { code?: string }} */ error, isLoss = true) => {
       if (REFUSALS.includes(error.code ?? '')) this.#refusal = error
@@ -233,6 +256,16 @@ export class EasypeersProvider {
     queueMicrotask(() => { if (this.connected) this.#emit('status', { connected: true, status: 'connected' }) })
   }
 
+  /** @param {import('./documents.js').Documents} documents */
+  #refuseToConnect (documents) {
+    const error = this.#refusal = failure('diverged', `the document "${this.#channel}" has edits that were refused while this user was a viewer. ` +
+      'It stays disconnected, so that they are not published. Open the document in a new Y.Doc')
+    this.#hasStrayEdits = true
+    this.#settleLoaded()
+    this.#health.set(error)
+    queueMicrotask(() => { if (!this.#emit('error', error)) documents.warnOnce(error.message) })
+  }
+
   /** @param {import('./documents.js').Documents} documents @param {(error: Error, isLoss?: boolean) => void} onError */
   #startKeeping (documents, onError) {
     let wasRead = false
@@ -256,6 +289,14 @@ export class EasypeersProvider {
     const answer = (question, data) => {
       const result = log?.answer(question, data)
       if (log?.takeGain()) this.#session?.compare()
+      if (this.#lastEdits && log?.has(this.#lastEdits.snapshot)) {
+        this.#lastEdits.isSettled = true
+        this.#lastEdits = undefined
+        this.#hasStrayEdits = false
+        withRefusedEdits.delete(this.doc)
+        onProgress()
+        documents.checkSaved()
+      }
       return result
     }
     this.#hasStoreFailed = false
