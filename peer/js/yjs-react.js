@@ -99,7 +99,19 @@ export function useProvider (peer, name = 'yjs', { doc, ...options } = {}) {
   }, [peer, name, settings, doc, isLoaded])
 
   const provider = made && made.peer === peer && made.name === name && fits(made.shared) ? made.shared.provider : null
-  useProviderStatus(provider)
+  const { connected, error } = useProviderStatus(provider)
+
+  // A viewer whose edits were refused has become a writer, and goes on with a new document.
+  const isSpoiled = !connected && error?.code === 'diverged' && !!peer?.canWrite && !doc
+  useEffect(() => {
+    if (!isSpoiled || !made || !Provider) return
+    if (made.shared.provider === provider) {
+      provider.doc.destroy()
+      made.shared.provider = new Provider(made.peer, new Doc(), { ...options, connect: true, channel: name })
+    }
+    setMade({ ...made })
+  }, [isSpoiled, provider])
+
   return provider
 }
 
