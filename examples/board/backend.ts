@@ -29,7 +29,16 @@ export function backend (tracker: string): RequestListener {
       sessions.set(session, userId)
       return [200, session]
     }
-    const user = team.get(sessions.get(request.headers.authorization ?? '') ?? '')
+    const session = request.headers.authorization ?? ''
+    const id = sessions.get(session)
+    if (id === undefined) return [401, 'Please log in again.']
+    if (request.url === '/logout') {
+      // This voids the user's passes. Tabs with other sessions get new ones.
+      sessions.delete(session)
+      await issuer.remove({ topic: TOPIC, userId: id })
+      return [200, '']
+    }
+    const user = team.get(id)
     if (!user) return [403, 'You are not in this team.']
     if (request.url === '/pass') return [200, await issuer.pass({ topic: TOPIC, address, key, user, canWrite: user.role !== 'viewer' })]
     if (request.url !== '/remove' || user.role !== 'admin') return [403, 'You may not do that.']

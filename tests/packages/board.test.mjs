@@ -65,7 +65,7 @@ test('it serves no secret, gives strangers no pass, and lets only the admin remo
     }
   }
   const post = (route, body, authorization = '') => fetch(`${url}api/${route}`, { method: 'POST', body: JSON.stringify(body), headers: { authorization } })
-  assert.equal((await post('pass', { address: '0'.repeat(40) })).status, 403)
+  assert.equal((await post('pass', { address: '0'.repeat(40) })).status, 401)
   assert.equal((await post('remove', { userId: '1' }, await (await post('login', { userId: '2' })).text())).status, 403)
 })
 
@@ -76,7 +76,7 @@ test('editors write, a viewer watches, the host is removed, and the cards outliv
   const [anna, chloe] = [await logIn(url, 'Anna'), await logIn(url, 'Chloe')]
   await click(anna, 'article', 'venue', 'Move')
   await shows(chloe, /You are Chloe \(viewer\)[^]*To do\s+Print the posters\s+Doing\s+Book the venue\s+Done/)
-  assert.equal(await chloe.page.locator('button, input').count(), 0)
+  assert.deepEqual(await chloe.page.locator('button, input').allInnerTexts(), ['Log out'])
   await shows(anna, /Chloe \(viewer\)/)
   await shows(ben, /Anna \(admin\)/)
   await ben.page.mouse.move(750, 400)
@@ -85,18 +85,40 @@ test('editors write, a viewer watches, the host is removed, and the cards outliv
   assert.deepEqual(lab.errors(), [])
 
   await click(anna, 'li', 'Ben', 'Remove')
-  await shows(ben, /^You have been removed/)
+  await shows(ben, /^You are not in this team/)
   for (const { page } of [anna, chloe]) await page.locator('li', { hasText: 'Ben' }).waitFor({ state: 'detached' })
   await click(anna, 'article', 'posters', 'Delete')
   await add(anna, 'Find a designer')
   const cards = /To do\s+Find a designer\s+Doing\s+Book the venue\s+Done/
   await shows(chloe, cards)
-  await shows(await logIn(url, 'Ben'), /^You are not in this team\.$/)
+  await shows(await logIn(url, 'Ben'), /^You are not in this team\.$/m)
   await shows(anna, /Saved\./)
-  assert.match(await ben.page.innerText('main'), /^You have been removed/)
+  assert.match(await ben.page.innerText('main'), /^You are not in this team/)
   assert.deepEqual(lab.errors([anna, chloe]), [])
 
   for (const tab of lab.pages) await tab.close()
   await stop()
   await shows(await logIn((await start(t)).url, 'Chloe'), cards)
+})
+
+test('a session outlives a reload and ends at the logout, and neither a blank nor an unsaved card goes unnoticed', { timeout }, async t => {
+  const { url, stop } = await start(t)
+  const tab = await logIn(url, 'Ben')
+  const { page } = tab
+  await shows(tab, /You are Ben/)
+  await page.reload()
+  await page.getByLabel('New card').fill('  ')
+  assert.equal(await page.locator('input:invalid').count(), 1)
+
+  const authorization = await page.evaluate(() => sessionStorage.getItem('session'))
+  await page.getByText('Log out').click()
+  await page.getByText('Log in as Anna').click()
+  assert.equal((await fetch(`${url}api/pass`, { method: 'POST', body: '{}', headers: { authorization } })).status, 401)
+  await shows(tab, /You are Anna/)
+
+  await stop()
+  await add(tab, 'Added during a restart')
+  const [dialog] = await Promise.all([page.waitForEvent('dialog'), page.close({ runBeforeUnload: true })])
+  assert.equal(dialog.type(), 'beforeunload')
+  await dialog.accept()
 })
