@@ -47,7 +47,7 @@ before(async () => {
 afterEach(() => lab.clean())
 after(() => lab.stop())
 
-const build = () => promisify(execFile)(process.execPath, [NEXT, 'build'], { cwd, env })
+const build = () => promisify(execFile)(process.execPath, [NEXT, 'build'], { cwd, env: { ...env, PRIVATE_KEY: undefined } })
 
 /** Starts the server, and checks that it issues passes, and that a posted question shows in the page. */
 async function works (t, folder, ...args) {
