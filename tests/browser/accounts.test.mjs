@@ -1,10 +1,11 @@
 // Rooms with passes, with a real tracker and store: native peers in this process, peers without the addon, tabs and hooks.
 /* global easypeers, fetchPass, heard */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
+import { sign } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { copyFile, mkdtemp, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import path from 'node:path'
 import { after, afterEach, before, test as nodeTest } from 'node:test'
@@ -12,6 +13,7 @@ import * as Y from 'yjs'
 import { makeKeys } from './accounts.mjs'
 import { serveJsx } from './bundled.mjs'
 import { Lab, hex20, running, standIn, startTracker, until } from './harness.mjs'
+import { snippet } from './manual.mjs'
 import { project, withoutAddon } from './project.mjs'
 import { startStore } from './store.mjs'
 
@@ -78,6 +80,8 @@ function edit (peer, keep = true) {
   const list = provider.doc.getArray('words')
   return {
     peer,
+    provider,
+    list,
     loaded: () => Promise.all([state.loaded, provider.loaded]),
     write (word) {
       state.set(word, true)
@@ -201,10 +205,11 @@ test('a later pass makes the same peer a viewer, whom the store refuses, and the
   bob.write('four')
   await until('it is saved', () => bob.peer.saved)
   await bob.peer.close()
+  assert.doesNotMatch(String(bob.peer.errors), /removed|link_failed/)
   await has(edit(await room.login('cy')), ['one', 'two', 'three', 'four'])
 })
 
-test('what a former writer has not saved is not reported as saved', async () => {
+test('what a former writer has not saved is not reported as saved, and is not published later', async () => {
   const room = await openRoom()
   const bob = edit(await room.login('bob'))
   await bob.loaded()
@@ -220,6 +225,12 @@ test('what a former writer has not saved is not reported as saved', async () => 
   ann.write('one')
   await until('it still follows', () => bob.read().every(it => it.includes('one')))
   assert.deepEqual(ann.read(), [['one'], ['one']])
+
+  await room.setRole('bob', 'editor')
+  await until('it is a writer again', () => bob.peer.errors.includes('diverged') && ann.peer.members()[0]?.canWrite)
+  bob.peer.state('board').set('two', true)
+  await until('only its new write spreads', () => ann.read()[0].includes('two') && bob.peer.state('board').saved)
+  assert.deepEqual([ann.read(), bob.peer.state('board').get('too late')], [[['one', 'two'], ['one']], undefined])
 })
 
 test('a removal ends the requests and transfers of its user', async () => {
@@ -298,18 +309,200 @@ test('a login that gets no usable pass names the cure and no secret', async () =
   assert.throws(() => new Easypeers(room.topic, { pass () {} }), /Easypeers\.login/)
 })
 
-test('a removal at one node of a cluster reaches the members at another', async () => {
-  const socket = path.join(folder, 'redis.sock')
+async function startCluster () {
+  const socket = path.join(await mkdtemp(`${folder}/`), 'redis.sock')
   const redis = spawn('redis-server', ['--port', '0', '--save', '', '--dir', folder, '--unixsocket', socket], { stdio: 'ignore' })
   endings.push(() => redis.kill())
   await until('Redis listens', () => existsSync(socket))
   const nodes = await Promise.all([0, 1].map(() => startTracker({ args: ['--no-stun', '--cluster-url', `unix://${socket}`, ...keys.args] })))
   endings.push(...nodes.map(node => () => node.stop()))
+  return { nodes, flush: () => execFileSync('redis-cli', ['-s', socket, 'flushall']) }
+}
+
+test('a removal at one node of a cluster reaches the members at another', async () => {
+  const { nodes } = await startCluster()
   const room = await openRoom(nodes[0])
   const [ann, bob] = [await room.login('ann', { trackers: nodes[1].ws }), await room.login('bob', { trackers: nodes[1].ws })]
   await meet(ann, bob)
   await room.setRole('bob', 'none')
   await until('both know', () => ann.left.includes('bob') && bob.errors.includes('removed'))
+})
+
+test('after Redis has lost its data, a waiting member gets a new pass for the fallback', async () => {
+  const { nodes, flush } = await startCluster()
+  const rooms = [await openRoom(nodes[0]), await openRoom(nodes[0])]
+  const waiting = [await rooms[0].login('ann'), await rooms[1].login('ann', {}, WithoutAddon)]
+  await Promise.all(waiting.map(peer => peer.joined()))
+  flush()
+  const { token } = JSON.parse(rooms[1].texts.ann.at(-1))
+  await until('the old tokens are refused', async () => (await fetch(`${nodes[0].http}ice.json?token=${token}`)).status === 401)
+  await Promise.all(rooms.map(async (room, at) => meet(waiting[at], await room.login('bob', { transports: 'websocket' }))))
+})
+
+/** Signs claims with the backend's key, as another JWT library would. */
+function jwt (claims, alg = 'EdDSA') {
+  const content = [{ alg }, claims].map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
+  return `${content}.${sign(null, Buffer.from(content), keys.issuers[0].privateKey).toString('base64url')}`
+}
+
+test('a plain token in the URL of the tracker or the store does not keep a removed user in', async () => {
+  const room = await openRoom()
+  const urlWith = seconds => `${lab.ws}/?token=${jwt({ exp: Math.round(Date.now() / 1000) + seconds })}`
+  const options = { trackers: urlWith(600) }
+  const [ann, bob] = [await room.login('ann', options), edit(await room.login('bob', options), urlWith(700))]
+  await Promise.all([meet(ann, bob.peer), bob.loaded()])
+  await room.setRole('bob', 'none')
+  await until('both know', () => ann.left.includes('bob') && bob.peer.errors.includes('removed'))
+  bob.write('defaced')
+  await bob.peer.close()
+  const reader = edit(ann)
+  await reader.loaded()
+  assert.deepEqual([bob.peer.saved, reader.read()], [false, [[], []]])
+})
+
+test('a backend may write the audience as a list, and call its algorithm Ed25519', async () => {
+  const room = await openRoom()
+  async function pass (request) {
+    const text = JSON.parse(await room.pass('bob', request))
+    const [pass, token] = [text.pass, text.token].map(it => JSON.parse(Buffer.from(it.split('.')[1], 'base64url')))
+    return JSON.stringify({ ...text, pass: jwt({ ...pass, aud: [pass.aud] }, 'Ed25519'), token: jwt(token, 'Ed25519') })
+  }
+  const ann = await room.login('ann')
+  await meet(ann, await room.login('bob', { pass }))
+  room.roles.bob = 'none'
+  const body = jwt({ aud: ['other', 'easypeers-removal'], iat: Date.now() / 1000, sub: 'bob', infohash: ann.identifier }, 'Ed25519')
+  assert.equal((await fetch(`${lab.tracker.http}easypeers/removals`, { method: 'POST', body })).status, 200)
+  await until('the user is out', () => ann.left.includes('bob'))
+})
+
+test('the next user of a kept identity is not taken for the author of earlier messages', async () => {
+  const [room, identity] = [await openRoom(), crypto.getRandomValues(new Uint8Array(32))]
+  const ann = await room.login('ann')
+  for (const id of ['ben', 'chloe']) {
+    const peer = await room.login(id, { identity })
+    const [[{ user }]] = await Promise.all([once(ann, 'message'), peer.channel('chat').send(id), peer.send(id)])
+    assert.equal(user.id, id)
+    if (id === 'ben') await peer.close()
+  }
+  const [late, heard] = [await room.login('dan', { history: 300_000 }), []]
+  late.on('message', ({ message, user }) => heard.push([message, user.id]))
+  late.channel('chat').on('message', (text, { user }) => heard.push([text, user.id]))
+  await until('the history has arrived', () => heard.filter(([text]) => text === 'chloe').length === 2)
+  assert.deepEqual(heard.filter(([text, id]) => text !== id), [])
+})
+
+test('a peer refuses the pass of another user', async () => {
+  const room = await openRoom(lab.tracker, 2)
+  const peer = await room.login('ben', { pass: request => room.pass(room.texts.ben ? 'chloe' : 'ben', request) })
+  await until('its own pass has expired', () => peer.status().code === 'pass_failed')
+  assert.match(peer.status().reason, /another user.*log in again/)
+  assert.equal(peer.self.user.id, 'ben')
+})
+
+for (const isConnected of [true, false]) {
+  test(`a promotion does not publish what a viewer has deleted while it was ${isConnected ? '' : 'dis'}connected`, async () => {
+    const room = await openRoom()
+    room.roles.bob = 'viewer'
+    const [ann, bob] = [edit(await room.login('ann')), edit(await room.login('bob'))]
+    ann.write('one')
+    await has(bob, ['one'])
+    if (!isConnected) await bob.provider.disconnect()
+    bob.list.delete(0)
+    await room.setRole('bob', 'editor')
+    await until('it is a writer', () => ann.peer.members()[0]?.canWrite)
+    if (!isConnected) bob.provider.connect()
+    await until('it is told', () => bob.peer.errors.includes('diverged'))
+    assert.deepEqual([bob.peer.errors, bob.provider.connected, bob.provider.saved], [['read_only', 'diverged'], false, false])
+    await bob.provider.destroy()
+    const again = new EasypeersProvider(bob.peer, bob.provider.doc, { keep: true })
+    again.on('error', again.destroy)
+    await assert.rejects(again.loaded, { code: 'diverged' })
+
+    edit(bob.peer).write('two')
+    await has(ann, ['one', 'two'])
+    await Promise.all([ann, bob].map(({ peer }) => peer.close()))
+    await has(edit(await room.login('cy')), ['one', 'two'])
+  })
+}
+
+test('the last edits of a demoted host count as saved once another member has saved them', async () => {
+  const room = await openRoom()
+  const bob = edit(await room.login('bob'))
+  await bob.loaded()
+  const ann = edit(await room.login('ann'))
+  await Promise.all([meet(ann.peer, bob.peer), ann.loaded()])
+  bob.write('one')
+  await has(ann, ['one'])
+  await room.setRole('bob', 'viewer')
+  await until('it is a viewer', () => !bob.peer.canWrite)
+  ann.write('two')
+  await until('all is saved', () => bob.peer.saved && bob.provider.saved, 90_000)
+  await room.setRole('bob', 'editor')
+  await until('it is a writer', () => bob.peer.canWrite)
+  bob.write('three')
+  await has(ann, ['one', 'two', 'three'])
+})
+
+test('a peer that closes while it fetches the pass for its new role still saves', async () => {
+  const room = await openRoom()
+  let answer
+  const pass = async request => {
+    if (room.texts.bob) await new Promise(resolve => { answer = resolve })
+    return room.pass('bob', request)
+  }
+  const bob = edit(await room.login('bob', { pass }))
+  await bob.loaded()
+  await room.setRole('bob', 'editor')
+  await until('it asks', () => answer)
+  bob.write('one')
+  await Promise.all([bob.peer.close(), answer()])
+  assert.deepEqual([bob.peer.saved, bob.peer.errors], [true, []])
+  await has(edit(await room.login('ann')), ['one'])
+})
+
+test("the manual's logout saves, ends the session's other tab, and keeps the user's other device", async () => {
+  const room = await openRoom()
+  let hasSession = true
+  const pass = request => hasSession ? room.pass('bea', request) : Promise.reject(new Error('status 401'))
+  const [tab, otherTab, phone] = [edit(await room.login('bea', { pass })), await room.login('bea', { pass }), await room.login('bea')]
+  await Promise.all([meet(tab.peer, otherTab, phone), tab.loaded()])
+  function route () {
+    hasSession = false
+    return new Issuer({ ...keys.issuers[0], tracker: lab.ws }).remove({ userId: 'bea' })
+  }
+  tab.write('last words')
+  await new Function('peer', 'fetch', 'alert', `return ${snippet('docs/authentication.md', 'function logOut')}`)(tab.peer, route, assert.fail)()
+  await until('the other tab is out', () => otherTab.errors.includes('removed'))
+  await has(edit(phone), ['last words'])
+  assert.deepEqual(phone.errors, [])
+})
+
+test("after the manual's steps for a leaked key, members meet again without whoever has that key", async () => {
+  const [leaked, fresh] = [makeKeys(await mkdtemp(`${folder}/`)), makeKeys(await mkdtemp(`${folder}/`))]
+  const tracker = await startTracker({ args: ['--no-stun', ...leaked.args] })
+  endings.push(tracker.stop)
+  const room = await openRoom(tracker)
+  const [old, next] = [leaked, fresh].map(({ issuers }) => new Issuer({ ...issuers[0], tracker: tracker.ws }))
+  let backend = old
+  const login = (id, issuer) => room.login(id, { pass: request => (issuer ?? backend).pass({ ...request, key: room.key, user: { id }, canWrite: true }) })
+  const [ann, bob, thief] = [await login('ann'), await login('bob'), await login('thief', old)]
+  await meet(ann, bob, thief)
+  for (let id = 0; id < 10; id++) await old.remove({ userId: String(id) })
+
+  backend = next
+  await copyFile(fresh.args[1], leaked.args[1])
+  process.kill(tracker.pid, 'SIGHUP')
+  await until('the thief is out', () => [ann, bob].every(peer => peer.left.includes('thief')) && thief.wireCount === 0)
+  await meet(ann, bob, await login('cy'))
+})
+
+test('a peer warns of a tracker that has no token key, and of no other', async t => {
+  const tracker = await startTracker({ args: ['--no-stun'] })
+  endings.push(tracker.stop)
+  const { mock } = t.mock.method(console, 'warn', () => {})
+  for (const used of [lab.tracker, tracker]) await (await (await openRoom(used)).login('ann')).joined()
+  await until('it has warned', () => mock.calls.length > 0)
+  assert.match(mock.calls[0].arguments[0], new RegExp(`${new URL(tracker.ws).host} does not check.*--token-key`))
 })
 
 /** A tab in which `fetchPass` gets the passes of this user. */
@@ -346,6 +539,53 @@ for (const hours of [-1, 1]) {
     assert.deepEqual([await page.evaluate(() => heard), ann.errors], [['first', 'second'], []])
   })
 }
+
+test('a tab that comes back from the cache of pages has the role and the user of its last pass', async () => {
+  const room = await openRoom()
+  const page = await openTab(room, 'bob', `${lab.site.url}/peer.html#${lab.tracker.http}`)
+  await page.evaluate(async ([topic, http]) => {
+    const { Easypeers } = await import(`${http}easypeers.mjs`)
+    globalThis.easypeers = await Easypeers.login(topic, { pass: fetchPass })
+    await easypeers.joined()
+  }, [room.topic, lab.tracker.http])
+  lab.allowErrors(/401|Authentication failed|closed before the connection/)
+  await room.setRole('bob', 'viewer')
+  await page.waitForFunction(() => !easypeers.canWrite)
+  const { pass } = room
+  room.pass = (_, request) => pass('chloe', request)
+  await page.evaluate(() => globalThis.dispatchEvent(new Event('pagehide')))
+  await page.evaluate(() => globalThis.dispatchEvent(Object.assign(new Event('pageshow'), { persisted: true })))
+  await page.waitForFunction(() => easypeers.status().reason.includes('another user'))
+  assert.deepEqual(await page.evaluate(() => [easypeers.canWrite, easypeers.self.user.id]), [false, 'bob'])
+})
+
+test('useProvider gives a promoted viewer a new document in place of one with refused edits', async () => {
+  const room = await openRoom()
+  room.roles.bob = 'viewer'
+  const url = await serveJsx(lab, folder, 'promotion', `
+    import { usePeer } from 'easypeers/react'
+    import { useProvider, useYjsValue } from 'easypeers/yjs/react'
+    import { StrictMode } from 'react'
+    import { createRoot } from 'react-dom/client'
+
+    function Words ({ peer }) {
+      const list = useProvider(peer, 'yjs', { keep: true })?.doc.getArray('words')
+      return <button onClick={() => list.push([peer.self.user.role])}>[{useYjsValue(list)?.join()}]</button>
+    }
+    function App () {
+      const peer = usePeer('${room.topic}', { trackers: '${lab.ws}', pass: request => fetchPass(request) })
+      return <><Words peer={peer} /><Words peer={peer} /></>
+    }
+    createRoot(document.querySelector('main')).render(<StrictMode><App /></StrictMode>)`)
+  const [ann, page] = [edit(await room.login('ann')), await openTab(room, 'bob', url)]
+  ann.write('one')
+  await page.getByText('[one]').nth(1).click()
+  await page.getByText('[one,viewer]').nth(1).waitFor()
+  lab.allowErrors(/401|Authentication failed|closed before the connection/)
+  await room.setRole('bob', 'editor')
+  await page.getByText('[one]').nth(1).click()
+  await until('only the new edit arrives', () => ann.list.toArray().join() === 'one,editor')
+})
 
 test('usePeer logs in once under StrictMode, follows the role, and hands a failed login to the error boundary', async () => {
   const room = await openRoom()
