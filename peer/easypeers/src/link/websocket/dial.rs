@@ -44,7 +44,7 @@ impl Fallback {
         let query = fallback::query(&self.info_hash, &name);
         let prologue = prologue(&self.info_hash, &name);
         let mut patience = LEAST_PATIENCE.max(3 * self.connect_time);
-        let (mut spent, mut pause) = (None, PAUSES.0);
+        let (mut spent, mut pause, mut may_be_refused) = (None, PAUSES.0, true);
         loop {
             if let Ok(signed) = self.url.get(spent.as_ref(), Duration::MAX).await {
                 let url = signed.url.sibling(fallback::SEGMENT, &query);
@@ -53,11 +53,14 @@ impl Fallback {
                 let connected = self.connector.connect(&url, patience).await;
                 drop(turn);
                 // A browser does not learn why it was refused, so any quick failure may mean that the token has expired.
-                if let (Err(ended), None) = (&connected, &spent)
+                if let Err(ended) = &connected
                     && clock.now() < patience
                 {
-                    self.renew_refused_pass(&signed.url, ended).await;
-                    spent = Some(signed);
+                    // Finding the reason costs a browser a request, so other failures are looked into only now and then.
+                    if may_be_refused || pause == PAUSES.1 {
+                        may_be_refused = self.renew_refused_pass(&signed.url, ended).await;
+                    }
+                    spent.get_or_insert(signed);
                 }
                 if let Ok(mut socket) = self.refusal.note(connected)
                     && is_paired(&mut socket).await
@@ -80,14 +83,17 @@ impl Fallback {
     }
 
     /// Asks for a new pass if the tracker has refused the token of this one. The signalling connection may not notice that,
-    /// because a tracker checks the age of a token only when a socket opens.
-    async fn renew_refused_pass(&self, url: &TrackerUrl, ended: &Ended) {
-        if let Some(pass) = self.url.pass() {
-            let reason = self.connector.explain(url, ended.clone()).await.reason;
-            if reason.starts_with(ACCESS_REFUSED) {
-                pass.on_refused(url, &reason);
-            }
+    /// because a tracker checks the age of a token only when a socket opens. Returns whether it was refused.
+    async fn renew_refused_pass(&self, url: &TrackerUrl, ended: &Ended) -> bool {
+        let Some(pass) = self.url.pass() else {
+            return false;
+        };
+        let reason = self.connector.explain(url, ended.clone()).await.reason;
+        let is_refused = reason.starts_with(ACCESS_REFUSED);
+        if is_refused {
+            pass.on_refused(url, &reason);
         }
+        is_refused
     }
 }
 
