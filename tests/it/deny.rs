@@ -217,3 +217,51 @@ async fn a_refusal_is_one_line_of_the_log_and_a_flood_is_ten() {
     ));
     assert_eq!(tracker.stderr().matches("WARN refused").count(), 11);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_list_is_reloaded_and_outlasts_a_damaged_or_oversized_one() {
+    let files = TempDir::new();
+    let config = files.write("tracker.toml", "");
+    let path = config.to_str().unwrap();
+    let tracker = Tracker::start(&["--config", path, "--trusted-proxy", "127.0.0.1"]);
+    tracker.wait_for_log("serving");
+    let entries = String::from_iter((0..50_000).map(|number| format!("'2001:db8::{number:x}',\n")));
+    let hashes = format!("{},", hash(1)).repeat(2_000);
+    let one_line = files.write("denied", format!("{hashes}oops,{hashes}"));
+    for (text, logged) in [
+        (format!("deny-address = [\n{entries}]"), "reloaded lists"),
+        (
+            format!("deny-address = [\n{entries}'oops']"),
+            "tracker.toml:50002: deny-address",
+        ),
+        (format!("deny-file = {one_line:?}"), "digits, got \"oops\""),
+        (" ".repeat(33 << 20), "the limit is 32 MiB"),
+    ] {
+        files.write("tracker.toml", text);
+        tracker.signal(Signal::HUP);
+        tracker.wait_for_log(logged);
+        assert!(page(&tracker, "2001:db8::c34f", GOOD).await.is_err());
+        assert!(page(&tracker, "2001:db8::c350", GOOD).await.is_ok());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_only_worker_serves_while_a_reload_waits_for_its_file() {
+    let files = TempDir::new();
+    let config = files.write("tracker.toml", "");
+    let tracker = Tracker::start(&["--config", config.to_str().unwrap(), "--workers", "1"]);
+    tracker.wait_for_log("serving");
+    std::fs::remove_file(&config).unwrap();
+    let made = std::process::Command::new("mkfifo").arg(&config).status();
+    assert!(made.unwrap().success());
+    tracker.signal(Signal::HUP);
+    // This returns once the tracker has opened the other end.
+    let unfinished = std::fs::File::create(&config).unwrap();
+    page(&tracker, "192.0.2.1", GOOD)
+        .await
+        .unwrap()
+        .fence()
+        .await;
+    drop(unfinished);
+    tracker.wait_for_log("reloaded lists");
+}

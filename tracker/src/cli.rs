@@ -10,6 +10,7 @@ mod unused;
 mod variables;
 
 use std::ffi::{OsStr, OsString};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
@@ -166,9 +167,9 @@ pub struct Parsed {
 /// The settings as they were written.
 #[derive(Debug)]
 pub struct Written {
-    settings: Settings,
-    /// By the name of the flag.
-    values: Vec<(String, Vec<OsString>)>,
+    has_tls_files: bool,
+    /// The name of each flag, and a hash of its values, because a list may take many megabytes.
+    values: Vec<(String, u64)>,
 }
 
 impl Written {
@@ -178,7 +179,7 @@ impl Written {
         let changed = (self.values.iter()).filter(|setting| !new.values.contains(setting));
         let changed = changed.map(|(long, _)| long.as_str());
         changed
-            .filter(|long| !unused::is_reloaded(long, &self.settings, &new.settings))
+            .filter(|long| !unused::is_reloaded(long, self.has_tls_files && new.has_tls_files))
             .collect()
     }
 }
@@ -254,6 +255,7 @@ pub fn read(
     };
     let matches = innermost(&matches);
     let mut settings = Settings::from_arg_matches(matches)?;
+    sources.add_long_lists(&mut settings)?;
     settings.config_file.clone_from(&config_file);
     settings
         .paths_mut()
@@ -275,13 +277,12 @@ pub fn read(
         }
     }
     let values = command.get_arguments().filter_map(|argument| {
-        let values = unused::values(argument, matches)
-            .into_iter()
-            .map(OsStr::to_owned);
-        Some((argument.get_long()?.to_owned(), values.collect()))
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let hash = hasher.hash_one(sources.values(argument, matches));
+        Some((argument.get_long()?.to_owned(), hash))
     });
     let written = Written {
-        settings: settings.clone(),
+        has_tls_files: settings.is_tls() && settings.domain.is_none(),
         values: values.collect(),
     };
     let invocation = match subcommand {

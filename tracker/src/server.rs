@@ -118,6 +118,7 @@ impl fmt::Debug for Reloader {
 
 impl Reloader {
     /// Reads the files that `settings` name again. If one cannot be read, nothing changes.
+    /// Long lists take a while, so call it on a thread that may block.
     ///
     /// # Errors
     /// The first file that cannot be used.
@@ -154,7 +155,8 @@ impl Reloader {
             tls.reload(settings)?;
             expiry::look(&self.state.metrics, tls);
         }
-        self.state.set_access(access);
+        // Long lists take a while to free. Holding them to the end keeps that work on this thread.
+        let _previous = self.state.replace_access(access);
         let access = self.state.access();
         for connection in &self.state.connections {
             self.state.close_if_denied(&access, &connection);

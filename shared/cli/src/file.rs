@@ -24,6 +24,12 @@ pub use self::secrets::is_public;
 /// The most that is read from a pipe or a device, which may never end. Over a million infohashes fit.
 const MAX_STREAM: u64 = 64 << 20;
 
+/// The largest file of settings or keys, in MiB. Half a million IPv6 addresses fit.
+const MAX_FILE_MIB: u64 = 32;
+
+/// The largest list with one entry on each line, in MiB. Six million infohashes fit.
+const MAX_LIST_MIB: u64 = 256;
+
 /// The byte order mark.
 const MARK: char = '\u{feff}';
 
@@ -72,11 +78,23 @@ pub fn read(path: &Path) -> io::Result<Text> {
     read_bytes(path).map(|bytes| Text::new(&bytes))
 }
 
+/// Reads a list with one entry on each line, which may be larger than other files.
+///
+/// # Errors
+/// Those of [`read_bytes`].
+pub fn read_list(path: &Path) -> io::Result<Text> {
+    read_up_to(path, MAX_LIST_MIB).map(|bytes| Text::new(&bytes))
+}
+
 /// Reads a file as it is.
 ///
 /// # Errors
-/// Those of the system, or a pipe or device that does not end.
+/// Those of the system, a file that is too large, or a pipe or device that does not end.
 pub fn read_bytes(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
+    read_up_to(path, MAX_FILE_MIB)
+}
+
+fn read_up_to(path: &Path, max_mib: u64) -> io::Result<Zeroizing<Vec<u8>>> {
     let file = File::open(path).map_err(|error| match error.kind() {
         kind @ io::ErrorKind::PermissionDenied => {
             let user = crate::platform::disk::user();
@@ -88,6 +106,11 @@ pub fn read_bytes(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
         _ => error,
     })?;
     let length = file.metadata()?.len();
+    if length > max_mib << 20 {
+        let mib = length.div_ceil(1 << 20);
+        let text = format!("it has {mib} MiB, and the limit is {max_mib} MiB; shorten it");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
+    }
     // Reserved at once, because a vector that grows leaves copies of a secret in memory.
     let mut bytes = Zeroizing::new(Vec::new());
     bytes.try_reserve(usize::try_from(length).unwrap_or(usize::MAX))?;

@@ -206,11 +206,16 @@ pub(super) fn example_config() -> String {
 /// One line per setting: name, value, source. Files are named, not shown; a URL that may have a
 /// password is masked.
 pub(super) fn describe(command: &Command, matches: &ArgMatches, sources: &Sources) -> Vec<String> {
+    /// The entries of one list that are shown.
+    const MAX_LISTED: usize = 100;
     let line = |argument: &Arg| {
         let long = argument.get_long()?;
         let id = argument.get_id().as_str();
-        let values = matches.get_raw(id).into_iter().flatten();
+        let values = sources.values(argument, matches);
+        let unlisted = values.len().saturating_sub(MAX_LISTED);
         let values: Vec<_> = values
+            .into_iter()
+            .take(MAX_LISTED)
             .map(|value| match id {
                 "cluster_url" => ClusterAddress::from(&*value.to_string_lossy()).to_string(),
                 "store" => StoreAddress::from(&*value.to_string_lossy()).to_string(),
@@ -224,6 +229,7 @@ pub(super) fn describe(command: &Command, matches: &ArgMatches, sources: &Source
             .collect();
         let value = match values.is_empty() {
             true => "(none)".to_owned(),
+            false if unlisted > 0 => format!("{} and {unlisted} more", values.join(", ")),
             false => values.join(", "),
         };
         let source = sources.of(argument, matches);

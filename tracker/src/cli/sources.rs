@@ -2,7 +2,8 @@
 //! default.
 //!
 //! clap reads the flags. It gets variables and the file as defaults, because a message has to name the
-//! source of a wrong value, and because an empty variable means that it is not set.
+//! source of a wrong value, and because an empty variable means that it is not set. The
+//! exceptions are the [`LONG_LISTS`] of the file.
 
 use std::collections::HashMap;
 use std::error::Error as _;
@@ -16,6 +17,17 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::{CliError, earlier};
 use crate::settings::file::{self, FileError};
+use crate::settings::{Settings, network, networks};
+
+/// The lists that may have many thousands of entries in the config file. [`Sources::add_long_lists`] parses
+/// them, because clap would copy each entry for every subcommand.
+const LONG_LISTS: [&str; 5] = [
+    "deny-address",
+    "deny-origin",
+    "allow-origin",
+    "trusted-proxy",
+    "turn-allow",
+];
 
 /// Names and values of variables.
 pub type Environment = [(OsString, OsString)];
@@ -147,7 +159,10 @@ impl Sources {
     pub(super) fn apply(&self, command: Command) -> Command {
         command.mut_args(|argument| {
             let argument = argument.env(Resettable::Reset);
-            let given = argument.get_long().and_then(|long| self.given.get(long));
+            let long = argument
+                .get_long()
+                .filter(|long| self.long_list(long).is_none());
+            let given = long.and_then(|long| self.given.get(long));
             match given {
                 Some(given) => {
                     let values = given.values.iter().map(|(value, _)| value.clone());
@@ -156,6 +171,51 @@ impl Sources {
                 None => argument,
             }
         })
+    }
+
+    /// The file's path and the entries with their lines, if this is one of the [`LONG_LISTS`] and the file sets it.
+    fn long_list(&self, long: &str) -> Option<(&str, &[(OsString, usize)])> {
+        let Given { source, values } = self.given.get(long)?;
+        match source {
+            Source::File(path) if LONG_LISTS.contains(&long) => Some((path, values)),
+            _ => None,
+        }
+    }
+
+    /// Completes the settings that clap has made.
+    pub(super) fn add_long_lists(&self, to: &mut Settings) -> Result<(), CliError> {
+        self.add_list("deny-address", networks::denied, &mut to.deny_address)?;
+        self.add_list("deny-origin", str::parse, &mut to.deny_origin)?;
+        self.add_list("allow-origin", str::parse, &mut to.allow_origin)?;
+        self.add_list("trusted-proxy", network, &mut to.trusted_proxy)?;
+        self.add_list("turn-allow", network, &mut to.relay.turn_allow)
+    }
+
+    fn add_list<T>(
+        &self,
+        long: &str,
+        parse: fn(&str) -> Result<T, String>,
+        to: &mut Vec<T>,
+    ) -> Result<(), CliError> {
+        let (path, values) = self.long_list(long).unwrap_or_default();
+        for (text, line) in values {
+            let text = text.to_string_lossy();
+            to.push(parse(&text).map_err(|reason| {
+                // With a wrong separator, one value is the whole list.
+                let shown = format!("{:.200}", without_password(&text));
+                CliError::Value(format!("{path}:{line}: {long}: {shown:?} {reason:.300}"))
+            })?);
+        }
+        Ok(())
+    }
+
+    /// A setting's values as they were written.
+    pub(super) fn values<'a>(&'a self, argument: &Arg, matches: &'a ArgMatches) -> Vec<&'a OsStr> {
+        if let Some((_, values)) = argument.get_long().and_then(|long| self.long_list(long)) {
+            return values.iter().map(|(value, _)| value.as_os_str()).collect();
+        }
+        let values = matches.get_raw(argument.get_id().as_str());
+        values.into_iter().flatten().collect()
     }
 
     /// Where the value of a setting comes from, for people.
@@ -238,11 +298,7 @@ impl Sources {
             Some(ContextValue::Strings(known)) if !known.is_empty() => any_of(known),
             _ => form.trim_matches(['<', '>']).to_owned(),
         };
-        // A password does not belong on a terminal or in a log.
-        let shown = match value.rsplit_once('@') {
-            Some((_, rest)) => format!("***@{rest}"),
-            None => value.to_owned(),
-        };
+        let shown = without_password(value);
         let reason = match (error.kind(), context(ContextKind::SuggestedValue)) {
             (ErrorKind::ValueValidation, _) => {
                 let reason = error.source().map(ToString::to_string);
@@ -277,6 +333,14 @@ impl Sources {
             },
         };
         CliError::Value(format!("{source}: {reason}"))
+    }
+}
+
+/// A password does not belong on a terminal or in a log.
+fn without_password(value: &str) -> String {
+    match value.rsplit_once('@') {
+        Some((_, rest)) => format!("***@{rest}"),
+        None => value.to_owned(),
     }
 }
 

@@ -97,7 +97,7 @@ pub(super) fn of_settings(
 ) -> Vec<String> {
     let warning = |argument: &Arg| {
         let long = argument.get_long()?;
-        let values = values(argument, matches);
+        let values = sources.values(argument, matches);
         // The example file spells out every default, and the image sets the variable of --state-dir.
         let is_default = values == argument.get_default_values()
             || values == ["false"] && !argument.get_action().takes_values();
@@ -142,12 +142,6 @@ pub(super) fn of_setup(environment: &Environment, settings: &Settings) -> Vec<St
     );
     let warnings = split_store.into_iter().chain(idle_domain);
     warnings.map(str::to_owned).collect()
-}
-
-/// A setting's values as they were written.
-pub(super) fn values<'a>(argument: &Arg, matches: &'a ArgMatches) -> Vec<&'a OsStr> {
-    let values = matches.get_raw(argument.get_id().as_str());
-    values.into_iter().flatten().collect()
 }
 
 /// What `[]` means, where that is not simply "none".
@@ -207,7 +201,6 @@ fn odd_path(
 }
 
 /// Whether a running tracker can take a new value of this setting. TLS cannot be switched on or off, nor to `--domain`.
-pub(super) fn is_reloaded(long: &str, running: &Settings, new: &Settings) -> bool {
-    let has_files = |settings: &Settings| settings.is_tls() && settings.domain.is_none();
-    RELOADED.contains(&long) && (!long.starts_with("tls-") || has_files(running) && has_files(new))
+pub(super) fn is_reloaded(long: &str, keeps_tls_files: bool) -> bool {
+    RELOADED.contains(&long) && (!long.starts_with("tls-") || keeps_tls_files)
 }

@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use dashmap::DashMap;
 use easypeers_proto::rate::{Rate, TokenBucket};
-use ipnet::IpNet;
 
 use super::allowance::MessageRate;
 use crate::settings::Settings;
+use crate::settings::networks::Networks;
 
 /// Seconds' worth of upgrades that a client may make at once.
 const UPGRADE_BURST: f32 = 10.0;
@@ -139,7 +139,7 @@ pub(crate) struct AddressLimits {
     request_rate: Rate,
     message_rate: Rate,
     offer_rate: Rate,
-    trusted: Vec<IpNet>,
+    trusted: Networks,
 }
 
 /// One of the connections that an address may have. Dropping it makes room for another.
@@ -232,15 +232,12 @@ impl AddressLimits {
             request_rate: Rate::new(requests, requests * UPGRADE_BURST),
             message_rate: messages.into(),
             offer_rate: messages.offers(),
-            trusted: settings.trusted_proxy.clone(),
+            trusted: Networks::new(&settings.trusted_proxy),
         }
     }
 
     pub(crate) fn is_trusted(&self, address: IpAddr) -> bool {
-        let address = address.to_canonical();
-        self.trusted
-            .iter()
-            .any(|network| network.contains(&address))
+        self.trusted.contains(address)
     }
 
     /// Counts one more connection. `Ok(None)` means that the address has no limit, `Err` that it

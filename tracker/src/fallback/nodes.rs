@@ -12,12 +12,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Mutex;
 
 use easypeers_proto::cluster::NodeId;
-use ipnet::IpNet;
 use ring::hmac;
 use sha2::{Digest as _, Sha256};
 
 use super::{Name, lock};
 use crate::settings::Settings;
+use crate::settings::networks::Networks;
 
 /// Where a node takes the sockets of other nodes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -83,7 +83,7 @@ pub(crate) struct Nodes {
     own: Option<(NodeId, Entry)>,
     others: Mutex<Vec<(NodeId, Entry)>>,
     /// The addresses from which the nodes expect a PROXY header. We assume that all nodes agree.
-    proxies: Vec<IpNet>,
+    proxies: Networks,
 }
 
 impl Nodes {
@@ -94,12 +94,14 @@ impl Nodes {
             is_tls: settings.is_tls(),
             address,
         };
-        let proxies = settings.trusted_proxy.iter().copied();
+        let proxies = settings
+            .proxy_protocol
+            .then(|| Networks::new(&settings.trusted_proxy));
         Self {
             tracker: Mutex::new(rand::random()),
             own: own.map(|(id, address)| (id, entry(address))),
             others: Mutex::default(),
-            proxies: proxies.filter(|_| settings.proxy_protocol).collect(),
+            proxies: proxies.unwrap_or_default(),
         }
     }
 
@@ -157,8 +159,7 @@ impl Nodes {
 
     /// Whether a connection from this address of ours must begin with a PROXY header.
     pub(super) fn needs_proxy_header(&self, local: IpAddr) -> bool {
-        let local = local.to_canonical();
-        self.proxies.iter().any(|network| network.contains(&local))
+        self.proxies.contains(local)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reloads the settings on SIGHUP. If any file cannot be used, all settings stay as they were.
 
 use std::ffi::OsString;
+use std::sync::Arc;
 
 use easypeers_cli::platform::signals::Signals;
 use easypeers_cli::platform::supervisor::{self, State};
@@ -18,10 +19,13 @@ pub(crate) struct Start {
 
 /// On every SIGHUP, reads command line, environment and files again and applies what may change.
 pub(super) async fn reload(mut hangups: Signals, reloader: Reloader, filter: Filter, start: Start) {
+    let reload = Arc::new(move || reload_once(&reloader, &filter, &start));
     loop {
         hangups.next().await;
         supervisor::notify(State::Reloading);
-        reload_once(&reloader, &filter, &start);
+        // A long list or a slow disk must not hold up a thread that serves clients.
+        let reload = Arc::clone(&reload);
+        let _ = tokio::task::spawn_blocking(move || reload()).await;
         supervisor::notify(State::Ready);
     }
 }

@@ -6,7 +6,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use ipnet::{Ipv4Net, Ipv6Net};
+
+use crate::settings::networks::Networks;
 
 /// What a client may reach at an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,14 +62,14 @@ const GLOBAL_V6: Ipv6Net = v6(0x2000, 3);
 /// Teredo with the IETF's other assignments, and 6to4. Both carry IPv4 addresses.
 const SPECIAL_V6: [Ipv6Net; 2] = [v6(0x2001, 23), v6(0x2002, 16)];
 
-pub(super) fn reach(address: IpAddr, owner: Owner, allowed: &[IpNet]) -> Reach {
+pub(super) fn reach(address: IpAddr, owner: Owner, allowed: &Networks) -> Reach {
     let is_one_host = !address.is_unspecified()
         && !address.is_multicast()
         && address != Ipv4Addr::BROADCAST
         && address == address.to_canonical();
     match owner {
         _ if !is_one_host => Reach::Nothing,
-        _ if allowed.iter().any(|network| network.contains(&address)) => Reach::Everything,
+        _ if allowed.contains(address) => Reach::Everything,
         Owner::Relay => Reach::Allocations,
         Owner::Other if is_public(address) => Reach::Everything,
         Owner::Host | Owner::Other => Reach::Nothing,
@@ -93,7 +95,7 @@ mod tests {
 
     fn of(address: &str, owner: Owner, allowed: &[&str]) -> Reach {
         let allowed: Vec<_> = allowed.iter().map(|text| text.parse().unwrap()).collect();
-        reach(address.parse().unwrap(), owner, &allowed)
+        reach(address.parse().unwrap(), owner, &Networks::new(&allowed))
     }
 
     #[test]

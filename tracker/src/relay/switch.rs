@@ -10,7 +10,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipnet::IpNet;
 use turn_server_proto::types::AddressFamily;
 use turn_server_proto::types::attribute::{RequestedAddressFamily, XorPeerAddress};
 use turn_server_proto::types::message::{ALLOCATE, CHANNEL_BIND, CREATE_PERMISSION};
@@ -143,7 +142,7 @@ impl Allocation {
 pub(super) struct Switch<N> {
     pub(super) network: N,
     pub(super) secrets: Vec<Vec<u8>>,
-    allowed: Vec<IpNet>,
+    allowed: Networks,
     /// Clients that get no answer.
     denied: Networks,
     pub(super) quota: Quota,
@@ -168,7 +167,7 @@ impl<N: Network> Switch<N> {
         Self {
             network,
             secrets,
-            allowed: settings.turn_allow.clone(),
+            allowed: Networks::new(&settings.turn_allow),
             denied: Networks::default(),
             quota: Quota::new(settings),
             warnings: Warnings::default(),

@@ -360,8 +360,10 @@ impl TrackerState {
         counted.await.unwrap_or_default()
     }
 
-    pub(crate) fn set_access(&self, access: Access) {
-        *self.access.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(access);
+    /// Returns the previous lists, so that they are not freed while the lock is held.
+    pub(crate) fn replace_access(&self, access: Access) -> Arc<Access> {
+        let mut current = self.access.write().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut current, Arc::new(access))
     }
 
     pub(crate) fn ice(&self) -> Arc<IcePool> {

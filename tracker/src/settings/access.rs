@@ -4,6 +4,7 @@
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use easypeers_cli::file;
 use easypeers_proto::InfoHash;
@@ -11,6 +12,10 @@ use easypeers_proto::InfoHash;
 use crate::settings::networks::Networks;
 use crate::settings::token::{Grant, TokenError, TokenKeys};
 use crate::settings::{Origin, Settings};
+
+/// The longest message for refused clients, in bytes. A longer text is the rest of a list on one line,
+/// after a damaged entry.
+const MAX_MESSAGE: usize = 64 << 10;
 
 /// Why a list could not be read.
 #[derive(Debug, thiserror::Error)]
@@ -45,11 +50,11 @@ pub enum AccessError {
 #[derive(Debug, Default)]
 pub(crate) struct Access {
     /// Refused infohashes with the message for their clients.
-    deny: HashMap<InfoHash, Box<str>>,
+    deny: HashMap<InfoHash, Arc<str>>,
     /// With a list, only these are served.
-    allow: Option<HashMap<InfoHash, Box<str>>>,
+    allow: Option<HashMap<InfoHash, Arc<str>>>,
     /// Web origins that may connect. Empty: any.
-    origins: Vec<Origin>,
+    origins: HashSet<String>,
     /// Web origins that are refused, as browsers send them, or `*` for all.
     denied_origins: HashSet<String>,
     pub(crate) denied_addresses: Networks,
@@ -82,7 +87,11 @@ impl Access {
             deny: deny.unwrap_or_default(),
             allow,
             tokens: TokenKeys::of(settings)?,
-            origins: settings.allow_origin.clone(),
+            origins: settings
+                .allow_origin
+                .iter()
+                .map(Origin::to_string)
+                .collect(),
             denied_origins: settings.deny_origin.iter().map(Origin::to_string).collect(),
             denied_addresses: Networks::new(&settings.deny_address),
         })
@@ -106,7 +115,8 @@ impl Access {
     pub(crate) fn admits(&self, origin: Option<&str>, host: Option<&str>) -> bool {
         let Some(origin) = origin else { return true };
         self.origins.is_empty()
-            || self.origins.iter().any(|known| known.admits(origin))
+            || self.origins.contains(origin)
+            || self.origins.contains("*")
             || host.is_some_and(|host| is_own_page(origin, host))
     }
 
@@ -162,25 +172,37 @@ fn is_own_page(origin: &str, host: &str) -> bool {
 }
 
 /// Each line has infohashes in 40 hex digits, then an optional message.
-fn read(flag: &'static str, path: &Path) -> Result<HashMap<InfoHash, Box<str>>, AccessError> {
+fn read(flag: &'static str, path: &Path) -> Result<HashMap<InfoHash, Arc<str>>, AccessError> {
     let unreadable = |error| AccessError::Read {
         flag,
         path: path.to_owned(),
         error,
     };
     let mut list = HashMap::new();
-    for line in file::read(path).map_err(unreadable)?.entries() {
+    // Entries in a row share one copy of their message.
+    let mut last_message = Arc::<str>::default();
+    for line in file::read_list(path).map_err(unreadable)?.entries() {
         let line = line.map_err(unreadable)?;
         let (info_hashes, message) = entry(line.text);
-        if info_hashes.is_empty() && !message.is_empty() {
-            let word = message.split_whitespace().next().unwrap_or(message);
+        if (info_hashes.is_empty() && !message.is_empty()) || message.len() > MAX_MESSAGE {
+            let word = message
+                .split(is_separator)
+                .find(|word| !word.is_empty())
+                .unwrap_or(message);
             return Err(AccessError::Line {
                 path: path.to_owned(),
                 line: line.number,
                 text: word.chars().take(60).collect(),
             });
         }
-        list.extend(info_hashes.into_iter().map(|hash| (hash, message.into())));
+        if *last_message != *message {
+            last_message = message.into();
+        }
+        list.extend(
+            info_hashes
+                .into_iter()
+                .map(|hash| (hash, Arc::clone(&last_message))),
+        );
     }
     Ok(list)
 }
@@ -336,7 +358,7 @@ mod tests {
     #[test]
     fn the_trackers_own_page_needs_no_mention() {
         let access = Access {
-            origins: vec!["https://example.org".parse().unwrap()],
+            origins: ["https://example.org".to_owned()].into(),
             ..Access::default()
         };
         for (page, host, own) in [

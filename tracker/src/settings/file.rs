@@ -79,13 +79,8 @@ pub(crate) fn read(path: &str, names: &[&str]) -> Result<Vec<Entry>, FileError> 
         Ok(text) => text,
         Err(error) => return Err(FileError::Read { path, error }),
     };
-    let line = |offset: usize| {
-        text.bytes()
-            .take(offset)
-            .filter(|&byte| byte == b'\n')
-            .count()
-            + 1
-    };
+    let line_ends = Vec::from_iter(text.match_indices('\n').map(|(offset, _)| offset));
+    let line = |offset: usize| line_ends.partition_point(|&end| end < offset) + 1;
     let table = match DeTable::parse(&text) {
         Ok(table) => table.into_inner(),
         Err(error) => {

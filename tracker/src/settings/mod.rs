@@ -43,14 +43,14 @@ pub use secret::Secret;
 pub use site::{SiteError, check_site};
 pub use store::{StoreAddress, StoreSettings};
 pub use values::CompressAbove;
-pub(crate) use values::{days, infohash, is_turn, port};
+pub(crate) use values::{days, infohash, is_turn, network, port};
 
 use cluster_address::{ClusterAddress, ClusterAddressError};
 
 use listen::{DEFAULT_LISTEN, admin_listen, listen};
 use values::{
-    cluster_url, compress_above, count, duration, ice_url, interval, network, offers, positive,
-    rate, size, switch, ttl,
+    cluster_url, compress_above, count, duration, ice_url, interval, offers, positive, rate, size,
+    switch, ttl,
 };
 
 /// Everything that can be set. Field docs are the help texts.

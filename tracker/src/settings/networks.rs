@@ -1,6 +1,7 @@
-//! `--deny-address`: IP addresses and networks as people write them, and a set of them that is quick to search.
+//! IP addresses and networks as people write them, and a set of them that is quick to search.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 
 use ipnet::IpNet;
 
@@ -8,15 +9,17 @@ use ipnet::IpNet;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Networks {
     /// Sorted, and without overlaps.
-    networks: Vec<IpNet>,
+    networks: Arc<[IpNet]>,
 }
 
 impl Networks {
     pub(crate) fn new(networks: &[IpNet]) -> Self {
         let mut networks = networks.to_vec();
-        networks.sort_unstable_by_key(|network| (network.network(), network.prefix_len()));
+        networks.sort_by_cached_key(|network| (network.network(), network.prefix_len()));
         networks.dedup_by(|later, earlier| earlier.contains(&*later));
-        Self { networks }
+        Self {
+            networks: networks.into(),
+        }
     }
 
     pub(crate) fn contains(&self, address: IpAddr) -> bool {
@@ -30,7 +33,7 @@ impl Networks {
 /// Reads an address or a network. The error is read after the quoted text.
 ///
 /// It guesses nothing, because a wrong guess would lock out other people than the operator meant.
-pub(super) fn denied(text: &str) -> Result<IpNet, String> {
+pub(crate) fn denied(text: &str) -> Result<IpNet, String> {
     let text = text.trim();
     match parse(text) {
         Some(network) if network == network.trunc() => Ok(network),

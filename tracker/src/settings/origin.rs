@@ -10,9 +10,8 @@ use url::{Host, Url};
 pub struct Origin(String);
 
 impl Origin {
-    /// Whether it stands for `origin`, which a browser sent.
-    pub(crate) fn admits(&self, origin: &str) -> bool {
-        self.0 == "*" || self.0 == origin
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
     }
 }
 

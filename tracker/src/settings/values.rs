@@ -180,7 +180,7 @@ pub(crate) fn is_turn(url: &str) -> bool {
         .is_ok_and(|url| url.scheme().is_turn())
 }
 
-pub(super) fn network(text: &str) -> Result<IpNet, String> {
+pub(crate) fn network(text: &str) -> Result<IpNet, String> {
     let text = text.trim();
     IpNet::from_str(text)
         .or_else(|_| text.parse().map(|one: IpAddr| one.to_canonical().into()))
