@@ -265,3 +265,47 @@ async fn the_only_worker_serves_while_a_reload_waits_for_its_file() {
     drop(unfinished);
     tracker.wait_for_log("reloaded lists");
 }
+
+#[tokio::test]
+async fn narrowing_the_allowed_origins_closes_the_sockets_and_links_of_other_websites() {
+    let server = TestServer::start().await;
+    let open = async |number, headers: &[(&'static str, &str)]| {
+        let mut client = server.try_client("/", headers).await.unwrap();
+        client.fence().await;
+        let dial = async || {
+            End::try_dial(&server, &path(number), headers)
+                .await
+                .unwrap()
+        };
+        (client, paired(dial().await, dial().await).await)
+    };
+    let (mut client, [end, _partner]) = open(1, &[("origin", BAD)]).await;
+    let allowed = open(2, &[("origin", GOOD)]).await;
+    let own_page = open(3, &[("origin", "http://localhost")]).await;
+    let program = open(4, &[]).await;
+    let mut settings = TestServer::settings();
+    settings.allow_origin = vec![GOOD.parse().unwrap()];
+    server.reloader().reload(&settings).unwrap();
+    assert_eq!(
+        (client.closed().await, end.close_code().await),
+        (1008, 1008)
+    );
+    for (mut client, mut link) in [allowed, own_page, program] {
+        client.fence().await;
+        exchange(&mut link, 1).await;
+    }
+}
+
+#[test]
+fn an_origin_with_stray_punctuation_gets_a_correction() {
+    for flag in ["--deny-origin", "--allow-origin"] {
+        let (status, _, errors) = run(command(&[
+            "check-config",
+            "--listen=127.0.0.1:0",
+            flag,
+            "https://a.example;",
+        ]));
+        let expected = "matches no website; did you mean https://a.example?";
+        assert!(status.success() && errors.contains(expected), "{errors}");
+    }
+}

@@ -11,7 +11,7 @@ use clap::{Arg, ArgMatches, Command, ValueEnum as _};
 
 use super::help::matters;
 use super::sources::{Environment, Sources, variable};
-use crate::settings::{Protocol, Settings, StoreAddress};
+use crate::settings::{Origin, Protocol, Settings, StoreAddress};
 
 /// What SIGHUP applies.
 const RELOADED: [&str; 18] = [
@@ -118,6 +118,8 @@ pub(super) fn of_settings(
                 "replaces the list in the config file, which has no effect; keep all entries in one place"
                     .to_owned()
             }
+            _ if long == "allow-origin" => mistyped_origin(&settings.allow_origin)?,
+            _ if long == "deny-origin" => mistyped_origin(&settings.deny_origin)?,
             _ => odd_path(command, argument, values.first()?, home)?,
         };
         Some(format!("{} {reason}", sources.name(long)))
@@ -142,6 +144,16 @@ pub(super) fn of_setup(environment: &Environment, settings: &Settings) -> Vec<St
     );
     let warnings = split_store.into_iter().chain(idle_domain);
     warnings.map(str::to_owned).collect()
+}
+
+/// Names the first origin that no browser would send.
+fn mistyped_origin(origins: &[Origin]) -> Option<String> {
+    origins.iter().find_map(|origin| {
+        let meant = origin.correction()?;
+        Some(format!(
+            "has \"{origin}\", which matches no website; did you mean {meant}?"
+        ))
+    })
 }
 
 /// What `[]` means, where that is not simply "none".

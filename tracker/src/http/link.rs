@@ -161,7 +161,7 @@ fn check_access(
         let access = state.access();
         access.admits_still(&grant, unix_s())
             && access.verdict(&info_hash) == Verdict::Served
-            && visitor.denial(&state).is_none()
+            && visitor.is_admitted(&state)
             && grant
                 .user()
                 .is_none_or(|user| state.removals.table().voiding(user).is_none())

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::client_address::client_address;
 use crate::fallback::Io;
 use crate::session::state::TrackerState;
-use crate::settings::access::Denial;
+use crate::settings::access::{Denial, is_own_page};
 use crate::telemetry::refusals::Refusal;
 use crate::telemetry::usage::Visit;
 
@@ -26,6 +26,8 @@ pub(super) struct Visitor {
     pub(super) address: IpAddr,
     /// Printable ASCII. It is empty for a program.
     origin: String,
+    /// Whether it is a page of another website.
+    is_cross_origin: bool,
 }
 
 impl Visitor {
@@ -42,9 +44,15 @@ impl Visitor {
             b' '..=b'~' => char::from(*byte),
             _ => '?',
         };
+        let origin: String = bytes.take(MAX_ORIGIN).map(printable).collect();
+        let host = headers
+            .get(header::HOST)
+            .and_then(|host| host.to_str().ok());
+        let is_own = host.is_some_and(|host| is_own_page(&origin, host));
         Self {
             address,
-            origin: bytes.take(MAX_ORIGIN).map(printable).collect(),
+            is_cross_origin: !origin.is_empty() && !is_own,
+            origin,
         }
     }
 
@@ -53,9 +61,17 @@ impl Visitor {
         state.access().denial(self.address, &self.origin)
     }
 
+    /// Whether the present lists of addresses and origins admit it.
+    pub(super) fn is_admitted(&self, state: &TrackerState) -> bool {
+        self.denial(state).is_none()
+            && (!self.is_cross_origin || state.access().allows_origin(&self.origin))
+    }
+
     /// Counts an open connection of this client until the result is dropped.
     pub(super) fn visit(&self, state: &TrackerState) -> Visit {
-        (state.usage).visit(self.address, &self.origin, state.clock.now_ms())
+        let mut visit = (state.usage).visit(self.address, &self.origin, state.clock.now_ms());
+        visit.is_cross_origin = self.is_cross_origin;
+        visit
     }
 
     /// Tells the operator if the response is [`refusing`] this client.

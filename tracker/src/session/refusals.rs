@@ -52,14 +52,18 @@ impl TrackerState {
         self.on_refusal_of(by, &Refusal::new(refused.label(), message));
     }
 
-    /// Closes a connection whose address or origin is denied. Returns whether it is.
+    /// Closes a connection whose address or origin the lists no longer admit. Returns whether that is so.
     pub(crate) fn close_if_denied(&self, access: &Access, connection: &Connection) -> bool {
         let visit = connection.visit();
-        let Some(denial) = access.denial(visit.address(), visit.origin()) else {
-            return false;
+        let refusal = match access.denial(visit.address(), visit.origin()) {
+            Some(denial) => denial.into(),
+            None if visit.is_cross_origin && !access.allows_origin(visit.origin()) => {
+                Refusal::new("origin", "this tracker does not serve pages of your origin")
+            }
+            None => return false,
         };
         if !connection.has_ended() {
-            self.on_refusal_of(connection, &denial.into());
+            self.on_refusal_of(connection, &refusal);
             connection.request_close(ClosedBy::Denied);
         }
         true

@@ -114,10 +114,12 @@ impl Access {
     /// from programs.
     pub(crate) fn admits(&self, origin: Option<&str>, host: Option<&str>) -> bool {
         let Some(origin) = origin else { return true };
-        self.origins.is_empty()
-            || self.origins.contains(origin)
-            || self.origins.contains("*")
-            || host.is_some_and(|host| is_own_page(origin, host))
+        self.allows_origin(origin) || host.is_some_and(|host| is_own_page(origin, host))
+    }
+
+    /// Whether `--allow-origin` admits the pages of another website.
+    pub(crate) fn allows_origin(&self, origin: &str) -> bool {
+        self.origins.is_empty() || self.origins.contains(origin) || self.origins.contains("*")
     }
 
     /// What a client with this access token may do, or a text that says why it may not connect.
@@ -160,7 +162,7 @@ impl Access {
 
 /// Whether the page is the tracker's own. Only the names are compared, because proxies add the port
 /// to `Host`, or leave it out.
-fn is_own_page(origin: &str, host: &str) -> bool {
+pub(crate) fn is_own_page(origin: &str, host: &str) -> bool {
     fn name(address: &str) -> &str {
         match address.rsplit_once(':') {
             Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,

@@ -10,8 +10,10 @@ use url::{Host, Url};
 pub struct Origin(String);
 
 impl Origin {
-    pub(crate) fn as_str(&self) -> &str {
-        &self.0
+    /// The origin that was probably meant, if this one has punctuation that URLs allow but no real host has.
+    pub(crate) fn correction(&self) -> Option<&str> {
+        let is_stray = |c: char| c.is_ascii_punctuation() && !"-._:/[]+*%".contains(c);
+        self.0.split_once(is_stray).map(|(meant, _)| meant)
     }
 }
 

@@ -134,6 +134,7 @@ impl Usage {
         let addresses = self.addresses.as_ref();
         Visit {
             address,
+            is_cross_origin: false,
             by_address: addresses.map(|table| table.entry(client_network(address), now_ms)),
             by_origin: self.origins.entry(origin.into(), now_ms),
         }
@@ -181,6 +182,8 @@ pub(super) fn client_network(address: IpAddr) -> IpNet {
 #[derive(Debug)]
 pub(crate) struct Visit {
     address: IpAddr,
+    /// Whether the client is a page of another website, to which `--allow-origin` applies.
+    pub(crate) is_cross_origin: bool,
     by_address: Option<Arc<Entry<IpNet>>>,
     by_origin: Arc<Entry<Arc<str>>>,
 }
