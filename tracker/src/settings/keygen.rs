@@ -18,12 +18,23 @@ const ED25519_PRIVATE: [u8; 16] = [
 /// Writes a new key pair. Only its owner may read the file of the private key.
 ///
 /// # Errors
-/// A file exists already or cannot be written. No private key is left behind then.
+/// A file exists already or cannot be written, or the names look swapped. No private key is left behind then.
 pub fn make_key_pair(private: &Path, public: &Path) -> io::Result<()> {
     if private == public {
         return Err(io::Error::other(
             "each key needs a file of its own, as in `tracker keygen private.pem public.pem`",
         ));
+    }
+    if [private, public].contains(&Path::new("-")) {
+        return Err(io::Error::other(
+            "keys are not written to standard output; name two files, as in `tracker keygen private.pem public.pem`",
+        ));
+    }
+    if secrecy(private) < secrecy(public) {
+        let (first, second) = (private.display(), public.display());
+        return Err(io::Error::other(format!(
+            "{first} would get the private key; did you mean `tracker keygen {second} {first}`?"
+        )));
     }
     let seed: [u8; 32] = rand::random();
     let pair = Ed25519KeyPair::from_seed_unchecked(&seed);
@@ -36,6 +47,22 @@ pub fn make_key_pair(private: &Path, public: &Path) -> io::Result<()> {
         let _ = fs::remove_file(private);
         explain(public, &error)
     })
+}
+
+/// How much a file's name suggests a private key. It is negative if the name suggests a public one.
+fn secrecy(path: &Path) -> i32 {
+    let name = path
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_lowercase();
+    let words = name.split(|c: char| !c.is_alphabetic());
+    let scores = words.map(|word| match word.trim_end_matches("key") {
+        "private" | "priv" | "secret" => 1,
+        "public" | "pub" => -1,
+        _ => 0,
+    });
+    scores.sum()
 }
 
 fn encode(tag: &str, prefix: &[u8], key: &[u8]) -> String {
@@ -51,4 +78,27 @@ fn explain(path: &Path, error: &io::Error) -> io::Error {
         }
         _ => format!("cannot write {path}: {error}; choose a folder that exists and is writable"),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn swapped_names_and_a_dash_are_refused_before_anything_is_written() {
+        let folder = Path::new("/nonexistent/public");
+        let error =
+            |first: &Path, second: &Path| make_key_pair(first, second).unwrap_err().to_string();
+        for names in [
+            ["private.pem", "public.pem"],
+            ["id", "id.pub"],
+            ["privateKey", "b"],
+            ["public-app.key", "public-app.pub"],
+        ] {
+            let [private, public] = names.map(|name| folder.join(name));
+            assert!(error(&public, &private).contains("would get the private key"));
+            assert!(error(&private, &public).starts_with("cannot write"));
+            assert!(error(&private, Path::new("-")).contains("standard output"));
+        }
+    }
 }
