@@ -220,3 +220,25 @@ async fn private_metrics_move_to_the_admin_address() {
         "{errors}"
     );
 }
+
+#[tokio::test]
+async fn a_client_that_only_downloads_is_listed_and_a_health_check_is_not() {
+    let site = e2e::TempDir::new();
+    let file = site.write("video.mp4", "x".repeat(300_000));
+    let server = TestServer::with(|settings| {
+        with_admin(settings);
+        settings.site = file.parent().map(ToOwned::to_owned);
+    })
+    .await;
+    server.get("/healthz").await;
+    assert!(top(&server, "/addresses").await.is_empty());
+    let bytes = server.get("/style.css").await.body.len() + 300_000;
+    assert_eq!(
+        server.get("/video.mp4").await.header("content-length"),
+        "300000"
+    );
+    for list in ["/addresses?by=http_bytes", "/origins?by=requests"] {
+        let listed = columns(&server, list, &["connections", "requests", "http_bytes"]).await;
+        assert_eq!(listed, json!([[0, 2, bytes]]));
+    }
+}

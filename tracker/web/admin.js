@@ -24,7 +24,10 @@ const origin = column('name', value => value ?? 'none (programs)')
 const reason = column('words', (value, { message, setting }) => `${message} (${setting ?? value})`)
 
 /** The columns by which the tracker can sort a list. */
-const USAGE = [count('connections', 'Connections'), count('refusals', 'Refusals'), bytes('signalling_bytes', 'Signalling'), bytes('relayed_bytes', 'Relayed')]
+const USAGE = [
+  count('connections', 'Connections'), count('refusals', 'Refusals'), bytes('signalling_bytes', 'Signalling'), bytes('relayed_bytes', 'Relayed'),
+  count('requests', 'Requests'), bytes('http_bytes', 'HTTP'), bytes('stored_bytes', 'Written to store')
+]
 
 /** The columns of each list, by its route. @type {Record<string, Column[]>} */
 const LISTS = {

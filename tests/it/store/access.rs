@@ -111,3 +111,21 @@ async fn a_viewer_only_loads_and_a_removed_user_gets_nothing() {
     assert_eq!(writer.load(START).await.unwrap_err(), "bad_token");
     assert_eq!(viewer.text().await, "a");
 }
+
+#[tokio::test]
+async fn the_operator_sees_who_writes_although_it_opens_no_websocket() {
+    let folder = TempDir::new();
+    let server = TestServer::with(|settings| {
+        super::with_admin(settings);
+        settings.store.store = Some(super::text(&folder.path("documents.db")).into());
+    })
+    .await;
+    let mut document = Document::new(server.address(), 1);
+    document.append([0; 10_000]).await.unwrap();
+    document.secret += 1;
+    document.append([0; 10_000]).await.unwrap_err();
+    let listed = &super::top(&server, "/addresses?by=stored_bytes").await[0];
+    let kilobytes =
+        ["stored_bytes", "http_bytes"].map(|name| listed[name].as_u64().unwrap() / 1000);
+    assert_eq!(kilobytes, [10, 20], "{listed}");
+}

@@ -5,7 +5,7 @@ use axum::http::{Request, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 
 use super::visitor::{Visitor, refusing};
-use super::{link, store, upgrade};
+use super::{link, ready, store, upgrade};
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::{Label as _, StoreRefused};
 use crate::telemetry::refusals::Refusal;
@@ -18,8 +18,7 @@ pub(super) fn refuse<B>(
     request: &Request<B>,
 ) -> Option<Response> {
     let denial = visitor.denial(state)?;
-    let is_health_check = matches!(request.uri().path(), "/healthz" | "/readyz");
-    if is_health_check && !upgrade::is_wanted(request.headers()) {
+    if ready::is_health_check(request.uri().path()) && !upgrade::is_wanted(request.headers()) {
         return None;
     }
     state.metrics.requests_denied.inc(denial);

@@ -9,6 +9,7 @@ mod diagnosis;
 pub(crate) mod healthcheck;
 mod ice;
 mod link;
+mod metered;
 mod peerjs;
 mod ready;
 mod removals;
@@ -126,7 +127,7 @@ pub(crate) async fn serve<S, F, H>(
                     response
                 }
                 Ok(response) => response,
-                Err(request) => router.oneshot(request).await?,
+                Err(request) => metered::route(state, &visitor, router, request).await?,
             };
             visitor.on_response(state, &response);
             Ok::<_, Infallible>(response)

@@ -33,3 +33,7 @@ pub(super) async fn readyz(
     };
     (StatusCode::SERVICE_UNAVAILABLE, reason)
 }
+
+pub(super) fn is_health_check(path: &str) -> bool {
+    matches!(path, "/healthz" | "/readyz")
+}

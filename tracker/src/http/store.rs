@@ -16,8 +16,7 @@ use easypeers_proto::tracker::hints;
 use http_body_util::BodyExt as _;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::client_address::client_address;
-use super::visitor::refusing;
+use super::visitor::{Visitor, refusing};
 use super::{BEARER, grant, is_admitted};
 use crate::cluster::signal::Signal;
 use crate::session::state::TrackerState;
@@ -25,6 +24,7 @@ use crate::settings::access::Verdict;
 use crate::store::{Failure, Lease, Order, Store};
 use crate::telemetry::metrics::{Label as _, StoreRefused};
 use crate::telemetry::refusals;
+use crate::telemetry::usage::Counter;
 
 /// Bytes that a client has to send in a second, on average. It is what it must read, too.
 const LEAST_PER_SECOND: u64 = 4 * 1024;
@@ -124,7 +124,8 @@ async fn serve(
         return Err(refused(StoreRefused::Forbidden, text));
     }
     let grant = grant(state, uri, headers).map_err(|text| refused(StoreRefused::BadToken, text))?;
-    let mut lease = store.lease(client_address(&state.addresses, peer, headers));
+    let visitor = Visitor::of(state, peer, headers);
+    let mut lease = store.lease(visitor.address);
     let body = read(body, store, &mut lease, state.settings.header_timeout).await?;
     // A user could otherwise begin a request before its removal, and finish it long after.
     (state.removals.admit(&grant)).map_err(|text| refused(StoreRefused::BadToken, text))?;
@@ -150,7 +151,7 @@ async fn serve(
         return Ok(store.serve(order, &body, lease).await?);
     }
     // A client that leaves cancels this function. Its write may succeed all the same, and followers must hear of that.
-    let written = tokio::spawn(write(Arc::clone(state), body, lease)).await;
+    let written = tokio::spawn(write(Arc::clone(state), visitor, body, lease)).await;
     written.unwrap_or_else(|_| Err(Failure::Busy.into()))
 }
 
@@ -164,9 +165,17 @@ fn decode(body: &[u8]) -> Result<Order<'_>, Refused> {
 }
 
 /// Serves a request that changes a document, and tells the document's followers on all nodes.
-async fn write(state: Arc<TrackerState>, body: Bytes, lease: Lease) -> Result<Bytes, Refused> {
+async fn write(
+    state: Arc<TrackerState>,
+    visitor: Visitor,
+    body: Bytes,
+    lease: Lease,
+) -> Result<Bytes, Refused> {
     let order = decode(&body)?;
     let written = store_of(&state)?.serve(order, &body, lease).await;
+    if written.is_ok() {
+        visitor.count(&state, Counter::StoredBytes, body.len());
+    }
     // After a fault, nobody knows whether the write has happened.
     if let Ok(_) | Err(Failure::Fault(_)) = written {
         let (swarm, document) = (order.request.info_hash, hints::prefix(&order.request.name));

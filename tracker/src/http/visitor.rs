@@ -15,13 +15,13 @@ use crate::fallback::Io;
 use crate::session::state::TrackerState;
 use crate::settings::access::{Denial, is_own_page};
 use crate::telemetry::refusals::Refusal;
-use crate::telemetry::usage::Visit;
+use crate::telemetry::usage::{Counter, Visit};
 
 /// Bytes of an origin that are kept. A real one is shorter, because a host name has 253 at most.
 const MAX_ORIGIN: usize = 300;
 
 /// The client of a request.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Visitor {
     pub(super) address: IpAddr,
     /// Printable ASCII. It is empty for a program.
@@ -72,6 +72,12 @@ impl Visitor {
         let mut visit = (state.usage).visit(self.address, &self.origin, state.clock.now_ms());
         visit.is_cross_origin = self.is_cross_origin;
         visit
+    }
+
+    /// Adds to this client's entries in the admin lists.
+    pub(super) fn count(&self, state: &TrackerState, counter: Counter, amount: usize) {
+        let client = (self.address, Some(self.origin.as_str()));
+        (state.usage).add(client, counter, amount as u64, state.clock.now_ms());
     }
 
     /// Tells the operator if the response is [`refusing`] this client.

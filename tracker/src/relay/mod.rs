@@ -37,6 +37,7 @@ use crate::net::socket::Listener;
 use crate::settings::RelaySettings;
 use crate::settings::networks::Networks;
 use crate::telemetry::metrics::{RelayMetrics, Transport};
+use crate::telemetry::usage;
 
 /// Tries to find a port that is free for both TCP and UDP, if the system is to choose it.
 const PORT_ATTEMPTS: usize = 16;
@@ -119,6 +120,13 @@ impl Relay {
     /// Ends the allocations of these addresses, and ignores their requests from now on.
     pub(crate) fn deny(&self, addresses: &Networks) {
         self.hub.turn(|switch, _| switch.deny(addresses.clone()));
+    }
+
+    /// Adds the bytes since the last call to the operator's list of addresses.
+    pub(crate) fn report(&self, to: &usage::Usage, now_ms: u64) {
+        for (address, bytes) in self.hub.turn(|switch, _| switch.quota.take_unreported()) {
+            to.on_turn(address, bytes, now_ms);
+        }
     }
 
     /// The `count` addresses for which it has relayed most.

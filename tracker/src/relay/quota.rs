@@ -39,6 +39,8 @@ struct Use {
     trickle: TokenBucket,
     /// Bytes of payload.
     relayed: u64,
+    /// Those of them that [`Quota::take_unreported`] has not returned yet.
+    unreported: u64,
 }
 
 /// What the operator sees of an address.
@@ -83,7 +85,13 @@ impl Use {
             bytes: TokenBucket::full(now, rate),
             trickle: TokenBucket::full(now, TRICKLE),
             relayed: 0,
+            unreported: 0,
         }
+    }
+
+    const fn count(&mut self, payload: usize) {
+        self.relayed += payload as u64;
+        self.unreported += payload as u64;
     }
 }
 
@@ -158,9 +166,9 @@ impl Quota {
                 return Err(TurnDropped::Rate);
             }
             used.bytes.charge(now, self.rate_per_address, cost);
-            used.relayed += payload as u64;
+            used.count(payload);
         } else {
-            self.loopback.relayed += payload as u64;
+            self.loopback.count(payload);
         }
         self.bytes.charge(now, self.rate, cost);
         Ok(())
@@ -185,14 +193,27 @@ impl Quota {
         all.filter(|usage| usage.allocations > 0).collect()
     }
 
-    /// Forgets addresses that hold nothing and owe nothing.
+    /// The bytes of each address since the last call, if it has any or has an allocation.
+    pub(super) fn take_unreported(&mut self) -> Vec<(IpAddr, u64)> {
+        let loopback = IpAddr::from([127, 0, 0, 1]);
+        let all = self
+            .addresses
+            .iter_mut()
+            .chain([(&loopback, &mut self.loopback)]);
+        all.filter(|(_, used)| used.unreported > 0 || used.held[Held::Allocation as usize] > 0)
+            .map(|(address, used)| (*address, std::mem::take(&mut used.unreported)))
+            .collect()
+    }
+
+    /// Forgets addresses that hold nothing, owe nothing and have nothing to report.
     pub(super) fn sweep(&mut self, now: Duration) {
         let rate = self.rate_per_address;
         if self.loopback.held == [0; 2] {
             self.loopback.relayed = 0;
         }
-        self.addresses
-            .retain(|_, used| used.held != [0; 2] || !used.bytes.is_full(now, rate));
+        self.addresses.retain(|_, used| {
+            used.held != [0; 2] || used.unreported > 0 || !used.bytes.is_full(now, rate)
+        });
     }
 }
 
@@ -256,6 +277,19 @@ mod tests {
         quota.take(NOW, first, Held::Allocation).unwrap();
         assert_eq!(quota.charge(NOW, first, 1), Err(TurnDropped::AddressRate));
         assert_eq!(quota.charge(2 * NOW, first, 1000), Ok(()));
+    }
+
+    #[test]
+    fn bytes_are_reported_once_even_after_their_allocation_has_ended() {
+        let (mut quota, address) = (quota(), ip("192.0.2.1"));
+        quota.take(NOW, address, Held::Allocation).unwrap();
+        quota.charge(NOW, address, 700).unwrap();
+        quota.give_back(address, Held::Allocation);
+        quota.sweep(60 * NOW);
+        assert_eq!(quota.take_unreported(), [(address, 700)]);
+        assert_eq!(quota.take_unreported(), []);
+        quota.sweep(60 * NOW);
+        assert!(quota.addresses.is_empty());
     }
 
     #[test]

@@ -71,6 +71,9 @@ async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken
             let changed = expired.changed.into_iter();
             changed.for_each(|info_hash| state.counts_changed(info_hash));
             state.addresses.tidy(now_ms);
+            if let Some(relay) = state.relay.get() {
+                relay.report(&state.usage, now_ms);
+            }
             state.usage.tidy(now_ms);
             state.removals.table().expire(unix_ms());
             state.measure_announces();

@@ -8,6 +8,7 @@ use super::state::TrackerState;
 use crate::settings::access::Access;
 use crate::telemetry::metrics::{ClosedBy, Label as _, Refused};
 use crate::telemetry::refusals::{Refusal, Refusals, setting};
+use crate::telemetry::usage::Counter;
 
 impl TrackerState {
     pub(crate) fn refusals(&self) -> MutexGuard<'_, Refusals> {
@@ -18,7 +19,8 @@ impl TrackerState {
     /// request has none.
     pub(crate) fn on_refusal(&self, address: IpAddr, origin: Option<&str>, refusal: &Refusal<'_>) {
         let (address, now_ms) = (address.to_canonical(), self.clock.now_ms());
-        self.usage.on_refusal(address, origin, now_ms);
+        self.usage
+            .add((address, origin), Counter::Refusals, 1, now_ms);
         let origin = origin.unwrap_or_default();
         let mut refusals = self.refusals();
         if self.settings.admin_listen.is_some() {

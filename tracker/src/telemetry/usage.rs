@@ -1,4 +1,4 @@
-//! Who uses the tracker: connections, refusals and bytes for each IP address and each web origin.
+//! Who uses the tracker: connections, requests, refusals and bytes for each IP address and each web origin.
 //!
 //! An entry stays while it has a connection, and for an hour after its last use. Clients can invent
 //! origins, and with IPv6 addresses too, so only the most recent entries without a connection are kept.
@@ -28,6 +28,23 @@ pub(crate) struct Counts {
     pub(crate) signalling_bytes: u64,
     /// Bytes that it has sent through the tracker to other peers.
     pub(crate) relayed_bytes: u64,
+    /// HTTP requests that were neither health checks nor for a WebSocket.
+    pub(crate) requests: u64,
+    /// Bytes in the bodies of those requests and of their responses.
+    pub(crate) http_bytes: u64,
+    /// Bytes of its writes that the store has accepted.
+    pub(crate) stored_bytes: u64,
+}
+
+/// One of the [`Counts`] that only grow.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Counter {
+    Refusals,
+    SignallingBytes,
+    RelayedBytes,
+    Requests,
+    HttpBytes,
+    StoredBytes,
 }
 
 /// The table holds one reference to it, and each open connection another.
@@ -35,9 +52,14 @@ pub(crate) struct Counts {
 struct Entry<K> {
     key: K,
     used_ms: AtomicU64,
-    refusals: AtomicU64,
-    signalling_bytes: AtomicU64,
-    relayed_bytes: AtomicU64,
+    /// Indexed by [`Counter`].
+    counters: [AtomicU64; 6],
+}
+
+impl<K> Entry<K> {
+    fn add(&self, counter: Counter, amount: u64) {
+        self.counters[counter as usize].fetch_add(amount, Relaxed);
+    }
 }
 
 fn connections<K>(entry: &Arc<Entry<K>>) -> usize {
@@ -66,9 +88,7 @@ impl<K: Hash + Eq + Clone> Table<K> {
             Arc::new(Entry {
                 key,
                 used_ms: AtomicU64::new(now_ms),
-                refusals: AtomicU64::new(0),
-                signalling_bytes: AtomicU64::new(0),
-                relayed_bytes: AtomicU64::new(0),
+                counters: Default::default(),
             })
         });
         let shared = Arc::clone(&entry);
@@ -100,11 +120,15 @@ impl<K: Hash + Eq + Clone> Table<K> {
 
     fn list(&self) -> Vec<(K, Counts)> {
         let entries = self.entries.iter().map(|entry| {
+            let count = |counter| entry.counters[counter as usize].load(Relaxed);
             let counts = Counts {
                 connections: connections(&entry) as u64,
-                refusals: entry.refusals.load(Relaxed),
-                signalling_bytes: entry.signalling_bytes.load(Relaxed),
-                relayed_bytes: entry.relayed_bytes.load(Relaxed),
+                refusals: count(Counter::Refusals),
+                signalling_bytes: count(Counter::SignallingBytes),
+                relayed_bytes: count(Counter::RelayedBytes),
+                requests: count(Counter::Requests),
+                http_bytes: count(Counter::HttpBytes),
+                stored_bytes: count(Counter::StoredBytes),
             };
             (entry.key().clone(), counts)
         });
@@ -140,16 +164,35 @@ impl Usage {
         }
     }
 
-    /// Counts a refusal. A socket that is refused before its request has no known origin.
-    pub(crate) fn on_refusal(&self, address: IpAddr, origin: Option<&str>, now_ms: u64) {
+    /// Counts something that needs no open connection. A socket that is refused before its request has no
+    /// known origin.
+    pub(crate) fn add(
+        &self,
+        (address, origin): (IpAddr, Option<&str>),
+        counter: Counter,
+        amount: u64,
+        now_ms: u64,
+    ) {
         let Some(addresses) = &self.addresses else {
             return;
         };
-        let entry = addresses.entry(client_network(address), now_ms);
-        entry.refusals.fetch_add(1, Relaxed);
+        addresses
+            .entry(client_network(address), now_ms)
+            .add(counter, amount);
         if let Some(origin) = origin {
-            let entry = self.origins.entry(origin.into(), now_ms);
-            entry.refusals.fetch_add(1, Relaxed);
+            self.origins
+                .entry(origin.into(), now_ms)
+                .add(counter, amount);
+        }
+    }
+
+    /// Counts bytes of the TURN relay, which knows IPv6 clients by their first 48 bits.
+    pub(crate) fn on_turn(&self, address: IpAddr, bytes: u64, now_ms: u64) {
+        if let Some(addresses) = &self.addresses {
+            let network = IpNet::new_assert(address, if address.is_ipv6() { 48 } else { 32 });
+            addresses
+                .entry(network, now_ms)
+                .add(Counter::RelayedBytes, bytes);
         }
     }
 
@@ -199,16 +242,17 @@ impl Visit {
     }
 
     pub(crate) fn on_signalling(&self, bytes: usize) {
-        if let Some(by_address) = &self.by_address {
-            by_address.signalling_bytes.fetch_add(bytes as u64, Relaxed);
-            (self.by_origin.signalling_bytes).fetch_add(bytes as u64, Relaxed);
-        }
+        self.add(Counter::SignallingBytes, bytes);
     }
 
     pub(crate) fn on_relayed(&self, bytes: usize) {
+        self.add(Counter::RelayedBytes, bytes);
+    }
+
+    fn add(&self, counter: Counter, bytes: usize) {
         if let Some(by_address) = &self.by_address {
-            by_address.relayed_bytes.fetch_add(bytes as u64, Relaxed);
-            (self.by_origin.relayed_bytes).fetch_add(bytes as u64, Relaxed);
+            by_address.add(counter, bytes as u64);
+            self.by_origin.add(counter, bytes as u64);
         }
     }
 }
@@ -247,7 +291,12 @@ mod tests {
         let _open = usage.visit(Ipv4Addr::BROADCAST.into(), "open", 0);
         for number in 0..6 * MOST_IDLE as u32 {
             let (address, origin) = (Ipv4Addr::from_bits(number), number.to_string());
-            usage.on_refusal(address.into(), Some(&origin), number.into());
+            usage.add(
+                (address.into(), Some(&origin)),
+                Counter::Refusals,
+                1,
+                number.into(),
+            );
             if number % 999 == 0 {
                 let sizes = [usage.addresses().len(), usage.origins().len()];
                 assert!(sizes.iter().all(|size| *size <= 2 * MOST_IDLE + 2));

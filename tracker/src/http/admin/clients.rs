@@ -1,7 +1,6 @@
 //! `/addresses`, `/origins` and `/refusals`: who uses this node, and whom it has turned away.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -33,8 +32,12 @@ impl<S: Sync> FromRequestParts<S> for By {
             Some("refusals") => Ok(Self(|counts| counts.refusals)),
             Some("signalling_bytes") => Ok(Self(|counts| counts.signalling_bytes)),
             Some("relayed_bytes") => Ok(Self(|counts| counts.relayed_bytes)),
+            Some("requests") => Ok(Self(|counts| counts.requests)),
+            Some("http_bytes") => Ok(Self(|counts| counts.http_bytes)),
+            Some("stored_bytes") => Ok(Self(|counts| counts.stored_bytes)),
             Some(other) => {
-                let known = "connections, refusals, signalling_bytes or relayed_bytes";
+                let known = "connections, refusals, signalling_bytes, relayed_bytes, requests, \
+                             http_bytes or stored_bytes";
                 let text = format!("by={other:.60} is unknown; use {known}\n");
                 Err((StatusCode::BAD_REQUEST, text))
             }
@@ -49,7 +52,7 @@ fn largest<K: Ord>(
     column: &str,
     show: impl Fn(&K) -> Option<String>,
 ) -> Vec<Value> {
-    let rank = |it: &Counts| Reverse((by(it), it.connections, it.refusals));
+    let rank = |it: &Counts| Reverse((by(it), it.connections, it.refusals, it.http_bytes));
     entries.sort_unstable_by(|(a, x), (b, y)| (rank(x), a).cmp(&(rank(y), b)));
     let rows = entries.iter().take(count).map(|(key, counts)| {
         json!({
@@ -58,6 +61,9 @@ fn largest<K: Ord>(
             "refusals": counts.refusals,
             "signalling_bytes": counts.signalling_bytes,
             "relayed_bytes": counts.relayed_bytes,
+            "requests": counts.requests,
+            "http_bytes": counts.http_bytes,
+            "stored_bytes": counts.stored_bytes,
         })
     });
     rows.collect()
@@ -78,18 +84,10 @@ pub(super) async fn addresses(
 
 /// All addresses, with the bytes that the relay of `--turn` has carried for them.
 fn with_turn(state: &TrackerState) -> Vec<(IpNet, Counts)> {
-    let addresses = state.usage.addresses();
-    let Some(relay) = state.relay.get() else {
-        return addresses;
-    };
-    let mut addresses: HashMap<_, _> = addresses.into_iter().collect();
-    for usage in relay.heaviest(usize::MAX) {
-        // The relay counts IPv6 by its first 48 bits.
-        let length = if usage.address.is_ipv6() { 48 } else { 32 };
-        let network = IpNet::new_assert(usage.address, length);
-        addresses.entry(network).or_default().relayed_bytes += usage.relayed_bytes;
+    if let Some(relay) = state.relay.get() {
+        relay.report(&state.usage, state.clock.now_ms());
     }
-    addresses.into_iter().collect()
+    state.usage.addresses()
 }
 
 /// Programs send no origin, and have one entry together.
