@@ -65,8 +65,8 @@ pub(super) fn in_groups(command: Command) -> Command {
     command.mut_args(|argument| {
         let heading = match argument.get_id().as_str() {
             "config" => return argument,
-            "port" | "listen" | "admin_listen" | "private_metrics" | "trusted_proxy"
-            | "proxy_protocol" => "Network",
+            "port" | "listen" | "admin_listen" | "admin_host" | "private_metrics"
+            | "trusted_proxy" | "proxy_protocol" => "Network",
             "ice_server" | "no_stun" | "public_address" => "STUN and TURN",
             id if id.starts_with("turn") => "STUN and TURN",
             "allow_file" | "allow_origin" | "token_key" | "token_secret" => "Access",

@@ -59,6 +59,7 @@ fn lacks(long: &str, settings: &Settings) -> Option<String> {
         long if long.starts_with("turn-") => (has_turn, "--turn"),
         long if long.starts_with("store-") => (settings.store.store.is_some(), "--store"),
         "tls-name" => (settings.tls_self_signed.is_some(), "--tls-self-signed"),
+        "admin-host" => (settings.admin_listen.is_some(), "--admin-listen"),
         "acme-directory" => (has_domain, "--domain"),
         "state-dir" => (has_domain || has_turn, "--domain or --turn"),
         "cluster-advertise" => (settings.cluster_url.is_some(), "--cluster-url"),

@@ -2,6 +2,7 @@
 
 mod clients;
 mod documents;
+mod host;
 mod rooms;
 mod top;
 
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{delete, get, post};
-use axum::{Json, Router};
+use axum::{Json, Router, middleware};
 
 use self::top::Top;
 use super::{assets, routes};
@@ -41,6 +42,10 @@ pub(crate) fn admin_router(state: Arc<TrackerState>) -> Router {
     }
     router
         .fallback(move || async move { (StatusCode::NOT_FOUND, here) })
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(&state),
+            host::check,
+        ))
         .with_state(state)
 }
 

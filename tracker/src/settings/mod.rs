@@ -78,6 +78,14 @@ pub struct Settings {
           value_parser = admin_listen, global = true)]
     pub admin_listen: Option<Listen>,
 
+    /// Host name by which --admin-listen may be reached
+    ///
+    /// Other names are then refused, so that no website can read the lists by DNS rebinding. IP addresses
+    /// and localhost always work. Repeatable. Default: any name
+    #[arg(long, env = "EASYPEERS_ADMIN_HOST", value_name = "NAME", value_delimiter = ',',
+          value_parser = domain::tls_name, global = true)]
+    pub admin_host: Vec<String>,
+
     /// Serve /metrics, /stats and /stats.json only on --admin-listen
     #[arg(long, env = "EASYPEERS_PRIVATE_METRICS", value_parser = switch, global = true)]
     pub private_metrics: bool,
