@@ -213,6 +213,8 @@ async fn private_metrics_move_to_the_admin_address() {
             assert_eq!(response.header("access-control-allow-origin"), "");
         }
         assert_eq!(server.get("/healthz").await.status, 200);
+        let page = server.get(site.map_or("/", |_| "/easypeers/")).await.body;
+        assert!(page.contains(r#"<span hidden><a href="stats">"#));
     }
     let (status, _, errors) = run(command(&["--private-metrics"]));
     assert!(

@@ -96,6 +96,9 @@ const FOLDER: &str = "{assets}";
 /// Placeholder in the page that hides the link to `/trust` if there is no such page.
 const TRUST: &str = "{trust}";
 
+/// Placeholder in the page that hides the links to the statistics if they are private.
+const STATISTICS: &str = "{statistics}";
+
 /// Fills in the link to the manual, which is hidden while the repository has no address.
 fn link_manual(page: &str, repository: &str) -> String {
     let shown = if repository.is_empty() { "hidden" } else { "" };
@@ -111,13 +114,15 @@ const POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; 
 /// `HASH/`, where the files may be kept for ever.
 static KEPT: LazyLock<String> = LazyLock::new(|| format!("{:016x}/", hash(&FILES)));
 
-/// Paths and handlers of the pages and their files; whether there is a `/trust`.
+/// Paths and handlers of the pages and their files. The arguments say whether `/trust` and `/stats` are served.
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     trust: bool,
+    statistics: bool,
 ) -> Vec<(String, MethodRouter<S>)> {
     let page = |html: &str| {
         let page = link_manual(html, env!("CARGO_PKG_REPOSITORY")).replace(FOLDER, &KEPT);
         let page = page.replace(TRUST, if trust { "" } else { "hidden" });
+        let page = page.replace(STATISTICS, if statistics { "" } else { "hidden" });
         let asset = Asset {
             mime: HTML,
             hash: hash(&page),

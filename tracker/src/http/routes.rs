@@ -31,7 +31,7 @@ const OURS: &str = "/easypeers";
 
 pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
     let trust = tls.filter(|tls| tls.trust().is_some());
-    let mut routes = assets::routes(trust.is_some());
+    let mut routes = assets::routes(trust.is_some(), !state.settings.private_metrics);
     let others = [
         ("/ice.json", get(ice_json)),
         ("/scrape", get(scrape)),
