@@ -202,6 +202,11 @@ pub(crate) struct Arguments {
     #[arg(long)]
     pub(crate) stay: bool,
 
+    /// Send each line as it is, even if it starts with a slash. Use it for logs and other text that you did
+    /// not write
+    #[arg(long)]
+    pub(crate) no_commands: bool,
+
     /// Log level on standard error: off, error, warn, info, debug or trace
     #[arg(long, env = "EASYPEERS_LOG_LEVEL", value_name = "LEVEL", default_value = "warn",
           value_parser = log_level)]

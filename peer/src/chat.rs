@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +25,7 @@ use super::line::{self, Line, LineError};
 use super::members::Members;
 use super::metrics;
 use super::output::Output;
+use super::stdio;
 use super::supervisor;
 use super::typed::Typed;
 
@@ -67,6 +68,10 @@ struct Chat {
     started: Instant,
     /// Whether a person types the lines.
     is_typed: bool,
+    /// False with `--no-commands`.
+    has_commands: bool,
+    /// Whether a piped line has lost a slash, which is explained only once.
+    has_lost_slash: bool,
     /// False once a tracker has answered, or the hint on how to start one is printed.
     may_hint: bool,
     /// The status that was printed last.
@@ -116,6 +121,8 @@ pub(crate) async fn run(
         members,
         started: Instant::now(),
         is_typed: console.is_typed,
+        has_commands: !arguments.no_commands,
+        has_lost_slash: false,
         may_hint: true,
         printed: None,
         failed: false,
@@ -135,6 +142,7 @@ pub(crate) async fn run(
             .note_unread(&mut typed, "standard output is closed")
             .await;
     }
+    signals.ignore_hangups();
     watchdog.abort();
     supervisor::stopping();
     let result = tokio::select! {
@@ -158,6 +166,7 @@ pub(crate) async fn run(
 #[expect(clippy::exit, reason = "the main thread cannot end")]
 async fn end_if_stuck(mut signals: Signals, peer: Easypeers, console: Arc<Console>) {
     signals.next().await;
+    signals.ignore_hangups();
     console.stuck().await;
     tracing::error!("ended by a signal while nothing read the output");
     tokio::select! {
@@ -179,6 +188,12 @@ async fn interrupt(typed: &mut mpsc::Receiver<Typed>, signals: &mut Signals, has
     }
 }
 
+/// Whether the input has another line, which is then discarded.
+async fn has_more(typed: &mut mpsc::Receiver<Typed>) -> bool {
+    let next = tokio::time::timeout(NEXT_LINE, typed.recv()).await;
+    matches!(next, Ok(Some(Typed::Line(_) | Typed::Unsendable(_))))
+}
+
 impl Chat {
     async fn run_loop(
         &mut self,
@@ -187,10 +202,15 @@ impl Chat {
         signals: &mut Signals,
         stay: bool,
     ) -> io::Result<()> {
-        self.output.ready(&self.topic, &self.peer)?;
+        self.output
+            .ready(&self.topic, &self.peer, self.has_commands)?;
         self.on_state(&self.peer.status())?;
         let mut reading = true;
+        let mut output_closed = pin!(stdio::output_closed());
         loop {
+            // A peer that only sends what is piped into it needs no reader, and ends with its input.
+            let is_listening =
+                (stay || self.is_typed) && self.pending.is_empty() && typed.is_empty();
             tokio::select! {
                 event = events.next() => match event {
                     Some(event) => self.on_event(&event)?,
@@ -200,6 +220,7 @@ impl Chat {
                 line = typed.recv(), if reading && self.pending.len() < MAX_PENDING => match line {
                     Some(Typed::Line(line)) => {
                         if self.on_line(&line).await? == Next::Leave {
+                            self.hint_at_lines_after_quit(typed).await;
                             return Ok(());
                         }
                     }
@@ -216,12 +237,30 @@ impl Chat {
                     }
                     Some(Typed::End) | None => reading = false,
                 },
+                () = &mut output_closed, if is_listening => return Err(io::ErrorKind::BrokenPipe.into()),
                 () = signals.next() => return self.note_unread(typed, "a signal ended this program").await,
             }
             if !reading && !stay && self.pending.is_empty() {
+                if self.lines == 0 && !self.is_typed {
+                    self.output.note(
+                        "* leaving, because standard input is empty; add --stay to keep listening",
+                    );
+                }
                 return Ok(());
             }
         }
+    }
+
+    /// A `/quit` in the middle of piped text was probably not meant as a command.
+    async fn hint_at_lines_after_quit(&self, typed: &mut mpsc::Receiver<Typed>) {
+        if !self.is_typed && has_more(typed).await {
+            self.hint_at_commands("is /quit, so the rest is not sent");
+        }
+    }
+
+    fn hint_at_commands(&self, effect: &str) {
+        let cure = "--no-commands sends every line as it is";
+        (self.output).note(&format!("* line {} {effect}; {cure}", self.lines));
     }
 
     /// The chat ends early. Lines of a pipe that were read and not sent are not lost without a word.
@@ -230,10 +269,9 @@ impl Chat {
         typed: &mut mpsc::Receiver<Typed>,
         why: &str,
     ) -> io::Result<()> {
-        let next = tokio::time::timeout(NEXT_LINE, typed.recv()).await;
-        let Ok(Some(Typed::Line(_) | Typed::Unsendable(_))) = next else {
+        if !has_more(typed).await {
             return Ok(());
-        };
+        }
         self.failed = true;
         let next = self.lines + 1;
         (self.output).error(&format!("line {next} and all after it not sent: {why}"))
@@ -371,6 +409,9 @@ impl Chat {
 
     /// From a pipe, a line such as `/tmp is full` is text. A mistyped `/msg` is not, because everybody would read it.
     fn parse(&self, line: &str) -> Result<Line, LineError> {
+        if !self.has_commands && !line.is_empty() {
+            return Ok(Line::Broadcast(line.to_owned()));
+        }
         let is_private = || {
             let words = line.split_once(char::is_whitespace);
             words.is_some_and(|(_, rest)| self.members.receiver(rest.trim_start()).is_ok())
@@ -388,6 +429,10 @@ impl Chat {
         match self.parse(line) {
             Ok(Line::Empty) => {}
             Ok(Line::Broadcast(text)) => {
+                if text.len() < line.len() && !self.is_typed && !self.has_lost_slash {
+                    self.has_lost_slash = true;
+                    self.hint_at_commands("starts with //, so one slash is removed");
+                }
                 let peer = self.peer.clone();
                 let name = name(self.lines, &text);
                 self.start(

@@ -17,7 +17,7 @@ const RECEIVE_FORM: &str = "peer receive CODE";
 /// Flags by their long names.
 const OF_SEND: [&str; 3] = ["text", "exclude", "gitignore"];
 const OF_RECEIVE: [&str; 4] = ["dir", "overwrite", "stdout", "yes"];
-const NOT_OF_FILES: [&str; 8] = [
+const NOT_OF_FILES: [&str; 9] = [
     "name",
     "password",
     "key",
@@ -26,6 +26,7 @@ const NOT_OF_FILES: [&str; 8] = [
     "accept-bridged",
     "metrics-listen",
     "stay",
+    "no-commands",
 ];
 const OF_DOCTOR: [&str; 10] = [
     "doctor",

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use easypeers_cli::platform::terminal::{self, Modes};
 
+use crate::stdio::Blocking;
+
 /// Prints above the prompt.
 pub(crate) type Printer = Box<dyn FnMut(String) + Send>;
 
@@ -62,9 +64,7 @@ impl Console {
             if self.is_terminal && self.print(text) {
                 return Ok(());
             }
-            let mut out = io::stdout().lock();
-            writeln!(out, "{text}")?;
-            out.flush()
+            writeln!(Blocking(io::stdout().lock()), "{text}")
         })
     }
 
@@ -94,7 +94,7 @@ impl Console {
     /// Prints a line on standard error. Errors are ignored: a peer goes on when nothing reads it.
     pub(crate) fn note(&self, text: &str) {
         if !(io::stderr().is_terminal() && self.print(text)) {
-            let _ = writeln!(io::stderr().lock(), "{text}");
+            let _ = writeln!(Blocking(io::stderr().lock()), "{text}");
         }
     }
 

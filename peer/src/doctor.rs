@@ -36,7 +36,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         }
         false => report(&findings),
     };
-    writeln!(std::io::stdout(), "{text}").context("cannot write to standard output")?;
+    writeln!(crate::stdio::stdout(), "{text}").context("cannot write to standard output")?;
     Ok(ExitCode::from(u8::from(!is_ok)))
 }
 

@@ -32,6 +32,7 @@ Examples:
   peer                                      chat in the topic \"demo\", tracker on this machine
   peer garden --public                      chat in \"garden\" over the public trackers
   echo 'backup done' | peer ops             send one line and leave
+  tail -f app.log | peer ops --no-commands  send every line as it is
   peer ops --json </dev/null --stay         print events and messages, one JSON object per line
   peer send photos notes.txt                offer a folder and a file, and print a code
   peer receive 4821-otter-lemon-harbor      fetch them on another machine
@@ -55,7 +56,7 @@ pub(crate) fn in_group(argument: Arg) -> Arg {
     let heading = match long {
         "tracker" | "public" | "timeout" | "doctor" => "Trackers",
         "name" | "password" | "key" | "json" | "identity" | "identifier" | "history" | "rate"
-        | "stay" => "Chat",
+        | "stay" | "no-commands" => "Chat",
         "text" | "exclude" | "gitignore" | "dir" | "overwrite" | "stdout" | "yes" => "Files",
         "compat" | "accept-bridged" => "Easypeers 1",
         "metrics-listen" | "healthcheck" | "log-level" | "completions" | "man" => "Service",

@@ -13,8 +13,8 @@ use tokio::sync::mpsc;
 use super::completion::Completion;
 use super::console::{Console, Printer};
 use super::members::Members;
-use super::pipe;
 use super::typed::Typed;
+use super::{pipe, stdio};
 
 /// The most lines that are read ahead.
 const READ_AHEAD: usize = 16;
@@ -30,7 +30,10 @@ pub(crate) fn open(
     members: Members,
 ) -> anyhow::Result<(Arc<Console>, mpsc::Receiver<Typed>)> {
     let (sender, typed) = mpsc::channel(READ_AHEAD);
-    let edits = !json && io::stdin().is_terminal() && io::stdout().is_terminal();
+    let edits = !json
+        && io::stdin().is_terminal()
+        && io::stdout().is_terminal()
+        && !stdio::is_in_background();
     let mut editor = None;
     let console = Console::new(|| {
         if !edits {
@@ -51,7 +54,7 @@ pub(crate) fn open(
         .name("input".to_owned())
         .spawn(move || match editor {
             Some(editor) => edit_lines(editor, &sender),
-            None => read_lines(io::stdin().lock(), &sender),
+            None => read_lines(stdio::foreground_input(), &sender),
         })
         .context("cannot start the thread that reads standard input")?;
     Ok((Arc::new(console), typed))

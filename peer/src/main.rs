@@ -2,7 +2,7 @@
 //! in, messages and events come out.
 //!
 //! - `args`, `command`, `help`, `ice`, `config`, `identity_file`: the command line, what it asks for, and the files it names.
-//! - `input`, `pipe`, `typed`, `line`, `completion`, `members`: typed lines. `console`: the terminal or the pipes.
+//! - `input`, `pipe`, `typed`, `line`, `completion`, `members`: typed lines. `console`, `stdio`: the terminal or the pipes.
 //! - `transfer`: `peer send` and `peer receive`. `disk`: what differs between file systems.
 //! - `output`, `json`: printed lines, for people or scripts.
 //! - `chat`: the loop between them and the library.
@@ -28,6 +28,7 @@ mod members;
 mod metrics;
 mod output;
 mod pipe;
+mod stdio;
 mod supervisor;
 mod transfer;
 mod typed;
@@ -50,13 +51,14 @@ fn main() -> ExitCode {
     match run() {
         Ok(code) => code,
         Err(error) => {
-            let _ = writeln!(std::io::stderr(), "error: {error:#}");
+            let _ = writeln!(stdio::stderr(), "error: {error:#}");
             ExitCode::FAILURE
         }
     }
 }
 
 fn run() -> anyhow::Result<ExitCode> {
+    stdio::make_terminal_blocking();
     let read = Command::read(std::env::args_os(), Terminals::of_this_process());
     let Command {
         mut arguments,
@@ -64,11 +66,7 @@ fn run() -> anyhow::Result<ExitCode> {
         warnings,
     } = read.unwrap_or_else(|error| error.exit());
     for warning in warnings {
-        let _ = writeln!(
-            std::io::stderr(),
-            "warning: {}",
-            easypeers::visible(&warning)
-        );
+        let _ = writeln!(stdio::stderr(), "warning: {}", easypeers::visible(&warning));
     }
     if arguments.trackers.is_empty() && command::uses_trackers(&arguments) {
         arguments.trackers = config::trackers()?;
@@ -77,8 +75,10 @@ fn run() -> anyhow::Result<ExitCode> {
     arguments.stay |= container::is_inside() && container::has_no_input();
     let arguments = &arguments;
     if let Some(text) = generated(arguments) {
-        std::io::stdout().write_all(&text)?;
-        return Ok(ExitCode::SUCCESS);
+        return match stdio::stdout().write_all(&text) {
+            Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(error.into()),
+            _ => Ok(ExitCode::SUCCESS),
+        };
     }
     if arguments.healthcheck {
         healthcheck::ask(arguments.metrics_listen)?;
@@ -113,7 +113,7 @@ fn run_transfer(
         .with_env_filter(EnvFilter::try_new(&arguments.log_level).context("--log-level")?)
         .with_target(false)
         .with_ansi(false)
-        .with_writer(std::io::stderr);
+        .with_writer(stdio::stderr);
     tracing::subscriber::set_global_default(log.finish()).context("cannot start the log")?;
     let runtime = runtime()?;
     let code = runtime.block_on(transfer::run(task, arguments, identity));

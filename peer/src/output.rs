@@ -49,7 +49,12 @@ impl Output {
         Ok(())
     }
 
-    pub(crate) fn ready(&self, topic: &str, peer: &Easypeers) -> io::Result<()> {
+    pub(crate) fn ready(
+        &self,
+        topic: &str,
+        peer: &Easypeers,
+        has_commands: bool,
+    ) -> io::Result<()> {
         let (address, identifier): (PeerId, InfoHash) = (peer.address(), peer.identifier());
         self.print(
             || Line::Ready {
@@ -57,7 +62,7 @@ impl Output {
                 identifier: identifier.to_string(),
             },
             || {
-                let help = if self.console.is_typed {
+                let help = if self.console.is_typed && has_commands {
                     "\nEvery line you type goes to all peers of the topic. /help lists the commands, /quit leaves."
                 } else {
                     ""

@@ -13,6 +13,7 @@ pub(crate) mod process;
 mod repeated;
 mod rogue;
 mod room;
+mod shell;
 mod talk;
 pub(crate) mod terminal;
 mod trackers;

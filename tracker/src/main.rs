@@ -119,9 +119,11 @@ fn run(arguments: Vec<OsString>) -> anyhow::Result<()> {
             }
             Ok(())
         }
-        Invocation::Print(text) => std::io::stdout()
-            .write_all(&text)
-            .context("cannot write to stdout"),
+        Invocation::Print(text) => match std::io::stdout().write_all(&text) {
+            // A reader such as `head` has seen enough.
+            Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
+            written => written.context("cannot write to stdout"),
+        },
     }
 }
 

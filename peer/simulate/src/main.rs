@@ -5,8 +5,7 @@
 //! cargo run --release -p simulate -- --peers 10000 --seed 1 --scenario all
 //! ```
 
-#![expect(clippy::print_stdout, reason = "a program prints its results")]
-
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -51,11 +50,19 @@ struct Arguments {
 }
 
 fn main() -> anyhow::Result<ExitCode> {
-    let arguments = Arguments::parse();
+    let is_closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
+    match report(&Arguments::parse(), &mut io::stdout()) {
+        // The run has no verdict, so it ends with the status that shells give for SIGPIPE.
+        Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(ExitCode::from(141)),
+        result => result,
+    }
+}
+
+fn report(arguments: &Arguments, out: &mut impl Write) -> anyhow::Result<ExitCode> {
     let mut scenarios = read_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios"))?;
     if arguments.list {
         for scenario in scenarios {
-            println!("{:<20} {}", scenario.name, scenario.title);
+            writeln!(out, "{:<20} {}", scenario.name, scenario.title)?;
         }
         return Ok(ExitCode::SUCCESS);
     }
@@ -82,12 +89,12 @@ fn main() -> anyhow::Result<ExitCode> {
             .collect();
         let summary = Summary::new(scenario, &runs);
         match &runs[..] {
-            [report] => print!("{report}"),
-            _ => print!("{summary}"),
+            [report] => write!(out, "{report}")?,
+            _ => write!(out, "{summary}")?,
         }
         if arguments.verbose {
             for (measure, value) in &runs[0].measures {
-                println!("    {measure:<40} {value:.3}");
+                writeln!(out, "    {measure:<40} {value:.3}")?;
             }
         }
         missed += usize::from(!summary.kept());
@@ -98,10 +105,10 @@ fn main() -> anyhow::Result<ExitCode> {
         std::fs::write(path, json).with_context(|| path.display().to_string())?;
     }
     if missed > 0 {
-        println!("{missed} of {} scenarios miss a bar", scenarios.len());
+        writeln!(out, "{missed} of {} scenarios miss a bar", scenarios.len())?;
         return Ok(ExitCode::FAILURE);
     }
-    println!("all bars kept");
+    writeln!(out, "all bars kept")?;
     Ok(ExitCode::SUCCESS)
 }
 

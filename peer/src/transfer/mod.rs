@@ -118,6 +118,7 @@ async fn in_topic(
         result = Box::pin(work(&peer)) => result,
         result = screen.run() => result,
     };
+    signals.ignore_hangups();
     screen.clear();
     let leave = async {
         if let Err(error) = &result {

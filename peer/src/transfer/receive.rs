@@ -24,6 +24,7 @@ use super::screen::{Arrived, Outlook, Screen, amount};
 use super::source::{ANSWER, Source};
 use super::{pack, stream};
 use crate::disk;
+use crate::stdio;
 
 /// Bytes that the sender hashes in a second at least.
 const HASHED: u64 = 5_000_000;
@@ -185,13 +186,13 @@ impl Receiver<'_> {
         if self.to.folder.is_some() {
             self.screen.note("warning: this offer is a text, so --dir has no effect. Save it with --stdout >FILE");
         }
-        let mut out = io::stdout();
+        let mut out = stdio::stdout();
         if self.screen.is_json {
             self.screen.tell(offer, "");
         }
         if self.screen.is_json && !self.to.is_stdout {
             writeln!(out, "{}", json!({"event": "text", "text": text}))?;
-        } else if out.is_terminal() {
+        } else if io::stdout().is_terminal() {
             text.lines()
                 .try_for_each(|line| writeln!(out, "{}", visible(line)))?;
         } else {
@@ -221,7 +222,7 @@ impl Receiver<'_> {
             Outlook::Stdout
         });
         if self.details.stream {
-            let (_, arrived) = stream::receive(self.source, io::stdout(), self.screen).await?;
+            let (_, arrived) = stream::receive(self.source, stdio::stdout(), self.screen).await?;
             self.screen.list_arrived([&arrived]);
             return Ok(arrived.size);
         }

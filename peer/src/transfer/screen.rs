@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::list::{Entry, List};
+use crate::stdio;
 
 const BAR: &str =
     "{wide_bar} {decimal_bytes}/{decimal_total_bytes}  {decimal_bytes_per_sec}  {eta} left";
@@ -111,8 +112,8 @@ impl Screen {
     /// A reader that is gone does not stop a transfer.
     fn print(&self, lines: &str) {
         let _ = self.bar.suspend(|| match self.is_aside {
-            true => io::stderr().write_all(lines.as_bytes()),
-            false => io::stdout().write_all(lines.as_bytes()),
+            true => stdio::stderr().write_all(lines.as_bytes()),
+            false => stdio::stdout().write_all(lines.as_bytes()),
         });
     }
 
@@ -125,7 +126,7 @@ impl Screen {
     }
 
     pub(super) fn note(&self, text: &str) {
-        let _ = (self.bar).suspend(|| writeln!(io::stderr(), "{}", visible(text)));
+        let _ = (self.bar).suspend(|| writeln!(stdio::stderr(), "{}", visible(text)));
     }
 
     pub(super) fn skipped(&self, name: &str, reason: &str) {

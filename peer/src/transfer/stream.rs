@@ -14,6 +14,7 @@ use tokio::task::spawn_blocking;
 use super::memory::{self, AT_ONCE, LARGEST};
 use super::screen::{Arrived, Screen};
 use super::source::Source;
+use crate::stdio;
 
 /// The name of the file, if the receiver saves it.
 pub(super) const NAME: &str = "stdin";
@@ -40,7 +41,7 @@ impl Input {
         let read = move || {
             let mut buffer = vec![0; READ];
             loop {
-                let piece = match io::stdin().read(&mut buffer) {
+                let piece = match stdio::stdin().read(&mut buffer) {
                     Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                     length => length.map(|length| buffer[..length].to_vec()),
                 };
@@ -185,11 +186,7 @@ pub(super) struct Stdout;
 
 impl FileSink for Stdout {
     async fn write(&mut self, _: u64, data: Vec<u8>) -> Result<(), FileError> {
-        let write = move || {
-            io::stdout()
-                .write_all(&data)
-                .and_then(|()| io::stdout().flush())
-        };
+        let write = move || stdio::stdout().write_all(&data);
         Ok(spawn_blocking(write).await.map_err(io::Error::from)??)
     }
 

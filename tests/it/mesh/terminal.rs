@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::os::fd::OwnedFd;
-use std::process::{Child, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 
 use e2e::TestServer;
 use easypeers::Nickname;
+use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
 use serde_json::json;
@@ -50,6 +51,13 @@ impl Terminal {
         words: &[&str],
         input: Option<Stdio>,
     ) -> Self {
+        let tracker = format!("ws://{}", server.address());
+        let arguments = [words, &["--tracker", &tracker, "--bind", "127.0.0.1"]].concat();
+        Self::run(kind, command("peer", &arguments), input)
+    }
+
+    /// Runs any program on a new terminal.
+    pub(super) fn run(kind: &str, mut program: Command, input: Option<Stdio>) -> Self {
         let pty = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
         grantpt(&pty).unwrap();
         unlockpt(&pty).unwrap();
@@ -66,11 +74,9 @@ impl Terminal {
             let side = open.read(true).write(true).open(name.to_str().unwrap());
             side.unwrap().into()
         };
-        let tracker = format!("ws://{}", server.address());
-        let arguments = [words, &["--tracker", &tracker, "--bind", "127.0.0.1"]].concat();
         let keyboard = File::from(pty);
         assert!(is_plain(&keyboard));
-        let child = command("peer", &arguments)
+        let child = program
             .env("TERM", kind)
             .env("NO_COLOR", "1")
             .stdin(input.unwrap_or_else(|| side().into()))
@@ -107,6 +113,10 @@ impl Terminal {
 
     pub(crate) fn keys(&mut self, keys: &str) {
         self.keyboard.write_all(keys.as_bytes()).unwrap();
+    }
+
+    pub(super) fn hang_up(&self) {
+        kill_process(Pid::from_child(&self.child), Signal::HUP).unwrap();
     }
 
     fn is_plain(&self) -> bool {

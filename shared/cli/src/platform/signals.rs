@@ -8,7 +8,10 @@ use std::{fmt, io};
 type Source = Box<dyn FnMut(&mut Context<'_>) -> Poll<Option<()>> + Send>;
 
 /// Some kinds of signals. From its creation on, they no longer end the process.
-pub struct Signals(Vec<Source>);
+pub struct Signals {
+    stops: Vec<Source>,
+    hangups: Vec<Source>,
+}
 
 impl fmt::Debug for Signals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -22,7 +25,10 @@ impl Signals {
     /// # Errors
     /// Those of the system.
     pub fn stop() -> io::Result<Self> {
-        system::stop().map(Self)
+        Ok(Self {
+            stops: system::stop()?,
+            hangups: Vec::new(),
+        })
     }
 
     /// Those of [`stop`](Self::stop), and the HUP of a closed terminal, unless `nohup` started the program.
@@ -30,11 +36,11 @@ impl Signals {
     /// # Errors
     /// Those of the system.
     pub fn stop_or_hangup() -> io::Result<Self> {
-        let mut sources = system::stop()?;
+        let mut signals = Self::stop()?;
         if !ignores_hangups() {
-            sources.extend(system::hangup()?);
+            signals.hangups = system::hangup()?;
         }
-        Ok(Self(sources))
+        Ok(signals)
     }
 
     /// HUP. Windows has no such signal.
@@ -42,13 +48,22 @@ impl Signals {
     /// # Errors
     /// Those of the system.
     pub fn reload() -> io::Result<Self> {
-        system::hangup().map(Self)
+        Ok(Self {
+            stops: Vec::new(),
+            hangups: system::hangup()?,
+        })
+    }
+
+    /// Ignores HUP from now on. When a terminal is closed, both the shell and the kernel send one, and the
+    /// second does not mean that somebody is impatient.
+    pub fn ignore_hangups(&mut self) {
+        self.hangups.clear();
     }
 
     /// Waits for one of them. None is lost if this is cancelled.
     pub async fn next(&mut self) {
         poll_fn(|context| {
-            let mut sources = self.0.iter_mut();
+            let mut sources = self.stops.iter_mut().chain(&mut self.hangups);
             match sources.any(|source| source(context) == Poll::Ready(Some(()))) {
                 true => Poll::Ready(()),
                 false => Poll::Pending,

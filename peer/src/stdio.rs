@@ -1,0 +1,165 @@
+//! The standard streams as shells and other programs hand them over. A pipe may be non-blocking, its reader may
+//! leave, and a terminal may belong to another job.
+
+use std::io::{self, BufRead, BufReader, ErrorKind, IsTerminal as _, Read, Write};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+
+pub(crate) use system::{is_in_background, make_terminal_blocking};
+
+/// How often a background job checks whether `fg` has given it the terminal.
+const FOREGROUND_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Reads of this size bypass the buffer of [`io::Stdin`], whose content `poll` would not see.
+const READ_BYTES: usize = 64 << 10;
+
+/// A stream that waits even if it is non-blocking. That mode stays as it is, because the program that has set it
+/// may share the stream.
+pub(crate) struct Blocking<S>(pub(crate) S);
+
+pub(crate) fn stdin() -> Blocking<io::Stdin> {
+    Blocking(io::stdin())
+}
+
+pub(crate) fn stdout() -> Blocking<io::Stdout> {
+    Blocking(io::stdout())
+}
+
+pub(crate) fn stderr() -> Blocking<io::Stderr> {
+    Blocking(io::stderr())
+}
+
+#[derive(Clone, Copy)]
+enum Until {
+    Readable,
+    Writable,
+    Closed,
+}
+
+impl<S: system::Stream> Blocking<S> {
+    fn retry<T>(
+        &mut self,
+        until: Until,
+        mut call: impl FnMut(&mut S) -> io::Result<T>,
+    ) -> io::Result<T> {
+        loop {
+            match call(&mut self.0) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => system::wait(&self.0, until),
+                result => return result,
+            };
+        }
+    }
+}
+
+impl<S: system::Stream + Read> Read for Blocking<S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.retry(Until::Readable, |stream| stream.read(buffer))
+    }
+}
+
+impl<S: system::Stream + Write> Write for Blocking<S> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.retry(Until::Writable, |stream| stream.write(bytes))?;
+        // The flush at the end of the program would not wait.
+        self.flush().map(|()| written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.retry(Until::Writable, S::flush)
+    }
+
+    /// Writes the text at once, so that lines of programs that share a pipe do not mix.
+    fn write_fmt(&mut self, text: std::fmt::Arguments<'_>) -> io::Result<()> {
+        self.write_all(text.to_string().as_bytes())
+    }
+}
+
+/// Standard input for a program that keeps working in the background, where reading the terminal would stop it.
+pub(crate) fn foreground_input() -> impl BufRead {
+    BufReader::with_capacity(READ_BYTES, ForegroundInput)
+}
+
+struct ForegroundInput;
+
+impl Read for ForegroundInput {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while io::stdin().is_terminal() {
+            // Ctrl-Z and `bg` may happen during this wait, so the check comes after it.
+            system::wait(&io::stdin(), Until::Readable);
+            if !is_in_background() {
+                break;
+            }
+            std::thread::sleep(FOREGROUND_CHECK_INTERVAL);
+        }
+        stdin().read(buffer)
+    }
+}
+
+/// Returns when the program that reads standard output has left. If the system cannot tell, it never returns.
+pub(crate) async fn output_closed() {
+    let (tell, closed) = oneshot::channel();
+    let watch = move || {
+        tell.send(!io::stdout().is_terminal() && system::wait(&io::stdout(), Until::Closed))
+    };
+    // Without this thread, the next write finds out.
+    let _ = std::thread::Builder::new()
+        .name("output".to_owned())
+        .spawn(watch);
+    if closed.await != Ok(true) {
+        std::future::pending::<()>().await;
+    }
+}
+
+#[cfg(unix)]
+mod system {
+    use std::io::{self, IsTerminal as _};
+    pub(crate) use std::os::fd::AsFd as Stream;
+
+    use rustix::event::{PollFd, PollFlags, poll};
+
+    use super::Until;
+
+    /// Returns whether the other end of the stream is closed.
+    pub(super) fn wait(stream: &impl Stream, until: Until) -> bool {
+        let wanted = match until {
+            Until::Readable => PollFlags::IN,
+            Until::Writable => PollFlags::OUT,
+            Until::Closed => PollFlags::HUP,
+        };
+        let mut streams = [PollFd::new(stream, wanted)];
+        let _ = rustix::io::retry_on_intr(|| poll(&mut streams, None));
+        streams[0]
+            .revents()
+            .intersects(PollFlags::ERR | PollFlags::HUP)
+    }
+
+    /// Whether standard input is a terminal that another job has.
+    pub(crate) fn is_in_background() -> bool {
+        rustix::termios::tcgetpgrp(io::stdin()).is_ok_and(|job| job != rustix::process::getpgrp())
+    }
+
+    /// Repairs a terminal that an earlier program has left non-blocking, as shells do. The line editor and
+    /// the prompts use it directly.
+    pub(crate) fn make_terminal_blocking() {
+        if io::stdin().is_terminal() && !is_in_background() {
+            let _ = rustix::io::ioctl_fionbio(io::stdin(), false);
+        }
+    }
+}
+
+/// Windows has neither non-blocking standard streams nor background jobs.
+#[cfg(not(unix))]
+mod system {
+    pub(crate) use std::io::IsTerminal as Stream;
+
+    pub(super) const fn wait(_: &impl Stream, _: super::Until) -> bool {
+        false
+    }
+
+    pub(crate) const fn is_in_background() -> bool {
+        false
+    }
+
+    pub(crate) const fn make_terminal_blocking() {}
+}

@@ -1,0 +1,135 @@
+//! The program `peer` in pipelines, and as a job of a real shell.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::{Command, Stdio};
+
+use e2e::{TempDir, TestServer};
+use serde_json::json;
+
+use super::process::Process;
+use super::terminal::Terminal;
+use crate::program::command;
+
+/// Prepares a program whose environment lets a shell start a peer with [`PEER`].
+fn with_peer(server: &TestServer, program: &str, arguments: &[&str]) -> Command {
+    let mut shell = Command::new(program);
+    shell.args(arguments).env("HISTFILE", "");
+    shell.env("PEER", command("peer", &[]).get_program());
+    shell.env("EASYPEERS_TRACKER", format!("ws://{}", server.address()));
+    shell
+}
+
+const PEER: &str = r#""$PEER" shell --bind 127.0.0.1"#;
+
+fn script(server: &TestServer, text: &str) -> Process {
+    Process::spawn(with_peer(server, "bash", &["-o", "pipefail", "-c", text]))
+}
+
+async fn room() -> (TestServer, Process) {
+    let server = TestServer::start().await;
+    let other = Process::start(&server, "shell", &["--json"]);
+    other.address().await;
+    (server, other)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_listener_ends_with_its_reader_in_a_quiet_room() {
+    let (server, other) = room().await;
+    let mut pipeline = script(&server, &format!("{PEER} --stay | grep -m1 done"));
+    other.event(json!({"event": "join"})).await;
+    other.say("backup done");
+    assert!(pipeline.ended().await.success());
+    assert_eq!(pipeline.lines().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_listener_without_input_is_told_how_to_stay() {
+    let server = TestServer::start().await;
+    let mut listener = script(&server, &format!("{PEER} </dev/null"));
+    assert!(listener.ended().await.success());
+    listener.note("add --stay").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_in_piped_text_get_a_hint_and_can_be_switched_off() {
+    let (server, other) = room().await;
+    let send = format!("printf '// comment\n/quit\nlast\n' | {PEER}");
+    let mut sender = script(&server, &send);
+    assert!(sender.ended().await.success());
+    sender.note("one slash is removed; --no-commands").await;
+    sender.note("line 2 is /quit").await;
+    // A sender needs nobody to read its output.
+    let mut sender = script(&server, &format!("{send} --no-commands | true"));
+    assert!(sender.ended().await.success());
+    for text in ["/ comment", "// comment", "/quit", "last"] {
+        other.event(json!({"event": "message", "data": text})).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn input_and_output_may_be_non_blocking() {
+    let (server, other) = room().await;
+    let [(input, mut typed), (printed, output)] = [(); 2].map(|()| std::io::pipe().unwrap());
+    rustix::io::ioctl_fionbio(&input, true).unwrap();
+    rustix::io::ioctl_fionbio(&output, true).unwrap();
+    let mut peer = with_peer(&server, "bash", &["-c", PEER])
+        .stdin(input)
+        .stdout(output)
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    other.event(json!({"event": "join"})).await;
+    writeln!(typed, "late").unwrap();
+    other
+        .event(json!({"event": "message", "data": "late"}))
+        .await;
+    let more_than_a_pipe_holds = "0123456789".repeat(30_000);
+    other.say(&more_than_a_pipe_holds);
+    let has_begun = async || rustix::io::ioctl_fionread(&printed).unwrap() > 0;
+    e2e::until("the start of the line", has_begun).await;
+    let line = BufReader::new(printed).lines().next().unwrap().unwrap();
+    assert!(line.ends_with(&more_than_a_pipe_holds));
+    drop(typed);
+    assert!(peer.wait().unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_background_job_listens_and_reads_the_terminal_after_fg() {
+    let ((server, other), files) = (room().await, TempDir::new());
+    let shell = with_peer(&server, "setsid", &["--ctty", "bash", "--norc", "-ib"]);
+    let (mut terminal, log) = (Terminal::run("dumb", shell, None), files.write("log", ""));
+    let arrives = async |text: &str| {
+        other.say(text);
+        e2e::until(text, async || {
+            std::fs::read_to_string(&log).unwrap().contains(text)
+        })
+        .await;
+    };
+    terminal.keys(&format!("{PEER} --stay >{log:?} &\n"));
+    other.event(json!({"event": "join"})).await;
+    arrives("in the background").await;
+    terminal.keys("echo back$((1)); fg\n");
+    terminal.shows("back1").await;
+    terminal.keys("typed\n");
+    other
+        .event(json!({"event": "message", "data": "typed"}))
+        .await;
+    terminal.keys("\x1a");
+    terminal.shows("Stopped").await;
+    terminal.keys("bg\n");
+    arrives("after Ctrl-Z and bg").await;
+    terminal.keys("kill %1; wait; exit 0\n");
+    assert!(terminal.ended().await.success());
+}
+
+/// A closed terminal ends the input, and then the shell and the kernel each send HUP.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hangup_does_not_cut_the_goodbye_short() {
+    let server = TestServer::start().await;
+    let mut leaving = Terminal::with("dumb", &server, &["shell"], None);
+    leaving.keys("last words\n/quit\n");
+    leaving.shows("still being sent").await;
+    leaving.hang_up();
+    let _other = Process::start(&server, "shell", &["--history", "1m"]);
+    assert!(leaving.ended().await.success());
+}
