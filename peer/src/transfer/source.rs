@@ -25,6 +25,9 @@ pub(super) const ANSWER: Duration = Duration::from_secs(20);
 /// The pause before a request is repeated.
 const AGAIN: Duration = Duration::from_millis(500);
 
+/// If this much arrives while a request waits, the link carries more than signs of life.
+const BUSY_BYTES: u64 = 16 << 10;
+
 /// What `list` is asked with. The first version asked with `null`, and cannot take a stream.
 const VERSION: u8 = 2;
 
@@ -165,20 +168,27 @@ impl<'a> Source<'a> {
         offered
     }
 
-    /// Asks, and asks again while the link is cut.
+    /// Asks, and asks again while the link is cut or busy.
     pub(super) async fn ask<Q: Payload, A: Payload>(
         &self,
         name: &str,
         question: &Q,
-        time: Duration,
+        mut time: Duration,
     ) -> anyhow::Result<A> {
-        let start = Instant::now();
+        let mut start = Instant::now();
         loop {
+            let received = self.peer.stats().bytes_received;
             match self
                 .peer
                 .request_within(time, self.sender, name, question)
                 .await
             {
+                // On a slow network, the answer waits behind the chunks of other files.
+                Err(AppError::Timeout)
+                    if self.peer.stats().bytes_received >= received + BUSY_BYTES =>
+                {
+                    (start, time) = (Instant::now(), 2 * time);
+                }
                 Err(AppError::Timeout | AppError::Left | AppError::Unreachable)
                     if start.elapsed() < RELINK =>
                 {

@@ -187,7 +187,7 @@ async fn a_file_goes_through_the_tracker_and_a_wrong_code_counts_there_too() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "it has to outlast the minute after which a silent sender is given up"]
 async fn a_file_that_trickles_through_the_tracker_for_over_a_minute_arrives() {
-    const RATE: usize = 8192;
+    const RATE: usize = 2048;
     let server = TestServer::with(|settings| {
         settings.relay.turn = true;
         settings.relay.turn_listen = vec!["127.0.0.1:0".parse().unwrap()];

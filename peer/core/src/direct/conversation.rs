@@ -252,6 +252,18 @@ impl Conversation {
         self.moved = now;
     }
 
+    /// The link is still carrying its frames. A part of a large message can take minutes on a slow network, and
+    /// its receipt is not overdue before it has arrived.
+    pub(super) fn on_carried(&mut self, now: Mono) {
+        let is_large = self
+            .messages
+            .front()
+            .is_some_and(|it| it.data.len() > SMALL);
+        if is_large && self.deadline().is_some_and(|due| due <= now) {
+            self.moved = now;
+        }
+    }
+
     /// Sends DIRECT frames again if the oldest is overdue, or gives up.
     ///
     /// `is_queued` means that some of them still wait in the link's queue. Then the link is only slow,

@@ -30,6 +30,8 @@ pub struct Outlet {
     pub is_paced: bool,
     /// A tracker has paused bulk data on the link, so large messages make no progress in either direction.
     pub(crate) is_paused: bool,
+    /// Frames of the stream have not reached the neighbour yet.
+    pub(crate) is_carrying: bool,
 }
 
 impl Outlet {
@@ -41,6 +43,7 @@ impl Outlet {
             queued,
             is_paced: false,
             is_paused: false,
+            is_carrying: false,
         }
     }
 

@@ -158,6 +158,11 @@ impl Directs {
         }
     }
 
+    /// Bytes of an unfinished frame have arrived from a neighbour. They may be the next part of a message.
+    pub(crate) fn on_progress(&mut self, now: Mono, from: PeerId) {
+        self.incoming.wait_for(now, |sender| sender == from);
+    }
+
     /// Runs the timers, acknowledges what arrived and sends what there is room for. `outlet` gives the link for a member
     /// and a stream, if the member is a neighbour.
     pub fn advance(

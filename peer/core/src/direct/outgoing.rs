@@ -232,6 +232,9 @@ impl Outgoing {
             if is_queued && outlet.is_some_and(|it| it.is_paused) {
                 conversation.on_paused(now.mono);
             }
+            if outlet.is_some_and(|it| it.is_carrying) {
+                conversation.on_carried(now.mono);
+            }
             conversation.on_time(now.mono, is_queued, &mut ended);
             match conversation.keys {
                 // A lookup that fails now says nothing about the receiver.

@@ -158,6 +158,7 @@ impl Peer {
             let source = own_source(me, if neighbor.is_some() { stream } else { 0 });
             let mut outlet = Outlet::new(neighbor, around.queued(link, source));
             outlet.is_paused = mesh.is_link_paused(link);
+            outlet.is_carrying = around.is_carrying(link, source);
             Some(outlet.paced(around.is_paced(link, source)))
         };
         self.directs.advance(self.now, around.unread(), outlet);

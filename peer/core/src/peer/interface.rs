@@ -52,6 +52,13 @@ pub trait Surroundings {
         false
     }
 
+    /// Whether direct messages of this source are still on their way along a link. A driver that says so must
+    /// close links that stand still.
+    #[doc(hidden)]
+    fn is_carrying(&self, _link: LinkId, _source: [u8; 20]) -> bool {
+        false
+    }
+
     /// Whether a link still has frames that wait for [`Output::Release`].
     fn is_held(&self, _link: LinkId) -> bool {
         true

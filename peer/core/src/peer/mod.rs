@@ -244,6 +244,9 @@ impl Peer {
     /// The neighbour is alive, although no whole frame has arrived on this link.
     pub fn on_progress(&mut self, now: Now, link: LinkId) {
         self.mesh.note_progress(now.mono, link);
+        if let Some(from) = self.mesh.up_peer(link) {
+            self.directs.on_progress(now.mono, from);
+        }
     }
 
     /// The tracker that carries this link holds bytes of it back, so its silence means nothing for a while.

@@ -136,6 +136,10 @@ impl Surroundings for Io {
         (self.links.outbox(link)).is_some_and(|it| it.is_paced(source))
     }
 
+    fn is_carrying(&self, link: LinkId, source: [u8; 20]) -> bool {
+        (self.links.outbox(link)).is_some_and(|it| it.is_carrying(source))
+    }
+
     fn is_held(&self, link: LinkId) -> bool {
         self.links.outbox(link).is_some_and(Outbox::is_held)
     }
@@ -547,8 +551,11 @@ impl Membership {
                 (self.successors).watch(self.clock.now(), link, origin, outbox);
             }
             Action::Broken(link) => self.successors.on_broken(link),
-            Action::Progress(link) => self.peer.on_progress(self.clock.both(), link),
-            Action::Throttled(link) => self.peer.on_throttled(self.clock.both(), link),
+            Action::Progress(link) => self.on_progress(link),
+            Action::Throttled(link) => {
+                self.peer.on_throttled(self.clock.both(), link);
+                self.on_progress(link);
+            }
             Action::Pause(link, is_paused) => self.peer.set_paused(link, is_paused),
             Action::UpdateStatus => self.tell_status(),
             Action::Announce { tracker, offers } => self.trackers.announce(tracker, offers),
@@ -573,6 +580,14 @@ impl Membership {
                 self.tell_status();
             }
             Action::UpdateView => self.io.report.update_view(),
+        }
+    }
+
+    /// Bytes move along this link, although they have not completed a frame.
+    fn on_progress(&mut self, link: LinkId) {
+        self.peer.on_progress(self.clock.both(), link);
+        if let Some(from) = self.peer.mesh().up_peer(link) {
+            self.io.shared.files.on_progress(from);
         }
     }
 

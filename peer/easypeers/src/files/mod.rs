@@ -53,6 +53,8 @@ struct Inner {
 #[derive(Debug, Default)]
 struct Table {
     transfers: Vec<Transfer>,
+    /// The members from which something has arrived since the last tick.
+    moving: Vec<PeerId>,
     has_timer: bool,
     is_closed: bool,
 }
@@ -99,6 +101,7 @@ impl Files {
         let known = self.lock().transfers.iter().find(is_it).cloned();
         let refusal = match (known, message) {
             (Some(transfer), _) => {
+                self.on_progress(from);
                 transfer.change(|state| state.on_message(message));
                 return None;
             }
@@ -116,6 +119,15 @@ impl Files {
         };
         Post::new(self.0.commands.clone(), from, id).mention(state::stop(Some(&refusal)));
         None
+    }
+
+    /// A part of a frame, or a message of some transfer, has arrived from this member. On a slow network, its
+    /// signs of life may wait behind chunks for minutes.
+    pub(crate) fn on_progress(&self, from: PeerId) {
+        let mut table = self.lock();
+        if table.has_timer && !table.moving.contains(&from) {
+            table.moving.push(from);
+        }
     }
 
     fn add(
@@ -165,9 +177,10 @@ impl Files {
     /// Returns whether any transfer is left.
     fn tick(&self) -> bool {
         let mut table = self.lock();
+        let moving = std::mem::take(&mut table.moving);
         table.transfers.retain(|transfer| {
             let mut state = transfer.lock();
-            state.on_tick();
+            state.on_tick(moving.contains(&transfer.0.member));
             let is_over = state.is_over();
             transfer::wake(state);
             !is_over

@@ -14,8 +14,8 @@ const ALIVE: u32 = 3;
 /// Seconds of silence after which the other side may be gone: two signs of life are missing.
 const SUSPECT: u32 = 2 * ALIVE + 1;
 
-/// Seconds of silence that end a transfer. A mesh mends a cut link in less.
-const PATIENCE: u32 = 60;
+/// Seconds without progress that end a transfer. A mesh mends a cut link in less.
+const STALL_TIMEOUT_S: u32 = 60;
 
 /// Seconds for an offer to find a way to its receiver.
 const SEARCH: u32 = 5;
@@ -42,7 +42,10 @@ pub(super) struct State {
     /// `written` at the last tick but one, and at the last.
     written_before: [u64; 2],
     age: u32,
+    /// Seconds since the last message of this transfer.
     silence: u32,
+    /// Seconds since anything has shown that the way from the other side works.
+    stalled: u32,
     has_heard: bool,
     pub(super) wakers: Vec<Waker>,
 }
@@ -62,6 +65,7 @@ impl State {
             written_before: [0; 2],
             age: 0,
             silence: 0,
+            stalled: 0,
             has_heard: !is_sender,
             wakers: Vec::new(),
         }
@@ -138,7 +142,8 @@ impl State {
         (self.post.unconfirmed() as u64) < 2 * WINDOW
     }
 
-    pub(super) fn on_tick(&mut self) {
+    pub(super) fn on_tick(&mut self, has_moved: bool) {
+        self.stalled = if has_moved { 1 } else { self.stalled + 1 };
         (self.age, self.silence) = (self.age + 1, self.silence + 1);
         self.written_before = [self.written_before[1], self.written];
         let (kind, reason) = match self.has_heard {
@@ -147,11 +152,11 @@ impl State {
                 FileErrorKind::Unreachable,
                 "no member with this address can be reached",
             ),
-            false if self.silence >= PATIENCE => (
+            false if self.stalled >= STALL_TIMEOUT_S => (
                 FileErrorKind::Timeout,
                 "the member does not answer. Its version may be too old for files",
             ),
-            true if self.silence >= PATIENCE => (
+            true if self.stalled >= STALL_TIMEOUT_S => (
                 FileErrorKind::Timeout,
                 "the other side has been silent for a minute",
             ),

@@ -305,6 +305,13 @@ impl Outbox {
         bulk.map_or(0, |bulk| bulk.direct_bytes)
     }
 
+    /// Whether frames of this source wait, or have left and are not acknowledged.
+    pub(crate) fn is_carrying(&self, source: [u8; 20]) -> bool {
+        let queue = self.lock();
+        queue.direct().any(|bulk| bulk.source == source)
+            || queue.diverted.is_in_flight(source, queue.under_way)
+    }
+
     fn lock(&self) -> MutexGuard<'_, Queue> {
         // Nothing below panics while it holds the lock.
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)

@@ -156,3 +156,33 @@ async fn peers_link_soon_after_a_stall_at_the_start() {
     let took = linked(&[&first, &second], Transport::WebSocket).await;
     assert!(took < seconds(5), "{took:?}");
 }
+
+/// At the lower rate, even one part of a chunk takes longer than a direct message may stand still.
+#[tokio::test(start_paused = true)]
+async fn a_file_arrives_although_each_chunk_takes_minutes() {
+    for bits_per_second in [16e3, 8e3] {
+        let line = Line {
+            bits_per_second,
+            queue: seconds(1),
+            ..Line::default()
+        };
+        for transport in [Transport::WebRtc, Transport::WebSocket] {
+            for is_upload in [true, false] {
+                let tracker = Tracker::start();
+                let mut members = pair(&tracker, line, transport).await;
+                members.rotate_left(is_upload.into());
+                let [from, to] = &members;
+                let needed = Duration::from_secs_f64(8.0 * 300e3 / bits_per_second);
+                let case = format!("{bits_per_second} bit/s over {transport}, upload: {is_upload}");
+                let took = tokio::time::timeout(2 * needed, send_file(from, to, 300_000))
+                    .await
+                    .expect(&case);
+                // At the lower rate, a link may be replaced on the way, and parts are then repeated.
+                if bits_per_second >= 16e3 {
+                    assert!(took < needed.mul_f64(1.25), "{took:?} at {case}");
+                    assert_eq!(from.peer.stats().links_opened, 1, "{case}");
+                }
+            }
+        }
+    }
+}

@@ -20,6 +20,9 @@ const ANSWERS: [u8; 20] = [0xff; 20];
 /// Bytes before each frame on the data channel.
 const HEADER: u64 = 6;
 
+/// A link through a tracker may leave this many bytes unacknowledged although they have arrived.
+const UNACKNOWLEDGED_TAIL: usize = 8 << 10;
+
 /// A frame that has left the queue.
 #[derive(Debug)]
 pub(in crate::link::framed) struct Taken {
@@ -43,6 +46,8 @@ pub(super) struct Diverted {
     undiverted: u64,
     /// Those of them that QUIC could carry, while they are not acknowledged. On a lossy path, waiting for them takes seconds.
     on_channel: VecDeque<OnChannel>,
+    /// The sources with unacknowledged frames on the data channel, and the value of `bytes` after their last one.
+    ends: Vec<([u8; 20], u64)>,
 }
 
 #[derive(Debug)]
@@ -100,14 +105,23 @@ impl Diverted {
         self.unconfirmed
     }
 
+    /// Whether frames of this source are in flight on either channel. The data channel has `under_way` bytes in flight.
+    pub(super) fn is_in_flight(&self, source: [u8; 20], under_way: usize) -> bool {
+        self.sources.iter().any(|it| it.0 == source)
+            || (under_way > UNACKNOWLEDGED_TAIL && self.ends.iter().any(|it| it.0 == source))
+    }
+
     /// The data channel is about to take a large frame.
     pub(super) fn keep(&mut self, source: [u8; 20], frame: &Arc<Vec<u8>>) {
         if !lanes::carries(frame) {
             return;
         }
         self.undiverted = self.frames + 1;
+        let end = self.bytes + HEADER + frame.len() as u64;
+        self.ends.retain(|it| it.0 != source);
+        self.ends.push((source, end));
         if cfg!(quic) {
-            let (end, frame) = (self.bytes + HEADER + frame.len() as u64, Arc::clone(frame));
+            let frame = Arc::clone(frame);
             self.on_channel.push_back(OnChannel {
                 taken: Taken { source, frame },
                 before: self.frames,
@@ -125,6 +139,7 @@ impl Diverted {
     /// All but this many bytes on the data channel are acknowledged.
     pub(super) fn set_under_way(&mut self, bytes: usize) {
         let acknowledged = self.bytes.saturating_sub(bytes as u64);
+        self.ends.retain(|it| it.1 > acknowledged);
         let arrived = self.on_channel.partition_point(|it| it.end <= acknowledged);
         self.on_channel.drain(..arrived);
         if self.on_channel.is_empty() {

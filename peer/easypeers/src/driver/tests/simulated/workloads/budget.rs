@@ -76,3 +76,37 @@ async fn a_link_that_the_tracker_throttles_for_minutes_is_not_taken_for_dead() {
     assert_eq!(people[0].peer.stats().links_opened, opened);
     room.assert_whole(&people);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_file_that_the_tracker_slows_to_a_trickle_keeps_its_link() {
+    for bytes_per_second in [8192, 1024] {
+        let tracker = RealTracker::start(|it| {
+            it.relay.turn = true;
+            it.relay.turn_listen.clear();
+            it.relay.turn_max_rate_per_address = bytes_per_second;
+        });
+        let room = Room::new(&tracker, "pair", Udp::Blocked);
+        let people = room.fill(2, Duration::ZERO).await;
+        let (from, to) = (&people[0].peer, &people[1].peer);
+        let mut events = to.events();
+        let transfer = from
+            .send_file_from(to.address(), "file", 600_000, Zeros)
+            .unwrap();
+        let receive = async {
+            while let Some(event) = events.next().await {
+                match event {
+                    Event::File(offer) => drop(offer.accept_into(Zeros)),
+                    Event::State(status) => assert_ne!(status.code, "wrong_clock"),
+                    _ => {}
+                }
+            }
+        };
+        let allowed = seconds(600_000 / bytes_per_second as u64).mul_f64(1.3);
+        tokio::select! {
+            () = receive => unreachable!(),
+            done = tokio::time::timeout(allowed, transfer.done()) => drop(done.unwrap().unwrap()),
+        }
+        room.assert_whole(&people);
+        assert_eq!(from.stats().links_opened, 1);
+    }
+}
