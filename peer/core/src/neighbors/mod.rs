@@ -258,7 +258,7 @@ impl Neighbors {
                 self.on_admitted(link, state);
             }
             Input::Neighbor(link, said) => self.on_neighbor(link, said),
-            Input::Ping(link, ping) => self.on_ping(clocks, link, ping),
+            Input::Ping(link, ping) => self.on_ping(clocks, rng, link, ping),
             Input::Pong(link, pong) => self.on_pong(clocks, link, pong),
             Input::Suspect(link) => self.on_suspect(clocks, rng, link),
             Input::SetMaxPeers(max_peers) => {
@@ -382,6 +382,14 @@ impl Neighbors {
             Reason::Duplicate | Reason::Protocol | Reason::Leaving | Reason::Split => Vec::new(),
         };
         Goodbye { reason, peers }
+    }
+
+    /// Whether a neighbour whose clock was right now tells a time that is far in the past. Its frame may only
+    /// have waited in a queue.
+    fn seems_delayed(&self, now: Now, id: LinkId, theirs_ms: u64) -> bool {
+        let known = self.links.get(&id).and_then(|link| link.ahead_ms);
+        known.is_some_and(|ahead_ms| ahead_ms <= clock::WRONG_MS)
+            && difference(now.wall_ms, theirs_ms) > clock::WRONG_MS
     }
 
     fn compare_clocks(&mut self, now: Now, id: LinkId, theirs_ms: u64) {

@@ -8,7 +8,7 @@ use rand::RngExt;
 use super::{IDLE, LATE, MISSES, Neighbors, Output, PROBE, Probe};
 use crate::message::LinkId;
 use crate::random::Random;
-use crate::time::{Mono, Now, Short};
+use crate::time::{Mono, Now, Short, ms};
 
 /// A link with a heartbeat of its own is still probed this often, which keeps its round trip and its peer's clock known.
 const RARELY: Duration = Duration::from_secs(120);
@@ -46,7 +46,7 @@ impl Neighbors {
         }
     }
 
-    pub(super) fn on_ping(&mut self, now: Now, id: LinkId, ping: Ping) {
+    pub(super) fn on_ping(&mut self, now: Now, rng: &mut Random, id: LinkId, ping: Ping) {
         let answer = Pong {
             token: ping.token,
             links: self.ours().links,
@@ -55,12 +55,21 @@ impl Neighbors {
         };
         self.send(id, answer);
         self.note_said(id, ping.links, ping.lateness_ms);
-        self.compare_clocks(now, id, ping.time_ms);
+        if !self.seems_delayed(now, id, ping.time_ms) {
+            self.compare_clocks(now, id, ping.time_ms);
+        } else if self.links.get(&id).is_some_and(|link| link.probe.is_none()) {
+            // Only a round trip can tell a delay from a clock that was set back.
+            self.probe(now, rng, id);
+        }
     }
 
     pub(super) fn on_pong(&mut self, now: Now, id: LinkId, pong: Pong) {
         self.note_answer(now.mono, pong.token);
         if let Some(link) = self.links.get_mut(&id) {
+            let asked = link
+                .probe
+                .filter(|probe| [probe.first.0, probe.token].contains(&pong.token));
+            let longest_delay = asked.map(|probe| now.mono.saturating_sub(probe.first.1.into()));
             // On a slow path, the answer comes after the probe has been repeated.
             if let Some(probe) = link.probe.filter(|probe| probe.first.0 == pong.token) {
                 link.rtt = Some(now.mono.saturating_sub(probe.first.1.into()).into());
@@ -75,7 +84,12 @@ impl Neighbors {
                 self.wake_for(id);
             }
             self.note_said(id, pong.links, pong.lateness_ms);
-            self.compare_clocks(now, id, pong.time_ms);
+            let is_set_back = longest_delay.is_some_and(|delay| {
+                self.seems_delayed(now, id, pong.time_ms.saturating_add(ms(delay)))
+            });
+            if is_set_back || !self.seems_delayed(now, id, pong.time_ms) {
+                self.compare_clocks(now, id, pong.time_ms);
+            }
         }
     }
 

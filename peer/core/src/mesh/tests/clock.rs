@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::Pushed;
+use easypeers_proto::wire::frame::{Ping, Pong, Pushed};
 
 use crate::broadcast::Arrival;
 use crate::mesh::Input;
@@ -89,4 +89,37 @@ fn who_passes_on_beacons_of_a_wrong_clock_keeps_its_links() {
         world.input(0, Input::Gossip(arrival));
     }
     assert_eq!(world.degree(0), 1);
+}
+
+#[test]
+fn a_probe_that_has_waited_in_a_queue_is_no_wrong_clock() {
+    let mut world = World::new(2, 6, 73);
+    let link = world.link(0, 1);
+    world.run(MINUTE);
+    let time_ms = world.nodes[1].clocks(world.now).wall_ms - 68_000;
+    let (token, links, lateness_ms) = (1, 1, 0);
+    for frame in [
+        Ping {
+            token,
+            links,
+            lateness_ms,
+            time_ms,
+        }
+        .into(),
+        Pong {
+            token,
+            links,
+            lateness_ms,
+            time_ms,
+        }
+        .into(),
+    ] {
+        world.input(0, Input::Frame { link, frame });
+        world.run(MINUTE);
+    }
+    assert_eq!(clock_off(&world, 0), []);
+    world.nodes[1].skew_ms = -68_000;
+    world.overlook_sleep();
+    world.run(Duration::from_secs(10));
+    assert!(matches!(clock_off(&world, 0)[..], [Some(68_000..)]));
 }
