@@ -241,6 +241,13 @@ impl Peer {
         self.mesh.is_in_doubt(link)
     }
 
+    /// What the broadcasts that wait count towards [`QUEUE_BYTES`](crate::direct::QUEUE_BYTES).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn queued_bytes(&self) -> usize {
+        self.sender.queued_bytes()
+    }
+
     /// The neighbour is alive, although no whole frame has arrived on this link.
     pub fn on_progress(&mut self, now: Now, link: LinkId) {
         self.mesh.note_progress(now.mono, link);

@@ -140,6 +140,10 @@ impl Sender {
         }
     }
 
+    pub(super) const fn queued_bytes(&self) -> usize {
+        self.queue.bytes
+    }
+
     /// Broadcasts with a key that wait.
     pub(super) const fn keyed(&self) -> usize {
         self.queue.keyed

@@ -67,6 +67,10 @@ impl Easypeers {
     }
 }
 
+/// The bytes of waiting broadcasts at which `try_send` fails. The rest of the queue is left for what the peer itself adds
+/// before the message gets there.
+const TRY_SEND_BYTES: usize = easypeers_core::direct::QUEUE_BYTES - (1 << 20);
+
 /// Sends on one channel. Messages go out in the order in which their futures are first polled. It keeps its peer running.
 pub struct Channel<T> {
     peer: Easypeers,
@@ -89,16 +93,18 @@ impl<T: Payload> Channel<T> {
     /// # Errors
     /// [`AppError`]. Then the message was not sent.
     pub async fn send_with(&self, value: &T, options: ChannelOptions) -> Result<(), AppError> {
-        let sent = self.publish(value, options)?;
+        let sent = self.publish(value, options, usize::MAX)?;
         sent.await.map_err(|_| SendError::Closed)??;
         Ok(())
     }
 
     /// Queues a message for every member and returns at once. It needs no async runtime, so a game loop can call it.
     ///
-    /// Unlike [`send`](Self::send), it does not slow you down when the network is behind, and it does not report a
-    /// message that the peer refuses later because 64 MiB are already waiting. For a value that you send in every frame,
+    /// Unlike [`send`](Self::send), it does not slow you down when the network is behind. It fails with
+    /// [`SendError::Busy`] once 63 MiB are waiting. For a value that you send in every frame,
     /// use [`try_send_with`](Self::try_send_with) and [`ChannelOptions::latest`], so that only the newest one waits.
+    ///
+    /// A queued message is given up if the peer then has no link for 10 s, and a warning is logged.
     ///
     /// # Errors
     /// [`AppError`] if the value cannot be encoded or is too large, or if the peer is closed or busy. Then the message was
@@ -116,7 +122,7 @@ impl<T: Payload> Channel<T> {
         if self.peer.states().lock().is_closed {
             return Err(SendError::Closed.into());
         }
-        self.publish(value, options).map(drop)
+        self.publish(value, options, TRY_SEND_BYTES).map(drop)
     }
 
     /// Hands a message to the driver, which sends it whether or not anybody waits for the outcome.
@@ -124,15 +130,19 @@ impl<T: Payload> Channel<T> {
         &self,
         value: &T,
         options: ChannelOptions,
+        max_waiting: usize,
     ) -> Result<oneshot::Receiver<Result<MessageId, SendError>>, AppError> {
         let Encoded { stream, item } = self.encode(value, &options)?;
         let (reply, outcome) = oneshot::channel();
-        self.peer.tell(Command::Publish {
-            stream,
-            item,
-            latest: options.latest,
-            reply,
-        })?;
+        self.peer.tell_within(
+            max_waiting,
+            Command::Publish {
+                stream,
+                item,
+                latest: options.latest,
+                reply,
+            },
+        )?;
         Ok(outcome)
     }
 

@@ -461,6 +461,24 @@ impl Easypeers {
     }
 
     fn tell(&self, command: Command) -> Result<(), SendError> {
+        self.tell_within(usize::MAX, command)
+    }
+
+    /// Refuses a broadcast if more than `max_waiting` bytes of broadcasts would then wait.
+    fn tell_within(&self, max_waiting: usize, command: Command) -> Result<(), SendError> {
+        let Some(bytes) = command.broadcast_bytes() else {
+            return self.enqueue(command);
+        };
+        let mut state = self.shared.lock();
+        if state.commanded_bytes + state.queued_bytes + bytes > max_waiting {
+            return Err(SendError::Busy);
+        }
+        self.enqueue(command)?;
+        state.commanded_bytes += bytes;
+        Ok(())
+    }
+
+    fn enqueue(&self, command: Command) -> Result<(), SendError> {
         let told = self.commands.try_send(command);
         told.map_err(|error| match error {
             TrySendError::Full(_) => SendError::Busy,

@@ -26,6 +26,8 @@ pub(super) enum Caller {
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     last: u64,
+    /// A lost broadcast was logged, and none has been sent since.
+    has_warned: bool,
     waiting: HashMap<u64, Caller>,
 }
 
@@ -42,7 +44,10 @@ impl Calls {
             return;
         };
         match (caller, result) {
-            (Caller::Broadcast(reply), Ok(Answer::Sent(id))) => drop(reply.send(Ok(id))),
+            (Caller::Broadcast(reply), Ok(Answer::Sent(id))) => {
+                self.has_warned = false;
+                let _ = reply.send(Ok(id));
+            }
             (Caller::Flush(reply), Ok(_)) => drop(reply.send(Ok(()))),
             (Caller::Direct(reply), Ok(Answer::Receipt(it))) => drop(reply.send(Ok(receipt(it)))),
             (Caller::Request(reply), Ok(Answer::Response(from, item))) => {
@@ -51,7 +56,14 @@ impl Calls {
             (Caller::Resign(reply), result) => {
                 drop(reply.send(result.map(drop).map_err(unanswered)))
             }
-            (Caller::Broadcast(reply), Err(why)) => drop(reply.send(Err(unsent(why, unlinked)))),
+            (Caller::Broadcast(reply), Err(why)) => {
+                // Nobody waits for the outcome of `try_send`.
+                if let Err(Err(error)) = reply.send(Err(unsent(why, unlinked)))
+                    && !std::mem::replace(&mut self.has_warned, true)
+                {
+                    tracing::warn!("queued messages were not sent: {error}");
+                }
+            }
             (Caller::Flush(reply), Err(why)) => drop(reply.send(Err(unsent(why, unlinked)))),
             (Caller::Direct(reply), Err(why)) => drop(reply.send(Err(unsent(why, unlinked)))),
             (Caller::Request(reply), Err(why)) => drop(reply.send(Err(unanswered(why).into()))),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use easypeers_core::direct::LEAST_BYTES;
 use easypeers_core::peer::Encoded;
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
@@ -113,4 +114,16 @@ pub(crate) enum AppCommand {
     Resume,
     Resign(Reply<Result<(), AppError>>),
     IceServers(Reply<Vec<IceServer>>),
+}
+
+impl Command {
+    /// What it will take in the core's queue of broadcasts, if it is one.
+    pub(crate) fn broadcast_bytes(&self) -> Option<usize> {
+        let length = match self {
+            Self::Broadcast { data, .. } => data.as_bytes().len(),
+            Self::Publish { item, .. } => item.len(),
+            _ => return None,
+        };
+        Some(length.max(LEAST_BYTES))
+    }
 }

@@ -458,6 +458,7 @@ impl Membership {
         self.settle();
         (self.successors).advance(now, &self.peer, self.trackers.are_used());
         self.io.shared.lock().is_partial = self.peer.members().is_partial();
+        self.io.shared.lock().queued_bytes = self.peer.queued_bytes();
         self.trackers.set_eager(self.peer.speaks_for_room());
         (self.trackers).follow(&self.io.shared.states.lock().stores);
         if self.io.report.is_due(now) {

@@ -38,6 +38,10 @@ pub(crate) struct AppState {
     pub(crate) host: Option<PeerId>,
     /// The id of the last request.
     pub(crate) last_request: u64,
+    /// Bytes of the broadcasts that wait for the driver, and of those that wait in the core's queue. With both,
+    /// `try_send` knows at once whether another message fits.
+    pub(crate) commanded_bytes: usize,
+    pub(crate) queued_bytes: usize,
 }
 
 /// A handle to the [`AppState`] of one peer.

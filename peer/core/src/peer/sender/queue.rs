@@ -8,7 +8,7 @@ use std::collections::{HashSet, VecDeque};
 use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::crypto::place::Lane;
 
-use crate::direct::MAX_MESSAGE;
+use crate::direct::{LEAST_BYTES, QUEUE_BYTES};
 use crate::peer::interface::{Call, Data, Failure};
 use crate::time::Mono;
 
@@ -16,10 +16,7 @@ use crate::time::Mono;
 pub(super) const WHOLE: usize = easypeers_proto::crypto::manifest::CHUNK;
 
 /// Bytes that wait: four of the largest messages.
-const BYTES: usize = 4 * MAX_MESSAGE;
-
-/// What a broadcast that waits counts at least.
-const LEAST_BYTES: usize = 1024;
+const BYTES: usize = QUEUE_BYTES;
 
 /// Callers that wait for one broadcast with a key. The next one gets a place of its own.
 const CALLERS: usize = 1024;
@@ -73,7 +70,7 @@ pub(super) struct Queue {
     waiting: VecDeque<Waiting>,
     /// Items of channels that no neighbour can take, and the flushes behind them. They are older than the others of their lanes.
     parked: VecDeque<Waiting>,
-    bytes: usize,
+    pub(super) bytes: usize,
     /// Messages that are [apart](Queued::is_apart). Without any, the queue is never searched.
     apart: usize,
     /// Messages with a key.

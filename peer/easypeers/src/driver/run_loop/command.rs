@@ -14,6 +14,7 @@ impl Membership {
     /// Returns `Some` if the command ends this membership. A caller may have stopped waiting for its reply.
     pub(super) fn on_command(&mut self, command: Command) -> Option<End> {
         let now = self.clock.both();
+        let broadcast_bytes = command.broadcast_bytes();
         match command {
             Command::Broadcast {
                 data,
@@ -97,6 +98,11 @@ impl Membership {
                     });
                 }
             },
+        }
+        if let Some(bytes) = broadcast_bytes {
+            let mut state = self.io.shared.lock();
+            state.commanded_bytes -= bytes;
+            state.queued_bytes = self.peer.queued_bytes();
         }
         None
     }

@@ -1,7 +1,7 @@
 //! A slow network is not a dead one.
 
 use super::*;
-use crate::{ChannelOptions, FileError, FileSink, FileSource};
+use crate::{ChannelOptions, FileError, FileSink, FileSource, SendError, Value};
 
 pub(super) struct Zeros;
 
@@ -185,4 +185,31 @@ async fn a_file_arrives_although_each_chunk_takes_minutes() {
             }
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn try_send_refuses_what_does_not_fit_and_everything_else_arrives() {
+    let tracker = Tracker::start();
+    let [to, from] = pair(&tracker, Line::default(), Transport::WebRtc).await;
+    let (_, mut photos) = to.peer.channel::<Value>("photos").unwrap();
+    let channel = from.peer.channel_sender("photos").unwrap();
+    let photo = |number: u8| Value::Bytes(vec![number; 1 << 20].into());
+    let mut accepted = 0;
+    let refusal = loop {
+        match channel.try_send(&photo(accepted)) {
+            Ok(()) => accepted += 1,
+            Err(error) => break error,
+        }
+        assert!(accepted < 100, "more were accepted than can wait");
+        // The driver moves the first ones into the core's queue, and the others still wait for it.
+        if accepted == 30 {
+            sleep(ms(1)).await;
+        }
+    };
+    assert_eq!(refusal.to_string(), SendError::Busy.to_string());
+    for number in 0..accepted {
+        let next = tokio::time::timeout(seconds(600), photos.next()).await;
+        assert!(next.unwrap().unwrap().unwrap().value == photo(number));
+    }
+    channel.try_send(&photo(0)).unwrap();
 }
