@@ -144,7 +144,7 @@ services:
   caddy:
     <<: *hardened
     profiles: [tls]
-    image: caddy:2.8.4-alpine
+    image: caddy:2.11.2-alpine
     cap_add: [NET_BIND_SERVICE]
     # Caddy needs about 85 KiB for each WebSocket, and refuses those beyond the maximum. Raise both limits together.
     mem_limit: ${CADDY_MEMORY:-1g}
@@ -187,7 +187,7 @@ services:
   balancer:
     <<: *hardened
     profiles: [cluster]
-    image: caddy:2.8.4-alpine
+    image: caddy:2.11.2-alpine
     cap_add: [NET_BIND_SERVICE]
     # The maximum is for each of the two nodes.
     mem_limit: ${CADDY_MEMORY:-2g}
