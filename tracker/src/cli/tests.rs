@@ -109,7 +109,7 @@ fn wrong_flags_are_explained() {
         (
             "--admin-listen",
             "localhost",
-            "is not an address with a port; use one such as 127.0.0.1:3001, or unix:/PATH",
+            "is not an address with a port; use one such as 127.0.0.1:3010, or unix:/PATH",
         ),
         ("--announce-interval", "2h", "is not between 1s and 1h"),
         ("--announce-interval", "2m..2h", "is not between 1s and 1h"),

@@ -70,7 +70,7 @@ pub(super) fn admin_listen(text: &str) -> Result<Listen, String> {
                 format!("is not an address with a port; did you mean 127.0.0.1:{port}?")
             }
             Err(_) => {
-                "is not an address with a port; use one such as 127.0.0.1:3001, or unix:/PATH"
+                "is not an address with a port; use one such as 127.0.0.1:3010, or unix:/PATH"
                     .to_owned()
             }
         })

@@ -73,7 +73,7 @@ pub struct Settings {
     /// Address and port for the operator, with a page that shows who uses the tracker
     ///
     /// It has no password and no TLS, so use an address that only you can reach, such as
-    /// 127.0.0.1:3001 or unix:/PATH. Default: none
+    /// 127.0.0.1:3010 or unix:/PATH. Default: none
     #[arg(long, env = "EASYPEERS_ADMIN_LISTEN", value_name = "ADDRESS:PORT",
           value_parser = admin_listen, global = true)]
     pub admin_listen: Option<Listen>,
@@ -622,7 +622,7 @@ pub enum ConfigError {
     NoRange,
     /// Metrics that nobody could read.
     #[error(
-        "--private-metrics needs an address to serve them on, such as --admin-listen 127.0.0.1:3001"
+        "--private-metrics needs an address to serve them on, such as --admin-listen 127.0.0.1:3010"
     )]
     NoAdmin,
     /// A token without a key.
