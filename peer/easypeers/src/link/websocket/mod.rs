@@ -246,8 +246,12 @@ impl Link {
         for piece in bytes.chunks(MAX_DATA) {
             let sent = self.wait(|state| {
                 (state.window.has_room() && !state.is_over).then(|| {
-                    let wants_ack = state.window.on_sent(self.shared.clock.now(), piece.len());
-                    state.push(piece, wants_ack);
+                    let now = self.shared.clock.now();
+                    let wants_ack = state.window.on_sent(now, piece.len());
+                    let mut records = piece.chunks(state.window.record_size(now));
+                    while let Some(record) = records.next() {
+                        state.push(record, wants_ack && records.len() == 0);
+                    }
                     state.window.in_flight()
                 })
             });

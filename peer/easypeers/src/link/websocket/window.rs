@@ -5,11 +5,13 @@
 //! window grows only while acknowledgements come back without extra delay, as in TCP Vegas.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use easypeers_core::time::Mono;
 use easypeers_core::vegas::Vegas;
+use easypeers_proto::wire::fallback::MAX_DATA;
 
-/// The smallest and first window. A sender may exceed the window by one record.
+/// The smallest and first window. A sender may exceed the window by one full record.
 const LEAST: usize = 16 << 10;
 
 /// The largest window. It carries 10 MB/s at a round trip of 200 ms.
@@ -17,6 +19,13 @@ pub(super) const MOST: usize = 2 << 20;
 
 /// Bytes after which a record asks for an acknowledgement. Small messages share one.
 const ACK_EVERY: u64 = LEAST as u64 / 2;
+
+/// The size of records until the path has proven to be fast. The receiver notices only whole records, and would
+/// take the link for dead while a full one crawls along.
+const SHORT_RECORD: usize = 2 << 10;
+
+/// A path is fast while it carries a full record within this time.
+const FAST_RECORD_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Window {
@@ -27,6 +36,8 @@ pub(super) struct Window {
     asked: u64,
     /// For each unanswered request, the value of `sent` and the time.
     requests: VecDeque<(u64, Mono)>,
+    /// When the last acknowledgement arrived, and whether it showed a fast path.
+    last_ack: (Mono, bool),
 }
 
 impl Default for Window {
@@ -37,6 +48,7 @@ impl Default for Window {
             acknowledged: 0,
             asked: 0,
             requests: VecDeque::new(),
+            last_ack: (Mono::ZERO, false),
         }
     }
 }
@@ -48,6 +60,14 @@ impl Window {
 
     pub(super) const fn has_room(&self) -> bool {
         self.in_flight() < self.vegas.size()
+    }
+
+    /// The most bytes that a record should have now.
+    pub(super) fn record_size(&self, now: Mono) -> usize {
+        match self.last_ack {
+            (at, true) if now < at + FAST_RECORD_TIME => MAX_DATA,
+            _ => SHORT_RECORD,
+        }
     }
 
     pub(super) const fn shrink(&mut self) {
@@ -78,6 +98,11 @@ impl Window {
         let was_used = 2 * self.in_flight() >= self.vegas.size();
         let bytes = (total - self.acknowledged) as usize;
         self.acknowledged = total;
+        let elapsed = now.saturating_sub(self.last_ack.0);
+        self.last_ack = (
+            now,
+            elapsed * (MAX_DATA as u32) < FAST_RECORD_TIME * bytes as u32,
+        );
         let mut asked_at = None;
         while let Some(&(_, at)) = self.requests.front().filter(|(end, _)| *end <= total) {
             asked_at = Some(at);
