@@ -175,6 +175,10 @@ impl Topology {
         let LinkRequest { id, from, .. } = request;
         // A neighbour without another link sends our own walk back.
         let ours = from == cx.neighbors.me() && self.exchanges.is_ours(id);
+        // On a slow link, it may come back after we have forgotten it.
+        if !ours && from == cx.neighbors.me() && request.hops == 1 {
+            return add(&mut self.dropped_walks, 1);
+        }
         if !ours && !is_from(cx.neighbors, link, from, request.hops) {
             return self.penalize(link, Penalty::BrokenRule);
         }

@@ -215,6 +215,17 @@ fn a_walk_in_our_own_name_ends_and_the_neighbour_that_brought_it_pays() {
     assert!(passed_on.count() < 10, "it has a rate as well");
 }
 
+#[test]
+fn a_neighbour_does_not_pay_for_returning_a_walk_that_we_have_forgotten() {
+    let mut world = World::new(6, 1);
+    let late = LinkRequest {
+        from: crate::testing::ME,
+        ..request(Purpose::Links, 1)
+    };
+    let out = world.handle(Mono::ZERO, Input::LinkRequest(LinkId(1), late));
+    assert!(out.is_empty(), "{out:?}");
+}
+
 /// Two members alone would use up the walks that they may send each other.
 #[test]
 fn two_peers_that_know_only_each_other_do_not_pass_a_walk_to_and_fro() {
