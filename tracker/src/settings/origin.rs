@@ -30,7 +30,7 @@ impl FromStr for Origin {
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
         // Pages without an origin of their own, such as local files, send `null`.
-        if matches!(text, "*" | "null") {
+        if matches!(text, "*" | "null") || is_plain(text) {
             return Ok(Self(text.to_owned()));
         }
         if text.contains('*') {
@@ -63,6 +63,21 @@ impl FromStr for Origin {
     }
 }
 
+/// Whether an origin is clearly in the form that browsers send. Most entries of a long list are, and need no URL parser.
+fn is_plain(text: &str) -> bool {
+    let is_label = |label: &str| {
+        label.starts_with(|c: char| c.is_ascii_lowercase())
+            && !label.starts_with("xn--")
+            && label
+                .bytes()
+                .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+    };
+    let host = text
+        .strip_prefix("https://")
+        .or_else(|| text.strip_prefix("http://"));
+    host.is_some_and(|host| host.split('.').all(is_label))
+}
+
 /// Whether a host has no public name, and so hardly a certificate.
 fn is_local(url: &Url) -> bool {
     match url.host() {
@@ -89,6 +104,14 @@ mod tests {
             ("*", "*"),
         ] {
             assert_eq!(text.parse::<Origin>().unwrap().to_string(), origin);
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_shortcut_agrees_with_the_url_parser(text in "https?://(xn--)?[a-fxA0.-]{1,8}") {
+            let parsed = format!("{text}/").parse::<Origin>();
+            proptest::prop_assert_eq!(text.parse().ok(), parsed.ok());
         }
     }
 
