@@ -517,7 +517,10 @@ impl Task {
                 let mut offers = &offers[..];
                 loop {
                     let mut announce = self.announce(event, offers);
-                    if self.routes.fallback(self.id).is_none() {
+                    // A node changes its name when it adopts that of its cluster, which may be why no link opens.
+                    let has_no_link =
+                        matches!(self.schedule.deficit(), Deficit::Alone | Deficit::Isolated);
+                    if has_no_link || self.routes.fallback(self.id).is_none() {
                         fallback::ask(&mut announce);
                     }
                     if self.may_be_starting {
@@ -633,7 +636,8 @@ impl Task {
                         pass.lock().pause = None;
                     }
                 }
-                if let Some(id) = fallback::read(text) {
+                let known = self.routes.fallback(tracker).map(|it| it.id);
+                if let Some(id) = fallback::read(text).filter(|id| Some(*id) != known) {
                     let fallback = Fallback {
                         id,
                         url: self.signed_url.clone(),
