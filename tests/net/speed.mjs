@@ -1,6 +1,5 @@
 // Prints the results of speed.sh as Markdown tables: speed.mjs RESULTS [DOCUMENT]. With a document, the tables also replace
 // what is between its marks. Fails if something did not arrive, or QUIC was on and carried nothing.
-import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 
 const [file, document] = process.argv.slice(2)
@@ -58,9 +57,8 @@ for (const [title, columns, cells] of tables) {
 process.stdout.write(text)
 
 if (document) {
-  const commit = execFileSync('git', ['describe', '--always', '--dirty=, with changes'], { encoding: 'utf8' }).trim()
   const [before, rest] = readFileSync(document, 'utf8').split(MARKS[0])
-  const head = `Commit ${commit}, ${new Date().toISOString().slice(0, 10)}.\n\n`
+  const head = `Measured on ${new Date().toISOString().slice(0, 10)}.\n\n`
   writeFileSync(document, before + MARKS[0] + head + text + rest.slice(rest.indexOf(MARKS[1])))
 }
 

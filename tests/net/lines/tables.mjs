@@ -1,6 +1,5 @@
 // Prints the results of lines.sh as Markdown tables: tables.mjs RESULTS [DOCUMENT]. With a document, the tables also replace what is
-// between its marks.
-import { execFileSync } from 'node:child_process'
+// between its marks, and there our ways of sending positions share one row of ranges.
 import { readFileSync, writeFileSync } from 'node:fs'
 
 const [file, document] = process.argv.slice(2)
@@ -39,17 +38,38 @@ const tables = {
   }]
 }
 
-let text = ''
-for (const [kind, [title, columns, cells]] of Object.entries(tables)) {
-  const rows = results.filter(run => run.kind === kind).map(cells)
-  const lines = [columns, columns.map((_, at) => at < 2 ? '---' : '---:'), ...rows].map(row => `| ${row.join(' | ')} |\n`)
-  if (rows.length > 0) text += `### ${title}\n\n${lines.join('')}\n`
+/** The lowest and the highest of these cells, which keep their marks. */
+function range (cells) {
+  const value = cell => Number(cell.replaceAll('*', ''))
+  const sorted = cells.map(String).sort((a, b) => value(a) - value(b))
+  return sorted[0] === sorted.at(-1) ? sorted[0] : `${sorted[0]} to ${sorted.at(-1)}`
 }
-process.stdout.write(text)
+
+/** Merges the rows of our own ways, for each loss. */
+function summarise (rows) {
+  return [...new Set(rows.map(([loss]) => loss))].flatMap(loss => {
+    const group = rows.filter(row => row[0] === loss)
+    const bare = group.filter(([, way]) => isBare({ way }))
+    const ours = group.filter(row => !bare.includes(row)).map(row => row.slice(2))
+    return ours.length === 0 ? bare : [[loss, 'Easypeers', ...ours[0].map((_, at) => range(ours.map(row => row[at])))], ...bare]
+  })
+}
+
+function render ({ withRanges }) {
+  let text = ''
+  for (const [kind, [title, columns, cells]] of Object.entries(tables)) {
+    const all = results.filter(run => run.kind === kind).map(cells)
+    const rows = withRanges && kind === 'alone' ? summarise(all) : all
+    const lines = [columns, columns.map((_, at) => at < 2 ? '---' : '---:'), ...rows].map(row => `| ${row.join(' | ')} |\n`)
+    if (rows.length > 0) text += `### ${title}\n\n${lines.join('')}\n`
+  }
+  return text
+}
+
+process.stdout.write(render({ withRanges: false }))
 
 if (document) {
-  const commit = execFileSync('git', ['describe', '--always', '--dirty=, with changes'], { encoding: 'utf8' }).trim()
   const [before, rest] = readFileSync(document, 'utf8').split(MARKS[0])
-  const head = `Commit ${commit}, ${new Date().toISOString().slice(0, 10)}.\n\n`
-  writeFileSync(document, before + MARKS[0] + head + text + rest.slice(rest.indexOf(MARKS[1])))
+  const head = `Measured on ${new Date().toISOString().slice(0, 10)}.\n\n`
+  writeFileSync(document, before + MARKS[0] + head + render({ withRanges: true }) + rest.slice(rest.indexOf(MARKS[1])))
 }
