@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
@@ -236,11 +236,11 @@ for (const page of pages) {
   }
 }
 
-test('docs/authentication.md: Python admits a writer and a viewer, and removes one', { skip, timeout }, async t => {
+test('examples/passes.py: Python admits a writer and a viewer, and removes one', { skip, timeout }, async t => {
   const cwd = path.join(folder, 'python')
   await mkdir(cwd)
   const tracker = await startWithKeys(t, cwd)
-  await writeFile(path.join(cwd, 'passes.py'), snippet('docs/authentication.md', '# passes.py', tracker))
+  await writeFile(path.join(cwd, 'passes.py'), withTracker(await readFile(new URL('../../examples/passes.py', import.meta.url), 'utf8'), tracker))
   async function python (name, ...args) {
     const program = `import json, passes, sys; print(passes.${name}(*json.loads(sys.argv[1])), end="")`
     // Only Debian's own Python finds Debian's packages.
