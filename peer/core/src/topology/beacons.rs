@@ -1,10 +1,11 @@
-//! Beacons: once a minute one member floods a signed sign of life of the whole mesh. Two meshes of
-//! one topic that do not know of each other find out when they touch, and a member finds out that its neighbours
-//! keep everything from it.
+//! Beacons are signed heartbeats of the whole mesh. Wall-clock time is divided into *slots* of one minute,
+//! and usually one member floods a beacon in each. New neighbours compare the beacons that they have heard to
+//! learn whether they are in separate meshes. A member that hears none is *isolated*: its neighbours forward
+//! nothing to it.
 //!
-//! Nobody is elected. Each member draws a time in the slot, later times being more likely, and keeps quiet once
-//! it has heard another one. Among N members the first is due about 2 s before the second, whatever N
-//! is, and a flood takes less than that.
+//! No sender is elected. Each member draws a time in the slot, with later times exponentially more likely,
+//! and stays quiet if it hears a beacon before then. The first member is due about 2 s before the second in a
+//! room of any size, and a flood takes less than that.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,26 +22,27 @@ use crate::time::{Mono, Now, ms};
 const SLOT_MS: u64 = 60_000;
 
 /// Median time between the first and the second member that would send a beacon.
-const STEP: Duration = Duration::from_secs(2);
+const SEND_DELAY_STEP: Duration = Duration::from_secs(2);
 
-/// Steps in the draw. With 2^18 members, the first is due after two of them.
-const STEPS: f64 = 20.0;
+/// The longest delay within a slot, in steps. Among 2^18 members, the first is due after about two steps.
+const MAX_SEND_DELAY_STEPS: f64 = 20.0;
 
-/// Beacons of one slot that are passed on. More of them come only from members that sent at the same moment, or
-/// from liars.
-const PER_SLOT: usize = 4;
+/// How many beacons of one slot are forwarded. There are several only if members send at the same moment, or
+/// are malicious.
+const MAX_BEACONS_PER_SLOT: usize = 4;
 
-/// Slots remembered.
-const SLOTS: u64 = 4;
+/// For how many past slots the beacons are kept.
+const REMEMBERED_SLOTS: u64 = 4;
 
-/// Slots in a row without another member's beacon, after which we doubt our neighbours.
-const DEAF: u32 = 4;
+/// After this many consecutive slots without another member's beacon, we consider ourselves isolated.
+const ISOLATED_AFTER_SLOTS: u32 = 4;
 
-/// In a smaller swarm, one member may well be the first four times in a row.
-const DEAF_SWARM: usize = 16;
+/// In a smaller swarm, we may be the sender four times in a row by chance.
+const MIN_SWARM_TO_DETECT_ISOLATION: usize = 16;
 
-/// How long a neighbour must have been there to be doubted.
-pub(super) const DOUBTED: Duration = Duration::from_millis(SLOT_MS * (DEAF - 1) as u64);
+/// Only neighbours that have been linked for this long are blamed for our isolation.
+pub(super) const MIN_SUSPECT_LINK_AGE: Duration =
+    Duration::from_millis(SLOT_MS * (ISOLATED_AFTER_SLOTS - 1) as u64);
 
 /// What the beacons of a new neighbour show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,11 +57,11 @@ pub(super) enum Verdict {
     Apart,
 }
 
-/// What a new slot starts.
+/// What we know at the start of a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SlotStarted {
-    /// Nothing has come from any other member for minutes.
-    pub(super) deaf: bool,
+    /// No other member's beacon has arrived for several slots.
+    pub(super) isolated: bool,
 }
 
 /// The beacons heard in the last minutes.
@@ -72,11 +74,11 @@ pub(super) struct Beacons {
     end: Mono,
     /// When we send ours, if nobody else has.
     due: Option<Mono>,
-    /// Slots in a row in which only we sent one.
-    alone: u32,
+    /// Consecutive slots without another member's beacon.
+    silent_slots: u32,
     heard_others: bool,
-    /// The slot in which we last missed two links or more. What was heard until then may have come from the
-    /// other side of a break.
+    /// The last slot in which a loss left us two or more links short. The mesh may have been partitioned
+    /// then, so sharing a beacon up to that slot does not prove that a neighbour is still in our mesh.
     broken: Option<u64>,
 }
 
@@ -87,7 +89,7 @@ impl Beacons {
             slot: 0,
             end: Mono::ZERO,
             due: None,
-            alone: 0,
+            silent_slots: 0,
             heard_others: false,
             broken: None,
         }
@@ -96,15 +98,15 @@ impl Beacons {
     /// Asserts the caps of its tables.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
-        const MOST: usize = PER_SLOT * (SLOTS as usize + 2);
-        assert!(self.heard.len() <= MOST, "beacons");
+        const MAX_HEARD: usize = MAX_BEACONS_PER_SLOT * (REMEMBERED_SLOTS as usize + 2);
+        assert!(self.heard.len() <= MAX_HEARD, "beacons");
     }
 
     fn count(&self, slot: u64) -> usize {
         self.heard.iter().filter(|(at, _)| *at == slot).count()
     }
 
-    /// Several links are missing.
+    /// Records that several links are missing, so the mesh may have been partitioned.
     pub(super) const fn note_broken(&mut self, now: Now) {
         self.broken = Some(slot_of(now.wall_ms));
     }
@@ -115,9 +117,9 @@ impl Beacons {
     }
 
     /// Forgets the beacons that are far from this slot. Those after it were heard before the clock was set back.
-    fn forget_others(&mut self, slot: u64) {
+    fn forget_distant_slots(&mut self, slot: u64) {
         while let Some((at, _)) = self.heard.front()
-            && at.saturating_add(SLOTS) < slot
+            && at.saturating_add(REMEMBERED_SLOTS) < slot
         {
             self.heard.pop_front();
         }
@@ -141,30 +143,31 @@ impl Beacons {
         if slot == self.slot {
             return None;
         }
-        // A newcomer has not heard who was first before it came.
+        // A member that joins in the middle of a slot may have missed its beacon, and sends none.
         let whole = slot.checked_sub(1) == Some(self.slot);
-        self.alone = if whole && !self.heard_others {
-            self.alone.saturating_add(1)
+        self.silent_slots = if whole && !self.heard_others {
+            self.silent_slots.saturating_add(1)
         } else {
             0
         };
         self.heard_others = false;
         self.slot = slot;
-        self.forget_others(slot);
-        let steps = (STEPS + rng.random_range(f64::EPSILON..1.0).log2()).max(0.0);
-        let wait = STEP
+        self.forget_distant_slots(slot);
+        let steps = (MAX_SEND_DELAY_STEPS + rng.random_range(f64::EPSILON..1.0).log2()).max(0.0);
+        let wait = SEND_DELAY_STEP
             .mul_f64(steps)
             .saturating_sub(Duration::from_millis(into));
         let quiet = whole && self.count(slot) == 0;
         self.due = quiet.then_some(now.mono + wait);
-        let deaf = self.alone >= DEAF && swarm_size >= DEAF_SWARM;
-        if deaf {
-            self.alone = 0;
+        let isolated = self.silent_slots >= ISOLATED_AFTER_SLOTS
+            && swarm_size >= MIN_SWARM_TO_DETECT_ISOLATION;
+        if isolated {
+            self.silent_slots = 0;
         }
-        Some(SlotStarted { deaf })
+        Some(SlotStarted { isolated })
     }
 
-    /// A beacon of another member was refused. Its neighbour kept nothing from us.
+    /// Records that we refused another member's beacon. Its arrival still shows that we are not isolated.
     pub(super) const fn on_refused(&mut self) {
         self.heard_others = true;
     }
@@ -178,8 +181,9 @@ impl Beacons {
         due
     }
 
-    /// A beacon is here, ours or another one. Whether it is to be passed on. If it is not of this time, its
-    /// author's clock is wrong, or ours. The neighbour that passed it on may have had it in time.
+    /// Records a beacon, which may be our own, and returns whether to forward it. A beacon that is more than
+    /// one slot away is not forwarded. That is not the neighbour's fault, because any of the clocks may be
+    /// wrong.
     pub(super) fn on_beacon(&mut self, now: Now, me: PeerId, beacon: &Signed) -> bool {
         self.heard_others |= beacon.origin != me;
         let slot = slot_of(beacon.time_ms);
@@ -187,11 +191,11 @@ impl Beacons {
         if slot.abs_diff(current) > 1 {
             return false;
         }
-        self.forget_others(current);
+        self.forget_distant_slots(current);
         if slot == current {
             self.due = None;
         }
-        let wanted = self.count(slot) < PER_SLOT;
+        let wanted = self.count(slot) < MAX_BEACONS_PER_SLOT;
         if wanted {
             let at = self.heard.partition_point(|(at, _)| *at <= slot);
             self.heard.insert(at, (slot, beacon.id));
@@ -199,18 +203,18 @@ impl Beacons {
         wanted
     }
 
-    /// What we tell a new neighbour.
+    /// The most recent beacons with their slots, newest first.
     pub(super) fn latest(&self) -> Vec<(u64, MessageId)> {
         let latest = self.heard.iter().rev();
         latest.take(MAX_BEACONS).copied().collect()
     }
 
-    /// Compares what a new neighbour has heard with what we have. If that is different in two whole slots in
-    /// which both have heard something, we are in two meshes.
+    /// Compares a new neighbour's beacons with ours. The meshes are separate if we share no beacon, although
+    /// both of us have heard some in the same two completed slots.
     pub(super) fn compare(&mut self, now: Now, theirs: &[(u64, MessageId)]) -> Verdict {
         let current = slot_of(now.wall_ms);
-        self.forget_others(current);
-        let whole = |slot: u64| slot < current && slot.saturating_add(SLOTS) > current;
+        self.forget_distant_slots(current);
+        let whole = |slot: u64| slot < current && slot.saturating_add(REMEMBERED_SLOTS) > current;
         let theirs: Vec<(u64, MessageId)> = (theirs.iter())
             .filter(|(slot, _)| whole(*slot))
             .copied()
@@ -219,7 +223,7 @@ impl Beacons {
         if ours().next().is_none() {
             // A newcomer compares its neighbours with each other.
             for (slot, id) in theirs {
-                if self.count(slot) < PER_SLOT {
+                if self.count(slot) < MAX_BEACONS_PER_SLOT {
                     self.heard.push_back((slot, id));
                 }
             }
@@ -304,15 +308,21 @@ mod tests {
     fn four_slots_without_another_member_are_suspicious() {
         let mut rng = Random::seed_from_u64(4);
         let mut beacons = Beacons::new();
-        let mut deaf = Vec::new();
+        let mut isolated = Vec::new();
         for slot in 0..8 {
             let now = at(slot * SLOT_MS);
-            let started = beacons.start_slot(now, &mut rng, DEAF_SWARM).unwrap();
-            deaf.push(started.deaf);
-            assert!(beacons.start_slot(now, &mut rng, DEAF_SWARM).is_none());
+            let started = beacons
+                .start_slot(now, &mut rng, MIN_SWARM_TO_DETECT_ISOLATION)
+                .unwrap();
+            isolated.push(started.isolated);
+            assert!(
+                beacons
+                    .start_slot(now, &mut rng, MIN_SWARM_TO_DETECT_ISOLATION)
+                    .is_none()
+            );
         }
         assert_eq!(
-            deaf,
+            isolated,
             [false, false, false, false, true, false, false, false]
         );
     }
@@ -324,8 +334,10 @@ mod tests {
         let mut beacons = Beacons::new();
         for slot in 0..8 {
             let now = at(slot * SLOT_MS);
-            let started = beacons.start_slot(now, &mut rng, DEAF_SWARM).unwrap();
-            assert!(!started.deaf);
+            let started = beacons
+                .start_slot(now, &mut rng, MIN_SWARM_TO_DETECT_ISOLATION)
+                .unwrap();
+            assert!(!started.isolated);
             if slot % 2 == 0 {
                 beacons.on_refused();
             } else {
@@ -341,9 +353,9 @@ mod tests {
         let mut beacons = Beacons::new();
         for slot in (2..200).rev() {
             let now = at(slot * SLOT_MS);
-            beacons.start_slot(now, &mut rng, DEAF_SWARM);
+            beacons.start_slot(now, &mut rng, MIN_SWARM_TO_DETECT_ISOLATION);
             let current = slot_of(now.wall_ms);
-            let ids = (0..PER_SLOT as u8).map(|byte| (current, id(byte)));
+            let ids = (0..MAX_BEACONS_PER_SLOT as u8).map(|byte| (current, id(byte)));
             beacons.heard.extend(ids);
             beacons.heard.make_contiguous().sort_unstable();
             beacons.check();

@@ -1,5 +1,5 @@
-//! Bulk links: a link of its own for heavy traffic between two members, on top of those of the mesh. It
-//! stays as long as it is used. After that it is a link like any other.
+//! A bulk link is an extra link for heavy traffic between two members. It does not count towards `max_peers`
+//! while it is in use. Once it is idle, it becomes an ordinary link.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::Mono;
 
-/// How long it may be unused.
-const IDLE: Duration = Duration::from_secs(60);
+/// A bulk link becomes an ordinary link after this long without a direct message.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Bulk links, and until when each of them is one unless it is used.
+/// The bulk links, each with the time of its idle timeout.
 #[derive(Debug, Default)]
 pub(super) struct BulkLinks {
     until: Map<LinkId, Mono>,
@@ -46,13 +46,13 @@ impl BulkLinks {
     }
 
     pub(super) fn start(&mut self, now: Mono, link: LinkId) {
-        self.until.insert(link, now + IDLE);
+        self.until.insert(link, now + IDLE_TIMEOUT);
     }
 
-    /// A message between the two ends of this link went along it.
+    /// Restarts the idle timeout, because the link has carried a direct message between its two ends.
     pub(super) fn note_used(&mut self, now: Mono, link: LinkId) {
         if let Some(until) = self.until.get_mut(&link) {
-            *until = now + IDLE;
+            *until = now + IDLE_TIMEOUT;
         }
     }
 
@@ -66,14 +66,14 @@ impl BulkLinks {
 }
 
 impl Topology {
-    /// Asks for a link of its own to a member, unless there is one or another bulk link.
+    /// Requests a bulk link to a member, unless it is a neighbour already or we have no room.
     pub(super) fn request_bulk_link(&mut self, now: Mono, cx: &mut Context<'_>, to: PeerId) {
         if self.may_link_in_bulk(cx.neighbors) && self.is_stranger(cx.neighbors, to) {
             self.start_walk(now, cx, Purpose::Direct, WalkTarget::To(to), 0, 1);
         }
     }
 
-    /// One at a time: the rest of the slack is for newcomers.
+    /// Only one bulk link is allowed at a time, so that there is still room above `max_peers` for newcomers.
     pub(super) fn may_link_in_bulk(&self, neighbors: &Neighbors) -> bool {
         !self.exchanges.requests_bulk_link()
             && self.bulk.is_empty()
@@ -92,10 +92,10 @@ mod tests {
         bulk.note_used(Mono::ZERO, link);
         assert!(bulk.is_empty(), "a link of the mesh");
         bulk.start(Mono::ZERO, link);
-        bulk.note_used(IDLE / 2, link);
-        bulk.end_unused(IDLE);
+        bulk.note_used(IDLE_TIMEOUT / 2, link);
+        bulk.end_unused(IDLE_TIMEOUT);
         assert!(bulk.contains(link));
-        bulk.end_unused(IDLE / 2 + IDLE);
+        bulk.end_unused(IDLE_TIMEOUT / 2 + IDLE_TIMEOUT);
         assert!(!bulk.contains(link));
     }
 }

@@ -1,9 +1,11 @@
-//! How many links are wanted, from what there is and what is under way.
+//! Computes how many links to request or accept, given those that exist or are being set up. The *target* is
+//! `max_peers`.
 
 use crate::neighbors::{Neighbors, SLACK};
 
-/// Links that a member which has lost most of its own asks of strangers, whatever its walks may bring.
-const SPARE: usize = 2;
+/// A member with less than half of its target publishes this many offers even while its walks are in flight,
+/// provided that it lacks as many links.
+const MIN_OFFERS_WHEN_SHORT: usize = 2;
 
 /// The numbers behind every decision to ask for a link or to accept one.
 #[derive(Debug, Clone, Copy)]
@@ -51,17 +53,17 @@ impl Demand {
         self.max_peers.saturating_sub(self.counted())
     }
 
-    /// Links below the target that nothing under way may bring.
+    /// Missing links that no pending request or invitation is expected to supply.
     pub(super) const fn links_to_request(self) -> usize {
         let expected = self.requested.saturating_add(self.invited);
         self.links_below_target().saturating_sub(expected)
     }
 
-    /// Links that are worth an offer to strangers. Our walks may lead nowhere: a member that has lost most of
-    /// its links may be in a part of the mesh that broke off.
+    /// How many offers to publish through trackers. A member that has lost most of its links does not rely on
+    /// its walks alone, because it may be in a small partition of the mesh.
     pub(super) fn offers_to_publish(self) -> usize {
         let most_lost = self.counted() < self.max_peers.div_ceil(2);
-        let spare = if most_lost { SPARE } else { 0 };
+        let spare = if most_lost { MIN_OFFERS_WHEN_SHORT } else { 0 };
         self.links_to_request()
             .max(spare.min(self.links_below_target()))
     }
@@ -104,7 +106,10 @@ mod tests {
 
     #[test]
     fn a_member_that_has_lost_most_links_offers_some_whatever_is_under_way() {
-        assert_eq!(demand(2, 0, 2, 2).offers_to_publish(), SPARE);
+        assert_eq!(
+            demand(2, 0, 2, 2).offers_to_publish(),
+            MIN_OFFERS_WHEN_SHORT
+        );
         assert_eq!(demand(3, 0, 2, 2).offers_to_publish(), 0);
     }
 

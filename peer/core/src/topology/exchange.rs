@@ -1,5 +1,8 @@
-//! Exchanges: the two ends of a walk, or of a split, exchange an offer and its answer with SIGNAL, along
-//! the way that the walk came. The member that was found makes the offer.
+//! Tracks the exchanges in progress. An exchange is the offer and the answer for one new link. They travel in
+//! SIGNAL frames along the path of the walk or split that brought the two members together.
+//!
+//! The member that was found makes the offer and records an *invitation*. The seeker records a *request*.
+//! Both of them, and every member in between, record their part of the *path*.
 
 use std::time::Duration;
 
@@ -15,34 +18,34 @@ use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
-/// From an offer to a link that is up.
+/// How long a link may take to come up after its offer.
 pub(super) const OPEN: Duration = Duration::from_secs(15);
 
-/// Time for a walk to bring an offer.
-const REQUEST: Duration = Duration::from_secs(3);
+/// How long we wait for an offer in reply to our walk.
+const WALK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Walks that one neighbour may send us. At rest it sends four in a row, and after half of a mesh has died
-/// forty. A hostile one could otherwise have hundreds of members connect to nobody before it is cut off.
-const WALKS: Rate = Rate::new(4.0, 40.0);
+/// Limits the walks that one neighbour may send us. An honest one sends bursts of four in a stable mesh, and
+/// of forty after half of the mesh has failed. Without a limit, an attacker could make hundreds of members
+/// connect to invented peers.
+const WALK_RATE: Rate = Rate::new(4.0, 40.0);
 
-/// Those that a new one may send at once. The others come with time, so that a liar gains nothing by looking for new
-/// neighbours.
-const FIRST_WALKS: Rate = Rate::new(4.0, 4.0);
+/// A new link starts with a smaller burst, so that an attacker gains nothing by changing neighbours.
+const NEW_LINK_WALK_RATE: Rate = Rate::new(4.0, 4.0);
 
-/// Connections that one neighbour may cause by what it brings. A liar can refuse each offer as soon as it is made, or close
-/// each link as soon as it is up, so that the place is free again.
-const CONNECTIONS: Rate = Rate::new(0.05, 8.0);
+/// Limits the connection attempts that one neighbour's frames may cause. Limiting concurrent attempts is not
+/// enough, because an attacker can free each slot at once by refusing the offer or closing the link.
+const CONNECTION_RATE: Rate = Rate::new(0.05, 8.0);
 
-/// Those that a new one may cause at once, for the same reason as its walks.
-const FIRST_CONNECTIONS: Rate = Rate::new(0.05, 6.0);
+/// A new link starts with a smaller burst, as it does for walks.
+const NEW_LINK_CONNECTION_RATE: Rate = Rate::new(0.05, 6.0);
 
-/// Walks that we have under way at once.
+/// We start no further walk for missing links while this many of our walks are in flight.
 pub(super) const REQUESTS: usize = 3;
 
-/// How long we remember the way of an exchange between other members.
-pub(super) const PATH_AGE: Duration = Duration::from_secs(30);
+/// How long we remember the path of an exchange.
+pub(super) const PATH_LIFETIME: Duration = Duration::from_secs(30);
 
-/// The way of an exchange through us.
+/// The links on which an exchange passes through us.
 #[derive(Debug, Clone, Copy)]
 struct Path {
     /// Towards the member that looks for links.
@@ -52,70 +55,70 @@ struct Path {
     relays: u8,
     /// It began with our own walk.
     ours: bool,
-    /// Our own walk has brought no offer yet. It may be late.
+    /// Our own walk is still waiting for an offer, which is accepted even after the request has timed out.
     awaited: bool,
 }
 
-/// Our request for links, or an offer that came to us.
+/// An exchange in which we are the seeker: our own walk, or an offer that we are answering.
 #[derive(Debug)]
-pub(super) struct LinkRequest {
+pub(super) struct PendingRequest {
     purpose: Purpose,
     /// Links that it may bring.
     links: usize,
     /// The member that has made us an offer.
     pub(super) peer: Option<PeerId>,
-    /// The neighbour whose place the new link takes.
-    host: Option<LinkId>,
+    /// The link to close when the new one is up.
+    replaces: Option<LinkId>,
     /// Our own walk, and not an offer that came unasked.
     is_walk: bool,
     deadline: Mono,
 }
 
-impl LinkRequest {
-    /// Whether it is our own walk for links that we miss. Only its failure slows our search. What neighbours
-    /// make up does not.
+impl PendingRequest {
+    /// Whether this is our own walk for missing links. Only the failure of such a walk makes the search back
+    /// off, so neighbours cannot slow it down with invented offers.
     pub(super) fn is_search(&self) -> bool {
         self.is_walk && self.purpose == Purpose::Links
     }
 }
 
-/// Our invitation.
+/// An exchange in which we make the offer.
 #[derive(Debug)]
 struct Invitation {
     peer: PeerId,
     /// The neighbour whose frame caused it.
     cause: LinkId,
     purpose: Purpose,
-    /// The neighbour whose place the new link takes.
-    host: Option<LinkId>,
+    /// The link to close when the new one is up.
+    replaces: Option<LinkId>,
     deadline: Mono,
 }
 
-/// What a new link settles.
+/// The outcome of the exchanges that a new link completes.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Settled {
-    /// Neighbours whose place it takes.
+    /// The links that the new one replaces.
     pub(super) replaced: Vec<LinkId>,
     /// It is a bulk link.
     pub(super) bulk: bool,
     /// An exchange over the mesh led to it.
-    pub(super) asked: bool,
+    pub(super) by_exchange: bool,
 }
 
 /// What is left to do when an exchange has failed.
 #[derive(Debug, Default)]
 pub(super) struct Failed {
-    /// The neighbour that asked us to invite, to be told.
-    pub(super) host: Option<LinkId>,
-    /// Our request that will bring nothing.
-    pub(super) request: Option<LinkRequest>,
+    /// The neighbour whose SPLIT caused our invitation. It must be sent a refusal.
+    pub(super) splitter: Option<LinkId>,
+    /// Our request, if we were the seeker.
+    pub(super) request: Option<PendingRequest>,
 }
 
 /// Exchanges under way, ours and those that pass through us.
 #[derive(Debug)]
 pub(super) struct Exchanges {
     paths: ExpiringMap<MessageId, Path>,
-    requests: Map<MessageId, LinkRequest>,
+    requests: Map<MessageId, PendingRequest>,
     invitations: Map<MessageId, Invitation>,
     /// Walks that each neighbour may still send.
     walks: Map<LinkId, TokenBucket>,
@@ -126,7 +129,7 @@ pub(super) struct Exchanges {
 impl Exchanges {
     pub(super) fn new() -> Self {
         Self {
-            paths: ExpiringMap::new(PATHS.entries(), PATH_AGE),
+            paths: ExpiringMap::new(PATHS.entries(), PATH_LIFETIME),
             requests: Map::default(),
             invitations: Map::default(),
             walks: Map::default(),
@@ -139,11 +142,11 @@ impl Exchanges {
         self.connections.remove(&link);
     }
 
-    /// Whether a neighbour may send another walk, which it then does.
+    /// Charges one walk to a neighbour's rate limit. Returns false if the limit is used up.
     pub(super) fn take_walk(&mut self, now: Mono, link: LinkId, up_since: Mono) -> bool {
         let walks = self.walks.get(&link).copied();
-        let mut walks = walks.unwrap_or_else(|| TokenBucket::full(up_since, FIRST_WALKS));
-        let taken = walks.take(now, WALKS);
+        let mut walks = walks.unwrap_or_else(|| TokenBucket::full(up_since, NEW_LINK_WALK_RATE));
+        let taken = walks.take(now, WALK_RATE);
         self.walks.insert(link, walks);
         taken
     }
@@ -160,8 +163,8 @@ impl Exchanges {
 
     pub(super) fn expire(&mut self, now: Mono) {
         self.paths.expire(now);
-        self.walks.retain(|_, walks| !walks.is_full(now, WALKS));
-        (self.connections).retain(|_, connections| !connections.is_full(now, CONNECTIONS));
+        self.walks.retain(|_, walks| !walks.is_full(now, WALK_RATE));
+        (self.connections).retain(|_, connections| !connections.is_full(now, CONNECTION_RATE));
     }
 
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Mono> {
@@ -169,7 +172,7 @@ impl Exchanges {
         requests.chain(self.invitations.values().map(|invited| invited.deadline))
     }
 
-    /// A walk came along this link. What it finds is sent back along it.
+    /// Records the link on which a walk arrived, so that the reply can be sent back on it.
     pub(super) fn remember_walk(&mut self, now: Mono, id: MessageId, from: LinkId) {
         self.remember(now, id, Some(from), None);
     }
@@ -191,8 +194,8 @@ impl Exchanges {
         self.paths.insert(now, id, path);
     }
 
-    /// Our own walk starts, and may come back. A walk that follows it back goes along `back`. `awaited` says whether it is to
-    /// bring an offer.
+    /// Records our own walk, so that we recognise it if it returns. Another walk that retraces it continues
+    /// on `back`. `awaited` says whether we expect an offer.
     pub(super) fn remember_ours(&mut self, now: Mono, id: MessageId, back: LinkId, awaited: bool) {
         self.remember_walk(now, id, back);
         if let Some(path) = self.paths.get_mut(&id) {
@@ -229,12 +232,12 @@ impl Exchanges {
     }
 
     /// The link to the other end of our exchange.
-    pub(super) fn way(&self, id: MessageId) -> Option<LinkId> {
+    pub(super) fn first_hop(&self, id: MessageId) -> Option<LinkId> {
         let path = self.paths.get(&id)?;
         path.seeker.or(path.inviter)
     }
 
-    /// The link along which a description that came along `link` is passed on.
+    /// Returns the link on which to forward a signal that arrived on `link`, or `None` to drop it.
     pub(super) fn relay(&mut self, link: LinkId, signal: &Signal) -> Option<LinkId> {
         let path = self.paths.get_mut(&signal.id)?;
         let next = match signal.kind {
@@ -250,29 +253,35 @@ impl Exchanges {
         next.filter(|next| usize::from(path.relays) <= RELAYS.in_all && *next != link)
     }
 
-    /// Our walk starts.
+    /// Records that we have started a walk, from which we expect `links` new links.
     pub(super) fn request(&mut self, now: Mono, id: MessageId, purpose: Purpose, links: usize) {
-        let request = LinkRequest {
+        let request = PendingRequest {
             purpose,
             links,
             peer: None,
-            host: None,
+            replaces: None,
             is_walk: true,
-            deadline: now + REQUEST,
+            deadline: now + WALK_TIMEOUT,
         };
         self.requests.insert(id, request);
     }
 
-    /// We answer an offer that came of our walk, or of a split or flip that a neighbour asked for. With a `host`
-    /// the new link takes its place.
-    pub(super) fn answer(&mut self, now: Mono, id: MessageId, peer: PeerId, host: Option<LinkId>) {
+    /// Records that we are answering an offer. If `replaces` is set, the new link replaces that link and adds
+    /// none.
+    pub(super) fn answer(
+        &mut self,
+        now: Mono,
+        id: MessageId,
+        peer: PeerId,
+        replaces: Option<LinkId>,
+    ) {
         let walk = self.requests.get(&id);
         let (purpose, links) = walk.map_or((Purpose::Links, 1), |walk| (walk.purpose, walk.links));
-        let request = LinkRequest {
+        let request = PendingRequest {
             purpose,
-            links: if host.is_some() { 0 } else { links },
+            links: if replaces.is_some() { 0 } else { links },
             peer: Some(peer),
-            host,
+            replaces,
             is_walk: walk.is_some_and(|walk| walk.is_walk),
             deadline: now + OPEN,
         };
@@ -286,9 +295,12 @@ impl Exchanges {
             && self.may_connect(now, cause)
     }
 
-    /// Whether we may take in another guest because this neighbour says that its walk came far.
+    /// Whether walks from this neighbour may bring us another guest. The number is limited because the
+    /// neighbour can forge a walk's hop count.
     pub(super) fn may_host(&self, cause: LinkId) -> bool {
-        let guests = self.caused(cause).filter(|invited| invited.host.is_none());
+        let guests = self
+            .caused(cause)
+            .filter(|invited| invited.replaces.is_none());
         guests.count() < GUESTS.per_link
     }
 
@@ -302,7 +314,7 @@ impl Exchanges {
         self.requests.len() < ANSWERS.in_all
     }
 
-    /// We make an offer.
+    /// Records that we are making an offer because of a frame that arrived on `cause`.
     pub(super) fn invite(
         &mut self,
         now: Mono,
@@ -310,37 +322,37 @@ impl Exchanges {
         id: MessageId,
         peer: PeerId,
         purpose: Purpose,
-        host: Option<LinkId>,
+        replaces: Option<LinkId>,
     ) {
         let invitation = Invitation {
             peer,
             cause,
             purpose,
-            host,
+            replaces,
             deadline: now + OPEN,
         };
         self.invitations.insert(id, invitation);
     }
 
-    /// A neighbour whose link is up since `up_since` causes a connection.
+    /// Charges one connection attempt to the rate limit of the neighbour that caused it.
     pub(super) fn count_connection(&mut self, now: Mono, cause: LinkId, up_since: Mono) {
-        let new = || TokenBucket::full(up_since, FIRST_CONNECTIONS);
+        let new = || TokenBucket::full(up_since, NEW_LINK_CONNECTION_RATE);
         if let Some(left) = self.connections.get_or_insert_with(cause, new) {
-            left.charge(now, CONNECTIONS, 1.0);
+            left.charge(now, CONNECTION_RATE, 1.0);
         }
     }
 
     /// Whether a neighbour may cause another connection.
     pub(super) fn may_connect(&self, now: Mono, cause: LinkId) -> bool {
         let left = self.connections.get(&cause);
-        left.is_none_or(|left| left.has(now, CONNECTIONS))
+        left.is_none_or(|left| left.has(now, CONNECTION_RATE))
     }
 
-    /// Our invitation came to nothing before there was a connection.
+    /// Refunds that charge for an invitation that we abandoned before creating a connection.
     pub(super) fn decline(&mut self, now: Mono, id: MessageId) {
         let cause = self.invitations.get(&id).map(|invitation| invitation.cause);
         if let Some(left) = cause.and_then(|cause| self.connections.get_mut(&cause)) {
-            left.charge(now, CONNECTIONS, -1.0);
+            left.charge(now, CONNECTION_RATE, -1.0);
         }
     }
 
@@ -348,7 +360,7 @@ impl Exchanges {
         self.requests.contains_key(&id)
     }
 
-    /// Whether our own walk may still bring an offer, which is the first one. `None` if it is not our own walk.
+    /// Whether our walk is still waiting for its first offer. `None` if `id` is not a pending walk of ours.
     pub(super) fn awaits_offer(&self, id: MessageId) -> Option<bool> {
         let request = self.requests.get(&id).filter(|request| request.is_walk)?;
         Some(request.peer.is_none())
@@ -364,7 +376,7 @@ impl Exchanges {
         invitation.is_some_and(|invitation| invitation.peer == peer)
     }
 
-    /// Our own walks, until they have led to a link or to nothing.
+    /// How many of our walks have neither produced a link nor failed yet.
     pub(super) fn walks(&self) -> usize {
         let requests = self.requests.values();
         requests.filter(|request| request.is_walk).count()
@@ -377,7 +389,7 @@ impl Exchanges {
 
     /// Invitations that add a link. The others replace one.
     pub(super) fn links_invited(&self) -> usize {
-        let adds = |invitation: &&Invitation| invitation.host.is_none();
+        let adds = |invitation: &&Invitation| invitation.replaces.is_none();
         self.invitations.values().filter(adds).count()
     }
 
@@ -395,45 +407,51 @@ impl Exchanges {
             || requests.any(|request| request.peer == Some(peer))
     }
 
-    /// Neighbours whose place another link is about to take.
+    /// The links that pending exchanges will replace.
     pub(super) fn leaving(&self) -> Vec<LinkId> {
-        let invitations = self.invitations.values().filter_map(|invited| invited.host);
-        let requests = self.requests.values().filter_map(|request| request.host);
+        let invitations = self
+            .invitations
+            .values()
+            .filter_map(|invited| invited.replaces);
+        let requests = self
+            .requests
+            .values()
+            .filter_map(|request| request.replaces);
         invitations.chain(requests).collect()
     }
 
-    /// A link to this peer is up: its exchanges have reached their goal.
+    /// Completes all exchanges with `peer`, because a link to it is up.
     pub(super) fn settle(&mut self, peer: PeerId) -> Settled {
         let mut settled = Settled::default();
-        let mut note = |purpose: Purpose, host: Option<LinkId>| {
-            settled.asked = true;
-            if let Some(host) = host.filter(|host| !settled.replaced.contains(host)) {
-                settled.replaced.push(host);
+        let mut note = |purpose: Purpose, replaces: Option<LinkId>| {
+            settled.by_exchange = true;
+            if let Some(old) = replaces.filter(|old| !settled.replaced.contains(old)) {
+                settled.replaced.push(old);
             }
             settled.bulk |= purpose == Purpose::Direct;
         };
         self.requests.retain(|_, request| {
             let done = request.peer == Some(peer);
             if done {
-                note(request.purpose, request.host);
+                note(request.purpose, request.replaces);
             }
             !done
         });
         self.invitations.retain(|_, invitation| {
             let done = invitation.peer == peer;
             if done {
-                note(invitation.purpose, invitation.host);
+                note(invitation.purpose, invitation.replaces);
             }
             !done
         });
         settled
     }
 
-    /// An exchange came to nothing.
+    /// Removes a failed exchange, and returns what the caller has to clean up.
     pub(super) fn fail(&mut self, id: MessageId) -> Failed {
         let invitation = self.invitations.remove(&id);
         Failed {
-            host: invitation.and_then(|invitation| invitation.host),
+            splitter: invitation.and_then(|invitation| invitation.replaces),
             request: self.requests.remove(&id),
         }
     }
@@ -446,7 +464,7 @@ impl Exchanges {
             .collect()
     }
 
-    /// Ends requests that took too long. Whether our own search for links was among them.
+    /// Removes the requests that have timed out. Returns whether one of them was a walk for missing links.
     pub(super) fn end_late_requests(&mut self, now: Mono) -> bool {
         let mut searched = false;
         self.requests.retain(|_, request| {
@@ -507,14 +525,14 @@ mod tests {
     #[test]
     fn a_new_link_settles_what_led_to_it() {
         let mut exchanges = Exchanges::new();
-        let host = Some(LinkId(7));
-        exchanges.invite(Mono::ZERO, LinkId(7), ID, ALICE, Purpose::Links, host);
+        let replaces = Some(LinkId(7));
+        exchanges.invite(Mono::ZERO, LinkId(7), ID, ALICE, Purpose::Links, replaces);
         assert!(exchanges.involves(ALICE) && !exchanges.involves(BOB));
         assert_eq!(exchanges.leaving(), [LinkId(7)]);
         assert_eq!(exchanges.settle(BOB), Settled::default());
         let settled = exchanges.settle(ALICE);
         assert_eq!(settled.replaced, [LinkId(7)]);
-        assert!(settled.asked && !settled.bulk);
+        assert!(settled.by_exchange && !settled.bulk);
         assert!(!exchanges.involves(ALICE));
     }
 }

@@ -1,10 +1,18 @@
-//! Flips: two full members A and C that were linked exchange one neighbour each. A-b and C-d become
-//! A-C and b-d, and every degree stays the same. C proposes d to A and prepares d. A asks b with SPLIT to
-//! link to d, and the descriptions go along b, A, C, d. When b-d is up, b leaves A and d leaves C.
+//! A flip rewires two links without changing any member's number of links. It starts when two full members, A
+//! and C, have just been linked:
 //!
-//! A member starts a flip now and then at the end of a long random walk, which keeps the mesh a random
-//! graph whatever happened to it. A full member whose probe offer a tracker hands to another full member
-//! gets one too. When two meshes touch, members on both sides start some across.
+//! ```text
+//! A --- C        A --- C
+//! |     |   =>
+//! b     d        b --- d
+//! ```
+//!
+//! C proposes its neighbour d to A, and *prepares* d by telling it to expect an offer. A sends SPLIT to b,
+//! whose offer travels through A and C to d. When b and d are linked, b leaves A and d leaves C.
+//!
+//! Each member occasionally flips with the member at the end of a long random walk, which keeps the mesh a
+//! random graph. Flips also happen when a tracker links two full members that may be in separate meshes, and
+//! during a merge.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,7 +23,7 @@ use rand::RngExt;
 
 use super::Context;
 use super::Topology;
-use super::exchange::PATH_AGE;
+use super::exchange::PATH_LIFETIME;
 use crate::budget::PREPARED;
 use crate::map::Map;
 use crate::message::LinkId;
@@ -25,46 +33,47 @@ use crate::neighbors::SLACK;
 use crate::random::Random;
 use crate::time::{Mono, Short};
 
-/// Walks that each side of a touch sends out for flips across. With those of the touch itself, and with
-/// some that fail, this makes at least sixteen edges.
-pub(super) const MERGES: usize = 6;
+/// How many walks each side of a merge sends out. Each asks one member to flip with the other mesh, and each
+/// such flip adds two links between the meshes.
+pub(super) const WALKS_PER_MERGE: usize = 6;
 
-/// Between two merges.
-const MERGE_PAUSE: Duration = Duration::from_secs(60);
+/// The shortest time between two merges that we start.
+const MIN_MERGE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Pauses between flips that what neighbours say makes us start: the first one, doubled each time, up to the second.
-/// After a time without any, the first one again. What they say is not proven, and a flip costs two connections.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
+/// The first and the longest delay between flips that neighbours trigger. The delay doubles each time, and is
+/// reset after a quiet period. We cannot verify what neighbours claim, and a flip costs two connections.
+const FLIP_BACKOFF_RANGE: (Duration, Duration) =
+    (Duration::from_secs(10), Duration::from_secs(600));
 
-/// Between two flips that others may have with us.
-const SPACING: Duration = Duration::from_secs(5);
+/// The shortest time between two flip proposals that we accept.
+const MIN_ACCEPT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// When the next flip of one kind may start, and the pause after it.
 #[derive(Debug)]
-struct Spaced {
+struct FlipBackOff {
     next: Short,
     pause: Short,
 }
 
-impl Spaced {
+impl FlipBackOff {
     fn new() -> Self {
         Self {
             next: Mono::ZERO.into(),
-            pause: PAUSES.0.into(),
+            pause: FLIP_BACKOFF_RANGE.0.into(),
         }
     }
 
-    /// Whether one may start now, which it then does.
+    /// Returns whether a flip may start now. If so, starts the next delay.
     fn take(&mut self, now: Mono) -> bool {
         let (next, mut pause) = (Mono::from(self.next), Duration::from(self.pause));
         if now < next {
             return false;
         }
-        if now >= next + PAUSES.1 {
-            pause = PAUSES.0;
+        if now >= next + FLIP_BACKOFF_RANGE.1 {
+            pause = FLIP_BACKOFF_RANGE.0;
         }
         self.next = (now + pause).into();
-        self.pause = (pause * 2).min(PAUSES.1).into();
+        self.pause = (pause * 2).min(FLIP_BACKOFF_RANGE.1).into();
         true
     }
 }
@@ -72,17 +81,17 @@ impl Spaced {
 /// When flips start, and which neighbours have prepared one.
 #[derive(Debug)]
 pub(super) struct Flips {
-    /// What each neighbour has prepared and may still come, oldest first. Each has room of its own.
+    /// The flips that each neighbour has prepared us for, oldest first. The cap applies to each neighbour.
     prepared: Map<LinkId, VecDeque<(Mono, MessageId)>>,
-    /// Between two flips that we start, on average.
+    /// The average time between our periodic flips.
     interval: Duration,
     next: Option<Mono>,
-    last_hosted: Option<Mono>,
+    last_accepted: Option<Mono>,
     last_merge: Option<Mono>,
-    /// Flips across a touch of two meshes. Each touch asks other members for them.
-    across: Spaced,
-    /// Exchanges of neighbours that keep messages from us.
-    deprived: Spaced,
+    /// Limits the flips that merge walks ask us to start.
+    across: FlipBackOff,
+    /// Limits the flips that we start because neighbours withhold messages.
+    deprived: FlipBackOff,
 }
 
 impl Flips {
@@ -91,10 +100,10 @@ impl Flips {
             prepared: Map::default(),
             interval,
             next: None,
-            last_hosted: None,
+            last_accepted: None,
             last_merge: None,
-            across: Spaced::new(),
-            deprived: Spaced::new(),
+            across: FlipBackOff::new(),
+            deprived: FlipBackOff::new(),
         }
     }
 
@@ -108,7 +117,7 @@ impl Flips {
 
     pub(super) fn expire(&mut self, now: Mono) {
         self.prepared.retain(|_, flips| {
-            flips.retain(|(at, _)| now < *at + PATH_AGE);
+            flips.retain(|(at, _)| now < *at + PATH_LIFETIME);
             !flips.is_empty()
         });
     }
@@ -122,7 +131,7 @@ impl Flips {
         self.next.unwrap_or(Mono::ZERO)
     }
 
-    /// Plans the next flip if one is due, at a random time. Whether to start one now: not the first time.
+    /// Returns whether a periodic flip is due, and if so schedules the next. The first call only schedules.
     pub(super) fn is_time(&mut self, now: Mono, rng: &mut Random) -> bool {
         let due = self.next;
         if due.is_some_and(|due| due > now) {
@@ -134,7 +143,7 @@ impl Flips {
         due.is_some()
     }
 
-    /// A neighbour is prepared for an offer that comes along this link.
+    /// Records that the neighbour on `link` has told us to expect the offer of a flip.
     pub(super) fn prepare(&mut self, now: Mono, id: MessageId, link: LinkId) {
         if let Some(flips) = self.prepared.get_or_insert_with(link, VecDeque::new) {
             if flips.len() >= PREPARED.per_link {
@@ -144,36 +153,39 @@ impl Flips {
         }
     }
 
-    /// Whether this neighbour has prepared this exchange, and gives us up for it.
+    /// Whether this neighbour has prepared us for the exchange, so that the new link replaces the
+    /// neighbour's.
     pub(super) fn is_prepared(&self, now: Mono, id: MessageId, link: LinkId) -> bool {
         let mut flips = self.prepared.get(&link).into_iter().flatten();
-        flips.any(|(at, flip)| *flip == id && now < *at + PATH_AGE)
+        flips.any(|(at, flip)| *flip == id && now < *at + PATH_LIFETIME)
     }
 
-    /// Whether others may flip with us now.
-    pub(super) fn may_host(&self, now: Mono) -> bool {
-        self.last_hosted.is_none_or(|last| now >= last + SPACING)
+    /// Whether we may accept a flip proposal now.
+    pub(super) fn may_accept(&self, now: Mono) -> bool {
+        self.last_accepted
+            .is_none_or(|last| now >= last + MIN_ACCEPT_INTERVAL)
     }
 
-    pub(super) const fn note_hosted(&mut self, now: Mono) {
-        self.last_hosted = Some(now);
+    pub(super) const fn note_accepted(&mut self, now: Mono) {
+        self.last_accepted = Some(now);
     }
 
-    /// Whether a merge may start now, which it then does.
+    /// Returns whether a merge may start now. If so, records its start.
     pub(super) fn may_merge(&mut self, now: Mono) -> bool {
-        let may = (self.last_merge).is_none_or(|last| now >= last + MERGE_PAUSE);
+        let may = (self.last_merge).is_none_or(|last| now >= last + MIN_MERGE_INTERVAL);
         if may {
             self.last_merge = Some(now);
         }
         may
     }
 
-    /// Whether a flip across a touch may start now, which it then does.
+    /// Returns whether a flip with the other mesh of a merge may start now. If so, records its start.
     pub(super) fn may_cross(&mut self, now: Mono) -> bool {
         self.across.take(now)
     }
 
-    /// Neighbours kept messages from us. Whether some are to be exchanged now.
+    /// Returns whether flips may start now because neighbours have withheld messages. If so, records their
+    /// start.
     pub(super) fn note_deprived(&mut self, now: Mono) -> bool {
         self.deprived.take(now)
     }
@@ -188,8 +200,8 @@ impl Topology {
         }
     }
 
-    /// Neighbours had messages and did not pass them on, because they would not or could not. Others may. If
-    /// all of them are like that, nothing else would bring in one that is not.
+    /// Starts flips because neighbours had messages and did not forward them. A full member whose neighbours
+    /// all behave like that would not otherwise look for better ones.
     pub(super) fn on_deprived(&mut self, now: Mono, cx: &mut Context<'_>) {
         if self.flips.note_deprived(now) {
             for _ in 0..SLACK {
@@ -198,7 +210,7 @@ impl Topology {
         }
     }
 
-    /// Offers a neighbour to the other side of a link that neither side needs.
+    /// Proposes a flip on a link that is surplus for both sides, and names the neighbour that we give up.
     pub(super) fn propose_flip(&mut self, now: Mono, cx: &mut Context<'_>, link: LinkId) {
         let Some(other) = cx.neighbors.up_peer(link) else {
             return;
@@ -228,11 +240,11 @@ impl Topology {
             FlipStep::Prepare => self.flips.prepare(now, id, link),
             FlipStep::Propose => {
                 if self.surplus.is_awaiting(link)
-                    && self.flips.may_host(now)
+                    && self.flips.may_accept(now)
                     && peer != cx.neighbors.me()
                 {
-                    self.flips.note_hosted(now);
-                    self.surplus.host_flip(now, link, id, peer);
+                    self.flips.note_accepted(now);
+                    self.surplus.accept_flip(now, link, id, peer);
                 } else if let Some(other) = cx.neighbors.up_peer(link) {
                     self.refuse(cx.neighbors, link, id, other);
                 }
@@ -281,7 +293,7 @@ mod tests {
         flips.prepare(Mono::ZERO, id, LinkId(1));
         assert!(!flips.is_prepared(Mono::ZERO, id, LinkId(2)));
         assert!(flips.is_prepared(Mono::ZERO, id, LinkId(1)));
-        assert!(!flips.is_prepared(PATH_AGE, id, LinkId(1)), "too late");
+        assert!(!flips.is_prepared(PATH_LIFETIME, id, LinkId(1)), "too late");
     }
 
     #[test]

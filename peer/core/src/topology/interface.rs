@@ -10,7 +10,7 @@ use crate::neighbors::{Neighbors, Penalty, Reason};
 use crate::random::Random;
 use crate::routing::Routes;
 
-/// What happens to the topology.
+/// An event that the topology handles.
 #[derive(Debug)]
 pub enum Input {
     /// A walk came along this link.
@@ -21,23 +21,23 @@ pub enum Input {
     Split(LinkId, Split),
     /// A step of a flip.
     Flip(LinkId, Flip),
-    /// Addresses on their way.
+    /// A shuffle arrived on this link, with a sample of peer addresses.
     Shuffle(LinkId, Shuffle),
-    /// Addresses in return.
+    /// The reply to a shuffle arrived, for us or to be forwarded.
     ShuffleReply(ShuffleReply),
     /// What a new neighbour has heard of beacons.
     Beacons(LinkId, Beacons),
     /// Members that a neighbour named when it closed its link.
     Hints(Vec<PeerId>),
-    /// Our description for the other side of an exchange.
+    /// Our offer or answer is ready to be sent to the other end of its exchange.
     Describe(Signal),
-    /// An exchange came to nothing on our side.
+    /// An exchange failed on our side.
     ExchangeFailed(MessageId),
     /// We had no room for an exchange, or its peer failed before.
     ExchangeDeclined(MessageId),
     /// A link is up.
     LinkUp(LinkId),
-    /// Everything that a link coming up caused is done.
+    /// All outputs that a new link caused have been handled.
     LinkSettled,
     /// A link that was up is gone.
     LinkLost,
@@ -47,15 +47,15 @@ pub enum Input {
     Bulk(PeerId),
     /// A direct message between this neighbour and us went along this link.
     Used(LinkId, PeerId),
-    /// The time of the beacons has come.
+    /// A timer fired: start a new beacon slot or send our beacon, if either is due.
     BeaconTimeout,
-    /// Time has passed: end what took too long.
+    /// A timer fired: handle timeouts and surplus links.
     Timeout,
-    /// Time has passed, and what took too long has ended: look for links.
+    /// Timeouts have been handled: start the walks, flips and shuffles that are due.
     Search,
 }
 
-/// What the topology wants done or known.
+/// An action or a notification for the caller.
 #[derive(Debug)]
 pub enum Output {
     /// Send a control frame along this link.
@@ -69,11 +69,11 @@ pub enum Output {
     },
     /// An offer to be answered, or the answer to ours.
     Signal(Signal),
-    /// The other side wants nothing of our invitation.
+    /// Our offer was refused, so abandon its connection.
     Withdraw(MessageId),
     /// A link that neither side needed leads to a member of our own mesh.
     SameMesh,
-    /// Several links are missing, so the mesh may have split.
+    /// Several links are missing, so the mesh may have been partitioned.
     MaybeSplit,
     /// Sign and publish a beacon.
     SignBeacon,
@@ -92,11 +92,11 @@ pub enum Output {
     Close(LinkId, Reason),
     /// Close the link of this peer and keep the peer out.
     Ban(LinkId, PeerId),
-    /// There are more links than this: let some go, see `Topology::let_go`.
+    /// More than this many links are up. Close those that `Topology::let_go` chooses.
     TooManyLinks(usize),
-    /// Links are missing and none has their place yet.
+    /// A lost link has left us below `max_peers`.
     Incomplete,
-    /// This member lies behind this link, this many links away, if a walk says the truth.
+    /// A shuffle claims that this member is reachable through this link, in this many hops.
     RouteLearnt(PeerId, LinkId, u8),
 }
 
@@ -105,7 +105,7 @@ pub enum Output {
 pub struct Context<'a> {
     /// The links.
     pub neighbors: &'a Neighbors,
-    /// Behind which link a member is.
+    /// The link through which each known member is reachable.
     pub routes: &'a Routes,
     /// Where random choices come from.
     pub rng: &'a mut Random,

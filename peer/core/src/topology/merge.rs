@@ -1,5 +1,6 @@
-//! Merges: two meshes of one topic touch when a link joins them, which their beacons show. Members on both sides then
-//! start flips across it.
+//! Acts on what beacons reveal. When a new link joins two separate meshes of one topic, members on both sides
+//! start flips across it, so that the room does not depend on that one link. When beacons stop arriving, we
+//! replace our neighbours.
 
 use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::{LinkRequest, Purpose, WalkTarget};
@@ -25,8 +26,7 @@ impl Topology {
         match self.beacons.compare(now, theirs) {
             Verdict::Unknown => return,
             Verdict::Same => {
-                // A link that neither side needs, made through a tracker, joins nothing. The side that made the offer
-                // closes it.
+                // A link within one mesh that is surplus for both sides is useless. Its offerer closes it.
                 if self.surplus.is_awaiting(link) {
                     self.out.push(Output::SameMesh);
                     if offered {
@@ -44,21 +44,21 @@ impl Topology {
         }
     }
 
-    /// Two meshes touch along this link: random members on our side start flips across it.
+    /// Asks random members of our mesh to flip with the mesh that lies behind `link`.
     fn merge(&mut self, now: Mono, cx: &mut Context<'_>, link: LinkId) {
         if !self.flips.may_merge(now) {
             return;
         }
         add(&mut self.merges, 1);
         let me = cx.neighbors.me();
-        for _ in 0..flip::MERGES {
+        for _ in 0..flip::WALKS_PER_MERGE {
             let random = WalkTarget::Random;
             let next = walk::next_hop(now, cx, &self.exchanges, random, Some(link), me);
             let Some(next) = next.filter(|next| *next != link) else {
                 return;
             };
             let id = MessageId::new(cx.rng.random());
-            // A walk that follows this one back goes across.
+            // A flip's walk retraces this walk to us, and then crosses `link` into the other mesh.
             self.exchanges.remember_ours(now, id, link, false);
             let request = LinkRequest {
                 id,
@@ -72,7 +72,7 @@ impl Topology {
         }
     }
 
-    /// Starts a flip with a member on the other side of where a walk came from.
+    /// Starts a flip whose walk retraces the merge walk `walk` into the other mesh.
     pub(super) fn flip_along(&mut self, now: Mono, cx: &mut Context<'_>, walk: MessageId) {
         if self.demand(cx.neighbors).acceptable_links() > 0 && self.flips.may_cross(now) {
             self.start_walk(now, cx, Purpose::Flip, WalkTarget::Along(walk), 0, 0);
@@ -84,8 +84,8 @@ impl Topology {
             return;
         }
         if let Some(started) = self.beacons.start_slot(now, cx.rng, self.swarm_size) {
-            if started.deaf {
-                self.doubt_neighbors(now.mono, cx.neighbors);
+            if started.isolated {
+                self.ban_silent_neighbors(now.mono, cx.neighbors);
             }
             self.out.push(Output::SlotStarted);
         }
@@ -94,12 +94,12 @@ impl Topology {
         }
     }
 
-    /// Nothing came from anybody for minutes: the neighbours that were there all the time are let go and not
-    /// taken again soon. One stays until there are others.
-    fn doubt_neighbors(&mut self, now: Mono, neighbors: &Neighbors) {
+    /// Bans the long-standing neighbours, because none has forwarded a beacon for minutes. One is spared, so
+    /// that we stay connected while we look for others.
+    fn ban_silent_neighbors(&mut self, now: Mono, neighbors: &Neighbors) {
         let old = (neighbors.mesh_links()).filter(|(_, link)| {
             link.up_since()
-                .is_some_and(|up| now >= up + beacons::DOUBTED)
+                .is_some_and(|up| now >= up + beacons::MIN_SUSPECT_LINK_AGE)
         });
         let bans = old.skip(1).map(|(id, link)| Output::Ban(id, link.peer));
         self.out.extend(bans);

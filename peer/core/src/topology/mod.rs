@@ -1,23 +1,49 @@
-//! Topology: which members we are linked to. How links are found without a tracker, how a full mesh takes a
-//! newcomer in, how it stays random, and how two meshes become one. Everything here travels along links
-//! that exist.
+//! Decides which members we are linked to.
 //!
-//! - `demand`: how many links are wanted.
-//! - `walk`: a walk through the mesh that finds a member for a purpose.
-//! - `exchange`: the offer and the answer of the two ends of a walk, along its way.
-//! - `signals`: offers, answers and refusals that travel back along such a way.
-//! - `unasked`: offers that neighbours bring without such a walk.
-//! - `surplus`: a full member takes a newcomer in by splitting an edge, or lets a link go.
-//! - `flip`: two full members exchange neighbours, which keeps the mesh random and joins two meshes by many
-//!   edges.
-//! - `merge`: what happens when two meshes touch.
-//! - `bulk_link`: a link of its own for heavy traffic between two members.
-//! - `shuffle`: members that are not neighbours, for when walks find nobody.
-//! - `beacons`: signs of life of the mesh as a whole.
+//! A member can afford only a few WebRTC connections, yet the room must stay connected while members come and
+//! go, even without a tracker. This module keeps the mesh close to a random graph in which every member has
+//! `max_peers` links. A WebRTC peer cannot be dialled, so the offer and the answer for a new link travel
+//! along existing links.
 //!
-//! Invariants: there are at most [`SLACK`](crate::neighbors::SLACK) links above `max_peers`. A link is closed
-//! for a split or a flip only after the one in its place is up. A neighbour with fewer than two links is not
-//! let go. Everything ends by a deadline, and every map is bounded.
+//! # Terms
+//!
+//! - A *link* is a connection to another member, our *neighbour*. A member with `max_peers` links is *full*,
+//!   and any further link is *surplus*. `demand` computes how many links to request or accept.
+//! - A *walk* is a request that is forwarded from neighbour to neighbour until a member accepts it (`walk`).
+//! - An *exchange* is the offer and the answer for one new link. The *inviter* makes the offer, and the
+//!   *seeker* answers it. The members between them form its *path* (`exchange`, `signals`). An offer is
+//!   *unasked* if no walk of the seeker requested it (`unasked`).
+//! - In a *split*, a full member (the *splitter*) makes room for a member that needs links (the *guest*) by
+//!   handing it one neighbour (the *partner*). See `surplus` and the example below.
+//! - In a *flip*, two full members link to each other and each give up a neighbour. Those two neighbours are
+//!   then linked instead, which keeps the mesh random (`flip`).
+//! - A *beacon* is a signed heartbeat that is flooded once a minute (`beacons`). New neighbours that have
+//!   heard different beacons are in separate meshes, and *merge* them with several flips (`merge`).
+//! - A *shuffle* trades peer addresses with a random member, for use when walks find nobody (`shuffle`).
+//! - A *bulk link* is an extra link for heavy traffic between two members (`bulk_link`).
+//!
+//! # Example: joining a mesh in which everybody is full
+//!
+//! ```text
+//! S ----- P        S ----- P        S       P
+//!                   \                \     /
+//!     G              `-G              `-G-'
+//!  before          after step 1     after step 4
+//! ```
+//!
+//! 1. The splitter S accepts a link to the guest G, and now has a surplus link.
+//! 2. S sends SPLIT with G's address to the partner P.
+//! 3. P makes an offer to G, and G answers. S relays both.
+//! 4. When that link is up, P closes its link to S.
+//!
+//! S and P have as many links as before, and G has gained two.
+//!
+//! # Invariants
+//!
+//! - There are at most [`SLACK`](crate::neighbors::SLACK) links above `max_peers`.
+//! - A split or a flip closes a link only after its replacement is up.
+//! - A neighbour with fewer than two links is not dropped as surplus.
+//! - Every operation has a deadline, and every map is bounded.
 
 mod beacons;
 mod bulk_link;
@@ -55,12 +81,12 @@ use walk::Search;
 
 pub use interface::{Context, Input, Output};
 
-/// Average time between two exchanges of neighbours that a page in a browser starts. It may not afford many
+/// The average time between two flips that a browser tab starts. It is long because each flip costs new
 /// connections.
 pub const BROWSER_FLIP_INTERVAL: Duration = Duration::from_secs(7200);
 
-/// In a smaller swarm a lost link is replaced at once. In a larger one a single one is left to newcomers for a while,
-/// which saves a connection.
+/// From this swarm size on, a member that loses a single link waits for a newcomer to fill the gap, which
+/// saves a connection. In a smaller swarm, it looks for a replacement at once.
 const LARGE_SWARM: usize = 100;
 
 /// Which links we have and want.
@@ -74,18 +100,18 @@ pub struct Topology {
     bulk: BulkLinks,
     passive: PassiveView,
     beacons: Beacons,
-    /// Peers in the swarm as a tracker counts them. 0 if none has told.
+    /// The swarm's size as reported by a tracker, or 0 if none has reported it.
     swarm_size: usize,
     merges: u64,
     /// Frames that broke a rule or a limit.
     rejected: u64,
-    /// Walks above the rate of their link.
+    /// Walks that were dropped without a penalty, such as those above their link's rate limit.
     pub(crate) dropped_walks: u64,
     out: Vec<Output>,
 }
 
 impl Topology {
-    /// Starts with no links. `flip_interval` is the average time between two exchanges of neighbours.
+    /// Starts with no links. `flip_interval` is the average time between two flips that we start.
     #[must_use]
     pub fn new(flip_interval: Duration) -> Self {
         Self {
@@ -155,7 +181,7 @@ impl Topology {
         self.beacons.check();
     }
 
-    /// What is to be done since the last call, in order.
+    /// Returns the outputs produced since the last call, in order.
     pub fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.out)
     }
@@ -186,13 +212,13 @@ impl Topology {
         self.swarm_size = size;
     }
 
-    /// Peers in the swarm as a tracker counts them. 0 if none has told.
+    /// The swarm's size as reported by a tracker, or 0 if none has reported it.
     #[must_use]
     pub const fn swarm_size(&self) -> usize {
         self.swarm_size
     }
 
-    /// Other meshes of the same topic that we touched.
+    /// How many merges with another mesh of the same topic we have started.
     #[must_use]
     pub const fn merges(&self) -> u64 {
         self.merges
@@ -204,7 +230,7 @@ impl Topology {
         self.rejected
     }
 
-    /// Links worth an offer to strangers.
+    /// How many offers to publish through trackers.
     #[must_use]
     pub fn offers_to_publish(&self, neighbors: &Neighbors) -> usize {
         self.demand(neighbors).offers_to_publish()
@@ -216,7 +242,7 @@ impl Topology {
         self.demand(neighbors).acceptable_links()
     }
 
-    /// The link that takes this one's place.
+    /// The link that will replace `link` when a running split or flip completes.
     pub(crate) fn heir(&self, link: LinkId) -> Option<LinkId> {
         self.surplus.heir(link)
     }
@@ -229,7 +255,7 @@ impl Topology {
         self.bulk.forget(link);
     }
 
-    /// A beacon is here, ours or another one. Whether it is to be passed on; `None` if it is not of this time.
+    /// Records a beacon, which may be our own. Returns whether to forward it.
     pub(crate) fn on_beacon(&mut self, now: Now, me: PeerId, beacon: &Signed) -> bool {
         self.beacons.on_beacon(now, me, beacon)
     }
@@ -239,13 +265,13 @@ impl Topology {
         self.beacons.on_refused();
     }
 
-    /// What we tell a new neighbour about beacons.
+    /// The recent beacons that we report to a new neighbour, if there are any.
     pub(crate) fn beacons(&self) -> Option<BeaconsFrame> {
         let beacons = self.beacons.latest();
         (!beacons.is_empty()).then_some(BeaconsFrame { beacons })
     }
 
-    /// A link to let go while there are more than `most`.
+    /// Chooses a link to close if more than `most` are up, and refuses the flip that depended on it.
     pub(crate) fn let_go(
         &mut self,
         now: Mono,
@@ -267,7 +293,7 @@ impl Topology {
         Demand::new(neighbors, self.bulk.len(), invited, requested)
     }
 
-    /// Whether this peer may become a neighbour.
+    /// Whether `peer` may become a neighbour: it is not us, not banned, and neither linked nor being linked.
     fn is_stranger(&self, neighbors: &Neighbors, peer: PeerId) -> bool {
         peer != neighbors.me()
             && !neighbors.has(peer)
@@ -284,13 +310,13 @@ impl Topology {
         add(&mut self.rejected, 1);
     }
 
-    /// No honest neighbour sends this frame.
+    /// Rejects a frame that no honest neighbour would send, and penalises its sender.
     fn penalize(&mut self, link: LinkId, penalty: Penalty) {
         self.reject();
         self.out.push(Output::Penalize(link, penalty));
     }
 
-    /// A link is up: what it was for is done.
+    /// Completes the exchanges that led to a new link, and closes the links that it replaces.
     fn on_link_up(&mut self, now: Mono, cx: &mut Context<'_>, id: LinkId) {
         let Some(link) = cx.neighbors.get(id) else {
             return;
@@ -301,13 +327,10 @@ impl Topology {
         if settled.bulk {
             self.bulk.start(now, id);
         }
-        for host in &settled.replaced {
-            if cx.neighbors.is_up(*host) {
-                self.out.push(Output::Replaced {
-                    old: *host,
-                    new: id,
-                });
-                self.out.push(Output::Close(*host, Reason::Split));
+        for old in &settled.replaced {
+            if cx.neighbors.is_up(*old) {
+                self.out.push(Output::Replaced { old: *old, new: id });
+                self.out.push(Output::Close(*old, Reason::Split));
             }
         }
         let said = link.said();
@@ -315,10 +338,10 @@ impl Topology {
             && said.links >= said.max_links
             && !link.is_v1();
         if unneeded && settled.replaced.is_empty() && !settled.bulk {
-            // Neither side needs the other. They exchange neighbours, if that is what they met for, or
-            // later if they turn out to be in two meshes.
+            // Both sides were full already. If an exchange led to this link, its offerer proposes a flip now.
+            // Otherwise the beacons decide later whether a flip is worthwhile.
             self.surplus.await_proposal(now, id);
-            if link.offered && settled.asked {
+            if link.offered && settled.by_exchange {
                 self.propose_flip(now, cx, id);
             }
         }
@@ -329,7 +352,7 @@ impl Topology {
         match demand.links_below_target() {
             0 => return,
             1 if demand.counted() > 1
-                && now.mono >= surplus::PATIENCE
+                && now.mono >= surplus::KEEP_SURPLUS_FOR
                 && self.swarm_size >= LARGE_SWARM =>
             {
                 self.search.wait_for_newcomer(now.mono);
@@ -347,24 +370,24 @@ impl Topology {
 
     fn on_split(&mut self, now: Mono, cx: &Context<'_>, link: LinkId, split: Split) {
         let Split { id, peer } = split;
-        let Some(host) = cx.neighbors.up_peer(link) else {
+        let Some(splitter) = cx.neighbors.up_peer(link) else {
             return;
         };
-        // A neighbour can leave only once.
+        // A link that is already being replaced cannot take part in a second split.
         if self.exchanges.leaving().contains(&link)
             || self.surplus.gives_up(link)
             || !self.is_stranger(cx.neighbors, peer)
             || self.exchanges.has_invitation(id)
             || !self.exchanges.may_invite(now, link)
         {
-            return self.refuse(cx.neighbors, link, id, host);
+            return self.refuse(cx.neighbors, link, id, splitter);
         }
         self.exchanges.remember_walk(now, id, link);
         self.count_connection(now, cx.neighbors, link);
         self.invite(now, link, id, peer, Purpose::Links, Some(link));
     }
 
-    /// Ends what took too long, then splits edges for guests or says that there are too many links.
+    /// Handles timeouts. Then starts splits for surplus links, or reports that links must be closed.
     fn end_late(&mut self, now: Mono, cx: &mut Context<'_>) {
         for id in self.exchanges.late_invitations(now) {
             self.note_fruitless(now, cx.neighbors, id);
@@ -380,9 +403,9 @@ impl Topology {
             let most = max_peers.saturating_add(self.surplus.running());
             let up = counted_up(cx.neighbors, &self.bulk);
             if up <= most {
-                self.surplus.keep_none();
+                self.surplus.stop_keeping();
                 if up <= max_peers {
-                    self.surplus.end_idle();
+                    self.surplus.forget_stalled();
                 }
                 return;
             }
@@ -394,17 +417,17 @@ impl Topology {
                 return;
             }
             let leaving = self.exchanges.leaving();
-            let Some(hosting) = self.surplus.host(now, cx, &self.bulk, &leaving) else {
+            let Some(split) = self.surplus.start_split(now, cx, &self.bulk, &leaving) else {
                 return self.out.push(Output::TooManyLinks(most));
             };
-            let (id, partner) = (hosting.id, hosting.partner);
-            (self.exchanges).remember(now, id, Some(hosting.link), Some(partner));
-            let peer = hosting.target;
+            let (id, partner) = (split.id, split.partner);
+            (self.exchanges).remember(now, id, Some(split.link), Some(partner));
+            let peer = split.target;
             self.send(partner, Split { id, peer });
         }
     }
 
-    /// These links carry a busy room's broadcasts, so others are exchanged first.
+    /// Marks the links that carry a busy room's broadcasts. Splits and flips prefer to replace other links.
     pub(crate) fn set_busy_links(&mut self, links: Vec<LinkId>) {
         self.surplus.busy = links;
     }
@@ -421,8 +444,8 @@ impl Topology {
     }
 }
 
-/// Whether a walk that has come along this many links before this one may be from this member. It is never sent to its
-/// author, and its author alone sends it first.
+/// Whether a walk that arrives on `link` after `hops` earlier hops can really be from `author`. The author
+/// must be another member, and on the first hop it must be the neighbour itself.
 fn is_from(neighbors: &Neighbors, link: LinkId, author: PeerId, hops: u8) -> bool {
     author != neighbors.me() && (hops > 0 || neighbors.up_peer(link) == Some(author))
 }

@@ -1,8 +1,8 @@
-//! Shuffles: a member exchanges a few addresses with a random one now and then, and has heard of members
-//! that are not its neighbours (the passive view of HyParView: Leitão, Pereira and Rodrigues, DSN 2007).
+//! In a shuffle, a member trades a few peer addresses with a random member. It thereby learns of members that
+//! are not its neighbours (the passive view of HyParView: Leitão, Pereira and Rodrigues, DSN 2007).
 //!
-//! These are hints. A member whose walks find nobody asks one of them, and being named proves nothing. An
-//! invented address costs one walk.
+//! When random walks find nobody, a member directs a walk to one of these addresses. They are not verified,
+//! because an invented address costs only one walk.
 
 use std::time::Duration;
 
@@ -18,24 +18,24 @@ use crate::neighbors::{Neighbors, Penalty};
 use crate::random::Random;
 use crate::time::Mono;
 
-/// Members remembered.
-const REMEMBERED: usize = 48;
+/// The capacity of the passive view.
+const MAX_PASSIVE_PEERS: usize = 48;
 
-/// Members named in one shuffle: neighbours, and others.
-const NAMED: (usize, usize) = (3, 5);
+/// How many neighbours, and how many members of the passive view, one shuffle names.
+const SAMPLE_SIZES: (usize, usize) = (3, 5);
 
 /// Links that a shuffle travels along.
 pub(super) const SHUFFLE_HOPS: u8 = 6;
 
-/// Between two shuffles that we start, on average.
-const INTERVAL: Duration = Duration::from_secs(120);
+/// The average time between two shuffles that we start.
+const SHUFFLE_INTERVAL: Duration = Duration::from_secs(120);
 
 /// Members that we have heard of, and when we ask for more.
 #[derive(Debug, Default)]
 pub(super) struct PassiveView {
     peers: Vec<PeerId>,
     next: Option<Mono>,
-    /// Our shuffle that may be answered.
+    /// The id of our latest shuffle, until its reply arrives.
     sent: Option<MessageId>,
 }
 
@@ -43,7 +43,7 @@ impl PassiveView {
     /// Asserts the cap of its table.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
-        assert!(self.peers.len() <= REMEMBERED, "members heard of");
+        assert!(self.peers.len() <= MAX_PASSIVE_PEERS, "members heard of");
     }
 
     /// When the next shuffle is due.
@@ -51,18 +51,18 @@ impl PassiveView {
         self.next.unwrap_or(Mono::ZERO)
     }
 
-    /// Plans the next shuffle if one is due. Whether to start one now: not the first time.
+    /// Returns whether a shuffle is due, and if so schedules the next. The first call only schedules.
     pub(super) fn is_time(&mut self, now: Mono, rng: &mut Random) -> bool {
         let due = self.next;
         if due.is_some_and(|due| due > now) {
             return false;
         }
         let part = rng.random_range(0.5..1.5);
-        self.next = Some(now + INTERVAL.mul_f64(part));
+        self.next = Some(now + SHUFFLE_INTERVAL.mul_f64(part));
         due.is_some()
     }
 
-    /// Our shuffle starts.
+    /// Records that we have sent a shuffle.
     pub(super) fn start(&mut self, id: MessageId) {
         self.sent = Some(id);
     }
@@ -76,7 +76,7 @@ impl PassiveView {
         ours
     }
 
-    /// Any of the members.
+    /// A random member of the passive view.
     pub(super) fn any(&self, rng: &mut Random) -> Option<PeerId> {
         self.peers.choose(rng).copied()
     }
@@ -84,9 +84,9 @@ impl PassiveView {
     /// Some neighbours and some members that we have heard of.
     pub(super) fn sample(&self, neighbors: &Neighbors, rng: &mut Random) -> Vec<PeerId> {
         let active: Vec<PeerId> = neighbors.mesh_links().map(|(_, link)| link.peer).collect();
-        let mut peers = active.into_iter().sample(rng, NAMED.0);
+        let mut peers = active.into_iter().sample(rng, SAMPLE_SIZES.0);
         let others = self.peers.iter().copied();
-        peers.extend(others.sample(rng, NAMED.1));
+        peers.extend(others.sample(rng, SAMPLE_SIZES.1));
         peers
     }
 
@@ -101,12 +101,12 @@ impl PassiveView {
             if peer == me || self.peers.contains(&peer) {
                 continue;
             }
-            if self.peers.len() < REMEMBERED {
-                // Doubling its memory would leave a third of it unused.
+            if self.peers.len() < MAX_PASSIVE_PEERS {
+                // Doubling the capacity would allocate more than the view can ever use.
                 self.peers.reserve_exact(1);
                 self.peers.push(peer);
             } else {
-                let at = rng.random_range(0..REMEMBERED);
+                let at = rng.random_range(0..MAX_PASSIVE_PEERS);
                 self.peers
                     .get_mut(at)
                     .into_iter()
@@ -194,7 +194,7 @@ mod tests {
         let me = PeerId::new([0; 20]);
         let peers = (0..=255u8).map(|at| PeerId::new([at; 20]));
         view.remember(me, &mut rng, peers);
-        assert_eq!(view.peers.len(), REMEMBERED);
+        assert_eq!(view.peers.len(), MAX_PASSIVE_PEERS);
         assert!(!view.peers.contains(&me));
     }
 

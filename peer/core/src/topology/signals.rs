@@ -1,4 +1,5 @@
-//! Signals: the offer, the answer or the refusal of an exchange, made here, meant for us, or passed on.
+//! Sends, receives and forwards SIGNAL frames, which carry the offer, the answer or the refusal of an
+//! exchange.
 
 use easypeers_proto::wire::frame::{Purpose, Signal, SignalKind};
 use easypeers_proto::{MessageId, PeerId};
@@ -10,7 +11,7 @@ use crate::neighbors::{Neighbors, Penalty};
 use crate::time::Mono;
 
 impl Topology {
-    /// A neighbour makes us connect to a peer.
+    /// Charges one connection attempt to the neighbour that caused it.
     pub(super) fn count_connection(&mut self, now: Mono, neighbors: &Neighbors, cause: LinkId) {
         let up_since = neighbors.get(cause).and_then(|link| link.up_since());
         (self.exchanges).count_connection(now, cause, up_since.unwrap_or(now));
@@ -23,13 +24,13 @@ impl Topology {
         id: MessageId,
         peer: PeerId,
         purpose: Purpose,
-        host: Option<LinkId>,
+        replaces: Option<LinkId>,
     ) {
-        (self.exchanges).invite(now, cause, id, peer, purpose, host);
+        (self.exchanges).invite(now, cause, id, peer, purpose, replaces);
         self.out.push(Output::Invite { id, peer });
     }
 
-    /// Tells the other end of an exchange that nothing will come of it.
+    /// Sends a refusal for the exchange `id` on `link`.
     pub(super) fn refuse(
         &mut self,
         neighbors: &Neighbors,
@@ -41,7 +42,7 @@ impl Topology {
         self.send(link, refusal);
     }
 
-    /// A description for us, or one to be passed on along the way of its exchange.
+    /// Handles a signal that is addressed to us, or forwards it along the path of its exchange.
     pub(super) fn on_signal(
         &mut self,
         now: Mono,
@@ -49,7 +50,8 @@ impl Topology {
         link: LinkId,
         signal: Signal,
     ) {
-        // Ways have no circles: what we say never comes back. The neighbour may only pass on a lie.
+        // Paths have no cycles, so a signal in our name is forged. The neighbour is not penalised, because it
+        // may only have forwarded it.
         if signal.from == cx.neighbors.me() {
             return self.reject();
         }
@@ -73,7 +75,7 @@ impl Topology {
                     self.out.push(Output::Withdraw(signal.id));
                     self.on_exchange_failed(now, cx, signal.id);
                 }
-                // A guest is waiting for another partner.
+                // If a partner has refused a split, try the next partner at once.
                 self.end_late(now, cx);
             }
         }
@@ -88,10 +90,11 @@ impl Topology {
         }
         match self.exchanges.awaits_offer(id) {
             Some(true) => {}
-            // A walk finds one member.
+            // Only the first offer for a walk is accepted.
             Some(false) => return self.refuse(neighbors, link, id, from),
             None if self.exchanges.awaits_late_offer(id) => {}
-            // Too many, or a lie. Members on the way bring it back because they know the walk, and cannot tell.
+            // We know this walk and expect no offer from it. The members that relayed the offer cannot know
+            // that.
             None if self.exchanges.knows_walk(id) => return self.refuse(neighbors, link, id, from),
             None if self.unasked.is_pausing(now, link)
                 || !self.exchanges.may_connect(now, link)
@@ -105,22 +108,22 @@ impl Topology {
             }
         }
         self.exchanges.remember(now, id, None, Some(link));
-        // For a flip that this neighbour has prepared, the new link takes its place.
-        let host = self.flips.is_prepared(now, id, link).then_some(link);
-        self.exchanges.answer(now, id, from, host);
+        // If this neighbour has prepared us for a flip, the new link replaces the link to it.
+        let replaces = self.flips.is_prepared(now, id, link).then_some(link);
+        self.exchanges.answer(now, id, from, replaces);
         self.out.push(Output::Signal(signal));
     }
 
-    /// Sends our description along the way of its exchange.
+    /// Sends our own signal along the path of its exchange.
     pub(super) fn describe(&mut self, neighbors: &Neighbors, signal: Signal) {
-        let link = self.exchanges.way(signal.id);
+        let link = self.exchanges.first_hop(signal.id);
         if let Some(link) = link.filter(|link| neighbors.is_up(*link)) {
             self.send(link, signal);
         }
     }
 
-    /// An exchange led to no link although it was not refused. If it began with an unasked offer, the neighbour that brought
-    /// that is heeded less.
+    /// Records that an exchange failed without being refused. If it began with an unasked offer, the
+    /// neighbour that relayed the offer is penalised.
     pub(super) fn note_fruitless(&mut self, now: Mono, neighbors: &Neighbors, id: MessageId) {
         if let Some(cause) = self.unasked.fail(id).filter(|it| neighbors.is_up(*it)) {
             self.unasked.note_fruitless(now, cause);
@@ -128,13 +131,14 @@ impl Topology {
         }
     }
 
-    /// An exchange came to nothing: no offer could be made, or the connection failed.
+    /// Cleans up a failed exchange. Tells the members that wait for it, and backs off if it was our own
+    /// search.
     pub(super) fn on_exchange_failed(&mut self, now: Mono, cx: &mut Context<'_>, id: MessageId) {
         let failed = self.exchanges.fail(id);
-        if let Some(host) = failed.host
-            && let Some(peer) = cx.neighbors.up_peer(host)
+        if let Some(splitter) = failed.splitter
+            && let Some(peer) = cx.neighbors.up_peer(splitter)
         {
-            self.refuse(cx.neighbors, host, id, peer);
+            self.refuse(cx.neighbors, splitter, id, peer);
         }
         if let Some(request) = failed.request {
             if let Some(peer) = request.peer {

@@ -1,10 +1,9 @@
-//! Surplus links: a full member with one link too many exchanges neighbours for it.
+//! Brings a member with surplus links back to `max_peers`, by a split, by a flip or by closing a link.
 //!
-//! With a *split* it becomes a host. It asks a neighbour with SPLIT to link to its guest in place of
-//! itself, with offer and answer going through it, and loses that neighbour once the new link is up. The edge is
-//! split, every degree stays the same, and the guest has gained two links (insertion into a random
-//! regular graph: Law and Siu, INFOCOM 2003). What fails is tried with another neighbour. A guest that has
-//! links elsewhere is let go if no neighbour can be found.
+//! In a split, we send SPLIT to a partner, which links to our guest and then closes its link to us. The guest
+//! ends up with two more links, and everybody else with as many as before (insertion into a random regular
+//! graph: Law and Siu, INFOCOM 2003). If the partner fails, we try another. If none succeeds, we close the
+//! guest's link, provided that it has other links.
 
 use std::time::Duration;
 
@@ -21,43 +20,45 @@ use crate::message::LinkId;
 use crate::neighbors::{Link, Neighbors};
 use crate::time::{Mono, Short};
 
-/// Neighbours that are asked to take a guest over.
-const PARTNERS: u8 = 3;
+/// How many times we ask a partner before giving up on a split.
+const MAX_PARTNER_TRIES: u8 = 3;
 
 /// Splits that one peer may cause here.
-const SPLITS_EACH: u8 = 3;
+const MAX_SPLITS_PER_GUEST: u8 = 3;
 
-/// Peers whose splits are counted, and for how long.
-const GUESTS: u32 = 1024;
-const GUEST_AGE: Duration = Duration::from_secs(600);
+/// For how many guests, and for how long, we remember the number of splits.
+const MAX_REMEMBERED_GUESTS: u32 = 1024;
+const REMEMBER_GUEST_FOR: Duration = Duration::from_secs(600);
 
-/// Links that are at least this old are split first.
-const SETTLED: Duration = Duration::from_secs(60);
+/// Neighbours that have been linked for this long are preferred as partners.
+const PREFERRED_PARTNER_AGE: Duration = Duration::from_secs(60);
 
-/// One link in this many is never exchanged, the oldest. New addresses cost a liar nothing, so it could otherwise replace every
-/// neighbour within a minute. Keeping more links would also keep neighbours that pass nothing on.
-const KEPT: usize = 6;
+/// The oldest links, one in this many, are never given up. Peer addresses cost nothing, so an attacker could
+/// otherwise replace every neighbour within a minute. Protecting more links would also protect neighbours
+/// that forward nothing.
+const LINKS_PER_PROTECTED_LINK: usize = 6;
 
-/// How long a link too many is kept. A neighbour may leave meanwhile, and then nothing has to be exchanged.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a single surplus link is kept. If a neighbour leaves meanwhile, no split is needed.
+pub(super) const KEEP_SURPLUS_FOR: Duration = Duration::from_secs(60);
 
-/// The same of a member that is new itself. When many come at once, the mesh is to find its shape soon.
-const YOUNG_PATIENCE: Duration = Duration::from_secs(12);
+/// A member that has just joined waits less, so that the mesh settles quickly when many join at once.
+const NEWCOMER_KEEPS_SURPLUS_FOR: Duration = Duration::from_secs(12);
 
-/// Time for a newcomer to find a second link. If it finds none, the link is not kept that long but split.
-const ALONE: Duration = Duration::from_millis(500);
+/// How long a guest has to find a second link by itself. If it finds none, we start a split at once.
+const SECOND_LINK_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Time for the other side to propose a flip.
-const PROPOSAL: Duration = Duration::from_secs(3);
+/// How long we wait for the other side to propose a flip.
+const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Time for the partner to fail and to say so.
-const PARTNER: Duration = OPEN.saturating_add(Duration::from_secs(2));
+/// How long we wait for a partner: its own timeout, plus time for its refusal to reach us.
+const PARTNER_TIMEOUT: Duration = OPEN.saturating_add(Duration::from_secs(2));
 
-/// What is done about a link that is one too many.
+/// How a surplus link is being resolved.
 #[derive(Debug)]
 enum SurplusLink {
-    /// A neighbour is asked to link in place of us to the target, which is behind this link.
-    Host {
+    /// We ask a partner to link to `target` instead of us. The target is the guest or, in a flip, the
+    /// neighbour that the other side has proposed.
+    Splitting {
         id: MessageId,
         target: PeerId,
         tries: u8,
@@ -70,7 +71,7 @@ enum SurplusLink {
         partner: LinkId,
         deadline: Mono,
     },
-    /// The other side is to offer one.
+    /// We are waiting for the other side to propose a flip.
     Awaiting { deadline: Mono },
 }
 
@@ -78,15 +79,15 @@ impl SurplusLink {
     /// The neighbour that is to leave.
     const fn partner(&self) -> Option<LinkId> {
         match self {
-            Self::Host { partner, .. } => *partner,
+            Self::Splitting { partner, .. } => *partner,
             Self::Proposed { partner, .. } => Some(*partner),
             Self::Awaiting { .. } => None,
         }
     }
 
-    /// Whether something is under way that ends with one link fewer.
+    /// Whether a split or flip is in progress. A split without a partner is stalled.
     const fn is_running(&self) -> bool {
-        !matches!(self, Self::Host { partner: None, .. })
+        !matches!(self, Self::Splitting { partner: None, .. })
     }
 
     fn gives_up(&self, link: LinkId) -> bool {
@@ -95,17 +96,17 @@ impl SurplusLink {
 
     const fn deadline(&self) -> Option<Mono> {
         match self {
-            Self::Host { partner: None, .. } => None,
-            Self::Host { deadline, .. }
+            Self::Splitting { partner: None, .. } => None,
+            Self::Splitting { deadline, .. }
             | Self::Proposed { deadline, .. }
             | Self::Awaiting { deadline } => Some(*deadline),
         }
     }
 }
 
-/// A guest that a partner was looked for.
+/// A split for which a partner has been chosen. The caller sends the SPLIT frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Hosting {
+pub(super) struct StartedSplit {
     /// The guest's link.
     pub(super) link: LinkId,
     pub(super) id: MessageId,
@@ -114,30 +115,30 @@ pub(super) struct Hosting {
     pub(super) partner: LinkId,
 }
 
-/// A flip that is refused because its link is let go.
+/// A flip that must be refused because its link is being closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct EndedFlip {
     pub(super) id: MessageId,
     pub(super) target: PeerId,
 }
 
-/// A link too many for which nothing is done yet.
+/// The grace period during which a single surplus link is tolerated.
 #[derive(Debug, Clone, Copy)]
 struct Kept {
     until: Short,
-    /// No neighbour is without another link.
-    for_long: bool,
+    /// Whether the period has been extended, which happens once if every neighbour has another link.
+    extended: bool,
 }
 
-/// Links that are one too many, and what is done about each.
+/// The surplus links, and how each is being resolved.
 #[derive(Debug)]
 pub(super) struct Surplus {
     links: Map<LinkId, SurplusLink>,
-    /// One link too many is kept, until this time at least.
+    /// The current grace period, if any.
     kept: Option<Kept>,
     /// Splits that each peer has caused.
     guests: ExpiringMap<PeerId, u8>,
-    /// The links that carry a busy room's broadcasts. Exchanging one holds up the members behind it for a second.
+    /// The links that carry a busy room's broadcasts. Replacing one delays the members behind it by a second.
     pub(super) busy: Vec<LinkId>,
 }
 
@@ -146,7 +147,7 @@ impl Surplus {
         Self {
             links: Map::default(),
             kept: None,
-            guests: ExpiringMap::new(GUESTS, GUEST_AGE),
+            guests: ExpiringMap::new(MAX_REMEMBERED_GUESTS, REMEMBER_GUEST_FOR),
             busy: Vec::new(),
         }
     }
@@ -172,18 +173,18 @@ impl Surplus {
         self.links.is_empty()
     }
 
-    /// Links for which something is under way that ends with one link fewer.
+    /// How many splits and flips are in progress. Each will remove one link.
     pub(super) fn running(&self) -> usize {
         let links = self.links.values();
         links.filter(|surplus| surplus.is_running()).count()
     }
 
-    /// Whether this neighbour is to leave.
+    /// Whether this neighbour is the partner of a running split or flip.
     pub(super) fn gives_up(&self, link: LinkId) -> bool {
         self.heir(link).is_some()
     }
 
-    /// The link that takes this one's place.
+    /// The surplus link that will replace the link to this partner.
     pub(super) fn heir(&self, link: LinkId) -> Option<LinkId> {
         let mut links = self.links.iter();
         let heir = links.find(|(_, surplus)| surplus.gives_up(link));
@@ -192,7 +193,7 @@ impl Surplus {
 
     pub(super) fn forget(&mut self, link: LinkId) {
         self.links.remove(&link);
-        // Its place is taken, or it is lost. Either way there is one link fewer.
+        // Once the partner's link is gone, for whatever reason, the surplus is resolved.
         self.links.retain(|_, surplus| !surplus.gives_up(link));
     }
 
@@ -200,9 +201,9 @@ impl Surplus {
         self.links.remove(&link);
     }
 
-    /// Neither side of this link needs it: the other side is to propose a flip.
+    /// Starts waiting for a flip proposal on a link that is surplus for both sides.
     pub(super) fn await_proposal(&mut self, now: Mono, link: LinkId) {
-        let deadline = now + PROPOSAL;
+        let deadline = now + PROPOSAL_TIMEOUT;
         self.links.insert(link, SurplusLink::Awaiting { deadline });
     }
 
@@ -210,26 +211,26 @@ impl Surplus {
         matches!(self.links.get(&link), Some(SurplusLink::Awaiting { .. }))
     }
 
-    /// We propose a flip along this link, for which the partner leaves us.
+    /// Records that we have proposed a flip on `link`, in which we give up `partner`.
     pub(super) fn propose(&mut self, now: Mono, link: LinkId, id: MessageId, partner: LinkId) {
         let proposed = SurplusLink::Proposed {
             id,
             partner,
-            deadline: now + PARTNER * 2,
+            deadline: now + PARTNER_TIMEOUT * 2,
         };
         self.links.insert(link, proposed);
     }
 
-    /// We take part in a flip: one of our neighbours is to link to this neighbour of the other side.
-    pub(super) fn host_flip(&mut self, now: Mono, link: LinkId, id: MessageId, target: PeerId) {
-        let host = SurplusLink::Host {
+    /// Accepts a flip proposal. It continues as a split whose `target` is the other side's neighbour.
+    pub(super) fn accept_flip(&mut self, now: Mono, link: LinkId, id: MessageId, target: PeerId) {
+        let splitting = SurplusLink::Splitting {
             id,
             target,
             tries: 0,
             partner: None,
             deadline: now,
         };
-        self.links.insert(link, host);
+        self.links.insert(link, splitting);
     }
 
     /// A neighbour refuses a split or a flip.
@@ -237,7 +238,7 @@ impl Surplus {
         let mut ended = None;
         for (surplus_link, surplus) in self.links.iter_mut() {
             match surplus {
-                SurplusLink::Host {
+                SurplusLink::Splitting {
                     id: ours, partner, ..
                 } if *ours == id && *partner == Some(link) => *partner = None,
                 SurplusLink::Proposed { id: ours, .. } if *ours == id && *surplus_link == link => {
@@ -251,10 +252,10 @@ impl Surplus {
         }
     }
 
-    /// Ends what took too long.
+    /// Handles timeouts. A split loses its partner, and a proposed or awaited flip is abandoned.
     pub(super) fn end_late(&mut self, now: Mono) {
         self.links.retain(|_, surplus| match surplus {
-            SurplusLink::Host {
+            SurplusLink::Splitting {
                 partner, deadline, ..
             } => {
                 if *deadline <= now {
@@ -268,27 +269,28 @@ impl Surplus {
         });
     }
 
-    /// No link is one too many any more, because a neighbour left.
-    pub(super) fn end_idle(&mut self) {
+    /// Forgets the splits that have no partner. Called when there is no surplus link any more.
+    pub(super) fn forget_stalled(&mut self) {
         self.links.retain(|_, surplus| surplus.is_running());
     }
 
-    /// A link is up. If it is one too many, it is kept for a while.
+    /// Starts the grace period, in case the link that has just come up is surplus.
     pub(super) fn note_link(&mut self, now: Mono) {
         self.kept = Some(Kept {
-            until: (now + ALONE).into(),
-            for_long: false,
+            until: (now + SECOND_LINK_TIMEOUT).into(),
+            extended: false,
         });
     }
 
-    /// There is no link too many.
-    pub(super) const fn keep_none(&mut self) {
+    /// Ends the grace period.
+    pub(super) const fn stop_keeping(&mut self) {
         self.kept = None;
     }
 
-    /// Whether a link too many is kept for now. Not if a partner is to be found for it, as in a flip.
+    /// Whether a single surplus link is still tolerated. Extends or ends the grace period as needed. A split
+    /// that needs a partner ends it at once.
     pub(super) fn keeps_one(&mut self, now: Mono, neighbors: &Neighbors) -> bool {
-        if self.waiting().is_some() {
+        if self.split_without_partner().is_some() {
             self.kept = None;
         }
         let Some(kept) = &mut self.kept else {
@@ -298,43 +300,45 @@ impl Surplus {
             return true;
         }
         let mut links = neighbors.mesh_links();
-        if kept.for_long || links.any(|(_, link)| !link.is_spare()) {
+        if kept.extended || links.any(|(_, link)| !link.is_spare()) {
             self.kept = None;
             return false;
         }
-        let patience = if now < PATIENCE {
-            YOUNG_PATIENCE
+        let keep_for = if now < KEEP_SURPLUS_FOR {
+            NEWCOMER_KEEPS_SURPLUS_FOR
         } else {
-            PATIENCE
+            KEEP_SURPLUS_FOR
         };
         *kept = Kept {
-            until: (now + patience).into(),
-            for_long: true,
+            until: (now + keep_for).into(),
+            extended: true,
         };
         true
     }
 
-    /// Finds a partner for a guest, first for one whose partner failed. `None` if there is no guest, or no partner
-    /// for it.
-    pub(super) fn host(
+    /// Chooses a partner for a split that needs one, or else for a new guest. Returns `None` if there is no
+    /// guest or no suitable partner.
+    pub(super) fn start_split(
         &mut self,
         now: Mono,
         cx: &mut Context<'_>,
         bulk: &BulkLinks,
         leaving: &[LinkId],
-    ) -> Option<Hosting> {
-        let (link, id, target, tries) = self.waiting().or_else(|| self.new_guest(now, cx))?;
+    ) -> Option<StartedSplit> {
+        let (link, id, target, tries) = self
+            .split_without_partner()
+            .or_else(|| self.new_guest(now, cx))?;
         let partner = self.partner(now, cx, link, target, bulk, leaving);
-        let host = SurplusLink::Host {
+        let splitting = SurplusLink::Splitting {
             id,
             target,
-            // Without a partner its tries are used up.
-            tries: partner.map_or(PARTNERS, |_| tries.saturating_add(1)),
+            // If no neighbour is suitable, the split is not tried again.
+            tries: partner.map_or(MAX_PARTNER_TRIES, |_| tries.saturating_add(1)),
             partner,
-            deadline: now + PARTNER,
+            deadline: now + PARTNER_TIMEOUT,
         };
-        self.links.insert(link, host);
-        Some(Hosting {
+        self.links.insert(link, splitting);
+        Some(StartedSplit {
             link,
             id,
             target,
@@ -342,21 +346,21 @@ impl Surplus {
         })
     }
 
-    /// A guest whose partner failed.
-    fn waiting(&self) -> Option<(LinkId, MessageId, PeerId, u8)> {
+    /// A split that needs a partner and has tries left, as its link, id, target and tries so far.
+    fn split_without_partner(&self) -> Option<(LinkId, MessageId, PeerId, u8)> {
         self.links.iter().find_map(|(link, surplus)| match surplus {
-            SurplusLink::Host {
+            SurplusLink::Splitting {
                 partner: None,
                 tries,
                 id,
                 target,
                 ..
-            } if *tries < PARTNERS => Some((*link, *id, *target, *tries)),
+            } if *tries < MAX_PARTNER_TRIES => Some((*link, *id, *target, *tries)),
             _ => None,
         })
     }
 
-    /// The newest neighbour that can use another link.
+    /// Chooses the newest neighbour that wants more links as the guest, and counts a split against it.
     fn new_guest(
         &mut self,
         now: Mono,
@@ -367,7 +371,7 @@ impl Surplus {
             let splits = self.guests.get(&link.peer);
             said.links < said.max_links
                 && !self.links.contains_key(id)
-                && splits.is_none_or(|splits| *splits < SPLITS_EACH)
+                && splits.is_none_or(|splits| *splits < MAX_SPLITS_PER_GUEST)
         };
         let guests = cx.neighbors.mesh_links().filter(can_use);
         let (link, state) = guests.max_by_key(|(id, _)| *id)?;
@@ -377,8 +381,8 @@ impl Surplus {
         Some((link, MessageId::new(cx.rng.random()), target, 0))
     }
 
-    /// A neighbour that could link to the target in place of us: one that has other links. If there is a choice,
-    /// its link is not busy, and old.
+    /// Chooses a neighbour that could link to `target` instead of us. It must have other links. Links that
+    /// are not busy are preferred, and among those the older ones.
     pub(super) fn partner(
         &self,
         now: Mono,
@@ -391,7 +395,7 @@ impl Surplus {
         let mut free: Vec<(LinkId, bool)> = (cx.neighbors.mesh_links())
             .filter(|(id, link)| {
                 *id != guest
-                    && !is_old(cx.neighbors, *id)
+                    && !is_protected(cx.neighbors, *id)
                     && link.peer != target
                     && !bulk.contains(*id)
                     && link.said().links > 1
@@ -399,7 +403,13 @@ impl Surplus {
                     && !self.gives_up(*id)
                     && !leaving.contains(id)
             })
-            .map(|(id, link)| (id, link.up_since().is_some_and(|at| now >= at + SETTLED)))
+            .map(|(id, link)| {
+                (
+                    id,
+                    link.up_since()
+                        .is_some_and(|at| now >= at + PREFERRED_PARTNER_AGE),
+                )
+            })
             .collect();
         if free.iter().any(|(id, _)| !self.busy.contains(id)) {
             free.retain(|(id, _)| !self.busy.contains(id));
@@ -413,10 +423,12 @@ impl Surplus {
         chosen.choose(cx.rng).copied()
     }
 
-    /// The link to let go when there are more than `most`, and a flip that ends with it. Links for which
-    /// nothing could be exchanged go first, then those of the neighbours with the most links, and of these the
-    /// newest: a link that has lasted is likely to last. A neighbour without another link is kept until it says
-    /// that it has one.
+    /// Chooses the link to close when more than `most` are up, and returns it with any flip that depends on
+    /// it.
+    ///
+    /// Links whose split has failed go first, then those of the neighbours with the most links. Ties go
+    /// against the newest, because a link that has lasted is likely to last. A neighbour's only link is never
+    /// chosen.
     pub(super) fn least_needed(
         &self,
         now: Mono,
@@ -430,13 +442,17 @@ impl Surplus {
         let (id, _) = (neighbors.up_links())
             .filter(|(id, link)| {
                 let runs = self.links.get(id).is_some_and(SurplusLink::is_running);
-                // It may just have taken the place of one that was closed for it.
+                // A link that came up in this instant may have replaced one that is already closed.
                 let new = link.up_since() == Some(now);
-                !bulk.contains(*id) && !is_old(neighbors, *id) && link.is_spare() && !runs && !new
+                !bulk.contains(*id)
+                    && !is_protected(neighbors, *id)
+                    && link.is_spare()
+                    && !runs
+                    && !new
             })
             .max_by_key(|(id, link)| (self.links.contains_key(id), link.said().links, *id))?;
         let ended = match self.links.get(&id) {
-            Some(SurplusLink::Host {
+            Some(SurplusLink::Splitting {
                 id: flip, target, ..
             }) if neighbors.up_peer(id) != Some(*target) => Some(EndedFlip {
                 id: *flip,
@@ -448,10 +464,10 @@ impl Surplus {
     }
 }
 
-/// Whether this link has lasted longest, and is given up to nobody.
-fn is_old(neighbors: &Neighbors, id: LinkId) -> bool {
+/// Whether this is one of the oldest links, which are never given up.
+fn is_protected(neighbors: &Neighbors, id: LinkId) -> bool {
     let older = neighbors.mesh_links().filter(|(other, _)| *other < id);
-    older.count() < neighbors.max_peers() / KEPT
+    older.count() < neighbors.max_peers() / LINKS_PER_PROTECTED_LINK
 }
 
 /// Links that are up, bulk links aside.
@@ -475,18 +491,18 @@ mod tests {
         assert_eq!(surplus.running(), 1, "another neighbour cannot refuse it");
         surplus.on_refused(LinkId(1), ID);
         assert!(surplus.is_empty());
-        surplus.host_flip(Mono::ZERO, LinkId(1), ID, PeerId::new([5; 20]));
+        surplus.accept_flip(Mono::ZERO, LinkId(1), ID, PeerId::new([5; 20]));
         assert_eq!(surplus.running(), 0, "it has no partner yet");
-        assert!(surplus.waiting().is_some());
+        assert!(surplus.split_without_partner().is_some());
     }
 
     #[test]
     fn a_proposal_is_awaited_for_some_seconds() {
         let mut surplus = Surplus::new();
         surplus.await_proposal(Mono::ZERO, LinkId(1));
-        surplus.end_late(PROPOSAL / 2);
+        surplus.end_late(PROPOSAL_TIMEOUT / 2);
         assert!(surplus.is_awaiting(LinkId(1)));
-        surplus.end_late(PROPOSAL);
+        surplus.end_late(PROPOSAL_TIMEOUT);
         assert!(surplus.is_empty());
     }
 

@@ -94,7 +94,7 @@ fn a_walk_ends_at_a_member_below_its_target_and_passes_a_full_one() {
     let out = World::new(2, 2).handle(Mono::ZERO, late);
     assert!(
         matches!(out[..], [Output::Invite { .. }]),
-        "it hosts a guest"
+        "it accepts a guest"
     );
 }
 

@@ -1,9 +1,9 @@
-//! Unasked offers: those that a neighbour brings although none of our walks looks for them. A host brings them to its
-//! guest, and a flip to the neighbour that changes sides.
+//! Limits the offers that neighbours relay to us although none of our walks asked for them. We legitimately
+//! receive such an offer as the guest of a split, or as the neighbour that is proposed in a flip.
 //!
-//! A liar can invent them. Each one that we answer costs a connection, and takes the place of others until it has
-//! failed. So a neighbour has a share of the places, all of them together have half, and one whose offers lead to no
-//! links is heeded less and less.
+//! An attacker can invent them, and each one that we answer occupies a connection until it fails. So there is
+//! a cap for each neighbour, and a total cap of half of the links that we could accept. If a neighbour's
+//! offers are *fruitless*, which means that they lead to no link, we refuse them for longer and longer.
 
 use std::time::Duration;
 
@@ -17,9 +17,9 @@ use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Short};
 
-/// For how long a neighbour's offers are refused after each of them in a row that led to no link. Two may fail because of
-/// NATs.
-const FRUITLESS: [Duration; 5] = [
+/// How long a neighbour's offers are refused after each consecutive failure. The first two are free, because
+/// NATs make honest offers fail too.
+const BACKOFF_AFTER_FAILURES: [Duration; 5] = [
     Duration::ZERO,
     Duration::ZERO,
     Duration::from_secs(15),
@@ -27,16 +27,17 @@ const FRUITLESS: [Duration; 5] = [
     Duration::from_secs(240),
 ];
 
-/// By then the driver has told what became of an answer. Attempts take 90 s at most.
-const LONGEST: Duration = Duration::from_secs(100);
+/// An answer is forgotten after this long if the driver has not reported its outcome. Connection attempts
+/// take 90 s at most.
+const ANSWER_LIFETIME: Duration = Duration::from_secs(100);
 
 /// An offer that we answer.
 #[derive(Debug)]
 struct Answer {
-    /// Its exchange. A host that tries several neighbours uses the same one for all.
+    /// The id of the exchange. A splitter uses the same id for every partner that it tries.
     id: MessageId,
     peer: PeerId,
-    /// The neighbour that brought it.
+    /// The neighbour that relayed the offer.
     link: LinkId,
     since: Short,
 }
@@ -44,7 +45,7 @@ struct Answer {
 /// The unasked offers that we answer.
 #[derive(Debug, Default)]
 pub(super) struct Unasked {
-    /// Until their connection is up or has failed. Oldest first.
+    /// The answers whose connection is neither up nor has failed, oldest first.
     answers: Vec<Answer>,
     /// Neighbours whose offers led to no links.
     fruitless: Map<LinkId, BackOff>,
@@ -57,15 +58,15 @@ impl Unasked {
         assert!(neighbors.have(self.fruitless.keys()), "fruitless offers");
         for answer in &self.answers {
             assert!(
-                self.brought(answer.link) <= UNASKED.per_link,
+                self.pending_from(answer.link) <= UNASKED.per_link,
                 "unasked offers"
             );
         }
     }
 
-    fn brought(&self, link: LinkId) -> usize {
-        let brought = self.answers.iter().filter(|answer| answer.link == link);
-        brought.count()
+    fn pending_from(&self, link: LinkId) -> usize {
+        let pending_from = self.answers.iter().filter(|answer| answer.link == link);
+        pending_from.count()
     }
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
@@ -81,14 +82,14 @@ impl Unasked {
     /// An offer of this neighbour led to no link.
     pub(super) fn note_fruitless(&mut self, now: Mono, link: LinkId) {
         let mut fruitless = self.fruitless.get(&link).copied().unwrap_or_default();
-        fruitless.note_failure(now, &FRUITLESS);
+        fruitless.note_failure(now, &BACKOFF_AFTER_FAILURES);
         self.fruitless.insert(link, fruitless);
     }
 
     /// Whether another offer of this neighbour may be answered when `acceptable` more links could be accepted.
     pub(super) fn has_room(&mut self, now: Mono, link: LinkId, acceptable: usize) -> bool {
-        (self.answers).retain(|answer| now < Mono::from(answer.since) + LONGEST);
-        self.answers.len() < acceptable.div_ceil(2) && self.brought(link) < UNASKED.per_link
+        (self.answers).retain(|answer| now < Mono::from(answer.since) + ANSWER_LIFETIME);
+        self.answers.len() < acceptable.div_ceil(2) && self.pending_from(link) < UNASKED.per_link
     }
 
     /// We answer an offer that this neighbour brought.
@@ -102,7 +103,7 @@ impl Unasked {
         });
     }
 
-    /// An answer of this exchange led to no link. The neighbour that brought its offer.
+    /// Removes the oldest answer of a failed exchange. Returns the neighbour that relayed its offer.
     pub(super) fn fail(&mut self, id: MessageId) -> Option<LinkId> {
         let at = self.answers.iter().position(|answer| answer.id == id)?;
         let link = self.answers.remove(at).link;
@@ -110,7 +111,8 @@ impl Unasked {
         Some(link)
     }
 
-    /// A link to this peer is up. The neighbour that brought its offer is heeded again.
+    /// Removes the answers to `peer`, whose link is up, and resets the backoff of the neighbours that relayed
+    /// its offers.
     pub(super) fn settle(&mut self, peer: PeerId) {
         self.answers.retain(|answer| {
             if answer.peer == peer {
@@ -118,7 +120,7 @@ impl Unasked {
             }
             answer.peer != peer
         });
-        // A member at rest has none.
+        // The list is usually empty, so free its memory.
         self.answers.shrink_to_fit();
     }
 }
@@ -159,7 +161,7 @@ mod tests {
         let mut unasked = Unasked::default();
         for byte in 0..2 {
             let (id, peer) = (MessageId::new([byte; 20]), PeerId::new([byte; 20]));
-            let now = LONGEST * u32::from(byte);
+            let now = ANSWER_LIFETIME * u32::from(byte);
             assert!(unasked.has_room(now, LIAR, 2), "{byte}");
             unasked.answer(now, id, peer, LIAR);
         }
