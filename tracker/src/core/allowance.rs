@@ -1,12 +1,13 @@
-//! How much one connection may send and have relayed, and what its messages count as.
+//! Rate limits for one connection: how many messages it may send, and how many offers it may have relayed.
+//! Both are token buckets, in which long messages cost more.
 
 use std::time::Duration;
 
 use easypeers_proto::rate::{Rate, TokenBucket};
 
-/// Refused messages of a burst that get a failure. It costs more than the message did, so after these
-/// a client that floods the tracker is not told any more.
-const EXPLAINED: f32 = 10.0;
+/// How many refused messages of a burst get a failure response. The response costs more than the message did,
+/// so the rest of a flood is ignored silently.
+const MAX_EXPLAINED_REFUSALS: f32 = 10.0;
 
 /// Whether a message may be handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub(crate) enum Permit {
     Abusive,
 }
 
-/// See the module.
+/// The token buckets of one connection.
 #[derive(Debug)]
 pub(crate) struct Allowance {
     bucket: TokenBucket,
@@ -29,44 +30,44 @@ pub(crate) struct Allowance {
     /// Messages that may still be refused before the connection is closed. Messages that are granted
     /// in between do not fill it up.
     refusals: TokenBucket,
-    /// Frames without a message that were not charged yet.
+    /// Pings, pongs and fragments that do not add up to a whole token yet.
     extra: u8,
 }
 
-/// A message counts once, and once more for each of these bytes that it is full of. Otherwise a client
-/// could have 25 MB decoded in a second that it sent as 25 KB, compressed.
+/// A message costs one token, plus one for each full block of this size. Otherwise a client could make us
+/// decode 25 MB a second by sending 25 KB of compressed data.
 const BYTES_PER_MESSAGE: usize = 16 * 1024;
 
-/// What a message of this length counts as.
+/// The tokens that a message of this length costs.
 pub(crate) fn price(length: usize) -> f32 {
     1.0 + (length / BYTES_PER_MESSAGE) as f32
 }
 
-/// What a refused message of this length counts as. It was inflated and checked like any other, so a client
-/// that sends long ones is closed sooner.
+/// The tokens that a refused message costs. It had to be inflated and checked like any other, so a client
+/// that sends long ones is disconnected sooner.
 pub(crate) fn refused_price(length: usize) -> f32 {
     price(length).powi(2)
 }
 
-/// An offer counts once, and once more for each of these bytes that it is full of. Those of browsers are smaller.
+/// An offer costs one token, plus one for each full block of this size. A browser's offers are smaller.
 const BYTES_PER_OFFER: usize = 4 * 1024;
 
-/// What relaying an offer of this length counts as.
+/// The tokens that relaying an offer of this length costs.
 pub(crate) fn offer_price(length: usize) -> f32 {
     1.0 + (length / BYTES_PER_OFFER) as f32
 }
 
-/// Offers that a client may have relayed at once, for each message that it may send at once. One with 500 torrents and ten
-/// offers for each may then announce them all twice.
+/// The burst of offers, as a multiple of the burst of messages. By default, a client with 500 torrents and
+/// ten offers for each can announce them all twice.
 const OFFERS_PER_MESSAGE: u32 = 5;
 
-/// As many pings, pongs or fragments count as one message.
+/// This many pings, pongs or fragments count as one message.
 pub(crate) const EXTRA_PER_MESSAGE: usize = 4;
 
 /// Seconds' worth of messages that a client may send at once.
-const MESSAGE_BURST: u32 = 10;
+const BURST_SECONDS: u32 = 10;
 
-/// Messages a second and saved up.
+/// A limit in messages per second, and its burst.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct MessageRate {
     rate: u32,
@@ -77,7 +78,7 @@ impl MessageRate {
     pub(crate) fn new(per_second: u32) -> Self {
         Self {
             rate: per_second,
-            burst: per_second.saturating_mul(MESSAGE_BURST),
+            burst: per_second.saturating_mul(BURST_SECONDS),
         }
     }
 
@@ -115,13 +116,13 @@ impl Allowance {
         self.refuse(now_ms, limit, refused_price(length))
     }
 
-    /// Whether the offers of an announce may be relayed, which count as this many.
+    /// Charges the total price of an announce's offers. Returns whether they may be relayed.
     pub(crate) fn may_relay(&mut self, now_ms: u64, limit: MessageRate, offers: f32) -> bool {
         let now = Duration::from_millis(now_ms);
         (self.offers).charge_if_any(now, limit.offers(), offers)
     }
 
-    /// What happens to messages that may not be handled, by the number that they count as.
+    /// Charges a refusal that costs `messages` tokens, and decides how to respond.
     pub(crate) fn refuse(&mut self, now_ms: u64, limit: MessageRate, messages: f32) -> Permit {
         let now = Duration::from_millis(now_ms);
         let rate = Rate::from(limit);
@@ -129,14 +130,14 @@ impl Allowance {
         self.refusals.charge(now, rate, messages);
         if before < messages {
             Permit::Abusive
-        } else if before > rate.burst - EXPLAINED {
+        } else if before > rate.burst - MAX_EXPLAINED_REFUSALS {
             Permit::Refused
         } else {
             Permit::Ignored
         }
     }
 
-    /// Whether the client may go on after frames that brought no message.
+    /// Charges frames that completed no message, such as pings.
     pub(crate) fn permit_extra(
         &mut self,
         now_ms: u64,

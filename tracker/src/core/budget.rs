@@ -1,7 +1,7 @@
 //! One limit in bytes for what all connections keep in memory: messages that have not arrived in full,
 //! frames that wait for slow clients, and announces that wait for a peer id.
 //!
-//! Invariant: what is used is the sum over all connections of what each keeps above [`FREE`].
+//! Invariant: the amount used is the sum of what each [`Account`] holds above [`FREE`].
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
@@ -14,13 +14,14 @@ pub(crate) const FREE: usize = 16 * 1024;
 
 /// A connection that keeps more than this may use three quarters of the budget only. Otherwise one address
 /// could use up all of it with a few connections, and cut off clients with long announces.
-const LARGE: usize = 64 * 1024;
+const LARGE_CONNECTION_BYTES: usize = 64 * 1024;
 
-/// The same for all connections of a site that draw more than this on the budget. It takes dozens of
-/// sites to use up the last quarter of the default, and forty clients behind one address may upload at once.
-const LARGE_SITE: i64 = 1024 * 1024;
+/// A site whose connections together draw more than this is also limited to three quarters. It then takes
+/// dozens of sites to use up the last quarter of the default budget, while forty clients behind one IP
+/// address can still upload at once.
+const LARGE_SITE_BYTES: i64 = 1024 * 1024;
 
-/// See the module.
+/// The memory limit that all connections share, and how much of it is used.
 #[derive(Debug)]
 pub(crate) struct Budget {
     limit: i64,
@@ -41,7 +42,7 @@ impl Budget {
     }
 }
 
-/// What one connection keeps. Dropping it gives everything back.
+/// The bytes that one connection buffers. Dropping the account returns them to the budget.
 #[derive(Debug)]
 pub(crate) struct Account {
     budget: Arc<Budget>,
@@ -80,7 +81,7 @@ impl Account {
             site.buffered.fetch_add(drawn, Ordering::Relaxed) + drawn
         });
         let limit = self.budget.limit;
-        let most = match held > LARGE || by_site > LARGE_SITE {
+        let most = match held > LARGE_CONNECTION_BYTES || by_site > LARGE_SITE_BYTES {
             true => limit / 4 * 3,
             false => limit,
         };

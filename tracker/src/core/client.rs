@@ -17,9 +17,9 @@ pub(crate) const MAX_HELD_BYTES: usize = 256 * 1024;
 /// libraries take a new id each time they open a room, without stopping the old one.
 pub(crate) const MAX_IDS_PER_SWARM: usize = 256;
 
-/// How many of them are drawn as receivers of offers, so that more ids bring no more offers. These are
-/// the ones that announced last. The others are spare.
-const RECEIVING_IDS: usize = 4;
+/// How many of a connection's peers in one swarm can receive offers, so that more ids do not attract more
+/// offers. They are the ones that announced last. The others are called *spare*.
+const MAX_RECEIVING_IDS: usize = 4;
 
 /// An announce that waits for its peer id.
 #[derive(Debug)]
@@ -31,13 +31,13 @@ pub(crate) struct PendingClaim<H> {
     pub(crate) since_us: u64,
 }
 
-/// See the module. `H` is a connection's handle.
+/// The peers and the waiting announces of one connection. `H` is a connection's handle.
 #[derive(Debug)]
 pub(crate) struct Client<H> {
     /// Sorted by infohash, and within a swarm by the time of the last announce.
     peers: Vec<(InfoHash, PeerId)>,
     held: Vec<PendingClaim<H>>,
-    /// Bytes of their texts. Thousands may wait, and each of them asks for this at every look.
+    /// The total length of the texts in `held`. It is cached because thousands of announces may wait.
     held_bytes: usize,
 }
 
@@ -66,7 +66,7 @@ impl<H> Client<H> {
         places.rev().find(|at| self.peers[*at].1 == peer_id)
     }
 
-    /// How many of them are in a swarm.
+    /// How many peers this connection has in a swarm.
     pub(crate) fn ids_in(&self, info_hash: &InfoHash) -> usize {
         self.places(info_hash).len()
     }
@@ -86,14 +86,19 @@ impl<H> Client<H> {
                 places.end += 1;
             }
         }
-        places.nth_back(RECEIVING_IDS).map(|at| self.peers[at].1)
+        places
+            .nth_back(MAX_RECEIVING_IDS)
+            .map(|at| self.peers[at].1)
     }
 
     /// Returns the id that receives offers in place of the removed one.
     pub(crate) fn remove_peer(&mut self, info_hash: InfoHash, peer_id: PeerId) -> Option<PeerId> {
         let places = self.places(&info_hash);
         let removed = self.place(places.clone(), peer_id)?;
-        let latest_spare = places.rev().nth(RECEIVING_IDS).filter(|at| *at < removed);
+        let latest_spare = places
+            .rev()
+            .nth(MAX_RECEIVING_IDS)
+            .filter(|at| *at < removed);
         let successor = latest_spare.map(|at| self.peers[at].1);
         self.peers.remove(removed);
         successor
@@ -110,7 +115,10 @@ impl<H> Client<H> {
         peer_id: PeerId,
     ) -> impl Iterator<Item = PeerId> {
         let places = self.places(&info_hash);
-        let first_receiving = places.end.saturating_sub(RECEIVING_IDS).max(places.start);
+        let first_receiving = places
+            .end
+            .saturating_sub(MAX_RECEIVING_IDS)
+            .max(places.start);
         let end = match self.place(places.clone(), peer_id) {
             Some(own) if own < first_receiving => places.end,
             Some(own) => own,
@@ -173,9 +181,9 @@ pub(crate) enum Claim {
     Dead,
 }
 
-/// Judges a claim. The holder was pinged at `pinged_us` and last heard at `heard_us`. Its socket last
-/// took bytes that had waited at `drained_us`: a holder on a slow line gets the ping only after those,
-/// and still has its time.
+/// Decides whether the holder of a peer id is alive. It was pinged at `pinged_us`, and last heard at
+/// `heard_us`. On a slow connection the ping waits behind queued data, so the timeout restarts at
+/// `drained_us`, when the socket last accepted some of that data.
 pub(crate) fn judge(pinged_us: u64, drained_us: u64, heard_us: u64, now_us: u64) -> Claim {
     if heard_us >= pinged_us {
         Claim::Alive

@@ -1,18 +1,18 @@
-//! Whether the tracker is short of CPU time. It then leaves out what it need not do: compression for new
-//! clients, and short announce intervals.
+//! Detects high CPU load. Under high load, the tracker saves optional work: compression for new clients, and
+//! short announce intervals.
 
 use std::time::Duration;
 
-/// Share of the cores above which it is. Answers begin to wait for each other there.
-pub(crate) const BUSY: f64 = 0.7;
+/// The load is high above this share of all cores, where responses begin to queue.
+pub(crate) const HIGH_LOAD_SHARE: f64 = 0.7;
 
-/// Share below which it no longer is. The gap keeps it from changing at every look.
-const CALM: f64 = 0.5;
+/// The load is normal again below this share. The gap between the two thresholds prevents flapping.
+const NORMAL_LOAD_SHARE: f64 = 0.5;
 
-/// Shortest time to average over. A burst is no shortage.
-const WINDOW: Duration = Duration::from_secs(4);
+/// The load is averaged over at least this long, so that a short burst does not count.
+const MIN_AVERAGING_TIME: Duration = Duration::from_secs(4);
 
-/// See the module.
+/// Tracks whether the process's CPU load is high.
 #[derive(Debug)]
 pub(crate) struct CpuLoad {
     cores: f64,
@@ -30,13 +30,18 @@ impl CpuLoad {
         }
     }
 
-    /// Takes the process's CPU time. Returns whether the tracker is short of it.
+    /// Takes the process's total CPU time so far. Returns whether the load is high.
     pub(crate) fn measure(&mut self, now: Duration, cpu: Duration) -> bool {
         let passed = now.saturating_sub(self.since.0);
-        if passed >= WINDOW {
+        if passed >= MIN_AVERAGING_TIME {
             let used = cpu.saturating_sub(self.since.1);
             let share = used.div_duration_f64(passed) / self.cores;
-            self.is_high = share > if self.is_high { CALM } else { BUSY };
+            self.is_high = share
+                > if self.is_high {
+                    NORMAL_LOAD_SHARE
+                } else {
+                    HIGH_LOAD_SHARE
+                };
             self.since = (now, cpu);
         }
         self.is_high

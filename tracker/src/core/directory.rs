@@ -1,10 +1,10 @@
-//! PeerJS ids: which connection holds each, and the messages that wait for an id that is not here.
+//! Maps each PeerJS id to the connection that holds it, and queues messages for ids that have no holder here.
 //!
-//! An id passes to a connection with the same token, and to any once its holder has ended. In a cluster,
-//! the other nodes vote on a claim first.
+//! A connection *claims* an id. It gets the id if the id is free, if the holder has ended, or if it has the
+//! holder's token. In a cluster, the other nodes vote on the claim first.
 //!
-//! Invariant: a holder gets messages directly only after it has taken all that waited, so the messages of
-//! one sender keep their order.
+//! Invariant: a holder gets messages directly only after it has taken all queued ones, so the messages of one
+//! sender keep their order.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
@@ -13,9 +13,9 @@ use super::members::Handle;
 use super::name::{Label, Name};
 
 /// How long messages wait for their receiver, from the first one on. It is the default of PeerJS's server.
-pub(crate) const WAIT_MS: u64 = 5_000;
+pub(crate) const RECEIVER_TIMEOUT_MS: u64 = 5_000;
 
-/// See the module. `H` is a connection's handle, and `M` a message.
+/// The PeerJS ids and queued messages of this node. `H` is a connection's handle, and `M` a message.
 #[derive(Debug)]
 pub(crate) struct Directory<H, M> {
     holders: HashMap<Name, Holder<H>>,
@@ -31,7 +31,7 @@ pub(crate) struct Holder<H> {
     connection: H,
     id: Box<str>,
     token: Name,
-    /// The key that it shares with those it can reach, if the operator may ask for it.
+    /// The room that its PeerJS key selects. It is kept only if the admin page is enabled.
     pub(crate) room: Option<Label>,
     /// Nodes that have not voted yet. `None` once the holder gets messages.
     votes_missing: Option<usize>,
@@ -53,9 +53,9 @@ impl<H> Holder<H> {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Verdict<H> {
     Free,
-    /// It may, and this earlier connection of the same client must be closed.
+    /// The claim succeeds, and this earlier connection of the same client must be closed.
     Replaces(H),
-    /// It may, and this connection has lost its undecided claim.
+    /// The claim succeeds, and this connection loses its undecided claim.
     Overtakes(H),
     Taken,
 }
@@ -81,7 +81,7 @@ impl<H: Handle, M> Directory<H, M> {
         }
     }
 
-    /// A claim of a connection here, on which `voters` other nodes will vote.
+    /// Registers the claim of a local connection, on which `voters` other nodes will vote.
     pub(crate) fn claim(&mut self, name: Name, holder: Holder<H>, voters: usize) -> Verdict<H> {
         let verdict = self.judge(name, holder.token, false);
         if !matches!(verdict, Verdict::Taken) {
@@ -95,7 +95,8 @@ impl<H: Handle, M> Directory<H, M> {
         verdict
     }
 
-    /// Our vote on a claim. Of two undecided claims on two nodes, exactly one `goes_first`.
+    /// Decides our vote on a claim, and removes a holder that is replaced or overtaken. `goes_first` breaks
+    /// the tie between undecided claims on two nodes, and is true for exactly one of them.
     pub(crate) fn judge(&mut self, name: Name, token: Name, goes_first: bool) -> Verdict<H> {
         let Entry::Occupied(entry) = self.holders.entry(name) else {
             return Verdict::Free;
@@ -181,7 +182,7 @@ impl<H: Handle, M> Directory<H, M> {
         holders.filter_map(|holder| holder.room.as_ref())
     }
 
-    /// Finds the receiver of a message. If it is not here, what `keep` returns waits for it.
+    /// Finds the receiver of a message. If it is not on this node, queues the message that `keep` returns.
     pub(crate) fn post(
         &mut self,
         to: Name,
@@ -195,8 +196,8 @@ impl<H: Handle, M> Directory<H, M> {
             return Posted::Dropped;
         };
         let (_, messages) = self.waiting.entry(to).or_insert_with(|| {
-            self.deadlines.push_back((now_ms + WAIT_MS, to));
-            (now_ms + WAIT_MS, Vec::new())
+            self.deadlines.push_back((now_ms + RECEIVER_TIMEOUT_MS, to));
+            (now_ms + RECEIVER_TIMEOUT_MS, Vec::new())
         });
         messages.push(message);
         let is_first = messages.len() == 1;
@@ -224,7 +225,7 @@ impl<H: Handle, M> Directory<H, M> {
         // Frees the memory after a burst.
         self.deadlines = VecDeque::new();
         self.waiting = HashMap::new();
-        (expired, now_ms + WAIT_MS)
+        (expired, now_ms + RECEIVER_TIMEOUT_MS)
     }
 }
 

@@ -1,21 +1,21 @@
-//! Who founded how many of the swarms. A new swarm counts for the site that announced it first, for as
-//! long as it exists.
+//! Keeps a few sites from filling the tracker with swarms. Each swarm counts against its *founder*, the site
+//! that announced it first, for as long as it exists.
 //!
-//! One site may found a sixteenth of what the tracker holds. The last tenth is for sites that have
-//! founded few. As soon as that is used, the largest founders give back swarms in which nobody else is.
-//! Newcomers therefore find room. To keep them out, others need one address for each hundred swarms that the
-//! tracker may hold, and two peers in each swarm.
+//! One site may found a sixteenth of the maximum. The last tenth of the maximum is a *reserve* for sites that
+//! have founded few swarms. While any of it is in use, the tracker is *crowded*, and evicts single-peer
+//! swarms of the largest founders. To lock newcomers out, an attacker needs one site for every hundred swarms
+//! of the maximum, and two peers in each swarm.
 
 use std::collections::HashMap;
 
 use super::site::Site;
 
-/// The part of all swarms that one site may found.
-const SHARE: usize = 16;
+/// One site may found `max_swarms` divided by this number.
+const SITE_QUOTA_DIVISOR: usize = 16;
 
-/// Swarms that a site may found in the last tenth: more than most clients have, and so few that only
-/// 10,000 sites could use up a tenth of a million.
-const FEW: usize = 10;
+/// Only a site with fewer swarms than this may use the reserve. Most clients have fewer, and it takes 10,000
+/// sites to fill the reserve of a tracker for a million swarms.
+const SITE_QUOTA_WHEN_CROWDED: usize = 10;
 
 /// Why there is no room.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,14 +24,15 @@ pub(crate) enum Full {
     Site,
 }
 
-/// See the module.
+/// Counts the swarms that each site has founded.
 #[derive(Debug)]
 pub(crate) struct Founders {
     max_swarms: usize,
     swarms: usize,
     by_site: HashMap<Site, usize>,
-    /// What the largest founders were reduced to last.
-    level: usize,
+    /// How many swarms each site was allowed to keep in the latest eviction, or `usize::MAX` if none was
+    /// needed. It stops those sites from refilling the reserve at once.
+    eviction_quota: usize,
 }
 
 impl Founders {
@@ -40,18 +41,18 @@ impl Founders {
             max_swarms,
             swarms: 0,
             by_site: HashMap::new(),
-            level: usize::MAX,
+            eviction_quota: usize::MAX,
         }
     }
 
-    /// The number of swarms where the last tenth begins.
-    fn mark(&self) -> usize {
+    /// The number of swarms at which the reserve begins.
+    fn reserve_start(&self) -> usize {
         self.max_swarms - self.max_swarms / 10
     }
 
-    /// Whether founders have to give back swarms.
+    /// Whether the reserve is in use, so that swarms should be evicted.
     pub(crate) fn is_crowded(&self) -> bool {
-        self.swarms > self.mark()
+        self.swarms > self.reserve_start()
     }
 
     /// How many swarms there are.
@@ -67,8 +68,10 @@ impl Founders {
         let most = match site {
             // One connection has a limit of its own.
             Site::Single(_) => usize::MAX,
-            _ if self.swarms >= self.mark() => self.level.min(FEW),
-            _ => self.max_swarms / SHARE,
+            _ if self.swarms >= self.reserve_start() => {
+                self.eviction_quota.min(SITE_QUOTA_WHEN_CROWDED)
+            }
+            _ => self.max_swarms / SITE_QUOTA_DIVISOR,
         };
         let founded = self.by_site.entry(site).or_default();
         if *founded >= most.max(1) {
@@ -79,7 +82,7 @@ impl Founders {
         Ok(())
     }
 
-    /// A swarm of this founder is no more.
+    /// Records that a swarm of this founder has been removed.
     pub(crate) fn forget(&mut self, site: Site) {
         self.swarms -= 1;
         if let Some(founded) = self.by_site.get_mut(&site) {
@@ -90,12 +93,13 @@ impl Founders {
         }
     }
 
-    /// How many swarms the largest founders have to give back. The largest is reduced to the second,
-    /// both to the third, and so on, until the last tenth is free.
+    /// Returns how many swarms each site must lose to free the reserve. The largest founders are cut to a
+    /// common quota. For example, if sites have 50, 30 and 10 swarms and 30 must go, the first two keep 25
+    /// each.
     pub(crate) fn surplus(&mut self) -> HashMap<Site, usize> {
-        let mut surplus = self.swarms.saturating_sub(self.mark());
+        let mut surplus = self.swarms.saturating_sub(self.reserve_start());
         if surplus == 0 {
-            self.level = usize::MAX;
+            self.eviction_quota = usize::MAX;
             return HashMap::new();
         }
         let mut founders: Vec<_> = self.by_site.iter().map(|(&site, &n)| (n, site)).collect();
@@ -108,12 +112,12 @@ impl Founders {
                 .take_while(|(founded, _)| *founded >= keep)
                 .count();
             let next = founders.get(largest).map_or(0, |&(founded, _)| founded);
-            // The last step may go further than it has to, by less than one each.
+            // Rounding up may evict at most one swarm too many from each site.
             let step = (keep - next).min(surplus.div_ceil(largest));
             keep -= step;
             surplus = surplus.saturating_sub(step * largest);
         }
-        self.level = keep;
+        self.eviction_quota = keep;
         let founders = founders.into_iter().take(largest);
         founders
             .map(|(founded, site)| (site, founded - keep))

@@ -17,13 +17,13 @@ use sha1::Sha1;
 
 use crate::settings::{Settings, is_turn};
 
-/// The servers that are named, and what their credentials are made of.
+/// The configured STUN and TURN servers, and the secrets for their credentials.
 pub(crate) struct IcePool {
     stun: Vec<String>,
     turn: Vec<String>,
     /// TURN servers with a fixed user, one entry for each user.
     fixed: Vec<IceServer>,
-    /// The first one makes credentials.
+    /// New credentials are signed with the first secret.
     secrets: Vec<Vec<u8>>,
     ttl: Duration,
     /// Whether the answer says that there are no servers, instead of being empty.
@@ -48,7 +48,7 @@ struct IceServer {
     credential: Option<String>,
 }
 
-/// Without the secret.
+/// Leaves out the secrets and passwords.
 impl fmt::Debug for IcePool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("IcePool")
@@ -59,7 +59,8 @@ impl fmt::Debug for IcePool {
 }
 
 impl IcePool {
-    /// The servers in `settings`. The TURN servers have the first of `secrets` too.
+    /// Collects the servers in `settings`. TURN servers without a fixed user must know the first of
+    /// `secrets`.
     pub(crate) fn new(settings: &Settings, secrets: Vec<Vec<u8>>) -> Self {
         let (mut stun, mut turn, mut fixed) = (Vec::new(), Vec::new(), Vec::<IceServer>::new());
         for url in &settings.ice_server {
@@ -119,7 +120,8 @@ impl IcePool {
 }
 
 impl IceServers {
-    /// Names servers in front of the others, with credentials of `secret` until `expires_s`.
+    /// Inserts servers at the front of the list, with credentials that `secret` signs and that expire at
+    /// `expires_s`.
     pub(crate) fn prepend(
         &mut self,
         stun: Vec<String>,
@@ -144,7 +146,7 @@ impl IceServers {
             .splice(..0, named.filter(|server| !server.urls.is_empty()));
     }
 
-    /// Says that some credentials are good for only this many seconds.
+    /// Lowers the reported lifetime to at most `ttl` seconds.
     pub(crate) fn shorten(&mut self, ttl: u64) {
         self.ttl = self.ttl.min(ttl);
     }

@@ -1,12 +1,13 @@
-//! Whom a client has met in its small swarms, for clients that make one offer at a time.
+//! Remembers whom a client has met in its small swarms, so that its offers can be *steered* to the other
+//! peers instead of random ones. This is for clients that make one offer at a time.
 //!
-//! Trystero's torrent strategy announces one offer, and the next one as soon as that is answered. A peer
-//! that is linked to it already ignores the offer, and the chain ends until the next interval. Its room
-//! fills at once if each offer goes to a peer that it has not met.
+//! Trystero's torrent strategy announces one offer, and the next as soon as that is answered. A peer that is
+//! already linked to it ignores the offer, which stops the chain until the next interval. With steering, the
+//! room connects at once.
 //!
-//! Two peers have met when an answer has passed between them. That meeting is in doubt if another peer had the
-//! offer first. When two offers cross, one peer starts to connect and then drops its answer. What it has sent by
-//! then can stall the handshake of the next peer that takes the offer.
+//! Two peers have *met* when an answer has passed between them. The meeting is *in doubt* if another peer had
+//! the same offer first. When two offers cross, one peer starts to connect and then drops its answer. The
+//! packets that it has sent by then can stall the handshake of the next peer that takes the offer.
 
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 
@@ -19,13 +20,13 @@ const MAX_ROOMS: usize = 6;
 
 /// How long offers are steered after the client joined or last met a peer. Peers that met at another
 /// tracker never answer here.
-const STEERED_MS: u64 = 90_000;
+const STEER_FOR_MS: u64 = 90_000;
 
-/// How long a repeated offer goes to nobody. The client uses only the first answer. A second peer would
-/// wait 23 s for its link, and count as met. It is less than the client's shortest interval, 10 s.
-const REPEAT_MS: u64 = 8_000;
+/// For this long, a repeated offer is not relayed again. The client uses only the first answer, so a second
+/// receiver would wait 23 s in vain. The value is below the client's shortest interval of 10 s.
+const SUPPRESS_REPEAT_MS: u64 = 8_000;
 
-/// See the module.
+/// One client's meetings, by swarm.
 #[derive(Debug, Default)]
 pub(crate) struct Introductions {
     rooms: Vec<Room>,
@@ -62,7 +63,8 @@ enum Progress {
     Met,
 }
 
-/// How urgently two peers need an offer. The least comes first. The time is that of their latest offer.
+/// How urgently two peers need an offer. The lowest rank is the most urgent. The time is that of their latest
+/// offer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rank {
     Untried,
@@ -77,7 +79,8 @@ impl Rank {
 }
 
 impl Introductions {
-    /// The room of a swarm that the client announces. `None` if it is busy in too many others.
+    /// Finds or creates the record for a swarm. Returns `None` if too many other swarms are still being
+    /// steered.
     pub(crate) fn enter(&mut self, swarm: InfoHash, now_ms: u64) -> Option<&mut Room> {
         if self.room(swarm).is_none() {
             if self.rooms.len() == MAX_ROOMS {
@@ -88,7 +91,7 @@ impl Introductions {
             self.rooms.push(Room {
                 swarm,
                 entered_ms: now_ms,
-                steered_until_ms: now_ms + STEERED_MS,
+                steered_until_ms: now_ms + STEER_FOR_MS,
                 handed: None,
                 reused: None,
                 answered: None,
@@ -108,14 +111,14 @@ impl Room {
         now_ms < self.steered_until_ms
     }
 
-    /// Whether the client came so lately that its node may not know the peers of the others yet.
+    /// Whether the client joined so recently that this node may not know the peers on other nodes yet.
     pub(crate) fn is_new(&self, now_ms: u64) -> bool {
-        now_ms < self.entered_ms + REPEAT_MS
+        now_ms < self.entered_ms + SUPPRESS_REPEAT_MS
     }
 
     /// Whether the client has an answer to this offer of its own, or one may be on its way.
     pub(crate) fn is_spent(&self, offer_id: OfferId, now_ms: u64) -> bool {
-        let is_recent = |(handed, at_ms)| handed == offer_id && now_ms < at_ms + REPEAT_MS;
+        let is_recent = |(handed, at_ms)| handed == offer_id && now_ms < at_ms + SUPPRESS_REPEAT_MS;
         self.answered == Some(offer_id) || self.handed.is_some_and(is_recent)
     }
 
@@ -174,7 +177,7 @@ impl Room {
     fn meet(&mut self, peer_id: PeerId, progress: Progress, now_ms: u64) {
         let is_new = !self.rank(peer_id).has_met();
         if is_new {
-            self.steered_until_ms = now_ms + STEERED_MS;
+            self.steered_until_ms = now_ms + STEER_FOR_MS;
         }
         // If two peers answer each other, their link may come from either offer.
         if is_new || progress == Progress::InDoubt {
@@ -261,6 +264,6 @@ mod tests {
         let others: usize = rooms.map(|room| room.others.capacity()).sum();
         assert!(others * size_of::<Other>() < FREE);
         let another = InfoHash::new([99; 20]);
-        assert!(introductions.enter(another, STEERED_MS).is_some());
+        assert!(introductions.enter(another, STEER_FOR_MS).is_some());
     }
 }

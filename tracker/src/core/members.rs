@@ -23,18 +23,19 @@ use super::site::{PeersBySite, Site};
 /// What swarms must know of the connection that a peer is reached by. Two handles are equal when they
 /// are of the same connection.
 pub(crate) trait Handle: Clone + PartialEq {
-    /// Nothing reaches its peers any more, so another connection may have their ids.
+    /// Whether the connection has ended, so that another one may take over its peer ids.
     fn has_ended(&self) -> bool;
 
     /// Whether its peer stays in the swarm for as long as it is open, even without announces.
     fn keeps_peer(&self) -> bool;
 
-    /// Who is behind it.
+    /// The site that the connection comes from.
     fn site(&self) -> Site;
 }
 
-/// Peers above which a swarm is big. Below it, an announce with ten offers reaches most of them anyway.
-const BIG: usize = 16;
+/// A swarm with more receivers than this is *big*, and is drawn from by site. In a smaller one, an announce
+/// with ten offers reaches most peers anyway.
+const MAX_SMALL_SWARM: usize = 16;
 
 /// A peer and the connection it belongs to.
 #[derive(Debug, Clone)]
@@ -47,22 +48,22 @@ pub(crate) struct Peer<C> {
 /// The spare peers of a swarm, by [`Role`].
 type Spare<C> = [IndexMap<PeerId, Peer<C>>; 2];
 
-/// See the module. A peer id is in at most one of the maps.
+/// The peers of one infohash on this node. A peer id is in at most one of the maps.
 #[derive(Debug)]
 pub(crate) struct Swarm<C> {
     complete: IndexMap<PeerId, Peer<C>>,
     incomplete: IndexMap<PeerId, Peer<C>>,
-    /// The same peers, in a big swarm.
+    /// An index of `complete` and `incomplete` by site. Only big swarms have one.
     by_site: Option<Box<PeersBySite>>,
-    /// Few swarms have any.
+    /// The peers that are never drawn. They are boxed because few swarms have any.
     spare: Option<Box<Spare<C>>>,
     downloaded: u32,
     /// Who announced it first.
     founder: Site,
 }
 
-/// How many peers count when a cluster shares out offers among its nodes. In a big swarm, these are
-/// only a few of each [`Site`], as when a node shares out its own.
+/// A node's weight when a cluster distributes a swarm's offers among its nodes. It is the number of
+/// receivers, but in a big swarm only a few of each [`Site`] count.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Shares {
     pub(crate) complete: u32,
@@ -70,7 +71,7 @@ pub(crate) struct Shares {
 }
 
 impl Shares {
-    /// Those of one group of receivers.
+    /// The weight of one group of receivers.
     pub(crate) fn among(self, among: Among) -> u32 {
         match among {
             Among::All => self.incomplete.saturating_add(self.complete),
@@ -118,7 +119,7 @@ impl<C: Handle> Swarm<C> {
         self.complete.len() + self.incomplete.len()
     }
 
-    /// Peers that have everything, and the others.
+    /// The numbers of seeders and of leechers, including spare ones.
     pub(crate) fn counts(&self) -> (u32, u32) {
         let spare = |role: Role| (self.spare.as_ref()).map_or(0, |it| it[role as usize].len());
         (
@@ -184,7 +185,7 @@ impl<C: Handle> Swarm<C> {
             by_site.add(role, peer.connection.site(), peer_id);
         }
         self.peers_mut(role).insert(peer_id, peer);
-        if self.by_site.is_none() && self.receivers() > BIG {
+        if self.by_site.is_none() && self.receivers() > MAX_SMALL_SWARM {
             self.by_site = Some(self.sort_by_site());
         }
     }
@@ -248,7 +249,7 @@ impl<C: Handle> Swarm<C> {
         removed
     }
 
-    /// Removes the peers that `dead` says are; returns how many of each role.
+    /// Removes the peers for which `dead` returns true. Returns how many seeders and leechers were removed.
     pub(crate) fn expire(&mut self, mut dead: impl FnMut(&Peer<C>) -> bool) -> (usize, usize) {
         let before = self.counts();
         let by_site = &mut self.by_site;
@@ -276,7 +277,7 @@ impl<C: Handle> Swarm<C> {
 
     /// Frees memory after many peers have left.
     fn shrink(&mut self) {
-        if self.receivers() <= BIG {
+        if self.receivers() <= MAX_SMALL_SWARM {
             self.by_site = None;
         }
         (self.spare).take_if(|spare| spare.iter().all(IndexMap::is_empty));
@@ -288,11 +289,14 @@ impl<C: Handle> Swarm<C> {
         }
     }
 
-    /// See [`Shares`]. A big swarm has at least as many as the largest that is not.
+    /// This node's weight in the swarm. Counting by site never reduces a role's weight below
+    /// [`MAX_SMALL_SWARM`].
     pub(crate) fn shares(&self) -> Shares {
         let of = |role, peers: &IndexMap<PeerId, Peer<C>>| {
             let counted = self.by_site.as_ref().map(|by_site| by_site.counted(role));
-            counted.map_or(peers.len(), |counted| counted.max(peers.len().min(BIG))) as u32
+            counted.map_or(peers.len(), |counted| {
+                counted.max(peers.len().min(MAX_SMALL_SWARM))
+            }) as u32
         };
         Shares {
             complete: of(Role::Complete, &self.complete),
@@ -300,16 +304,16 @@ impl<C: Handle> Swarm<C> {
         }
     }
 
-    /// The same for one group of receivers, without `except`.
+    /// This node's weight for one group of receivers, not counting `except`.
     pub(crate) fn eligible(&self, except: &PeerId, among: Among) -> usize {
         let is_among = self.place(except, among).is_some();
         self.shares().among(among) as usize - usize::from(is_among)
     }
 
-    /// Puts up to `count` distinct random peers other than `except` into `chosen`, every one of
-    /// them equally likely at every place, or in a big swarm every site. With `leechers_first`, seeders
-    /// get only the places that are left after all leechers. Takes time in the order of `count`,
-    /// whatever the size of the swarm.
+    /// Appends up to `count` distinct random peers other than `except` to `chosen`, in random order. In a
+    /// small swarm, all peers are equally likely. In a big one, they are drawn by site. With
+    /// `leechers_first`, seeders are chosen only when the leechers run out. The time taken depends on
+    /// `count`, and not on the swarm's size.
     pub(crate) fn choose(
         &self,
         except: &PeerId,
@@ -343,7 +347,7 @@ impl<C: Handle> Swarm<C> {
             let is_new = |chosen: &[(PeerId, C)], peer_id: &PeerId| {
                 peer_id != except && chosen[start..].iter().all(|(known, _)| known != peer_id)
             };
-            for _ in 0..DRAWS * count {
+            for _ in 0..MAX_DRAWS_PER_RECEIVER * count {
                 if chosen.len() == start + count {
                     return;
                 }
@@ -354,7 +358,7 @@ impl<C: Handle> Swarm<C> {
                     chosen.push((peer_id, owner.clone()));
                 }
             }
-            // Only few are left. They are taken in order, from a random place on.
+            // The draws kept finding the same peers. Take the rest in order, starting at a random index.
             let first = rng.random_range(group.clone());
             for place in (first..group.end).chain(group.start..first) {
                 if chosen.len() == start + count {
@@ -390,19 +394,19 @@ impl<C: Handle> Swarm<C> {
         }
     }
 
-    /// The places of a group of receivers, for [`at`](Self::at).
+    /// The index range of a group of receivers, for [`at`](Self::at).
     fn places(&self, among: Among) -> Range<usize> {
         among.places(self.incomplete.len(), self.complete.len())
     }
 
-    /// The place of a peer, if it is in this group of receivers.
+    /// The index of a peer, if it is in this group of receivers.
     fn place(&self, peer_id: &PeerId, among: Among) -> Option<usize> {
         let as_seeder = || Some(self.incomplete.len() + self.complete.get_index_of(peer_id)?);
         let place = self.incomplete.get_index_of(peer_id).or_else(as_seeder);
         place.filter(|place| self.places(among).contains(place))
     }
 
-    /// The peer at a place of all, leechers first.
+    /// The receiver at an index, counting leechers first and then seeders.
     fn at(&self, place: usize) -> Option<(&PeerId, &Peer<C>)> {
         match place.checked_sub(self.incomplete.len()) {
             None => self.incomplete.get_index(place),
@@ -411,9 +415,9 @@ impl<C: Handle> Swarm<C> {
     }
 }
 
-/// Draws for each peer wanted in a big swarm. Most succeed at once. In a swarm of 17, or one that
-/// nearly all belongs to one site, some find the same peers again.
-const DRAWS: usize = 8;
+/// How many random draws a big swarm makes for each receiver wanted, before it scans instead. Draws find the
+/// same peers again when there are few peers or few sites.
+const MAX_DRAWS_PER_RECEIVER: usize = 8;
 
 /// Most peers chosen at once.
 pub(crate) const MAX_CHOICE: usize = easypeers_proto::limits::MAX_OFFERS;

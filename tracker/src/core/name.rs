@@ -18,16 +18,16 @@ impl Name {
     }
 }
 
-/// The beginning of such a text, for the operator.
+/// The beginning of a text that a client chose, for display to the operator.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Label(pub(crate) Box<str>);
 
 impl Label {
     /// Characters that are kept. The topics of Trystero have about 50.
-    const LENGTH: usize = 80;
+    const MAX_CHARS: usize = 80;
 
     pub(crate) fn new(text: &str) -> Self {
-        match text.char_indices().nth(Self::LENGTH) {
+        match text.char_indices().nth(Self::MAX_CHARS) {
             Some((end, _)) => Self(format!("{}…", &text[..end]).into()),
             None => Self(text.into()),
         }

@@ -6,7 +6,7 @@
 
 use rand::{Rng, RngExt};
 
-/// Draws places of a list by weight, without replacement.
+/// Draws indices of a list by weight, without replacement.
 #[derive(Debug, Clone)]
 pub(crate) struct WeightedDraw {
     weights: Vec<u32>,
@@ -20,7 +20,7 @@ impl WeightedDraw {
         Self { weights, total }
     }
 
-    /// Draws a place; its weight is one less from then on.
+    /// Draws an index, and lowers its weight by one.
     pub(crate) fn draw(&mut self, rng: &mut impl Rng) -> Option<usize> {
         if self.total == 0 {
             return None;

@@ -32,13 +32,13 @@ pub(crate) enum Class {
 pub(crate) enum Pushed {
     /// The socket has it.
     Written,
-    /// Some of it waits, and nothing waited before. The owner must be woken.
+    /// The frame is the first to be queued, so the connection's task must be woken to write the rest.
     Started,
     /// It waits behind other frames.
     Queued,
     /// No room.
     Full,
-    /// The socket is broken or shut down. The owner will notice.
+    /// The socket is broken or shut down. The connection's task will notice.
     Gone,
 }
 
@@ -54,16 +54,16 @@ pub(crate) enum Flushed {
 
 /// What [`Outbox::write_through`] achieved.
 struct Wrote {
-    /// Bytes that need not be kept.
+    /// How many bytes of the input the socket or rustls has accepted.
     used: usize,
     /// The socket took at least a part of what waited.
     moved: bool,
 }
 
 /// Plain bytes handed to rustls at a time: one TLS record.
-const TLS_CHUNK: usize = 16 * 1024;
+const TLS_RECORD_BYTES: usize = 16 * 1024;
 
-/// See the module.
+/// The write queue of one connection, and its TLS state.
 #[derive(Debug)]
 pub(crate) struct Outbox {
     tls: Option<Box<ServerConnection>>,
@@ -273,13 +273,13 @@ impl Outbox {
                 let used = written;
                 return Ok(Wrote { used, moved });
             }
-            let end = bytes.len().min(written + TLS_CHUNK);
+            let end = bytes.len().min(written + TLS_RECORD_BYTES);
             written += tls.writer().write(&bytes[written..end])?;
         }
     }
 }
 
-/// A socket as rustls wants it.
+/// Adapts a socket to the `Write` trait that rustls needs.
 struct Sink<'a, S>(&'a S);
 
 impl<S: TryWrite> Write for Sink<'_, S> {

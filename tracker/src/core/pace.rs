@@ -1,47 +1,48 @@
-//! When clients should announce again, between the shortest and the longest interval.
+//! Chooses each client's announce interval, within the configured range, so that the tracker stays within its
+//! egress budget and its share of the CPU.
 //!
-//! Each announce books a turn for the next one. Turns are as far apart as announces must be on average
-//! to keep within the egress budget and the share of the cores. With `n` clients the interval settles at
-//! `n` turns. Clients that arrive together return one after another, so their crowd does not return.
+//! A *turn* is the average time that must lie between two announces for that to hold. Each announce books the
+//! next free turn, so with `n` clients the interval settles at `n` turns. For example, 60,000 clients and a
+//! turn of 5 ms give 300 s. Clients that arrive together return one after another.
 //!
-//! One interval for all, computed from the number of clients, would not do: when it rises, they would
-//! all return in the first part of the new one, and none in the rest.
+//! A single interval computed from the number of clients would not spread them. Whenever it rose, they would
+//! all return in the first part of the new interval, and none in the rest.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::cpu_load::BUSY;
+use super::cpu_load::HIGH_LOAD_SHARE;
 
 /// Share of the egress budget that is used. The rest is for announces that happen to come together.
 const EGRESS_SHARE: f64 = 0.9;
 
 /// How far an interval may be from the one that the load asks for. Clients do not spread their
 /// announces themselves.
-const JITTER: f64 = 0.1;
+const INTERVAL_JITTER: f64 = 0.1;
 
 /// Time between two measurements.
-const MEASURED_EVERY: Duration = Duration::from_secs(60);
+const MEASUREMENT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// With fewer announces between two measurements, most of the cost is that of other things.
-const ENOUGH_ANNOUNCES: u64 = 100;
+/// A measurement with fewer announces is ignored, because other work would dominate it.
+const MIN_ANNOUNCES_TO_MEASURE: u64 = 100;
 
 /// What the tracker has done since its start.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Usage {
-    /// Those that booked a turn.
+    /// The announces that booked a turn.
     pub(crate) announces: u64,
     pub(crate) sent_bytes: u64,
     pub(crate) cpu: Duration,
 }
 
-/// Until the first measurement: an announce with five offers that are all answered.
-const FIRST_GUESS: Usage = Usage {
+/// The cost assumed until the first measurement: an announce with five offers that are all answered.
+const INITIAL_ANNOUNCE_COST: Usage = Usage {
     announces: 1,
     sent_bytes: 11_000,
     cpu: Duration::from_micros(300),
 };
 
-/// See the module.
+/// The schedule of future announces.
 #[derive(Debug)]
 pub(crate) struct Pace {
     shortest: Duration,
@@ -51,7 +52,7 @@ pub(crate) struct Pace {
     cores: f64,
     /// Time between two announces.
     turn: Duration,
-    /// The last turn that is taken.
+    /// The time of the latest turn that has been booked.
     booked: Duration,
     measured: (Duration, Usage),
 }
@@ -71,7 +72,7 @@ impl Pace {
             booked: Duration::ZERO,
             measured: Default::default(),
         };
-        pace.turn = pace.turn_at(FIRST_GUESS);
+        pace.turn = pace.turn_at(INITIAL_ANNOUNCE_COST);
         pace
     }
 
@@ -79,8 +80,8 @@ impl Pace {
     pub(crate) fn book(&mut self, now: Duration, draw: f64) -> Duration {
         self.booked = now + self.interval(now) + self.turn;
         let interval = self.interval(now);
-        let least = interval.mul_f64(1.0 - JITTER).max(self.shortest);
-        let most = interval.mul_f64(1.0 + JITTER).min(self.longest);
+        let least = interval.mul_f64(1.0 - INTERVAL_JITTER).max(self.shortest);
+        let most = interval.mul_f64(1.0 + INTERVAL_JITTER).min(self.longest);
         least + (most - least).mul_f64(draw)
     }
 
@@ -90,11 +91,11 @@ impl Pace {
         until_booked.clamp(self.shortest, self.longest)
     }
 
-    /// Learns what an announce costs, with all that follows from it. Keeps the last cost while there are
-    /// few announces.
+    /// Updates the length of a turn from the average cost of an announce, which includes the traffic that it
+    /// causes.
     pub(crate) fn measure(&mut self, now: Duration, usage: Usage) {
         let (at, before) = self.measured;
-        if now.saturating_sub(at) < MEASURED_EVERY {
+        if now.saturating_sub(at) < MEASUREMENT_INTERVAL {
             return;
         }
         self.measured = (now, usage);
@@ -103,7 +104,7 @@ impl Pace {
             sent_bytes: usage.sent_bytes.saturating_sub(before.sent_bytes),
             cpu: usage.cpu.saturating_sub(before.cpu),
         };
-        if since.announces >= ENOUGH_ANNOUNCES {
+        if since.announces >= MIN_ANNOUNCES_TO_MEASURE {
             self.turn = self.turn_at(since);
         }
     }
@@ -112,7 +113,7 @@ impl Pace {
         let egress = self.egress_budget.map_or(0.0, |budget| {
             usage.sent_bytes as f64 / (budget * EGRESS_SHARE)
         });
-        let cpu = usage.cpu.as_secs_f64() / (self.cores * BUSY);
+        let cpu = usage.cpu.as_secs_f64() / (self.cores * HIGH_LOAD_SHARE);
         Duration::from_secs_f64(egress.max(cpu) / usage.announces as f64)
     }
 }

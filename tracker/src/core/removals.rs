@@ -13,17 +13,17 @@ use crate::settings::token::accounts::{MAX_LIFETIME_MS, Removal, User};
 /// How long a removal is kept. Tokens are accepted for [`SKEW_MS`] after they expire, and the rest is a margin.
 pub(crate) const KEEP_MS: u64 = MAX_LIFETIME_MS + 2 * SKEW_MS;
 
-/// Removals for one room, and also removals for every room. A peer has to keep both kinds.
-const MAX_IN_SCOPE: usize = 4_000;
+/// The most removals in one scope, which is either one room or "every room". A peer has to keep both scopes.
+const MAX_REMOVALS_PER_SCOPE: usize = 4_000;
 
 /// Removals in the whole table.
-const MAX_TOTAL: usize = 100_000;
+const MAX_REMOVALS: usize = 100_000;
 
 /// The age up to which a token is accepted while other nodes may have removals that this one lacks.
 /// The backend has just vouched for such a user.
-const FRESH_MS: u64 = 60_000;
+const MAX_TOKEN_AGE_WHEN_CUT_OFF_MS: u64 = 60_000;
 
-/// What posting a removal would come to.
+/// Whether a removal could be added to the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fit {
     New,
@@ -32,7 +32,7 @@ pub(crate) enum Fit {
     Full,
 }
 
-/// See the module.
+/// The removals that this node knows, by room and user.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     /// The key `None` stands for every room.
@@ -71,7 +71,7 @@ impl Table {
 
     /// Whether the token could have been voided by a removal that is not in the table.
     pub(crate) fn doubts(&self, user: &User, now_ms: u64) -> bool {
-        let fresh_ms = now_ms.saturating_sub(FRESH_MS);
+        let fresh_ms = now_ms.saturating_sub(MAX_TOKEN_AGE_WHEN_CUT_OFF_MS);
         let cut_off_ms = self.cut_off_ms.map_or(0, |since| since.max(fresh_ms));
         user.issued_ms < self.lost_ms.max(cut_off_ms)
     }
@@ -83,10 +83,10 @@ impl Table {
 
     pub(crate) fn fit(&self, removal: &Removal) -> Fit {
         let scope = self.scopes.get(&removal.room);
-        let is_full = scope.is_some_and(|scope| scope.entries.len() >= MAX_IN_SCOPE);
+        let is_full = scope.is_some_and(|scope| scope.entries.len() >= MAX_REMOVALS_PER_SCOPE);
         match self.find(removal.room, &removal.user, 0) {
             Some(kept) if kept.issued_ms >= removal.issued_ms => Fit::Known,
-            None if is_full || self.count >= MAX_TOTAL => Fit::Full,
+            None if is_full || self.count >= MAX_REMOVALS => Fit::Full,
             _ => Fit::New,
         }
     }
@@ -99,7 +99,7 @@ impl Table {
         if has_expired(&removal, now_ms) || self.fit(&removal) == Fit::Known {
             return false;
         }
-        if self.count >= 2 * MAX_TOTAL {
+        if self.count >= 2 * MAX_REMOVALS {
             self.on_loss(now_ms);
             return false;
         }
@@ -113,7 +113,7 @@ impl Table {
         true
     }
 
-    /// The first entry after the one with this number that concerns a room, and its own number.
+    /// The next removal after entry `number` that applies to `room`, with its own number.
     pub(crate) fn after(&self, number: u64, room: InfoHash) -> Option<(u64, &Removal)> {
         let first = |room| self.scopes.get(&room)?.entries.range(number + 1..).next();
         let both = [Some(room), None].into_iter().filter_map(first);
@@ -192,8 +192,8 @@ mod tests {
             ..Table::default()
         };
         assert!(table.doubts(&user(99), 100));
-        assert!(!table.doubts(&user(100), 100 + FRESH_MS));
-        assert!(table.doubts(&user(100), 101 + FRESH_MS));
+        assert!(!table.doubts(&user(100), 100 + MAX_TOKEN_AGE_WHEN_CUT_OFF_MS));
+        assert!(table.doubts(&user(100), 101 + MAX_TOKEN_AGE_WHEN_CUT_OFF_MS));
     }
 
     #[test]
@@ -207,10 +207,10 @@ mod tests {
     #[test]
     fn the_whole_table_is_bounded() {
         let mut table = Table::default();
-        for number in 0..=2 * MAX_TOTAL {
+        for number in 0..=2 * MAX_REMOVALS {
             let removal = removal(number, InfoHash::new([number as u8; 20]), 5);
-            assert_eq!(table.fit(&removal) == Fit::New, number < MAX_TOTAL);
-            assert_eq!(table.insert(removal, 6), number < 2 * MAX_TOTAL);
+            assert_eq!(table.fit(&removal) == Fit::New, number < MAX_REMOVALS);
+            assert_eq!(table.insert(removal, 6), number < 2 * MAX_REMOVALS);
         }
         assert!(table.doubts(&user(5), 6));
     }

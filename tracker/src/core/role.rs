@@ -1,8 +1,8 @@
-//! Whether a peer has everything, as its announces say, and who gets its offers because of that.
+//! Whether a peer is a seeder or a leecher, and how that decides who receives its offers.
 
 use std::ops::Range;
 
-/// Whether a peer has everything.
+/// Whether a peer has the whole torrent (a seeder) or not (a leecher).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
     Complete,
@@ -33,7 +33,7 @@ impl Among {
         }
     }
 
-    /// The part that this group has of a list in which all leechers come before all seeders.
+    /// This group's index range in a list that has all leechers before all seeders.
     pub(super) const fn places(self, leechers: usize, seeders: usize) -> Range<usize> {
         match self {
             Self::All => 0..leechers + seeders,

@@ -1,4 +1,4 @@
-//! Who is behind a connection, as far as an address tells, and the peers of a big swarm by that.
+//! Groups connections into sites by their IP address, and indexes the peers of a big swarm by site.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -10,14 +10,14 @@ use rand::{Rng, RngExt};
 use super::address_limits::Client;
 use super::role::{Among, Role};
 
-/// What is shared out evenly is shared out among sites. One client can have any number of connections
-/// and peer ids, and with IPv6 65,536 networks, but few sites.
+/// The unit among which resources are shared fairly. One client can have any number of connections and peer
+/// ids, and 65,536 IPv6 networks, but only a few sites.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Site {
     V4(Ipv4Addr),
     /// The first 48 bits, which is what a site gets (RFC 6177).
     V6([u16; 3]),
-    /// One connection or peer whose address says nothing.
+    /// A connection or peer without a meaningful IP address, which counts as a site of its own.
     Single(u64),
 }
 
@@ -35,9 +35,9 @@ impl From<Client> for Site {
     }
 }
 
-/// Most peers by which a site counts. A campus or a carrier behind one address has many clients, and
-/// should get more offers than one of them.
-const MOST_COUNTED: usize = 4;
+/// A site's weight in a draw is its number of peers, up to this limit. A campus or a carrier has many clients
+/// behind one IP address, and should get more offers than a single client.
+const MAX_SITE_WEIGHT: usize = 4;
 
 /// The peers of one site, at least one. Most sites have no more. One IPv6 site can have thousands, and it must not take
 /// long to remove any of them.
@@ -101,7 +101,7 @@ impl PeersBySite {
             }
             Entry::Vacant(place) => place.insert(Peers::One(peer_id)),
         };
-        self.counted[role as usize] += usize::from(peers.len() <= MOST_COUNTED);
+        self.counted[role as usize] += usize::from(peers.len() <= MAX_SITE_WEIGHT);
     }
 
     pub(super) fn remove(&mut self, role: Role, site: Site, peer_id: &PeerId) {
@@ -109,14 +109,14 @@ impl PeersBySite {
         let Some(peers) = sites.get_mut(&site) else {
             return;
         };
-        self.counted[role as usize] -= usize::from(peers.len() <= MOST_COUNTED);
+        self.counted[role as usize] -= usize::from(peers.len() <= MAX_SITE_WEIGHT);
         match peers.len() {
             1 => _ = sites.swap_remove(&site),
             _ => peers.remove(peer_id),
         }
     }
 
-    /// How many peers count, with [`MOST_COUNTED`] of each site at most.
+    /// The sum of the sites' weights, each of which is at most [`MAX_SITE_WEIGHT`].
     pub(super) fn counted(&self, role: Role) -> usize {
         self.counted[role as usize]
     }
@@ -136,7 +136,7 @@ impl PeersBySite {
                 None => incomplete.get_index(place),
                 Some(place) => complete.get_index(place),
             }?;
-            if rng.random_range(0..MOST_COUNTED) < peers.len() {
+            if rng.random_range(0..MAX_SITE_WEIGHT) < peers.len() {
                 return peers.get(rng.random_range(0..peers.len()));
             }
         }
@@ -156,7 +156,7 @@ mod tests {
             by_site.add(role, site, *peer_id);
         }
         for (left, peer_id) in (0..ids.len()).rev().zip(&ids) {
-            assert_eq!(by_site.counted(role), MOST_COUNTED.min(left + 1));
+            assert_eq!(by_site.counted(role), MAX_SITE_WEIGHT.min(left + 1));
             by_site.remove(role, site, peer_id);
             let drawn = by_site.draw(Among::Leechers, &mut rand::rng());
             assert_eq!(drawn.is_some(), left > 0);

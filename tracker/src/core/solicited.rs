@@ -31,7 +31,7 @@ struct Offer {
     by: Offerer,
 }
 
-/// See the module.
+/// The offers that were relayed to one connection and that it may still answer.
 #[derive(Debug, Default)]
 pub(crate) struct Solicited {
     /// Oldest first.
@@ -57,7 +57,7 @@ impl Solicited {
         let mut sites: Vec<Site> = self.offers.iter().map(|offer| offer.by.site).collect();
         sites.sort_unstable();
         let most = sites.chunk_by(|a, b| a == b).map(<[Site]>::len).max();
-        // Several sites may have as many. The oldest offer of all of them goes.
+        // If several sites are tied, the oldest of all their offers is forgotten.
         let is_busiest = |site: &Site| {
             let first = sites.partition_point(|other| other < site);
             let end = sites.partition_point(|other| other <= site);

@@ -20,11 +20,11 @@ use super::role::{Among, Presence, Role};
 /// few announces even with a million swarms.
 const SHARDS: usize = 64;
 
-/// See the module.
+/// Every swarm on this node. `H` is a connection's handle.
 #[derive(Debug)]
 pub(crate) struct Swarms<H> {
     map: DashMap<InfoHash, Swarm<H>>,
-    /// Who founded the swarms of the map. It may be locked under a lock of the map, not around one.
+    /// Lock order: this may be locked while a shard of `map` is held, but never the other way round.
     founders: Mutex<Founders>,
     /// Peers in all swarms, by [`Role`].
     peers: [AtomicUsize; 2],
@@ -42,9 +42,9 @@ pub(crate) struct Request<'a, H> {
     /// In a cluster: peers on other nodes, among whom receivers are drawn too.
     pub(crate) elsewhere: Option<Elsewhere>,
     pub(crate) now_ms: u64,
-    /// The connection or its site has as many peers as it may: it must have this one already.
+    /// The connection or its site has reached its limit of peers, so it may only refresh an existing one.
     pub(crate) known_only: bool,
-    /// A connection that was found dead. If it owns the id, the id passes on.
+    /// A connection that was found to be dead. If it owns the peer id, this announce takes the id over.
     pub(crate) dead: Option<&'a H>,
 }
 
@@ -65,7 +65,7 @@ impl Elsewhere {
     }
 }
 
-/// What came of it.
+/// The result of an announce.
 #[derive(Debug)]
 pub(crate) enum Outcome<H> {
     Accepted {
@@ -73,7 +73,7 @@ pub(crate) enum Outcome<H> {
         incomplete: u32,
         /// This connection did not own the peer before.
         joined: bool,
-        /// The counts are not what they were.
+        /// The number of seeders or leechers has changed.
         changed: bool,
         /// In a cluster: which offers are for peers here.
         allocation: Option<OfferAllocation>,
@@ -86,17 +86,17 @@ pub(crate) enum Outcome<H> {
     TooManyOnConnection,
 }
 
-/// A peer that was removed, or was not there.
+/// The result of [`Swarms::leave`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Left {
-    /// What is left in the swarm.
+    /// The seeders that remain in the swarm.
     pub(crate) complete: u32,
     pub(crate) incomplete: u32,
     /// The peer was there.
     pub(crate) changed: bool,
 }
 
-/// How many there are.
+/// The numbers of swarms, seeders and leechers on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Totals {
     pub(crate) swarms: usize,
@@ -104,12 +104,12 @@ pub(crate) struct Totals {
     pub(crate) incomplete: usize,
 }
 
-/// What a look for silent peers removed.
+/// What [`Swarms::expire`] removed.
 #[derive(Debug)]
 pub(crate) struct Expired<H> {
     /// The connection of each peer that has expired.
     pub(crate) peers: Vec<H>,
-    /// Swarms that gave way because the tracker is nearly full.
+    /// How many swarms were evicted because the tracker is nearly full.
     pub(crate) gave_way: usize,
     /// Swarms whose counts changed.
     pub(crate) changed: Vec<InfoHash>,
@@ -351,12 +351,12 @@ impl<H: Handle> Swarms<H> {
         }
     }
 
-    /// Calls `visit` with every swarm, under a lock: it must not look at swarms.
+    /// Calls `visit` with every swarm. A shard is locked meanwhile, so `visit` must not access the swarms.
     pub(crate) fn each(&self, mut visit: impl FnMut(InfoHash)) {
         self.map.iter().for_each(|swarm| visit(*swarm.key()));
     }
 
-    /// Calls `visit` with every peer of every swarm, under a lock: it must not look at swarms.
+    /// Calls `visit` with every peer. A shard is locked meanwhile, so `visit` must not access the swarms.
     pub(crate) fn each_peer(&self, mut visit: impl FnMut(&PeerId, Role, &H)) {
         for swarm in &self.map {
             for (peer_id, role, connection) in swarm.peers() {

@@ -11,7 +11,7 @@ use indexmap::IndexMap;
 use super::name::{Label, Name};
 
 /// Bytes of a greeting. An encrypted announce of y-webrtc takes about 200 and the name of its room.
-const MAX_GREETING: usize = 512;
+const MAX_GREETING_BYTES: usize = 512;
 
 /// Which JSON a client speaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,12 +20,12 @@ pub(crate) enum Dialect {
     Trystero,
 }
 
-/// See the module. `H` is a connection's handle.
+/// The topics that have subscribers on this node. `H` is a connection's handle.
 #[derive(Debug)]
 pub(crate) struct Topics<H> {
     /// Subscribers by the number of their connection.
     topics: HashMap<Name, IndexMap<u64, Subscriber<H>>>,
-    /// What clients call the topics. Only those that [`label`](Self::label) was told of.
+    /// The readable names of those topics for which [`label`](Self::label) was called.
     labels: HashMap<Name, (Dialect, Label)>,
     max_topics: usize,
 }
@@ -106,7 +106,7 @@ impl<H: Clone> Topics<H> {
         })
     }
 
-    /// A copy, because nothing is written to a socket while the topics are locked.
+    /// Returns a copy of the subscribers, so that the caller can release its lock before writing to sockets.
     pub(crate) fn subscribers(&self, topic: Name) -> Vec<H> {
         let handles = |all: &IndexMap<u64, Subscriber<H>>| {
             all.values().map(|one| one.connection.clone()).collect()
@@ -118,7 +118,11 @@ impl<H: Clone> Topics<H> {
     pub(crate) fn greet(&mut self, topic: Name, number: u64, text: &str) {
         let subscribers = self.topics.get_mut(&topic);
         if let Some(subscriber) = subscribers.and_then(|all| all.get_mut(&number)) {
-            let text = if text.len() <= MAX_GREETING { text } else { "" };
+            let text = if text.len() <= MAX_GREETING_BYTES {
+                text
+            } else {
+                ""
+            };
             subscriber.greeting.get_or_insert_with(|| text.into());
         }
     }
@@ -158,7 +162,7 @@ mod tests {
         let mut topics = Topics::new(1);
         topics.subscribe(ONE, 7, &7).unwrap();
         topics.subscribe(ONE, 8, &8).unwrap();
-        let long = "x".repeat(MAX_GREETING + 1);
+        let long = "x".repeat(MAX_GREETING_BYTES + 1);
         for (number, text) in [(7, "first"), (7, "b"), (8, &long), (8, "c"), (9, "d")] {
             topics.greet(ONE, number, text);
         }

@@ -7,7 +7,7 @@ use super::budget::Account;
 use super::name::Name;
 
 /// What a waiting message takes in the directory, besides its texts.
-const OVERHEAD: usize = 512;
+const ENTRY_OVERHEAD_BYTES: usize = 512;
 
 /// A message that waits for its receiver.
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(crate) struct Waiting {
 
 impl Waiting {
     pub(crate) fn size(&self) -> usize {
-        OVERHEAD + self.text.len() + self.expiry.as_ref().map_or(0, String::len)
+        ENTRY_OVERHEAD_BYTES + self.text.len() + self.expiry.as_ref().map_or(0, String::len)
     }
 }
 

@@ -10,13 +10,15 @@ use rand::seq::IteratorRandom;
 use super::{Handle, Peer, Swarm};
 
 /// A peer that joined longer ago than this is no visitor.
-const VISIT_MS: u64 = 10_000;
+const MAX_VISIT_MS: u64 = 10_000;
 
-/// The least by which a peer must be older than the visitors. Peers that join together are all alike.
-const OLDER_MS: u64 = 1000;
+/// A lasting peer must be at least this much older than the visitors, so that none is favoured among peers
+/// that joined together.
+const MIN_AGE_GAP_MS: u64 = 1000;
 
-/// How many places are searched. Peers that stay gather at the front, because a place changes only when its peer leaves.
-const SEARCHED: usize = 32;
+/// How many leechers at the front of the map are searched. Peers that stay gather there, because an index is
+/// reassigned only when its peer leaves.
+const MAX_SEARCHED_PEERS: usize = 32;
 
 impl<C: Handle> Swarm<C> {
     /// If the receivers of a newcomer's offers are all visitors, replaces one with a leecher that has stayed more than twice as
@@ -30,13 +32,13 @@ impl<C: Handle> Swarm<C> {
         let age = |peer: &Peer<C>| now_ms.saturating_sub(peer.joined_ms);
         let oldest = chosen.iter().try_fold(0, |oldest, (peer_id, _)| {
             let age = age(self.incomplete.get(peer_id)?);
-            (age < VISIT_MS).then(|| age.max(oldest))
+            (age < MAX_VISIT_MS).then(|| age.max(oldest))
         });
         let (Some(oldest), [_, .., last]) = (oldest, chosen) else {
             return;
         };
-        let front = self.incomplete.iter().take(SEARCHED);
-        let lasting = front.filter(|(_, peer)| age(peer) >= 2 * oldest + OLDER_MS);
+        let front = self.incomplete.iter().take(MAX_SEARCHED_PEERS);
+        let lasting = front.filter(|(_, peer)| age(peer) >= 2 * oldest + MIN_AGE_GAP_MS);
         if let Some((peer_id, peer)) = lasting.choose(rng) {
             *last = (*peer_id, peer.connection.clone());
         }
