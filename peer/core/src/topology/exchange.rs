@@ -19,7 +19,7 @@ use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
 /// How long a link may take to come up after its offer.
-pub(super) const OPEN: Duration = Duration::from_secs(15);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long we wait for an offer in reply to our walk.
 const WALK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -40,7 +40,7 @@ const CONNECTION_RATE: Rate = Rate::new(0.05, 8.0);
 const NEW_LINK_CONNECTION_RATE: Rate = Rate::new(0.05, 6.0);
 
 /// We start no further walk for missing links while this many of our walks are in flight.
-pub(super) const REQUESTS: usize = 3;
+pub(super) const MAX_WALKS_IN_FLIGHT: usize = 3;
 
 /// How long we remember the path of an exchange.
 pub(super) const PATH_LIFETIME: Duration = Duration::from_secs(30);
@@ -158,7 +158,10 @@ impl Exchanges {
         assert!(neighbors.have(self.walks.keys()), "walks");
         assert!(neighbors.have(self.connections.keys()), "connections");
         assert!(self.invitations.len() <= INVITATIONS.in_all, "invitations");
-        assert!(self.requests.len() <= ANSWERS.in_all + REQUESTS, "requests");
+        assert!(
+            self.requests.len() <= ANSWERS.in_all + MAX_WALKS_IN_FLIGHT,
+            "requests"
+        );
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
@@ -283,7 +286,7 @@ impl Exchanges {
             peer: Some(peer),
             replaces,
             is_walk: walk.is_some_and(|walk| walk.is_walk),
-            deadline: now + OPEN,
+            deadline: now + CONNECT_TIMEOUT,
         };
         self.requests.insert(id, request);
     }
@@ -297,7 +300,7 @@ impl Exchanges {
 
     /// Whether walks from this neighbour may bring us another guest. The number is limited because the
     /// neighbour can forge a walk's hop count.
-    pub(super) fn may_host(&self, cause: LinkId) -> bool {
+    pub(super) fn may_accept_guest(&self, cause: LinkId) -> bool {
         let guests = self
             .caused(cause)
             .filter(|invited| invited.replaces.is_none());
@@ -329,7 +332,7 @@ impl Exchanges {
             cause,
             purpose,
             replaces,
-            deadline: now + OPEN,
+            deadline: now + CONNECT_TIMEOUT,
         };
         self.invitations.insert(id, invitation);
     }

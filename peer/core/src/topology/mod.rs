@@ -154,7 +154,7 @@ impl Topology {
                 self.on_exchange_failed(now, cx, id);
             }
             Input::LinkUp(link) => self.on_link_up(now, cx, link),
-            Input::LinkSettled => self.search.wait_for_host(now),
+            Input::LinkSettled => self.search.wait_for_split(now),
             Input::LinkLost => self.on_link_lost(clocks, cx.neighbors),
             Input::Deprived => self.on_deprived(now, cx),
             Input::Bulk(peer) => self.request_bulk_link(now, cx, peer),

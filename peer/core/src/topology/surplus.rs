@@ -13,7 +13,7 @@ use rand::seq::IndexedRandom;
 
 use super::Context;
 use super::bulk_link::BulkLinks;
-use super::exchange::OPEN;
+use super::exchange::CONNECT_TIMEOUT;
 use crate::expiring_map::ExpiringMap;
 use crate::map::Map;
 use crate::message::LinkId;
@@ -51,7 +51,7 @@ const SECOND_LINK_TIMEOUT: Duration = Duration::from_millis(500);
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long we wait for a partner: its own timeout, plus time for its refusal to reach us.
-const PARTNER_TIMEOUT: Duration = OPEN.saturating_add(Duration::from_secs(2));
+const PARTNER_TIMEOUT: Duration = CONNECT_TIMEOUT.saturating_add(Duration::from_secs(2));
 
 /// How a surplus link is being resolved.
 #[derive(Debug)]

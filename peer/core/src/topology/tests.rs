@@ -90,7 +90,7 @@ fn a_walk_ends_at_a_member_below_its_target_and_passes_a_full_one() {
     assert!(matches!(out[..], [Output::Invite { peer: STRANGER, .. }]));
     let out = World::new(2, 2).handle(Mono::ZERO, walk());
     assert_eq!(sent(&out), [(2, LinkRequest::KIND)], "on, not back");
-    let late = Input::LinkRequest(LinkId(1), request(Purpose::Links, walk::PAIRING));
+    let late = Input::LinkRequest(LinkId(1), request(Purpose::Links, walk::PAIRING_HOPS));
     let out = World::new(2, 2).handle(Mono::ZERO, late);
     assert!(
         matches!(out[..], [Output::Invite { .. }]),

@@ -1,8 +1,9 @@
-//! Walks: LINK_REQUEST travels through the mesh until it finds a member. Each member on its way
-//! remembers where it came from first, and what is found is sent back that way, never in a circle.
+//! A walk is a LINK_REQUEST that is forwarded through the mesh until a member accepts it. Each member
+//! remembers the link on which the walk first arrived, so the offer returns along a path without cycles.
 //!
-//! A member below its target is found by another one below its target within [`PAIRING`] links, and
-//! beyond that by any member that can host a guest. A walk for a flip ends wherever its last link leads.
+//! During its first [`PAIRING_HOPS`] hops, a random walk for missing links is accepted only by a member that lacks
+//! links too. After that, a full member may accept its author as a guest. A walk for a flip is accepted only
+//! at its last hop.
 
 use std::time::Duration;
 
@@ -19,26 +20,27 @@ use crate::neighbors::{Neighbors, Penalty};
 use crate::random::Random;
 use crate::time::Mono;
 
-/// Links of a walk on which only members below their target invite.
-pub(super) const PAIRING: u8 = 6;
+/// For this many hops, only members that lack links accept a random walk.
+pub(super) const PAIRING_HOPS: u8 = 6;
 
-/// Links of a walk in all: enough to reach any part of a mesh of a million members.
-pub(super) const WALK: u8 = 16;
+/// The longest walk. It can reach any part of a mesh of a million members.
+pub(super) const MAX_HOPS: u8 = 16;
 
-/// Links of the walk to a member that starts a flip for a merge.
-pub(super) const SPREAD: u8 = 8;
+/// The length of a merge walk. The member at its end starts a flip.
+pub(super) const MERGE_HOPS: u8 = 8;
 
-/// First and longest pause after walks that brought nothing.
-const PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+/// The first and the longest delay after a walk that found nobody.
+const SEARCH_BACKOFF_RANGE: (Duration, Duration) =
+    (Duration::from_secs(1), Duration::from_secs(60));
 
-/// The pause from which on a member that we have heard of is asked, because random walks find nobody.
-const FRUITLESS: Duration = Duration::from_secs(4);
+/// Once the delay has grown to this, walks are directed to members of the passive view.
+const BACKOFF_BEFORE_DIRECTED_WALKS: Duration = Duration::from_secs(4);
 
-/// After a link came up, this long for its host to bring another one.
-const SPLITTING: Duration = Duration::from_secs(2);
+/// How long the search pauses after a link comes up, because a split may bring us a second one.
+const WAIT_FOR_SPLIT: Duration = Duration::from_secs(2);
 
-/// After a single link was lost, this long for a newcomer to take its place.
-const NEWCOMER: Duration = Duration::from_secs(60);
+/// How long the search pauses after a single link is lost, because a newcomer may fill the gap.
+const WAIT_FOR_NEWCOMER: Duration = Duration::from_secs(60);
 
 /// When our next walk starts.
 #[derive(Debug)]
@@ -51,7 +53,7 @@ impl Search {
     pub(super) const fn new() -> Self {
         Self {
             next: Mono::ZERO,
-            pause: PAUSE.0,
+            pause: SEARCH_BACKOFF_RANGE.0,
         }
     }
 
@@ -61,37 +63,37 @@ impl Search {
 
     /// Whether random walks have found nobody for a while.
     pub(super) fn is_fruitless(&self) -> bool {
-        self.pause >= FRUITLESS
+        self.pause >= BACKOFF_BEFORE_DIRECTED_WALKS
     }
 
     /// A walk brought nothing. The pause before the next one grows each time.
     pub(super) fn back_off(&mut self, now: Mono, rng: &mut Random) {
         let part = rng.random_range(0.75..=1.0);
         self.next = now + self.pause.mul_f64(part);
-        self.pause = (self.pause * 2).min(PAUSE.1);
+        self.pause = (self.pause * 2).min(SEARCH_BACKOFF_RANGE.1);
     }
 
     /// A link was lost: look at once.
     pub(super) fn hurry(&mut self, now: Mono) {
-        self.pause = PAUSE.0;
+        self.pause = SEARCH_BACKOFF_RANGE.0;
         self.next = self.next.min(now);
     }
 
     /// One link was lost: a newcomer may take its place.
     pub(super) fn wait_for_newcomer(&mut self, now: Mono) {
-        self.pause = PAUSE.0;
-        self.next = now + NEWCOMER;
+        self.pause = SEARCH_BACKOFF_RANGE.0;
+        self.next = now + WAIT_FOR_NEWCOMER;
     }
 
-    /// A link came up: its host may bring another one.
-    pub(super) fn wait_for_host(&mut self, now: Mono) {
-        self.pause = PAUSE.0;
-        self.next = now + SPLITTING;
+    /// Pauses the search after a link has come up, because a split may bring another.
+    pub(super) fn wait_for_split(&mut self, now: Mono) {
+        self.pause = SEARCH_BACKOFF_RANGE.0;
+        self.next = now + WAIT_FOR_SPLIT;
     }
 }
 
-/// Where a walk goes next. Never back, unless there is no other way, and never to its author by another way: that would
-/// take it for a lie.
+/// Chooses a walk's next link. The walk turns back only at a dead end. It is not sent to its author on any
+/// other link, because the author could take it for a forgery.
 pub(super) fn next_hop(
     now: Mono,
     cx: &mut Context<'_>,
@@ -118,7 +120,7 @@ pub(super) fn next_hop(
 impl Topology {
     pub(super) fn may_request(&self, neighbors: &Neighbors) -> bool {
         self.demand(neighbors).links_to_request() > 0
-            && self.exchanges.walks() < exchange::REQUESTS
+            && self.exchanges.walks() < exchange::MAX_WALKS_IN_FLIGHT
             && neighbors.has_mesh_link()
     }
 
@@ -136,7 +138,8 @@ impl Topology {
         }
     }
 
-    /// Sends out a walk that may bring this many links. Whether there is a way for it.
+    /// Starts a walk from which we expect `links` new links. Returns false if there is no neighbour to send
+    /// it to.
     pub(super) fn start_walk(
         &mut self,
         now: Mono,
@@ -198,7 +201,7 @@ impl Topology {
         if !ours && self.ends_here(now, cx.neighbors, link, hops, &request) {
             return self.end_walk(now, cx, link, request);
         }
-        if hops < WALK {
+        if hops < MAX_HOPS {
             let target = match request.target {
                 // It has arrived where the other walk came from, or nobody knows that walk.
                 WalkTarget::Along(walk) if !self.exchanges.has_path(walk) => WalkTarget::Random,
@@ -230,26 +233,27 @@ impl Topology {
         let is_target = request.target == WalkTarget::To(neighbors.me());
         let demand = self.demand(neighbors);
         match request.purpose {
-            Purpose::Merge => hops >= SPREAD,
+            Purpose::Merge => hops >= MERGE_HOPS,
             Purpose::Direct => is_target && free(),
             Purpose::Flip => {
-                let has_room = demand.acceptable_links() > 0 && self.exchanges.may_host(link);
-                hops == WALK && has_room && free()
+                let has_room =
+                    demand.acceptable_links() > 0 && self.exchanges.may_accept_guest(link);
+                hops == MAX_HOPS && has_room && free()
             }
             Purpose::Links => {
-                let came_far = hops > PAIRING || is_target;
-                let may_host = || {
+                let came_far = hops > PAIRING_HOPS || is_target;
+                let may_accept_guest = || {
                     (came_far && request.missing > 1)
-                        && self.exchanges.may_host(link)
-                        && self.may_host(neighbors)
+                        && self.exchanges.may_accept_guest(link)
+                        && self.may_accept_guest(neighbors)
                 };
-                free() && (demand.links_to_request() > 0 || may_host())
+                free() && (demand.links_to_request() > 0 || may_accept_guest())
             }
         }
     }
 
     /// Whether another guest could be taken in.
-    pub(super) fn may_host(&self, neighbors: &Neighbors) -> bool {
+    pub(super) fn may_accept_guest(&self, neighbors: &Neighbors) -> bool {
         self.demand(neighbors).acceptable_links() > self.surplus.running()
             && neighbors.mesh_links().count() > 1
     }

@@ -177,7 +177,7 @@ fn a_bogus_offer_does_not_slow_our_own_search() {
     assert_eq!(world.topology.search.next(), before, "it failed");
     let now = Duration::from_secs(1);
     assert_eq!(invented_offers(&mut world, now, 1, 1).len(), 1);
-    world.handle(now + exchange::OPEN, Input::Timeout);
+    world.handle(now + exchange::CONNECT_TIMEOUT, Input::Timeout);
     assert_eq!(world.topology.search.next(), before, "nothing came of it");
 }
 
@@ -271,7 +271,7 @@ fn only_its_author_sends_a_walk_that_has_come_along_no_link() {
 #[test]
 fn a_neighbour_whose_walks_all_come_from_far_takes_one_of_the_places_for_guests() {
     let mut world = World::new(3, 3);
-    let mut hosts = |link, byte| {
+    let mut accepts = |link, byte| {
         let walk = LinkRequest {
             id: MessageId::new([byte; 20]),
             from: PeerId::new([byte; 20]),
@@ -281,9 +281,9 @@ fn a_neighbour_whose_walks_all_come_from_far_takes_one_of_the_places_for_guests(
         out.iter()
             .any(|output| matches!(output, Output::Invite { .. }))
     };
-    assert!(hosts(1, 10));
-    assert!(!hosts(1, 11));
-    assert!(hosts(2, 12));
+    assert!(accepts(1, 10));
+    assert!(!accepts(1, 11));
+    assert!(accepts(2, 12));
 }
 
 /// Walks of one neighbour at once, each with another id. How many of them cause a frame to others.
@@ -338,7 +338,7 @@ fn a_neighbour_asks_one_at_a_time_to_link_in_its_place() {
 fn touches_of_two_meshes_make_a_member_start_one_flip_at_a_time() {
     let mut world = World::new(3, 3);
     assert_eq!(
-        walks_passed_on(&mut world, Mono::ZERO, 1, Purpose::Merge, walk::SPREAD),
+        walks_passed_on(&mut world, Mono::ZERO, 1, Purpose::Merge, walk::MERGE_HOPS),
         1
     );
 }
