@@ -12,12 +12,16 @@ pub fn ask(announce: &mut String) {
     announce.extend([QUESTION, "}"]);
 }
 
-/// Adds the answer to the JSON of a response, if the announce has the question.
-pub fn tell_if_asked(response: &mut Vec<u8>, announce: &str) {
-    if announce.contains(QUESTION) {
-        response.pop();
-        response.extend_from_slice([ANSWER, "}"].concat().as_bytes());
-    }
+/// Whether the text of an announce has the question.
+#[must_use]
+pub fn is_asked(announce: &str) -> bool {
+    announce.contains(QUESTION)
+}
+
+/// Adds the answer to the JSON of a response.
+pub fn tell(response: &mut Vec<u8>) {
+    response.pop();
+    response.extend_from_slice([ANSWER, "}"].concat().as_bytes());
 }
 
 /// Whether a response says that the tracker knows no user.

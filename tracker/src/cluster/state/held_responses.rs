@@ -12,6 +12,7 @@ const MAX_RESPONSES: usize = 50_000;
 pub(crate) struct Asked {
     pub(crate) fallback: bool,
     pub(crate) starting: bool,
+    pub(crate) user: bool,
 }
 
 /// All of a response but the counts of other nodes.

@@ -188,7 +188,7 @@ impl Session {
             info_hash: request.info_hash,
             interval,
             counts,
-            asked: state.asked(text, unread.is_some(), now_ms),
+            asked: state.asked(text, accepted.joined, unread.is_some(), now_ms),
         };
         match state.node().zip(unread) {
             Some((node, others)) if node.hold_response(response, now_ms) => {

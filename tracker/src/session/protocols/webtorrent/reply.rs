@@ -108,8 +108,15 @@ impl TrackerState {
     }
 
     /// Which extra fields the text of an announce asks for. It is searched only for those that the response could have.
-    pub(super) fn asked(&self, announce: &str, may_wait: bool, now_ms: u64) -> Asked {
+    pub(super) fn asked(
+        &self,
+        announce: &str,
+        has_joined: bool,
+        may_wait: bool,
+        now_ms: u64,
+    ) -> Asked {
         Asked {
+            user: has_joined && anonymous::is_asked(announce),
             fallback: self.fallback.get().is_some() && fallback::is_asked(announce),
             starting: (may_wait || self.starting_for_ms(now_ms) > 0)
                 && starting::is_asked(announce),
@@ -142,8 +149,8 @@ impl TrackerState {
             if let Some(offered) = self.fallback.get().filter(|_| response.asked.fallback) {
                 fallback::tell(json, offered.nodes.tracker());
             }
-            if connection.grant().user().is_none() {
-                anonymous::tell_if_asked(response, announce);
+            if response.asked.user && connection.grant().user().is_none() {
+                anonymous::tell(json);
             }
             // Released peers find this field only at the end.
             if let (true, left_ms @ 1..) = (response.asked.starting, self.starting_for_ms(now_ms)) {
