@@ -30,6 +30,8 @@ export class Documents {
   #kept = new Map()
   /** What has had changes since all was last saved. A document that closed unsaved stays until it is changed again. @type {Map<unknown, Unsaved>} */
   #unsaved = new Map()
+  /** The rounds of the peers that the page had before it was left. */
+  #earlierRounds = 0
   #peer
   #onSaved
   warnOnce = warnOnce
@@ -118,7 +120,10 @@ export class Documents {
   }
 
   /** @returns {Standing} */
-  standing () { return this.#peer().call('standing') }
+  standing () {
+    const standing = this.#peer().call('standing')
+    return { ...standing, round: this.#earlierRounds + standing.round }
+  }
 
   /** The standing may have changed. */
   look () { for (const { look } of this.#open) look() }
@@ -127,7 +132,10 @@ export class Documents {
   hurry (isLeaving) { for (const kept of this.#kept.values()) kept.hurry(isLeaving) }
 
   /** @param {import('./batch.js').Peer} old */
-  takeOver (old) { for (const kept of this.#kept.values()) kept.takeOver(old) }
+  takeOver (old) {
+    this.#earlierRounds += old.call('standing').round + 1
+    for (const kept of this.#kept.values()) kept.takeOver(old)
+  }
 
   /** The peer is about to close. */
   async close () {

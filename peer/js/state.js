@@ -25,6 +25,8 @@ export function openState (name, peer, onOpen) {
   const unreported = []
   let version = 0
   let wasCurrent = false
+  /** The program has read `current` as false, and may wait for the event even if the peer is quicker than its next news. */
+  let wasReadAsStale = false
   let hasWritten = false
   /** @type {Promise<void> | undefined} */
   let loaded
@@ -52,7 +54,9 @@ export function openState (name, peer, onOpen) {
   function follow () {
     look()
     const [current, isLoaded] = call('status')
-    if (current !== wasCurrent) listeners.emit(state, 'current', { current: wasCurrent = current })
+    const isAwaited = current && wasReadAsStale
+    wasReadAsStale = false
+    if (current !== wasCurrent || isAwaited) listeners.emit(state, 'current', { current: wasCurrent = current })
     return isLoaded ? loaded?.catch(() => {}) : undefined
   }
 
@@ -119,8 +123,14 @@ export function openState (name, peer, onOpen) {
   Object.defineProperty(state, HEALTH, { get: () => health })
   // Made when it is read, because it rejects if the peer is closed first.
   Object.defineProperty(state, 'loaded', { get: () => loaded ??= load() })
-  Object.defineProperty(state, 'current', { get: () => call('status')[0] })
+  Object.defineProperty(state, 'current', { get: isCurrent })
   Object.defineProperty(state, 'saved', { get: () => kept?.isSaved ?? false })
+
+  function isCurrent () {
+    const [current] = call('status')
+    wasReadAsStale ||= !current
+    return current
+  }
 
   async function load () {
     await kept?.loaded().catch(error => {

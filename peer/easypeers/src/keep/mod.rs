@@ -346,11 +346,6 @@ impl Kept {
         self.status().is_saved
     }
 
-    fn has_changes(&self) -> bool {
-        let progress = self.status().progress;
-        progress.saved != progress.changes
-    }
-
     /// Records in the log that cannot be read. They are skipped, and stay in the log.
     #[must_use]
     pub fn unreadable(&self) -> usize {
@@ -384,10 +379,16 @@ impl Kept {
     /// Saves what is left, whoever wrote it, and ends the task.
     pub(crate) async fn close(&self) -> Result<(), KeepError> {
         let clock = Clock::start();
+        // What other members write from now on is theirs to save.
+        let others = self.status().progress.changes.others;
+        let is_unsaved = |others| {
+            let progress = self.status().progress;
+            progress.saved.own < progress.changes.own || progress.saved.others < others
+        };
         let saving = async {
             loop {
                 match self.attempt(|it| it.attempt(true)).await {
-                    Err(_) if !self.has_changes() => return Ok(()),
+                    Err(_) if !is_unsaved(others) => return Ok(()),
                     Err((error, true))
                         if clock.now() < CLOSE_RETRIES && error.code() != "pass_failed" => {}
                     result => return result.map_err(|(error, _)| error),
@@ -395,10 +396,12 @@ impl Kept {
                 rt::sleep(CLOSE_PAUSE).await;
             }
         };
-        let result = rt::timeout(if self.has_changes() { CLOSE } else { LAST_LOOK }, saving).await;
+        let result = rt::timeout(if is_unsaved(others) { CLOSE } else { LAST_LOOK }, saving).await;
         self.stop();
         match result {
-            _ if !self.has_changes() => Ok(()),
+            _ if !is_unsaved(others) => Ok(()),
+            // A user who has been removed leaves at once, and loses only its own changes by that.
+            Some(Err(error)) if error.code() == "closed" && !is_unsaved(0) => Ok(()),
             Some(result) => result,
             None => Err(KeepError::new(
                 "unreachable",
