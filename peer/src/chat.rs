@@ -306,9 +306,10 @@ impl Chat {
             result = result.and(printed);
         }
         let flushed = self.peer.flush().await;
-        result = result.and(self.name_lost(flushed));
+        let named = self.name_lost(flushed);
         let departed = self.peer.depart().await;
-        result.and(self.name_lost(departed))
+        let named_later = self.name_lost(departed);
+        result.and(named).and(named_later)
     }
 
     fn name_lost(&mut self, outcome: Result<(), SendError>) -> io::Result<()> {
@@ -317,7 +318,8 @@ impl Chat {
             self.failed = true;
             for (_, name) in self.sent.iter().filter(|(id, _)| lost.contains(id)) {
                 let why = "no other peer has received it";
-                result = result.and(self.output.error(&format!("{name} not sent: {why}")));
+                let printed = self.output.error(&format!("{name} not sent: {why}"));
+                result = result.and(printed);
             }
         }
         result
