@@ -41,15 +41,18 @@ impl Followers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A new follower may have missed writes since its last load, so it is told to check all its documents.
-    pub(crate) fn add(&self, swarm: InfoHash, connection: &Arc<Connection>) {
+    /// Returns whether the follower is new.
+    pub(crate) fn add(&self, swarm: InfoHash, connection: &Arc<Connection>) -> bool {
         let mut swarms = self.lock();
         let followers = swarms.followers.entry(swarm).or_default();
-        let known = followers.insert(connection.id(), Arc::clone(connection));
-        drop(swarms);
-        if known.is_none() {
-            send(connection, &hints::write(&swarm, &[]));
-        }
+        followers
+            .insert(connection.id(), Arc::clone(connection))
+            .is_none()
+    }
+
+    /// A new follower may have missed writes since its last load, so it is told to check all its documents.
+    pub(crate) fn greet(swarm: InfoHash, connection: &Connection) {
+        send(connection, &hints::write(&swarm, &[]));
     }
 
     pub(crate) fn remove(&self, swarm: &InfoHash, connection: &Connection) {

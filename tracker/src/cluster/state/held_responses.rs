@@ -24,6 +24,8 @@ pub(crate) struct Response {
     /// Seeders and leechers on this node.
     pub(crate) counts: (u32, u32),
     pub(crate) asked: Asked,
+    /// The client's first hint about kept documents follows the response.
+    pub(crate) is_new_follower: bool,
 }
 
 #[derive(Debug)]

@@ -146,9 +146,6 @@ impl Session {
             }
             state.metrics.announces.inc(event);
             self.respond_or_hold(&request, text, interval, &accepted, others.as_mut());
-            if state.store.get().is_some() && hints::is_asked(text) {
-                state.followers.add(info_hash, connection);
-            }
             let elsewhere = accepted.allocation.as_ref().zip(others.as_ref());
             self.relay_offers(
                 connection,
@@ -188,6 +185,9 @@ impl Session {
             info_hash: request.info_hash,
             interval,
             counts,
+            is_new_follower: state.store.get().is_some()
+                && hints::is_asked(text)
+                && state.followers.add(request.info_hash, request.connection),
             asked: state.asked(text, accepted.joined, unread.is_some(), now_ms),
         };
         match state.node().zip(unread) {

@@ -11,6 +11,7 @@ use easypeers_proto::{InfoHash, OfferId, PeerId};
 
 use crate::cluster::state::held_responses::{Asked, Response};
 use crate::session::connection::Connection;
+use crate::session::followers::Followers;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::{Label as _, Refused};
 use crate::telemetry::refusals::Refusal;
@@ -158,6 +159,9 @@ impl TrackerState {
             }
         };
         self.send_by(connection, &message, extend, Connection::send);
+        if response.is_new_follower {
+            Followers::greet(response.info_hash, connection);
+        }
     }
 
     pub(crate) fn send_answer(&self, connection: &Connection, message: &ServerMessage<'_>) -> bool {
