@@ -121,9 +121,9 @@ async fn the_operator_sees_who_writes_although_it_opens_no_websocket() {
     })
     .await;
     let mut document = Document::new(server.address(), 1);
-    document.append([0; 10_000]).await.unwrap();
+    document.append(vec![0; 10_000]).await.unwrap();
     document.secret += 1;
-    document.append([0; 10_000]).await.unwrap_err();
+    document.append(vec![0; 10_000]).await.unwrap_err();
     let listed = &super::top(&server, "/addresses?by=stored_bytes").await[0];
     let kilobytes =
         ["stored_bytes", "http_bytes"].map(|name| listed[name].as_u64().unwrap() / 1000);

@@ -126,7 +126,7 @@ fn newcomers_that_meet_at_a_near_tracker_wait_for_the_host_at_a_far_one() {
     world.link(newcomers[0], newcomers[1]);
     for step in 0..120 {
         let count = Count {
-            others: Some(1),
+            others: Some(if step < 36 { 2 } else { 1 }),
             is_complete: step >= 36,
             ..Count::default()
         };
