@@ -2314,7 +2314,7 @@ var require_websocket = __commonJS({
     var { isBlob } = require_validation();
     var {
       BINARY_TYPES,
-      CLOSE_TIMEOUT,
+      CLOSE_TIMEOUT: CLOSE_TIMEOUT2,
       EMPTY_BUFFER,
       GUID,
       kForOnEventAttribute,
@@ -2798,7 +2798,7 @@ var require_websocket = __commonJS({
       const opts = {
         allowSynchronousEvents: true,
         autoPong: true,
-        closeTimeout: CLOSE_TIMEOUT,
+        closeTimeout: CLOSE_TIMEOUT2,
         protocolVersion: protocolVersions[1],
         maxBufferedChunks: 256 * 1024,
         maxFragments: 16 * 1024,
@@ -3386,7 +3386,7 @@ var require_websocket_server = __commonJS({
     var PerMessageDeflate2 = require_permessage_deflate();
     var subprotocol2 = require_subprotocol();
     var WebSocket3 = require_websocket();
-    var { CLOSE_TIMEOUT, GUID, kWebSocket } = require_constants();
+    var { CLOSE_TIMEOUT: CLOSE_TIMEOUT2, GUID, kWebSocket } = require_constants();
     var keyRegex = /^[+/0-9A-Za-z]{22}==$/;
     var RUNNING = 0;
     var CLOSING = 1;
@@ -3445,7 +3445,7 @@ var require_websocket_server = __commonJS({
           perMessageDeflate: false,
           handleProtocols: null,
           clientTracking: true,
-          closeTimeout: CLOSE_TIMEOUT,
+          closeTimeout: CLOSE_TIMEOUT2,
           verifyClient: null,
           noServer: false,
           backlog: null,
@@ -4190,30 +4190,34 @@ function __wbg_get_imports() {
       return ret;
     },
     ________________________1p: function() {
+      const ret = new AbortController();
+      return ret;
+    },
+    ________________________1q: function() {
       return handleError(function(arg0, arg1) {
         const ret = new URL(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
     },
-    ________________________1q: function() {
+    ________________________1r: function() {
       const ret = new MessageChannel();
       return ret;
     },
-    ________________________1r: function() {
+    ________________________1s: function() {
       const ret = new Object();
       return ret;
     },
-    ________________________1s: function() {
+    ________________________1t: function() {
       return handleError(function(arg0, arg1) {
         const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
     },
-    ___________________________________1t: function(arg0, arg1) {
+    ___________________________________1u: function(arg0, arg1) {
       const ret = new Uint8Array(getArrayU8FromWasm0(arg0, arg1));
       return ret;
     },
-    ______________________________1u: function(arg0, arg1) {
+    ______________________________1v: function(arg0, arg1) {
       try {
         var state0 = { a: arg0, b: arg1 };
         var cb0 = (arg02, arg12) => {
@@ -4231,93 +4235,88 @@ function __wbg_get_imports() {
         state0.a = 0;
       }
     },
-    ___________________________________________1v: function() {
+    ___________________________________________1w: function() {
       return handleError(function(arg0) {
         const ret = new RTCPeerConnection(arg0);
         return ret;
       }, arguments);
     },
-    ____________________________________1w: function(arg0) {
+    ____________________________________1x: function(arg0) {
       const ret = new Uint8Array(arg0 >>> 0);
       return ret;
     },
-    _________________________1x: function() {
+    _________________________1y: function() {
       return handleError(function(arg0) {
         const ret = arg0.next();
         return ret;
       }, arguments);
     },
-    ________________________1y: function() {
+    ________________________1z: function() {
       const ret = Date.now();
       return ret;
     },
-    ________________________1z: function() {
+    ________________________20: function() {
       const ret = performance.now();
       return ret;
     },
-    _______________________20: function(arg0, arg1) {
+    _______________________21: function(arg0, arg1) {
       const ret = Array.of(arg0, arg1);
       return ret;
     },
-    __________________________21: function(arg0) {
+    __________________________22: function(arg0) {
       const ret = arg0.port1;
       return ret;
     },
-    __________________________22: function(arg0) {
+    __________________________23: function(arg0) {
       const ret = arg0.port2;
       return ret;
     },
-    ________________________________23: function(arg0, arg1) {
+    ________________________________24: function(arg0, arg1) {
       arg0.postMessage(arg1);
     },
-    _____________________________________24: function(arg0, arg1, arg2) {
+    _____________________________________25: function(arg0, arg1, arg2) {
       Uint8Array.prototype.set.call(getArrayU8FromWasm0(arg0, arg1), arg2);
     },
-    _________________________25: function(arg0, arg1) {
+    _________________________26: function(arg0, arg1) {
       const ret = arg0.push(arg1);
       return ret;
     },
-    ___________________________________26: function(arg0) {
+    ___________________________________27: function(arg0) {
       const ret = arg0.queueMicrotask;
       return ret;
     },
-    ___________________________________27: function(arg0) {
+    ___________________________________28: function(arg0) {
       queueMicrotask(arg0);
-    },
-    _______________________________28: function(arg0) {
-      const ret = arg0.readyState;
-      return ret;
     },
     _______________________________29: function(arg0) {
       const ret = arg0.readyState;
+      return ret;
+    },
+    _______________________________2a: function(arg0) {
+      const ret = arg0.readyState;
       return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
     },
-    ___________________________2a: function(arg0, arg1) {
+    ___________________________2b: function(arg0, arg1) {
       const ret = arg1.reason;
       const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
       const len1 = WASM_VECTOR_LEN;
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
     },
-    ____________________________2b: function(arg0) {
+    ____________________________2c: function(arg0) {
       const ret = Promise.resolve(arg0);
       return ret;
     },
-    ________________________2c: function(arg0, arg1) {
+    ________________________2d: function(arg0, arg1) {
       const ret = arg1.sdp;
       const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
       const len1 = WASM_VECTOR_LEN;
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
       getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
     },
-    _________________________2d: function() {
-      return handleError(function(arg0, arg1, arg2) {
-        arg0.send(getStringFromWasm0(arg1, arg2));
-      }, arguments);
-    },
     _________________________2e: function() {
       return handleError(function(arg0, arg1, arg2) {
-        arg0.send(getArrayU8FromWasm0(arg1, arg2));
+        arg0.send(getStringFromWasm0(arg1, arg2));
       }, arguments);
     },
     _________________________2f: function() {
@@ -4325,83 +4324,85 @@ function __wbg_get_imports() {
         arg0.send(getArrayU8FromWasm0(arg1, arg2));
       }, arguments);
     },
-    ________________________________________2g: function(arg0, arg1) {
+    _________________________2g: function() {
+      return handleError(function(arg0, arg1, arg2) {
+        arg0.send(getArrayU8FromWasm0(arg1, arg2));
+      }, arguments);
+    },
+    ________________________________________2h: function(arg0, arg1) {
       const ret = arg0.setLocalDescription(arg1);
       return ret;
     },
-    _________________________________________2h: function(arg0, arg1) {
+    _________________________________________2i: function(arg0, arg1) {
       const ret = arg0.setRemoteDescription(arg1);
       return ret;
     },
-    _______________________________2i: function(arg0, arg1) {
+    _______________________________2j: function(arg0, arg1) {
       const ret = setTimeout(arg0, arg1);
       return ret;
     },
-    ________________________2j: function() {
+    ________________________2k: function() {
       return handleError(function(arg0, arg1, arg2) {
         const ret = Reflect.set(arg0, arg1, arg2);
         return ret;
       }, arguments);
     },
-    ___________________________________2k: function(arg0, arg1) {
+    ___________________________________2l: function(arg0, arg1) {
       arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
     },
-    ___________________________________2l: function(arg0, arg1) {
+    ___________________________________2m: function(arg0, arg1) {
       arg0.binaryType = __wbindgen_enum_BinaryType[arg1];
     },
-    ___________________________________________________2m: function(arg0, arg1) {
+    ___________________________________________________2n: function(arg0, arg1) {
       arg0.bufferedAmountLowThreshold = arg1 >>> 0;
     },
-    ___________________________________2n: function(arg0, arg1, arg2) {
+    ___________________________________2o: function(arg0, arg1, arg2) {
       arg0.credential = getStringFromWasm0(arg1, arg2);
     },
-    ________________________2o: function(arg0, arg1, arg2) {
+    ________________________2p: function(arg0, arg1, arg2) {
       arg0.set(getArrayU8FromWasm0(arg1, arg2));
     },
-    _____________________________2p: function(arg0, arg1, arg2) {
+    _____________________________2q: function(arg0, arg1, arg2) {
       arg0.hash = getStringFromWasm0(arg1, arg2);
     },
-    ____________________________________2q: function(arg0, arg1) {
+    ____________________________________2r: function(arg0, arg1) {
       arg0.iceServers = arg1;
     },
-    _____________________________________________2r: function(arg0, arg1) {
+    _____________________________________________2s: function(arg0, arg1) {
       arg0.iceTransportPolicy = __wbindgen_enum_RtcIceTransportPolicy[arg1];
     },
-    ___________________________2s: function(arg0, arg1) {
+    ___________________________2t: function(arg0, arg1) {
       arg0.id = arg1;
     },
-    ________________________________________2t: function(arg0, arg1) {
+    ________________________________________2u: function(arg0, arg1) {
       arg0.maxRetransmits = arg1;
     },
-    ___________________________________2u: function(arg0, arg1) {
+    ___________________________________2v: function(arg0, arg1) {
       arg0.negotiated = arg1 !== 0;
     },
-    ____________________________________________2v: function(arg0, arg1) {
+    ____________________________________________2w: function(arg0, arg1) {
       arg0.onbufferedamountlow = arg1;
-    },
-    ________________________________2w: function(arg0, arg1) {
-      arg0.onclose = arg1;
     },
     ________________________________2x: function(arg0, arg1) {
       arg0.onclose = arg1;
     },
-    ________________________________________________2y: function(arg0, arg1) {
+    ________________________________2y: function(arg0, arg1) {
+      arg0.onclose = arg1;
+    },
+    ________________________________________________2z: function(arg0, arg1) {
       arg0.onconnectionstatechange = arg1;
     },
-    ______________________________________2z: function(arg0, arg1) {
+    ______________________________________30: function(arg0, arg1) {
       arg0.ondatachannel = arg1;
     },
-    _______________________________________30: function(arg0, arg1) {
+    _______________________________________31: function(arg0, arg1) {
       arg0.onicecandidate = arg1;
     },
-    ___________________________________________________31: function(arg0, arg1) {
+    ___________________________________________________32: function(arg0, arg1) {
       arg0.oniceconnectionstatechange = arg1;
     },
-    __________________________________________________32: function(arg0, arg1) {
+    __________________________________________________33: function(arg0, arg1) {
       arg0.onicegatheringstatechange = arg1;
-    },
-    __________________________________33: function(arg0, arg1) {
-      arg0.onmessage = arg1;
     },
     __________________________________34: function(arg0, arg1) {
       arg0.onmessage = arg1;
@@ -4409,74 +4410,77 @@ function __wbg_get_imports() {
     __________________________________35: function(arg0, arg1) {
       arg0.onmessage = arg1;
     },
-    _______________________________36: function(arg0, arg1) {
-      arg0.onopen = arg1;
+    __________________________________36: function(arg0, arg1) {
+      arg0.onmessage = arg1;
     },
     _______________________________37: function(arg0, arg1) {
       arg0.onopen = arg1;
     },
-    ________________________________38: function(arg0, arg1) {
+    _______________________________38: function(arg0, arg1) {
+      arg0.onopen = arg1;
+    },
+    ________________________________39: function(arg0, arg1) {
       arg0.ordered = arg1 !== 0;
     },
-    ____________________________39: function(arg0, arg1, arg2) {
+    ____________________________3a: function(arg0, arg1, arg2) {
       arg0.sdp = getStringFromWasm0(arg1, arg2);
     },
-    _____________________________3a: function(arg0, arg1) {
+    _____________________________3b: function(arg0, arg1) {
       arg0.type = __wbindgen_enum_RtcSdpType[arg1];
     },
-    _____________________________3b: function(arg0, arg1) {
+    _____________________________3c: function(arg0, arg1) {
       arg0.urls = arg1;
     },
-    _________________________________3c: function(arg0, arg1, arg2) {
+    _________________________________3d: function(arg0, arg1, arg2) {
       arg0.username = getStringFromWasm0(arg1, arg2);
     },
-    _____________________________________________3d: function() {
+    _____________________________________________3e: function() {
       const ret = typeof document === "undefined" ? void 0 : document;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    ________________________________________________3e: function() {
+    ________________________________________________3f: function() {
       const ret = typeof globalThis === "undefined" ? void 0 : globalThis;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    ___________________________________________3f: function() {
+    ___________________________________________3g: function() {
       const ret = typeof global === "undefined" ? void 0 : global;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    _________________________________________3g: function() {
+    _________________________________________3h: function() {
       const ret = typeof self === "undefined" ? void 0 : self;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    ___________________________________________3h: function() {
+    ___________________________________________3i: function() {
       const ret = typeof window === "undefined" ? void 0 : window;
       return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
     },
-    ___________________________3i: function(arg0) {
+    ___________________________3j: function(arg0) {
       const ret = arg0.status;
       return ret;
     },
-    _____________________________3j: function(arg0, arg1, arg2) {
+    _____________________________3k: function(arg0, arg1, arg2) {
       const ret = arg0.subarray(arg1 >>> 0, arg2 >>> 0);
       return ret;
     },
-    _________________________3k: function(arg0, arg1, arg2) {
+    _________________________3l: function(arg0, arg1, arg2) {
       const ret = arg0.then(arg1, arg2);
       return ret;
     },
-    _________________________3l: function(arg0, arg1) {
+    _________________________3m: function(arg0, arg1) {
       const ret = arg0.then(arg1);
       return ret;
     },
-    _____________________________3m: function() {
+    _____________________________3n: function() {
       return handleError(function(arg0, arg1) {
         const ret = arg0.toString(arg1);
         return ret;
       }, arguments);
     },
-    __________________________3n: function(arg0) {
+    __________________________3o: function(arg0) {
       const ret = arg0.value;
       return ret;
     },
-    ___________________________3o: function(arg0) {
+    ___________________________3p: function(arg0) {
       const ret = arg0.values();
       return ret;
     },
@@ -4740,6 +4744,7 @@ var import_websocket_server = __toESM(require_websocket_server(), 1);
 
 // peer/js/node-socket.js
 var PROXY = "the headers Upgrade and Connection";
+var CLOSE_TIMEOUT = 2e3;
 function reasonOf({ code = "", message }) {
   const [, status] = /^Unexpected server response: (\d+)/.exec(message) ?? [];
   if (["401", "403"].includes(status)) return "";
@@ -4765,6 +4770,13 @@ var Socket = class extends import_websocket.default {
     this.on("error", (error) => {
       if (!hasOpened) this.#failure = reasonOf(error);
     });
+  }
+  /** @param {number} [code] @param {string | Buffer} [reason] */
+  close(code, reason) {
+    super.close(code, reason);
+    setTimeout(() => {
+      if (this.bufferedAmount === 0) this.terminate();
+    }, CLOSE_TIMEOUT).unref();
   }
   /** @param {string | symbol} name @param {any[]} values */
   emit(name, ...values) {
@@ -4854,7 +4866,7 @@ function wasmAddon(Peer2, waitUntil) {
     /** Resolves to whether a neighbour has every broadcast, once all messages are finished. */
     async finishSends() {
       await Promise.all(this.#sends);
-      return this.#peer.call('"flush"').then(() => true, (error) => error.code === "closed");
+      return this.#peer.call('"flush"').then(() => this.#peer.call('"depart"')).then(() => true, (error) => error.code === "closed");
     }
     async sayGoodbye() {
       await this.#peer.call('"leave"');

@@ -429,6 +429,47 @@ var init_channel = __esm({
   }
 });
 
+// peer/js/credentials.js
+var Credentials;
+var init_credentials = __esm({
+  "peer/js/credentials.js"() {
+    init_checks();
+    Credentials = class {
+      /** The calls that have not returned yet, by their ids. @type {Map<number, AbortController>} */
+      #running = /* @__PURE__ */ new Map();
+      /**
+       * Hands the function's result to the mesh.
+       * @param {import('./batch.js').Peer} peer
+       * @param {number} id
+       * @param {Request} request
+       * @param {(request: Request) => unknown} call
+       * @param {(error: unknown) => void} onError
+       */
+      async fetch(peer, id, request, call, onError) {
+        const controller = new AbortController();
+        const { signal } = controller;
+        this.#running.set(id, controller);
+        try {
+          const fetched = text("a token", await call(Object.defineProperty(request, "signal", { value: signal })));
+          peer.call("answer", { id, format: "bytes" }, Uint8Array.from(fetched, (sign) => Math.min(sign.charCodeAt(0), 127)));
+        } catch (error) {
+          if (!signal.aborted) onError(error);
+          peer.call("fail", { id, reason: String(error?.message ?? error) });
+        }
+        if (!signal.aborted) this.#running.delete(id);
+      }
+      /** @param {number} id */
+      cancel(id) {
+        this.#running.get(id)?.abort();
+        this.#running.delete(id);
+      }
+      cancelAll() {
+        for (const id of this.#running.keys()) this.cancel(id);
+      }
+    };
+  }
+});
+
 // peer/js/kept.js
 function storeOf(keep) {
   if (keep === void 0 || keep === false) return void 0;
@@ -436,12 +477,14 @@ function storeOf(keep) {
   if (kindOf(keep) === "URL" || typeof keep === "string" && keep !== "") return String(keep);
   throw invalid(`keep must be true or the URL of a tracker, not ${shown(keep)}`);
 }
-var NOTICE_PAUSE, lastNumber, errorOf, Kept;
+var NOTICE_PAUSE, LOST, RETRIED, lastNumber, errorOf, Kept;
 var init_kept = __esm({
   "peer/js/kept.js"() {
     init_checks();
     init_errors();
     NOTICE_PAUSE = 1e3;
+    LOST = "The document is closed, so they are lost unless another member or a local copy has them";
+    RETRIED = "Changes are saved when it is back, if the document is still open then";
     lastNumber = 0;
     errorOf = (error) => error && failure(...error);
     Kept = class {
@@ -533,7 +576,7 @@ var init_kept = __esm({
         if (this.#kind === "yjs") return void this.#call("changed");
         this.#call("check").then((error) => {
           this.#isReported = false;
-          if (!error && !this.isSaved) this.changed();
+          if (!error && !this.#closed && !this.isSaved) this.changed();
         });
       }
       /** Another member has changed a Yjs document. */
@@ -583,7 +626,7 @@ var init_kept = __esm({
           this.#last.isSaved = !error && !this.#isChangedSince;
           this.#registry.onClosed();
           if (wasDeleted) return false;
-          if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}`));
+          if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST}`));
           else if (!wasSaved) this.#owner.onProgress();
           return !error;
         });
@@ -591,6 +634,7 @@ var init_kept = __esm({
       /** Takes news or a question from Rust. @param {{ error?: [string, string], id: number, question?: string, data: Uint8Array }} entry */
       take({ error, id, question, data }) {
         if (error?.[0] === "deleted" && !this.#closed) return this.#onDeleted(failure(...error));
+        if (error?.[0] === "unreachable") error[1] += `. ${RETRIED}`;
         if (error) return this.#closed && error[0] !== "bad_record" ? void 0 : this.#owner.onError(failure(...error));
         if (!question) return this.#owner.onProgress();
         if (question === "unsaved") this.#isReported = this.#isNoticed = false;
@@ -622,6 +666,8 @@ var init_documents = __esm({
       #kept = /* @__PURE__ */ new Map();
       /** What has had changes since all was last saved. A document that closed unsaved stays until it is changed again. @type {Map<unknown, Unsaved>} */
       #unsaved = /* @__PURE__ */ new Map();
+      /** The rounds of the peers that the page had before it was left. */
+      #earlierRounds = 0;
       #peer;
       #onSaved;
       warnOnce = warnOnce;
@@ -638,10 +684,15 @@ var init_documents = __esm({
       waitFor(key, unsaved) {
         this.#unsaved.set(key, unsaved);
       }
-      /** A Yjs document that has never been connected has a change, which stays unsaved until it is. @param {string} name @param {unknown} keep */
-      waitForConnection(name, keep) {
+      /**
+       * A Yjs document has a change that this peer cannot save now. By default, it stays unsaved until the document is connected.
+       * @param {string} name
+       * @param {unknown} keep
+       * @param {Unsaved} unsaved
+       */
+      waitForYjs(name, keep, unsaved = { isSettled: false }) {
         const url = storeOf(keep);
-        if (url !== void 0) this.waitFor(keyOf2("yjs", name, url), { isSettled: false });
+        if (url !== void 0) this.waitFor(keyOf2("yjs", name, url), unsaved);
       }
       /** Something may have settled. */
       checkSaved() {
@@ -698,7 +749,8 @@ var init_documents = __esm({
       }
       /** @returns {Standing} */
       standing() {
-        return this.#peer().call("standing");
+        const standing = this.#peer().call("standing");
+        return { ...standing, round: this.#earlierRounds + standing.round };
       }
       /** The standing may have changed. */
       look() {
@@ -710,6 +762,7 @@ var init_documents = __esm({
       }
       /** @param {import('./batch.js').Peer} old */
       takeOver(old) {
+        this.#earlierRounds += old.call("standing").round + 1;
         for (const kept2 of this.#kept.values()) kept2.takeOver(old);
       }
       /** The peer is about to close. */
@@ -1177,12 +1230,12 @@ var init_requests = __esm({
       async run(request, isAllowed) {
         const { id, name, from, canWrite, user } = request;
         const peer = this.#peer();
-        if (request.isForHost && peer.call("host") !== peer.call("address")) return peer.call("decline", id);
+        if (request.isForHost && !peer.call("servesAsHost")) return peer.call("decline", id);
+        const handler = isAllowed ? this.#handlers.get(name) : void 0;
+        if (!handler) return peer.call("noHandler", id);
         const running = new AbortController();
         this.#running.set(id, running);
         try {
-          const handler = isAllowed ? this.#handlers.get(name) : void 0;
-          if (!handler) throw new Error("it is no longer available");
           const answer = await handler(decode(request), { from, canWrite, ...user && { user }, signal: running.signal });
           await withValue(answer, (format, data) => peer.call("answer", { id, format }, data));
         } catch (error) {
@@ -1235,6 +1288,7 @@ function openState(name, peer, onOpen) {
   const unreported = [];
   let version = 0;
   let wasCurrent = false;
+  let wasReadAsStale = false;
   let hasWritten = false;
   let loaded2;
   let kept2;
@@ -1252,7 +1306,9 @@ function openState(name, peer, onOpen) {
   function follow() {
     look();
     const [current, isLoaded] = call("status");
-    if (current !== wasCurrent) listeners.emit(state, "current", { current: wasCurrent = current });
+    const isAwaited = current && wasReadAsStale;
+    wasReadAsStale = false;
+    if (current !== wasCurrent || isAwaited) listeners.emit(state, "current", { current: wasCurrent = current });
     return isLoaded ? loaded2?.catch(() => {
     }) : void 0;
   }
@@ -1274,6 +1330,7 @@ function openState(name, peer, onOpen) {
       });
       throw failure("bad_value", "the function of update has returned a promise. It must not be async: await what it needs first");
     }
+    if (value === void 0 && old === void 0) return void 0;
     if (value === void 0) throw failure("bad_value", "the function of update has returned undefined. Return the new value, or call delete to remove the key");
     const json = jsonOf("the value", value);
     if (json !== oldJson) write({ update: read3[1] }, key, json);
@@ -1312,8 +1369,13 @@ function openState(name, peer, onOpen) {
   Object.assign(state, { addListener: state.on, removeListener: state.off });
   Object.defineProperty(state, HEALTH, { get: () => health });
   Object.defineProperty(state, "loaded", { get: () => loaded2 ??= load2() });
-  Object.defineProperty(state, "current", { get: () => call("status")[0] });
+  Object.defineProperty(state, "current", { get: isCurrent });
   Object.defineProperty(state, "saved", { get: () => kept2?.isSaved ?? false });
+  function isCurrent() {
+    const [current] = call("status");
+    wasReadAsStale ||= !current;
+    return current;
+  }
   async function load2() {
     await kept2?.loaded().catch((error) => {
       loaded2 = void 0;
@@ -1510,10 +1572,8 @@ function define(Peer2, defaultTracker) {
     #token;
     #pass;
     #onLogin;
-    /** What `#token` or `#pass` returned first. */
-    #firstFetched;
-    /** What `self` was before the page was left. Its `user` stands in until the next pass. */
-    #earlierSelf;
+    #credentials = new Credentials();
+    #isClosing = false;
     /** How often the states had become current when the listeners last had their turn. */
     #listened = 0;
     #blocked = /* @__PURE__ */ new Set();
@@ -1541,9 +1601,11 @@ function define(Peer2, defaultTracker) {
       comeBack: () => {
         this.#left = false;
         const old = this.#peer;
-        this.#earlierSelf = this.self;
+        const login = this.#pass && old.call("login");
+        this.#options.key = login?.key ?? this.#options.key;
+        this.#credentials.cancelAll();
         this.#start();
-        this.#peer.call("setClockOffset", old.call("clockOffset"));
+        if (login) this.#peer.call("resumeLogin", login);
         this.#documents.takeOver(old);
         for (const { takeOver } of this.#states.values()) takeOver(old);
       },
@@ -1580,9 +1642,9 @@ function define(Peer2, defaultTracker) {
       });
       if (reason) {
         living.delete(peer.#life);
+        peer.#credentials.cancelAll();
         throw failure("pass_failed", reason, { cause: peer.#failures.tokenError ?? new Error(reason) });
       }
-      peer.#options.key = JSON.parse(peer.#firstFetched).key;
       return peer;
     }
     #start() {
@@ -1612,26 +1674,23 @@ function define(Peer2, defaultTracker) {
       Promise.all(turns).then(() => setTimeout(() => peer.call("listened", serial)));
     }
     /** For a pass, `url` is the peer address that it has to name. */
-    async #fetchToken({ id, url }) {
-      const peer = this.#peer;
+    #fetchToken({ id, url }) {
       this.#failures.tokenError = void 0;
-      try {
-        const topic = this.#topic;
-        const fetched = await (this.#pass ? this.#pass({ topic, address: url }) : this.#token(url, { topic, address: this.address }));
-        this.#firstFetched ??= fetched;
-        peer.call("answer", { id, format: "bytes" }, Uint8Array.from(text("a token", fetched), (sign) => Math.min(sign.charCodeAt(0), 127)));
-      } catch (error) {
+      const request = { topic: this.#topic, address: this.#pass ? url : this.address };
+      const call = (request2) => this.#pass ? this.#pass(request2) : this.#token(url, request2);
+      this.#credentials.fetch(this.#peer, id, request, call, (error) => {
         this.#failures.tokenError = error;
-        peer.call("fail", { id, reason: String(error?.message ?? error) });
-      }
+      });
     }
     #emit(name, value) {
       if (name === "states") return this.#look();
       if (name === "login") return this.#onLogin(value);
       if (name === "token") return this.#fetchToken(value);
+      if (name === "warning") return warnOnce(value);
       const isAllowed = !value.from || !this.#blocked.has(value.from) && (this.#allow?.(value.from) ?? true);
       if (name === "keep") return this.#documents.take(value);
       if (name === "request") return this.#requests.run(value, isAllowed || value.from === this.address);
+      if (name === "cancel") this.#credentials.cancel(value);
       if (name === "cancel") return this.#requests.cancel(value);
       if (name === "io") return this.#files.serve(value);
       if (name === "file") {
@@ -1644,6 +1703,7 @@ function define(Peer2, defaultTracker) {
       if (name === "message") return this.#backlog.take(value);
       this.#listeners.emit(this, name, value);
       if (name === "connect") leaveLast();
+      if (name === "state" && this.#isClosing) this.#leaveIfRemoved();
       if (name === "state") this.#failures.note(this.#paused && value.code === "no_tracker" ? void 0 : value);
       if (name === "host" && value === this.address) this.#failures.onHost();
     }
@@ -1712,7 +1772,7 @@ function define(Peer2, defaultTracker) {
       await abortable(signal, (id) => this.#moved.then(() => this.#peer.call("joined", id)), (id) => this.#peer.call("abort", id));
     }
     get self() {
-      return { ...this.#earlierSelf, ...withUser(this.#peer.call("me")) };
+      return withUser(this.#peer.call("me"));
     }
     get viewKey() {
       return this.#peer.call("viewKey");
@@ -1867,12 +1927,16 @@ function define(Peer2, defaultTracker) {
       this.#peer.unref?.();
       return this;
     }
+    /** Nothing that a removed user has sent can arrive any more, and leaving ends the waits of `close`. */
+    #leaveIfRemoved() {
+      if (!this.#pass || this.status().code !== "removed") return;
+      this.#left = true;
+      this.#peer.call("leave").catch(closed);
+    }
     async close() {
       const closing = this.#documents.size > 0 && this.#documents.close();
-      if (this.#pass && this.status().code === "removed") {
-        this.#left = true;
-        this.#peer.call("leave").catch(closed);
-      }
+      this.#isClosing = true;
+      this.#leaveIfRemoved();
       if (closing) await closing;
       await this.#outbox.settled();
       await this.#peer.call("flush").catch((error) => {
@@ -1880,9 +1944,10 @@ function define(Peer2, defaultTracker) {
       });
       this.#left = true;
       living.delete(this.#life);
-      await this.#peer.call("leave").catch(closed);
+      await this.#peer.call("depart").catch((error) => error.code === "closed" || warn(`the peer has closed, but ${error.message}.`));
       await this.#peer.ended?.();
       this.#requests.stop();
+      this.#credentials.cancelAll();
     }
   }
   seeThroughProxies(Easypeers2);
@@ -1901,6 +1966,7 @@ var init_api = __esm({
     init_backlog();
     init_channel();
     init_checks();
+    init_credentials();
     init_documents();
     init_errors();
     init_failures();

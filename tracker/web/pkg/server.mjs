@@ -68,6 +68,7 @@ function readPem(name, pem, kind) {
   const text = given.replaceAll("\0", "").replace(/\\+[nr]/g, "\n").replace(/[^ -~\r\n]/g, " ").replace(/^ *#.*/gm, "");
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----([^]*?)-----END \1-----/g)];
   if (blocks.length === 0) throw refusal(text.includes("-----BEGIN") ? "is cut short, because it has no END line" : "is not PEM text");
+  if (text.match(/--(BEGIN|END) /g)?.length !== 2 * blocks.length) throw refusal("has a key that is cut short, because it lacks its BEGIN or END line");
   const fitting = blocks.filter(([, label]) => label === `${kind} KEY`);
   if (fitting.length === 0) throw refusal(`begins with "BEGIN ${blocks[0][1]}" instead of "BEGIN ${kind} KEY"`);
   return fitting.map(([, , body]) => {
@@ -108,12 +109,51 @@ async function keyFor(given, canWrite) {
   return keyText(VIEW, publicKey + await hkdf("", digits, "edit key secret", 16));
 }
 
+// peer/js/server-limit.js
+var MAX_IN_FLIGHT = 8;
+var MAX_POLL_INTERVAL = 1e3;
+var InFlightLimit = class {
+  /** @type {Set<{ since: number }>} */
+  #places = /* @__PURE__ */ new Set();
+  #waiting = 0;
+  #placeLifetime;
+  /** @type {unknown} */
+  #lastTimeout;
+  /** @param {number} placeLifetime milliseconds after which a call has surely ended */
+  constructor(placeLifetime) {
+    this.#placeLifetime = placeLifetime;
+  }
+  #isFull() {
+    for (const place of this.#places) if (Date.now() - place.since > this.#placeLifetime) this.#places.delete(place);
+    return this.#places.size >= MAX_IN_FLIGHT;
+  }
+  /** @param {() => Promise<void>} work */
+  async run(work) {
+    const earlierTimeout = this.#lastTimeout;
+    while (this.#isFull()) {
+      const interval = Math.min(10 + this.#waiting++, MAX_POLL_INTERVAL);
+      await new Promise((resolve) => setTimeout(resolve, interval * Math.random()));
+      this.#waiting--;
+      if (this.#lastTimeout !== earlierTimeout) throw this.#lastTimeout;
+    }
+    const place = { since: Date.now() };
+    this.#places.add(place);
+    try {
+      await work();
+    } catch (error) {
+      if (error.code === "timeout") this.#lastTimeout = error;
+      throw error;
+    } finally {
+      this.#places.delete(place);
+    }
+  }
+};
+
 // peer/js/server.js
 var MAX_TTL = 3600;
 var MAX_USER_BYTES = 512;
 var MAX_PUBLIC_KEYS = 8;
 var TIMEOUT = 1e4;
-var MAX_IN_FLIGHT = 8;
 var MAX_SKEW = 6e4;
 var REFUSALS = ["bad_removal", "too_many_removals", "unavailable"];
 var shared = globalThis;
@@ -193,11 +233,9 @@ var Issuer = class {
   #seed;
   #publicKeys;
   #url;
-  /** @type {ReturnType<typeof keyPair> | undefined} */
+  /** @type {Awaited<ReturnType<typeof keyPair>> | undefined} */
   #keyPair;
-  #inFlight = 0;
-  /** One entry for each call of `remove` that waits. @type {{ resolve: (value?: unknown) => void, reject: (error: unknown) => void }[]} */
-  #waiting = [];
+  #limit = new InFlightLimit(1.5 * TIMEOUT);
   /** @param {import('easypeers/server').IssuerOptions} options */
   constructor(options) {
     const { privateKey, tracker, publicKeys = [] } = checkOptions(options, ["privateKey", "tracker", "publicKeys"]);
@@ -212,8 +250,9 @@ var Issuer = class {
   static newKey() {
     return newEditKey();
   }
-  #keys() {
-    return this.#keyPair ??= keyPair(this.#seed);
+  /** Only the result is kept, because a request in Cloudflare Workers must not wait for the promise of another. */
+  async #keys() {
+    return this.#keyPair ??= await keyPair(this.#seed);
   }
   /** @param {import('easypeers/server').PassOptions} options */
   async pass(options) {
@@ -241,21 +280,12 @@ var Issuer = class {
     if (topic !== void 0) checkText("topic", topic);
     checkId("userId", userId);
     checkUser({ id: userId });
-    if (this.#inFlight < MAX_IN_FLIGHT) this.#inFlight++;
-    else await new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
-    try {
-      await this.#removeNow(topic, userId);
-    } catch (error) {
-      if (
-        /** @type {any} */
-        error.code === "timeout"
-      ) for (const { reject } of this.#waiting.splice(0)) reject(error);
-      throw error;
-    } finally {
-      const next = this.#waiting.shift();
-      if (next) next.resolve();
-      else this.#inFlight--;
+    const other = Object.keys(options).find((name) => name !== "topic" && name !== "userId");
+    if (topic === void 0 && other !== void 0) {
+      throw invalid(`remove has no option "${other}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`);
     }
+    const work = () => this.#removeNow(topic, userId);
+    await (new URL(this.#url).hostname.endsWith(".easypeers.invalid") ? work() : this.#limit.run(work));
   }
   /** A removal gets its time only here, because the tracker refuses an old one. @param {string | undefined} topic @param {string} userId */
   async #removeNow(topic, userId) {

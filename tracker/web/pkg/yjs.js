@@ -1,6 +1,7 @@
 // peer/js/yjs.js
 import Easypeers from "easypeers";
 import { Awareness } from "y-protocols/awareness";
+import { snapshot as snapshot3 } from "yjs";
 
 // peer/js/health.js
 var HEALTH = /* @__PURE__ */ Symbol.for("easypeers health");
@@ -123,6 +124,10 @@ var YjsLog = class {
     const hasGained = this.#hasGained;
     this.#hasGained = false;
     return hasGained;
+  }
+  /** Whether the log has all that the document had at this snapshot. @param {Y.Snapshot} snapshot */
+  has({ sv, ds }) {
+    return [...sv].every(([client, clock]) => clock <= (this.#clocks.get(client) ?? 0)) && sizeOf(union(this.#deletions, ds.clients)) === sizeOf(this.#deletions);
   }
   /** Replaces the log by a snapshot without deleted content, even if the document itself keeps that with `gc: false`. */
   async compact() {
@@ -734,13 +739,16 @@ var Session = class {
       if (this.#ourHash() !== before) this.compare();
       return true;
     } catch (cause) {
-      const { code, cause: thrown } = (
+      const { code, reason, cause: thrown } = (
         /** @type {any} */
         cause
       );
-      if (hash === UNKNOWN && code === "no_handler") return true;
+      if (code === "no_handler" || reason === "it is no longer available") {
+        if (hash !== UNKNOWN) this.#giveUp(from);
+        return hash === UNKNOWN;
+      }
       if (thrown?.code === "too_long") return this.#onTooLong(from, hash, cause);
-      if (code === "left" || code === "unreachable" && !this.#isMember(from)) this.#giveUp(from);
+      if (code === "left" || code === "closed" || code === "unreachable" && !this.#isMember(from)) this.#giveUp(from);
       const isLoss = code === "handler_failed";
       if (!stop.signal.aborted) this.#report.error(new Error(`cannot fetch the document "${this.#name}" from ${from}`, { cause }), isLoss);
       return false;
@@ -853,6 +861,7 @@ var DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
 var documentsOf = (peer) => peer[DOCUMENTS]();
 var REFUSALS = ["no_store", "old_store", "wrong_secret", "bad_token", "forbidden", "deleted", "too_long"];
 var lastAwareness = /* @__PURE__ */ new WeakMap();
+var withRefusedEdits = /* @__PURE__ */ new WeakMap();
 var ignore2 = () => {
 };
 var failure = (code, message) => Object.assign(new Error(message), { code });
@@ -899,6 +908,11 @@ var EasypeersProvider = class {
   /** With a view key: where a warning goes, and whether the document has a local edit. @type {((message: string) => void) | undefined} */
   #warnViewer;
   #hasStrayEdits = false;
+  /**
+   * The document as it was when its writer became a viewer with unsaved edits. Another member may still save those.
+   * @type {{ snapshot: import('yjs').Snapshot, isSettled: boolean } | undefined}
+   */
+  #lastEdits;
   /** Another member's update has been applied, and the transactions that it caused have not ended yet. */
   #followsRemote = false;
   #afterTransactions = () => {
@@ -910,18 +924,26 @@ var EasypeersProvider = class {
     const { clientID } = this.doc;
     if (local && this.#followsRemote && origin === null && beforeState.get(clientID) === afterState.get(clientID)) return;
     this.#hasOfflineEdits ||= !this.#session && origin !== this;
-    if (!this.#kept && !this.#session && typeof this.#source !== "string" && this.#source.canWrite) {
-      documentsOf(this.#source).waitForConnection(this.#channel, this.#keep);
-    }
-    if (!this.#warnViewer || !local || origin === this) return;
+    const given = typeof this.#source === "string" ? void 0 : this.#source;
+    if ((!this.#kept || this.#hasStrayEdits) && !this.#session && given?.canWrite) documentsOf(given).waitForYjs(this.#channel, this.#keep);
+    if (!local || origin === this || this.#session && !this.#warnViewer) return;
+    const warn = given?.self.user ? !given.canWrite && documentsOf(given).warnOnce : this.#warnViewer;
+    if (!warn) return;
     this.#hasStrayEdits = true;
+    this.#lastEdits = void 0;
+    withRefusedEdits.set(this.doc, given?.viewKey);
     const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`;
-    if (!this.#emit("error", failure("read_only", message))) this.#warnViewer(message);
+    if (!this.#emit("error", failure("read_only", message))) warn(message);
   };
   /** A new pass may change the peer's role, on which all of a connection depends. */
   #onPeerState = () => {
     if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return;
-    this.#hasStrayEdits = !this.peer.canWrite && this.#kept?.isSettled === false;
+    if (!this.peer.canWrite && this.#kept?.isSettled === false && !this.peer.saved) {
+      this.#hasStrayEdits = true;
+      this.#lastEdits = { snapshot: snapshot3(this.doc), isSettled: false };
+      withRefusedEdits.set(this.doc, this.peer.viewKey);
+      documentsOf(this.peer).waitForYjs(this.#channel, this.#keep, this.#lastEdits);
+    }
     this.disconnect();
     this.connect();
   };
@@ -1012,6 +1034,7 @@ var EasypeersProvider = class {
     if (this.#session) return;
     const peer = typeof this.#source === "string" ? new Easypeers(this.#source, this.#options) : this.#source;
     const documents = documentsOf(peer);
+    if (withRefusedEdits.get(this.doc) === peer.viewKey && peer.self.user && peer.canWrite) return this.#refuseToConnect(documents);
     const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() });
     const onError = (error, isLoss = true) => {
       if (REFUSALS.includes(error.code ?? "")) this.#refusal = error;
@@ -1049,6 +1072,16 @@ var EasypeersProvider = class {
       if (this.connected) this.#emit("status", { connected: true, status: "connected" });
     });
   }
+  /** @param {import('./documents.js').Documents} documents */
+  #refuseToConnect(documents) {
+    const error = this.#refusal = failure("diverged", `the document "${this.#channel}" has edits that were refused while this user was a viewer. It stays disconnected, so that they are not published. Open the document in a new Y.Doc`);
+    this.#hasStrayEdits = true;
+    this.#settleLoaded();
+    this.#health.set(error);
+    queueMicrotask(() => {
+      if (!this.#emit("error", error)) documents.warnOnce(error.message);
+    });
+  }
   /** @param {import('./documents.js').Documents} documents @param {(error: Error, isLoss?: boolean) => void} onError */
   #startKeeping(documents, onError) {
     let wasRead = false;
@@ -1069,6 +1102,14 @@ var EasypeersProvider = class {
     const answer = (question, data) => {
       const result = log?.answer(question, data);
       if (log?.takeGain()) this.#session?.compare();
+      if (this.#lastEdits && log?.has(this.#lastEdits.snapshot)) {
+        this.#lastEdits.isSettled = true;
+        this.#lastEdits = void 0;
+        this.#hasStrayEdits = false;
+        withRefusedEdits.delete(this.doc);
+        onProgress();
+        documents.checkSaved();
+      }
       return result;
     };
     this.#hasStoreFailed = false;
