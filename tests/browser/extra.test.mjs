@@ -78,7 +78,8 @@ test('large values take them too, and small ones stay on the link', options, asy
 
 test('they go through the relay if their link does, and otherwise ask it for nothing', options, async () => {
   for (const relayOnly of [true, false]) {
-    const [page, other] = await pair('nodePeer', { iceServers: await relay(), relayOnly })
+    // On a busy machine, a link may begin on the fallback, and the connection that replaces it is no extra one.
+    const [page, other] = await pair('nodePeer', { iceServers: await relay(), relayOnly, transports: ['webrtc'] })
     await warmUp(page, other)
     const usesRelay = await page.page.evaluate(() => wires.made.flatMap(connection => {
       // More connections may be starting. Until one has finished gathering, only its servers show what it asks for.
