@@ -274,8 +274,10 @@ export function define (Peer, defaultTracker) {
     }
 
     #start () {
-      this.#peer = new Peer(this.#topic, this.#options, this.#seed,
-        (name, value) => this.#emit(name, withUser(value)), this.#allow, () => this.#outbox.waiting)
+      // A browser may cut the requests of a page that is left. The next peer repeats them, and reports its own failures.
+      const isCut = (name, value) => name === 'keep' && value.error?.[0] === 'unreachable' && (this.#left || peer !== this.#peer)
+      const listener = (name, value) => isCut(name, value) ? undefined : this.#emit(name, withUser(value))
+      const peer = this.#peer = new Peer(this.#topic, this.#options, this.#seed, listener, this.#allow, () => this.#outbox.waiting)
       this.#listened = 0
       this.#requests.restart()
       this.#files = new Files(this.#peer)

@@ -1648,14 +1648,9 @@ function define(Peer2, defaultTracker) {
       return peer;
     }
     #start() {
-      this.#peer = new Peer2(
-        this.#topic,
-        this.#options,
-        this.#seed,
-        (name, value) => this.#emit(name, withUser(value)),
-        this.#allow,
-        () => this.#outbox.waiting
-      );
+      const isCut = (name, value) => name === "keep" && value.error?.[0] === "unreachable" && (this.#left || peer !== this.#peer);
+      const listener = (name, value) => isCut(name, value) ? void 0 : this.#emit(name, withUser(value));
+      const peer = this.#peer = new Peer2(this.#topic, this.#options, this.#seed, listener, this.#allow, () => this.#outbox.waiting);
       this.#listened = 0;
       this.#requests.restart();
       this.#files = new Files(this.#peer);
