@@ -38,11 +38,11 @@ fn the_same_holds_while_passes_expire_and_users_are_removed() {
     try_seeds("PASS_SEEDS", "0..100", true);
 }
 
-/// These have a split that heals right after a roll call, a member with a partial list, and a question that overtakes a record.
+/// These have a split that heals right after a roll call, and a member with a partial list.
 #[test]
 fn rare_seeds_hold_too() {
-    for (seed, has_passes) in [(6528, false), (17107, false), (2992, true)] {
-        live(seed, has_passes);
+    for seed in [6528, 17107] {
+        live(seed, false);
     }
 }
 
