@@ -66,6 +66,8 @@ struct Sending {
     along: Option<LinkId>,
     /// That neighbour has answered this try with a route error.
     has_error: bool,
+    /// Earlier tries that may still be answered with one.
+    open_tries: u32,
     /// There was a way to its receiver.
     reachable: bool,
     /// How much longer it waits when one before it was acknowledged.
@@ -165,6 +167,7 @@ impl Receipts {
             tries: 0,
             along: None,
             has_error: false,
+            open_tries: 0,
             reachable: false,
             pause: RETRY,
             receipt: None,
@@ -278,6 +281,8 @@ impl Receipts {
     /// Notes where a message goes now.
     pub(super) fn note_way(&mut self, id: MessageId, way: Option<LinkId>, end: End) {
         if let Some(send) = self.sends.get_mut(&id) {
+            let is_open = send.along.is_some() && !send.has_error;
+            send.open_tries = send.open_tries.saturating_add(is_open.into());
             (send.along, send.has_error) = (way, false);
             send.pause = RETRY;
             send.reachable |= end != End::Unknown;
@@ -298,7 +303,9 @@ impl Receipts {
     ) -> Option<Result<PeerId, Stale>> {
         let send = self.sends.get_mut(&id)?;
         if send.along != Some(link) || std::mem::replace(&mut send.has_error, true) {
-            return Some(Err(Stale));
+            let is_unexpected = send.open_tries == 0;
+            send.open_tries = send.open_tries.saturating_sub(1);
+            return is_unexpected.then_some(Err(Stale));
         }
         // A late error tells nothing, and no neighbour may have a message flooded again and again.
         if send.tries > WAYS || send.next <= now {
@@ -470,6 +477,21 @@ mod tests {
         assert_eq!(error(&mut receipts, LinkId(2)), Some(Err(Stale)));
         assert_eq!(error(&mut receipts, LinkId(1)), Some(Ok(BOB)));
         assert_eq!(error(&mut receipts, LinkId(1)), Some(Err(Stale)), "known");
+    }
+
+    #[test]
+    fn the_error_of_an_earlier_try_breaks_no_rule() {
+        let (mut receipts, id) = (Receipts::new(), MessageId::new([7; 20]));
+        receipts.start(Mono::ZERO, sealed(7));
+        for link in [1, 2] {
+            receipts.retry(Mono::ZERO, id, Duration::from_secs(10));
+            receipts.note_way(id, Some(LinkId(link)), End::Unknown);
+        }
+        let mut error = |link| receipts.on_route_error(Mono::ZERO, id, LinkId(link));
+        assert_eq!(
+            [1, 1, 2].map(&mut error),
+            [None, Some(Err(Stale)), Some(Ok(BOB))]
+        );
     }
 
     #[test]
