@@ -25,14 +25,17 @@ use super::sender::FLUSH_TIMEOUT;
 use super::{Answer, Call, Failure, Output, Peer, Surroundings};
 use crate::time::{Mono, Now};
 
-/// How long the neighbours get to confirm our goodbye.
+/// How long the neighbours get to confirm our goodbye, on top of the round trip.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// After another member's goodbye, more of them are expected for this long, plus a round trip.
 const NEXT_GOODBYE_WAIT: Duration = Duration::from_millis(250);
 
-/// The longest time that a leaving member forwards goodbyes. In a large room, they may never stop.
-const LONGEST_FORWARDING: Duration = Duration::from_millis(1500);
+/// The longest time that a leaving member forwards goodbyes, on top of the round trip. In a large room, they may never stop.
+const MAX_FORWARDING_TIME: Duration = Duration::from_millis(1500);
+
+/// The longest round trip that a leaving member allows for. A neighbour could answer probes late on purpose.
+const MAX_ROUND_TRIP: Duration = Duration::from_secs(6);
 
 /// How long a leaving member tries to hand on the messages of authors that have left before it.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -109,12 +112,12 @@ impl Peer {
     /// Until when the links are needed for our goodbye and for those of other members.
     fn end_of_goodbyes(&self, began: Mono) -> Option<Mono> {
         let round_trip = (self.mesh.neighbors().map(|it| it.rtt).max()?).unwrap_or_default();
+        let round_trip = round_trip.min(MAX_ROUND_TRIP);
         let listed = self.members.list().take(2).count();
         let ours = (listed > 0 && self.mesh.awaits_last_answers()).then(|| began + GOODBYE_TIMEOUT);
         // Forwarding takes two other members: one that leaves, and one that has to hear of it.
         let last = self.departure.last_goodbye.filter(|_| listed > 1);
-        let others =
-            last.map(|it| (it + NEXT_GOODBYE_WAIT + round_trip).min(began + LONGEST_FORWARDING));
-        ours.max(others)
+        let others = last.map(|it| (it + NEXT_GOODBYE_WAIT).min(began + MAX_FORWARDING_TIME));
+        ours.max(others).map(|end| end + round_trip)
     }
 }

@@ -132,3 +132,13 @@ fn a_message_that_a_restarted_listener_hides_is_reported_once() {
     let call = world.call(1, Peer::flush);
     assert_eq!(world.answer(1, call), Some(&Ok(Answer::Flushed)));
 }
+
+#[test]
+fn a_goodbye_on_a_slow_link_gets_the_time_of_its_round_trip() {
+    let mut world = room(2, 1);
+    world.latency = Some(SECOND);
+    run(&mut world, 60 * SECOND);
+    let began = world.now;
+    assert_eq!(world.close(&[0], |_| {}), [0]);
+    assert!((2 * SECOND..3 * SECOND).contains(&(world.now - began)));
+}
