@@ -19,8 +19,8 @@ use super::window::{MOST, Window};
 use super::{LinkError, LinkEvent, MAX_PIECE, Terms};
 use crate::link::state::State;
 
-/// Longest pause between two looks at what is not acknowledged. Whatever arrives ends it.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+/// How often the sender looks at what is not acknowledged while nothing arrives. It is longer than SCTP delays an acknowledgement.
+const ACK_POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// What Chromium's sockets have room for. What comes beyond that is lost while its process waits for a processor.
 const BROWSER_SOCKET: usize = 64 << 10;
@@ -147,7 +147,6 @@ impl LinkSender {
             let longest = window.narrow_piece().unwrap_or(self.piece);
             let piece;
             (piece, bytes) = bytes.split_at(bytes.len().min(longest).min(self.piece));
-            self.open.connection.set_sending(true);
             let sent = self.open.channel.send(piece.into()).await;
             sent.map_err(|_| LinkError::Closed)?;
             window.on_sent(Instant::now(), piece.len());
@@ -182,7 +181,6 @@ impl LinkSender {
         loop {
             let outstanding = self.outstanding().await?;
             let now = Instant::now();
-            self.open.connection.set_sending(outstanding > 0);
             let was_narrow = window.narrow_piece().is_some();
             window.on_outstanding(now, outstanding);
             if was_narrow && window.narrow_piece().is_none() {
@@ -202,8 +200,8 @@ impl LinkSender {
                 return Err(LinkError::Closed);
             }
             let pause = match window.pause(now) {
-                Duration::ZERO => LOOK_AGAIN,
-                pause => pause.min(LOOK_AGAIN),
+                Duration::ZERO => ACK_POLL_INTERVAL,
+                pause => pause.min(ACK_POLL_INTERVAL),
             };
             let _ = tokio::time::timeout(pause, self.open.connection.settled()).await;
         }

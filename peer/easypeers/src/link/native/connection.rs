@@ -212,11 +212,6 @@ impl Connection {
         go_deaf(&self.setup);
     }
 
-    /// Says whether data waits for its acknowledgement.
-    pub(super) fn set_sending(&self, is_sending: bool) {
-        self.setup.heartbeat.set_sending(is_sending);
-    }
-
     /// The channel is open.
     pub(super) fn set_open(&self, terms: &Terms) {
         let to_browser = terms.is_browser();

@@ -2,18 +2,18 @@
 //!
 //! By itself the stack wakes five times a second, both of its ends send checks, and the end that answered the offer returns each check
 //! with one of its own. So the stack is told to offer a check whenever it wakes, our sockets drop those that are not due, and
-//! our runtime lets it sleep until the next one is.
+//! our runtime lets it sleep until the next one is, or until SCTP may need a timer.
 //!
 //! One end *leads*, and checks regularly. Both ends check quickly once they have heard nothing for longer than that.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 use webrtc::runtime::Transmit;
 
+use super::sctp_timers::SctpTimers;
 use super::stun;
 
 /// Time between two checks of the end that leads.
@@ -32,9 +32,6 @@ pub(crate) const HEARD_WITHIN: Duration = SUSPECT.saturating_add(RETRY);
 /// How often the stack offers a check at most. It must be less than [`RETRY`].
 pub(super) const OFFERED: Duration = Duration::from_millis(200);
 
-/// For this long after data, SCTP may owe an acknowledgement.
-const DELAYED_ACK: Duration = Duration::from_millis(250);
-
 /// All connections of a process check at the same moments, so that it wakes once for all of them.
 static FIRST_BEAT: LazyLock<Instant> = LazyLock::new(Instant::now);
 
@@ -43,10 +40,9 @@ struct Beats {
     leads: bool,
     /// Where data last went. Checks of other candidates pass unhindered.
     path: Option<SocketAddr>,
-    /// When the last check was sent, when a check or an answer last arrived, and when data last went either way.
+    /// When the last check was sent, and when a check or an answer last arrived.
     checked: Instant,
     heard: Instant,
-    data: Instant,
 }
 
 impl Beats {
@@ -65,8 +61,7 @@ impl Beats {
 pub(super) struct Heartbeat {
     /// `None` until the channel is open.
     beats: Mutex<Option<Beats>>,
-    /// Data waits for its acknowledgement, so SCTP needs its timers to be on time.
-    is_sending: AtomicBool,
+    sctp: Mutex<SctpTimers>,
 }
 
 impl Heartbeat {
@@ -83,12 +78,11 @@ impl Heartbeat {
             path: None,
             checked: now,
             heard: now,
-            data: now,
         });
     }
 
-    pub(super) fn set_sending(&self, is_sending: bool) {
-        self.is_sending.store(is_sending, Ordering::Relaxed);
+    pub(super) fn sctp(&self) -> MutexGuard<'_, SctpTimers> {
+        self.sctp.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether what the stack sends may go out.
@@ -100,7 +94,7 @@ impl Heartbeat {
         };
         let (now, to) = (Instant::now(), Some(transmit.destination));
         match stun::relayed(transmit.contents) {
-            [23, ..] => (beats.path, beats.data) = (to, now),
+            [23, ..] => beats.path = to,
             [0, 1, ..] if to == beats.path && is_single => {
                 if now < beats.next_check() {
                     return false;
@@ -114,30 +108,33 @@ impl Heartbeat {
 
     /// A datagram has arrived. Anybody could have sent it, but a forged one cannot hold back the checks of the end that leads.
     pub(super) fn on_received(&self, datagram: &[u8], from: SocketAddr) {
-        if let Some(beats) = self.lock().as_mut() {
-            match stun::relayed(datagram) {
-                [23, ..] => beats.data = Instant::now(),
-                [0 | 1, 1, ..] if beats.path == Some(from) => beats.heard = Instant::now(),
-                _ => {}
-            }
+        if let [0 | 1, 1, ..] = stun::relayed(datagram)
+            && let Some(beats) = self.lock().as_mut().filter(|it| it.path == Some(from))
+        {
+            beats.heard = Instant::now();
         }
     }
 
     /// How long the stack sleeps when it asks for this time.
     pub(super) fn stretch(&self, asked: Duration) -> Duration {
-        let (now, beats) = (Instant::now(), self.lock());
-        let is_idle = |it: &&Beats| {
-            it.path.is_some()
-                && now >= it.data + DELAYED_ACK
-                && !self.is_sending.load(Ordering::Relaxed)
+        let sctp = self.sctp().earliest();
+        let Some(check) = self
+            .lock()
+            .as_ref()
+            .filter(|it| it.path.is_some())
+            .map(Beats::next_check)
+        else {
+            return asked;
         };
-        let next = beats.as_ref().filter(is_idle).map(Beats::next_check);
-        asked.max(next.map_or(asked, |it| it.saturating_duration_since(now)))
+        let next = sctp.map_or(check, |it| it.min(check));
+        asked.max(next.saturating_duration_since(Instant::now()))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::sctp_timers::MIN_RETRANSMISSION_TIMEOUT;
+    use super::super::sctp_timers::tests::{data, sack};
     use super::*;
 
     const CHECK: &[u8] = &[0, 1, 0, 0];
@@ -205,10 +202,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn timers_stay_on_time_while_data_is_under_way() {
         let end = open(false);
+        end.sctp().on_received(&data(1));
         assert_eq!(end.stretch(OFFERED), OFFERED, "an acknowledgement is owed");
-        tokio::time::sleep(DELAYED_ACK).await;
-        assert!(end.stretch(OFFERED) > OFFERED);
-        end.set_sending(true);
+        end.sctp().on_sent(&sack(1));
+        assert_eq!(end.stretch(OFFERED), SILENCE);
+        end.sctp().on_sent(&data(5));
+        assert_eq!(end.stretch(OFFERED), MIN_RETRANSMISSION_TIMEOUT);
+        tokio::time::sleep(MIN_RETRANSMISSION_TIMEOUT).await;
         assert_eq!(end.stretch(OFFERED), OFFERED);
     }
 }

@@ -16,6 +16,7 @@ mod ports;
 #[cfg(quic)]
 pub(crate) mod quic;
 mod runtime;
+mod sctp_timers;
 mod server;
 mod shared_port;
 mod socket;

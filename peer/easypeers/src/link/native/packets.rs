@@ -144,6 +144,12 @@ struct CheckedCipher {
     clock: Clock,
 }
 
+/// Whether a DTLS record holds an SCTP packet. Its type follows its epoch and number (RFC 5246, section 6.2.3.3).
+fn has_packet(associated_data: &[u8]) -> bool {
+    const APPLICATION_DATA: u8 = 23;
+    associated_data.get(8) == Some(&APPLICATION_DATA)
+}
+
 impl AeadCipher for CheckedCipher {
     fn tag_len(&self) -> usize {
         self.stack.tag_len()
@@ -156,6 +162,9 @@ impl AeadCipher for CheckedCipher {
         text: &mut [u8],
         tag_out: &mut [u8],
     ) -> Result<(), CryptoError> {
+        if has_packet(aad) {
+            self.setup.heartbeat.sctp().on_sent(text);
+        }
         self.stack.seal_in_place(nonce, aad, text, tag_out)
     }
 
@@ -166,16 +175,15 @@ impl AeadCipher for CheckedCipher {
         text: &mut [u8],
         tag: &[u8],
     ) -> Result<(), CryptoError> {
-        const DATA: u8 = 23;
         self.stack.open_in_place(nonce, aad, text, tag)?;
-        // The type of the record, after its epoch and number (RFC 5246, section 6.2.3.3). Others have no packet.
-        if aad.get(8) != Some(&DATA) {
+        if !has_packet(aad) {
             return Ok(());
         }
         self.packets.now = self.clock.now();
         let stored = self.packets.check(text);
         let has_room = stored.is_some_and(|bytes| self.setup.intake.has_room_for(bytes));
         if has_room {
+            self.setup.heartbeat.sctp().on_received(text);
             Ok(())
         } else {
             Err(CryptoError::AuthenticationFailed)

@@ -18,13 +18,11 @@ use super::heartbeat::Heartbeat;
 use super::intake::Intake;
 use super::nonces::{Accounts, Nonces};
 use super::permissions::Permissions;
+use super::sctp_timers::MIN_RETRANSMISSION_TIMEOUT;
 use super::udp::Udp;
 
 /// Datagrams that the driver takes in at most before it acknowledges them.
 const AT_ONCE: u8 = 64;
-
-/// The least time after which SCTP sends again (RFC 9260, section 16). The acknowledgements of that are heard.
-const DEAF: Duration = Duration::from_secs(1);
 
 /// The state of a socket between two bursts of datagrams.
 ///
@@ -131,7 +129,7 @@ pub(super) fn go_deaf(setup: &Arc<Setup>) {
     if !setup.is_deaf.swap(true, Ordering::Relaxed) {
         let setup = Arc::clone(setup);
         tokio::spawn(async move {
-            tokio::time::sleep(DEAF).await;
+            tokio::time::sleep(MIN_RETRANSMISSION_TIMEOUT).await;
             setup.is_deaf.store(false, Ordering::Relaxed);
         });
     }

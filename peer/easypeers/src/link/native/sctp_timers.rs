@@ -1,0 +1,104 @@
+//! Works out from a connection's SCTP packets (RFC 9260) when SCTP may next need a timer.
+//!
+//! The stack asks to be woken every 200 ms for ICE, which hides its other timers. On an open connection SCTP has only two: it delays
+//! an acknowledgement (SACK), and it sends data again. Neither runs once a SACK has covered the last data of its direction.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// The shortest time after which SCTP sends data again (RFC 9260, section 16).
+pub(super) const MIN_RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(1);
+
+const HEADER_LEN: usize = 12;
+
+/// Types of chunks. The value of each begins with a sequence number (TSN).
+const DATA: u8 = 0;
+const SACK: u8 = 3;
+const FORWARD_TSN: u8 = 192;
+
+/// The data of one direction that no SACK has covered yet.
+#[derive(Debug, Clone, Copy)]
+struct InFlight {
+    highest: u32,
+    since: Instant,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct SctpTimers {
+    sent: Option<InFlight>,
+    received: Option<InFlight>,
+}
+
+impl SctpTimers {
+    pub(super) fn on_sent(&mut self, packet: &[u8]) {
+        follow(packet, &mut self.sent, &mut self.received);
+    }
+
+    pub(super) fn on_received(&mut self, packet: &[u8]) {
+        follow(packet, &mut self.received, &mut self.sent);
+    }
+
+    /// No timer of SCTP is due before this time, which may be in the past. `None` if no timer runs.
+    pub(super) fn earliest(&self) -> Option<Instant> {
+        let retransmission = self.sent.map(|it| it.since + MIN_RETRANSMISSION_TIMEOUT);
+        self.received.map(|it| it.since).or(retransmission)
+    }
+}
+
+/// Adds a packet's data to its own direction, and applies its SACK to the opposite one.
+fn follow(packet: &[u8], own: &mut Option<InFlight>, opposite: &mut Option<InFlight>) {
+    let mut chunks = packet.get(HEADER_LEN..).unwrap_or_default();
+    while let Some(&[kind, _, high, low, ref number @ ..]) = chunks.first_chunk::<8>() {
+        let number = u32::from_be_bytes(*number);
+        // Sequence numbers wrap around.
+        let covers = |data: &InFlight| number.wrapping_sub(data.highest) < 1 << 31;
+        match kind {
+            DATA | FORWARD_TSN if own.as_ref().is_none_or(covers) => {
+                let since = own.map_or_else(Instant::now, |it| it.since);
+                *own = Some(InFlight {
+                    highest: number,
+                    since,
+                });
+            }
+            SACK if opposite.as_ref().is_some_and(covers) => *opposite = None,
+            _ => {}
+        }
+        let length = usize::from(u16::from_be_bytes([high, low])).max(4);
+        chunks = chunks.get(length.next_multiple_of(4)..).unwrap_or_default();
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    fn packet(chunks: &[(u8, u32)]) -> Vec<u8> {
+        let chunk = |(kind, number): &(u8, u32)| [[*kind, 0, 0, 9], number.to_be_bytes(), [0; 4]];
+        let chunks = chunks.iter().flat_map(chunk).flatten();
+        [0; HEADER_LEN].into_iter().chain(chunks).collect()
+    }
+
+    pub(crate) fn data(number: u32) -> Vec<u8> {
+        packet(&[(DATA, number)])
+    }
+
+    pub(crate) fn sack(number: u32) -> Vec<u8> {
+        packet(&[(SACK, number)])
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_timer_may_run_until_the_highest_number_is_acknowledged() {
+        let (mut timers, start) = (SctpTimers::default(), Instant::now());
+        timers.on_sent(&packet(&[(DATA, u32::MAX), (DATA, 0)]));
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        timers.on_sent(&data(u32::MAX));
+        timers.on_received(&sack(u32::MAX));
+        assert_eq!(timers.earliest(), Some(start + MIN_RETRANSMISSION_TIMEOUT));
+        timers.on_received(&packet(&[(SACK, 0), (DATA, 7), (FORWARD_TSN, 9)]));
+        timers.on_sent(&sack(7));
+        assert_eq!(timers.earliest(), Some(Instant::now()));
+        timers.on_sent(&sack(9));
+        assert_eq!(timers.earliest(), None);
+    }
+}
