@@ -75,9 +75,9 @@ pub(crate) struct Saturation {
 }
 
 impl Saturation {
-    /// A timer was due at `due`, and fires now.
-    pub(crate) fn note(&mut self, now: Mono, due: Mono) {
-        self.average = (self.average * 3 + now.saturating_sub(due).min(SATURATED.0 * 16)) / 4;
+    /// A timer fires now, and is this `late`.
+    pub(crate) fn note(&mut self, now: Mono, late: Duration) {
+        self.average = (self.average * 3 + late.min(SATURATED.0 * 16)) / 4;
         if self.average > SATURATED.0 {
             self.until = now + SATURATED.1;
         }

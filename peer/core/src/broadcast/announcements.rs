@@ -24,6 +24,12 @@ const LONGEST: Duration = Duration::from_millis(1500);
 /// The longest that a summary of a quiet room is gathered. It arrives before the link's probe is due, and takes its place.
 const GATHER_QUIET: Duration = Duration::from_secs(4);
 
+/// After a sign of a broken tree, summaries go out as quickly as an IHAVE for this long.
+const HURRY_TIME: Duration = Duration::from_millis(500);
+
+/// That happens no more often than this, because any neighbour can give such a sign.
+const MIN_HURRY_INTERVAL: Duration = Duration::from_secs(5);
+
 /// How a message is announced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Announced {
@@ -55,6 +61,8 @@ pub(super) struct Announcements {
     links: Map<LinkId, Waiting>,
     /// The last turn that a summary was given.
     turn: Mono,
+    /// When [`hurry`](Self::hurry) last took effect.
+    hurried: Option<Mono>,
 }
 
 impl Announcements {
@@ -70,6 +78,16 @@ impl Announcements {
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
         self.links.remove(&link);
+    }
+
+    /// The tree seems to be broken nearby, so other neighbours may lack messages too. They should hear of them now.
+    pub(super) fn hurry(&mut self, now: Mono) {
+        if self.hurried.is_none_or(|at| now >= at + MIN_HURRY_INTERVAL) {
+            (self.hurried, self.turn) = (Some(now), now);
+            self.links
+                .values_mut()
+                .for_each(|it| it.due = it.due.min(now));
+        }
     }
 
     pub(super) fn add(&mut self, now: Mono, link: LinkId, id: MessageId, how: Announced) {
@@ -90,6 +108,7 @@ impl Announcements {
         let due = match how {
             _ if is_full => now,
             Announced::Lazy | Announced::Missed => now + GATHER,
+            _ if self.hurried.is_some_and(|at| now < at + HURRY_TIME) => now + GATHER,
             Announced::Muted => now + GATHER_MUTED,
             Announced::ThroughTracker => now + GATHER_QUIET,
             _ if waiting.prefixes.len() > 1 => waiting.due,

@@ -99,14 +99,16 @@ impl Broadcast {
         let is_first = self.authors.note(now, &headline, context);
         self.note_seen(now, message.id);
         let late = asked && self.missing.is_awaited(&message.id);
-        if is_pushed {
+        // Beacons are always flooded, and come several at a time.
+        if is_pushed && message.kind != Kind::Beacon {
             let is_far = neighbors.link_to(message.origin).is_none();
             self.traffic.note(now, is_far);
         }
         (self.order).on_accepted(clocks, neighbors, &message, is_pushed, &mut self.out);
+        let is_overdue = self.missing.is_overdue(&message.id);
         let announced = self.missing.remove(&message.id);
         if late {
-            self.on_late(now, neighbors, link);
+            self.on_late(now, neighbors, link, is_overdue);
         } else if is_tree(pushed) && message.is_large() && !has_tree(neighbors, link) {
             self.grafts.on_graft(link);
         }

@@ -98,6 +98,15 @@ impl Missing {
         self.find(id).any(|it| it.awaited.is_some())
     }
 
+    /// Whether a message was given the whole time to come along the tree. That is not so while the tree changes.
+    pub(super) fn is_overdue(&self, id: &MessageId) -> bool {
+        self.find(id).any(|it| it.awaited > Some(Mono::ZERO))
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
     /// A message is here, or would not be accepted. Returns the neighbours that have announced it.
     pub(super) fn remove(&mut self, id: &MessageId) -> Vec<LinkId> {
         let both = [*id, shortened(id)].map(|id| self.entries.remove(&id));

@@ -13,20 +13,23 @@ use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
 use crate::tree::pace;
 
-/// Time for an announced message to come, on top of what the links take. With less, messages that are on their way are pulled.
-const GRACE: Duration = Duration::from_millis(200);
+/// The time that an announced message gets at full load, on top of what the links take.
+const ARRIVAL_MARGIN: Duration = Duration::from_millis(200);
 
-/// Assumed round trip of a neighbour that was not probed yet.
-const ROUND_TRIP: Duration = Duration::from_millis(150);
+/// The round trip that is assumed for a neighbour that has not been probed yet.
+const DEFAULT_ROUND_TRIP: Duration = Duration::from_millis(150);
 
-/// The longest round trip to wait for. A neighbour could answer probes late on purpose.
-const LONGEST: Duration = Duration::from_secs(1);
+/// A longer round trip counts only if most of our links have it, because a neighbour could answer probes late on purpose.
+const MAX_SINGLE_ROUND_TRIP: Duration = Duration::from_secs(1);
 
-/// The least time for an announced message to come while our machine is full. The tree is slow then, and not broken.
-const OVERLOADED: Duration = Duration::from_secs(5);
+/// The least time that an announced message gets while our machine is overloaded. The tree is slow then, and not broken.
+const MIN_WAIT_UNDER_OVERLOAD: Duration = Duration::from_secs(5);
 
-/// Links of the tree to wait for at most. A neighbour could name a long path on purpose.
-const HOPS: usize = 16;
+/// The most links of the tree to wait for. A neighbour could name a long path on purpose.
+const MAX_AWAITED_HOPS: usize = 16;
+
+/// A graft may double our traffic, so it lasts for about this many broadcasts.
+const BROADCASTS_PER_GRAFT: f32 = 128.0;
 
 impl Broadcast {
     pub(super) fn add_link(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
@@ -82,6 +85,9 @@ impl Broadcast {
                 self.on_new_ways(now, neighbors, has_lost.then_some(link));
             }
             (Addition::Summary(summary), true) if summary.asks => {
+                if self.is_repair_cheap(now) {
+                    self.announcements.hurry(now);
+                }
                 for (_, id) in self.asked_for(&summary) {
                     self.resend(now, neighbors, link, &id);
                 }
@@ -146,14 +152,35 @@ impl Broadcast {
         ids: Vec<MessageId>,
         may_come: bool,
     ) {
-        let from = (link, self.patience(now, neighbors, link));
+        let from = (
+            link,
+            self.patience(now, neighbors, link, self.missing.len()),
+        );
         let refused = (self.missing).add(now, from, ids, may_come, &mut self.out);
         add(&mut self.counters.rejected, refused);
     }
 
+    /// Whether so few messages flow that we act on the first sign of a broken tree, although it may be false.
+    fn is_repair_cheap(&self, now: Mono) -> bool {
+        self.traffic.load(self.missing.len()) < 1.0 && !self.traffic.is_overloaded(now)
+    }
+
     /// A message that should have come along the tree had to be pulled from this neighbour.
-    pub(super) fn on_late(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        if !self.is_eager(link) && !self.traffic.is_overloaded(now) && self.grafts.on_pulled(now) {
+    pub(super) fn on_late(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        link: LinkId,
+        is_overdue: bool,
+    ) {
+        if self.is_eager(link) || self.traffic.is_overloaded(now) {
+            return;
+        }
+        let is_urgent = is_overdue && !self.tree.is_unsettled(now) && self.is_repair_cheap(now);
+        if is_urgent {
+            self.announcements.hurry(now);
+        }
+        if (is_urgent && has_tree(neighbors, link)) || self.grafts.on_pulled(now) {
             self.graft(now, neighbors, link);
         }
     }
@@ -169,7 +196,8 @@ impl Broadcast {
 
     fn graft(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
         if has_tree(neighbors, link) {
-            self.grafts.graft(now, link, self.traffic.is_busy(now));
+            let duration = self.traffic.time_of(BROADCASTS_PER_GRAFT);
+            self.grafts.graft(now, link, duration);
         }
         self.grafts.on_graft(link);
         self.out.push(send(link, Graft));
@@ -206,35 +234,40 @@ impl Broadcast {
             self.prune(link);
         }
         if let Some(due) = self.announcements.deadline().filter(|due| *due <= now) {
-            self.traffic.saturation.note(now, due);
+            self.traffic.note_timer(now, due, self.missing.len());
         }
         (self.announcements).send(now, |_| false, &mut self.out, &mut self.additions);
         let (mut missing, mut out) = (std::mem::take(&mut self.missing), Vec::new());
-        let (patience, mut additions) = (|link| self.patience(now, neighbors, link), Vec::new());
+        let (count, mut additions) = (missing.len(), Vec::new());
+        let patience = |link| self.patience(now, neighbors, link, count);
         missing.ask(now, patience, &mut out, &mut additions);
         self.missing = missing;
         self.out.append(&mut out);
         self.additions.append(&mut additions);
     }
 
-    fn patience(&self, now: Mono, neighbors: &Neighbors, link: LinkId) -> Patience {
+    /// How long to wait for a message that this neighbour has, while this many are `missing`.
+    fn patience(&self, now: Mono, neighbors: &Neighbors, link: LinkId, missing: usize) -> Patience {
+        let longest = neighbors.median_round_trip().max(MAX_SINGLE_ROUND_TRIP);
         let round_trip = |link| {
             let known = neighbors.get(link).and_then(|it| it.rtt());
-            known.unwrap_or(ROUND_TRIP).min(LONGEST)
+            known.unwrap_or(DEFAULT_ROUND_TRIP).min(longest)
         };
-        let asked = round_trip(link) * 2 + GRACE;
+        let asked = round_trip(link) * 2 + ARRIVAL_MARGIN;
         let unasked = if !has_tree(neighbors, link) {
             asked
         } else if self.traffic.is_overloaded(now) && !self.is_eager(link) {
-            OVERLOADED.max(self.traffic.delay(now))
+            MIN_WAIT_UNDER_OVERLOAD.max(self.traffic.delay(now))
         } else if self.is_eager(link) || self.tree.is_unsettled(now) {
             Duration::ZERO
         } else {
             // The other members' links are taken to be like ours.
             let all: Duration = neighbors.mesh_links().map(|(id, _)| round_trip(id)).sum();
             let way = all / 2 / neighbors.mesh_links().count().max(1) as u32;
-            let hop = way + pace::UPWARD * u32::from(self.traffic.is_busy(now));
-            hop * self.tree.distance(link).min(HOPS) as u32 + GRACE
+            let hops = self.tree.distance(link).min(MAX_AWAITED_HOPS) as u32;
+            // The fewer messages there are, the less they wait for each other, and the less it costs to ask too early.
+            let queueing = pace::UPWARD * hops + ARRIVAL_MARGIN;
+            way * hops + queueing.mul_f32(self.traffic.load(missing))
         };
         Patience { unasked, asked }
     }

@@ -1,81 +1,110 @@
-//! How busy the room is, going by the broadcasts that this member sees, and whether its machine keeps up.
+//! Measures the room's broadcasts as this member sees them, and derives what extra copies would cost.
 //!
-//! Invariant: a room stays busy and uncovered through a stall, so overload never makes a member flood.
+//! Flooding is fastest and survives any crash, but each member gets about four spare copies of every message. The tree sends one.
+//! So a room floods while its broadcasts per second, times its members, stay below [`FLOOD_BUDGET`].
+//!
+//! Invariant: a stall does not end the use of the tree, so overload never makes a member flood.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::stretch::{Saturation, broadcast_delay};
 use crate::time::Mono;
 
-/// Broadcasts count for about this many seconds.
-const MEMORY_S: f32 = 2.0;
+/// The rate is an average over about this many seconds. It includes the newest broadcast, so a steady rate reads 0.5 too high.
+const RATE_WINDOW_S: f32 = 2.0;
 
-/// Broadcasts a second from which on a room is busy, and how long it stays so.
-const BUSY_RATE: f32 = 8.0;
-const BUSY_FOR: Duration = Duration::from_secs(15);
+/// The deliveries per second up to which a room floods.
+const FLOOD_BUDGET: f32 = 160.0;
 
-/// A quiet room with more members uses the tree from this many broadcasts a second on, when several share each summary. Flooding
-/// saves about a third of the latency, and costs each member five copies.
-const LARGE_ROOM: u32 = 250;
-const LARGE_ROOM_RATE: f32 = 2.0;
+/// The room sizes that count towards the budget. The lower bound makes every busy room use the tree, and the upper bound lets
+/// every room flood one broadcast a second.
+const COUNTED_MEMBERS: RangeInclusive<u32> = 20..=100;
 
-/// Our links nearly cover a room in which less than this share of the broadcasts is by members that are no neighbours.
-const FAR_SHARE: f32 = 0.3;
+/// From this many broadcasts a second on, a room is busy, and its broadcasts wait for each other to share packets.
+const BUSY_RATE: f32 = FLOOD_BUDGET / *COUNTED_MEMBERS.start() as f32;
 
-/// Broadcasts over which that share is taken. Over a time, a stall would leave only our own.
-const SAMPLE: u16 = 512;
+/// How long a room keeps using the tree, or stays busy, after its rate has fallen.
+const HOLD_TIME: Duration = Duration::from_secs(15);
+
+/// The broadcasts per second at which [`Traffic::load`] reaches 1, and the lowest value that it has.
+const FULL_LOAD_RATE: f32 = 50.0;
+const MIN_LOAD: f32 = 0.2;
+
+/// Our links nearly cover a room if less than this share of its broadcasts is by members that are not our neighbours.
+const MAX_FAR_SHARE: f32 = 0.3;
+
+/// The number of broadcasts over which that share is taken. A window of time would hold only our own ones after a stall.
+const FAR_SHARE_SAMPLE: u16 = 512;
 
 /// No more than this many broadcasts pass while we wait for one, so that the neighbours still keep it when we ask.
-const PASSING: f32 = 400.0;
+const MAX_BROADCASTS_WHILE_WAITING: f32 = 400.0;
 
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     pub(super) room_size: u32,
-    /// Broadcasts a second at the time `at`.
+    /// Broadcasts per second, as of `last_broadcast`.
     rate: f32,
-    at: Mono,
-    /// The share of members that are no neighbours in this many broadcasts.
-    far: f32,
-    sample: u16,
+    last_broadcast: Mono,
+    /// The share of the last `sampled` broadcasts whose authors are not our neighbours.
+    far_share: f32,
+    sampled: u16,
     busy_until: Mono,
-    /// Until when a large room does not flood.
-    tree_until: Mono,
-    pub(super) saturation: Saturation,
+    uses_tree_until: Mono,
+    saturation: Saturation,
 }
 
 impl Traffic {
-    /// A new broadcast is here, ours or another member's.
+    /// Counts a new broadcast, ours or another member's. It `is_far` if its author is neither we nor a neighbour.
     pub(super) fn note(&mut self, now: Mono, is_far: bool) {
-        let kept = MEMORY_S / (MEMORY_S + now.saturating_sub(self.at).as_secs_f32());
-        self.rate = self.rate * kept + 1.0 / MEMORY_S;
-        self.sample = self.sample.saturating_add(1).min(SAMPLE);
-        self.far += (f32::from(is_far) - self.far) / f32::from(self.sample);
-        self.at = now;
-        if self.rate >= LARGE_ROOM_RATE && self.room_size > LARGE_ROOM {
-            self.tree_until = now + BUSY_FOR;
+        let gap = now.saturating_sub(self.last_broadcast).as_secs_f32();
+        self.rate = self.rate * (RATE_WINDOW_S / (RATE_WINDOW_S + gap)) + 1.0 / RATE_WINDOW_S;
+        self.sampled = self.sampled.saturating_add(1).min(FAR_SHARE_SAMPLE);
+        self.far_share += (f32::from(is_far) - self.far_share) / f32::from(self.sampled);
+        self.last_broadcast = now;
+        let members = (self.room_size).clamp(*COUNTED_MEMBERS.start(), *COUNTED_MEMBERS.end());
+        if self.rate * members as f32 >= FLOOD_BUDGET {
+            self.uses_tree_until = now + HOLD_TIME;
         }
         if self.rate >= BUSY_RATE {
-            self.busy_until = now + BUSY_FOR;
+            self.busy_until = now + HOLD_TIME;
         }
+    }
+
+    /// A frequent timer was due at `due`, and fires now. The fewer broadcasts there are, the later it must be to count as overload.
+    pub(super) fn note_timer(&mut self, now: Mono, due: Mono, missing: usize) {
+        let late = now.saturating_sub(due).mul_f32(self.load(missing));
+        self.saturation.note(now, late);
     }
 
     pub(super) fn is_busy(&self, now: Mono) -> bool {
         now < self.busy_until
     }
 
-    /// Whether small broadcasts go along every direct link, which is fastest.
+    /// Whether the room can afford to send small broadcasts along every direct link.
     pub(super) fn may_flood(&self, now: Mono) -> bool {
-        now >= self.busy_until.max(self.tree_until)
+        now >= self.uses_tree_until
     }
 
-    /// Whether our own links reach nearly everybody who speaks.
+    /// How much a needless repair would cost, as a factor of at most 1. The `missing` messages count too, because they are all that
+    /// a member sees of a burst that has not reached it yet.
+    pub(super) fn load(&self, missing: usize) -> f32 {
+        ((self.rate + missing as f32) / FULL_LOAD_RATE).clamp(MIN_LOAD, 1.0)
+    }
+
+    /// The time that this many broadcasts take at the present rate.
+    pub(super) fn time_of(&self, broadcasts: f32) -> Duration {
+        Duration::from_secs_f32(broadcasts / self.rate.max(1.0))
+    }
+
+    /// Whether our own links reach nearly all authors.
     pub(super) fn is_covered(&self) -> bool {
-        self.far < FAR_SHARE
+        self.far_share < MAX_FAR_SHARE
     }
 
     /// Whether more copies would only make us slower.
     pub(super) fn is_overloaded(&self, now: Mono) -> bool {
-        self.saturation.holds(now) && self.is_busy(now)
+        self.saturation.holds(now) && !self.may_flood(now)
     }
 
     /// How long overload may keep a broadcast on its way. Asking for it sooner would only bring a second copy.
@@ -83,14 +112,35 @@ impl Traffic {
         if !self.is_overloaded(now) {
             return Duration::ZERO;
         }
-        let kept_for = Duration::from_secs_f32(PASSING / self.rate.max(1.0));
-        broadcast_delay(self.room_size).min(kept_for)
+        broadcast_delay(self.room_size).min(self.time_of(MAX_BROADCASTS_WHILE_WAITING))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_rooms_and_occasional_messages_are_flooded() {
+        for (room_size, gap_ms, floods) in [
+            (2, 150, true),
+            (20, 150, true),
+            (20, 100, false),
+            (50, 500, true),
+            (50, 250, false),
+            (100, 500, false),
+            (600, 700, false),
+            (2000, 1000, true),
+        ] {
+            let mut traffic = Traffic {
+                room_size,
+                ..Traffic::default()
+            };
+            let gap = Duration::from_millis(gap_ms);
+            (0..100).for_each(|at| traffic.note(gap * at, true));
+            assert_eq!(traffic.may_flood(gap * 100), floods, "{room_size}, {gap:?}");
+        }
+    }
 
     #[test]
     fn a_room_of_12_stays_uncovered_while_only_our_own_broadcasts_come() {

@@ -178,6 +178,17 @@ impl Neighbors {
         }
     }
 
+    /// The longest round trip that more than half of our links have. No minority of the neighbours can raise it.
+    pub(crate) fn median_round_trip(&self) -> Duration {
+        let all = || {
+            self.mesh_links()
+                .map(|(_, it)| it.rtt().unwrap_or_default())
+        };
+        let is_common =
+            |it: &Duration| all().filter(|other| other >= it).count() > all().count() / 2;
+        all().filter(is_common).max().unwrap_or_default()
+    }
+
     /// How late our own timers have run.
     pub(crate) fn lateness(&self, now: Mono) -> Duration {
         self.late.get(now)

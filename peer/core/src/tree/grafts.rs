@@ -1,7 +1,7 @@
 //! What neighbours have asked for apart from the [tree](super): GRAFT, PRUNE and MUTE.
 //!
 //! GRAFT makes a link carry broadcasts in whole, in both directions, until PRUNE. A member grafts the link along which it had to
-//! pull twice, which routes around a member that drops or delays. It prunes that link after a while, to see whether the tree works
+//! pull, which routes around a member that drops or delays. It prunes that link after a while, to see whether the tree works
 //! again. Links to peers without the tree are part of their Plumtree (Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees",
 //! SRDS 2007): they stay grafted until a copy too many comes.
 
@@ -20,11 +20,11 @@ use crate::time::Mono;
 /// Two pulls show a fault if they are this far apart. Closer ones are of one mishap.
 const TWICE: std::ops::Range<Duration> = Duration::from_millis(200)..Duration::from_secs(10);
 
-/// How long a graft lasts in a busy room, where it may double our traffic, and in a quiet one. If another is needed soon after its
-/// end, that one lasts four times as long.
-const BUSY: Duration = Duration::from_secs(4);
-const QUIET: Duration = Duration::from_secs(64);
-const LONGEST: Duration = Duration::from_secs(256);
+/// The shortest and the longest time of a first graft. If another is needed soon after its end, that one lasts four times as long,
+/// up to the third limit.
+const MIN_GRAFT_TIME: Duration = Duration::from_secs(4);
+const MAX_FIRST_GRAFT_TIME: Duration = Duration::from_secs(64);
+const MAX_GRAFT_TIME: Duration = Duration::from_secs(256);
 
 /// How long a mute lasts, and how many authors one neighbour may mute.
 const MUTED: Duration = Duration::from_secs(30);
@@ -83,13 +83,13 @@ impl Grafts {
     }
 
     /// We graft a link to a neighbour with the tree.
-    pub(crate) fn graft(&mut self, now: Mono, link: LinkId, is_busy: bool) {
+    pub(crate) fn graft(&mut self, now: Mono, link: LinkId, wanted: Duration) {
         let time = match self.last {
             Some((end, time)) if now < end => time,
-            Some((end, time)) if now < end + BUSY => (time * 4).min(LONGEST),
+            Some((end, time)) if now < end + MIN_GRAFT_TIME => (time * 4).min(MAX_GRAFT_TIME),
             _ => Duration::ZERO,
         };
-        let time = time.max(if is_busy { BUSY } else { QUIET });
+        let time = time.max(wanted.clamp(MIN_GRAFT_TIME, MAX_FIRST_GRAFT_TIME));
         self.last = Some((now + time, time));
         self.links.insert(link, now + time);
     }

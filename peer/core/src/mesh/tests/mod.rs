@@ -3,6 +3,7 @@
 mod arrival;
 mod clock;
 mod direct;
+mod healing;
 mod history;
 mod order;
 mod rooms;
