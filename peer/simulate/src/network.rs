@@ -217,6 +217,7 @@ impl Network {
         match self.model.latency {
             Latency::Uniform => 10 * MS + hash % (90 * MS),
             Latency::Wan => wan(hash),
+            Latency::Slow => 1000 * MS + hash % (1000 * MS),
         }
     }
 

@@ -137,6 +137,8 @@ pub(crate) enum Latency {
     Uniform,
     /// Log-normal with a mean of 75 ms.
     Wan,
+    /// 1 to 2 s, so a round trip takes 3 s on average.
+    Slow,
 }
 
 /// How the mesh starts, before the first step.
