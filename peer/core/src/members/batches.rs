@@ -8,14 +8,14 @@ use std::time::Duration;
 use crate::time::Mono;
 
 /// Shortest time between two batches of news. The first one goes out at once.
-const SHORTEST: Duration = Duration::from_millis(50);
+const MIN_BATCH_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Joins and answers to a roll call wait this long for each member that has recently sent a record, up to the limit.
-const PER_MEMBER: Duration = Duration::from_millis(4);
-const LONGEST: Duration = Duration::from_secs(1);
+const DELAY_PER_RECENT_RECORD: Duration = Duration::from_millis(4);
+const MAX_BATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// After this long without a new record, the earlier ones no longer count as recent.
-const QUIET: Duration = Duration::from_secs(2);
+const BURST_ENDS_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
 pub(super) struct Batches {
@@ -29,7 +29,7 @@ pub(super) struct Batches {
 
 impl Batches {
     pub(super) fn on_record(&mut self, now: Mono) {
-        if now > self.last_record + QUIET {
+        if now > self.last_record + BURST_ENDS_AFTER {
             self.recent_records = 0;
         }
         self.recent_records = self.recent_records.saturating_add(1);
@@ -37,17 +37,19 @@ impl Batches {
     }
 
     /// Whether so many records have arrived lately that joins wait for each other.
-    pub(super) fn has_crowd(&self) -> bool {
-        PER_MEMBER.saturating_mul(self.recent_records) > SHORTEST
+    pub(super) fn is_in_burst(&self) -> bool {
+        DELAY_PER_RECENT_RECORD.saturating_mul(self.recent_records) > MIN_BATCH_INTERVAL
     }
 
     /// When the next batch may go out in a room of this size.
     pub(super) fn due(&self, members: u32) -> Mono {
-        let pause = match self.is_urgent {
-            true => SHORTEST,
-            false => PER_MEMBER.saturating_mul(members.min(self.recent_records)),
+        let interval = match self.is_urgent {
+            true => MIN_BATCH_INTERVAL,
+            false => DELAY_PER_RECENT_RECORD.saturating_mul(members.min(self.recent_records)),
         };
-        (self.last).map_or(Mono::ZERO, |last| last + pause.clamp(SHORTEST, LONGEST))
+        (self.last).map_or(Mono::ZERO, |last| {
+            last + interval.clamp(MIN_BATCH_INTERVAL, MAX_BATCH_INTERVAL)
+        })
     }
 }
 
@@ -58,16 +60,19 @@ mod tests {
     #[test]
     fn only_the_joins_of_a_crowd_wait_longer_than_other_news() {
         let mut batches = Batches::default();
-        let mut pause_after = |records, now, members| {
+        let mut interval_after = |records, now, members| {
             (0..records).for_each(|_| batches.on_record(now));
             batches.last = Some(now);
             batches.due(members) - now
         };
         let second = Duration::from_secs(1);
-        assert_eq!(pause_after(10, second, 1000), SHORTEST);
-        assert_eq!(pause_after(90, 2 * second, 1000), 100 * PER_MEMBER);
-        assert_eq!(pause_after(500, 3 * second, 1000), LONGEST);
-        assert_eq!(pause_after(1, 4 * second, 12), SHORTEST);
-        assert_eq!(pause_after(10, 7 * second, 1000), SHORTEST);
+        assert_eq!(interval_after(10, second, 1000), MIN_BATCH_INTERVAL);
+        assert_eq!(
+            interval_after(90, 2 * second, 1000),
+            100 * DELAY_PER_RECENT_RECORD
+        );
+        assert_eq!(interval_after(500, 3 * second, 1000), MAX_BATCH_INTERVAL);
+        assert_eq!(interval_after(1, 4 * second, 12), MIN_BATCH_INTERVAL);
+        assert_eq!(interval_after(10, 7 * second, 1000), MIN_BATCH_INTERVAL);
     }
 }

@@ -10,17 +10,17 @@ use super::list::REFUTE;
 use crate::time::{Mono, ms};
 
 /// The clock runs at most this many times slower than real time, so a member that has crashed is gone within five minutes.
-const SLOWEST: u64 = 60;
+const MAX_SLOWDOWN: u64 = 60;
 
 /// The same limit for late timers, which are remembered for longer than a load lasts.
-const SLOWEST_BY_STRAIN: u64 = 12;
+const MAX_SLOWDOWN_BY_LATE_TIMERS: u64 = 12;
 
 /// In a room of N members, a member gets at least log2(N) times this many round trips to refute a report. That is several times
 /// what the report and the refutation need to cross the room.
-const MARGIN: u64 = 3;
+const ROUND_TRIPS_PER_HOP: u64 = 3;
 
 /// This is longer than a roll call and the pause before it.
-const OUT_OF_STEP: Duration = Duration::from_secs(60);
+const OUT_OF_STEP_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(super) struct Clock {
@@ -28,45 +28,51 @@ pub(super) struct Clock {
     real: Mono,
     own: Mono,
     /// How many further real seconds pass for each of its own.
-    drag: u32,
+    extra_slowdown: u32,
     /// It counts as out of step with the clocks of other members until this real time.
-    out_of_step: Mono,
+    out_of_step_until: Mono,
 }
 
 impl Clock {
-    /// Sets its speed from the round trip to the neighbours and the size of the room. `strain` is the round trip that our own late timers
+    /// Sets its speed from the round trip to the neighbours and the size of the room. `timer_lateness` is the round trip that our own late timers
     /// count as.
-    pub(super) fn set_speed(&mut self, round_trip: Duration, strain: Duration, members: u32) {
+    pub(super) fn set_speed(
+        &mut self,
+        round_trip: Duration,
+        timer_lateness: Duration,
+        members: u32,
+    ) {
         let hops = members.checked_ilog2().unwrap_or(0).saturating_add(1);
-        let slowness_for = |round_trip, slowest| {
-            let needed = ms(round_trip).saturating_mul(MARGIN.saturating_mul(hops.into()));
-            needed.checked_div(ms(REFUTE)).unwrap_or(0).min(slowest)
+        let slowdown_for = |round_trip, limit| {
+            let needed =
+                ms(round_trip).saturating_mul(ROUND_TRIPS_PER_HOP.saturating_mul(hops.into()));
+            needed.checked_div(ms(REFUTE)).unwrap_or(0).min(limit)
         };
-        let slowness =
-            slowness_for(round_trip, SLOWEST).max(slowness_for(strain, SLOWEST_BY_STRAIN));
-        self.drag = slowness.saturating_sub(1) as u32;
+        let slowdown = slowdown_for(round_trip, MAX_SLOWDOWN)
+            .max(slowdown_for(timer_lateness, MAX_SLOWDOWN_BY_LATE_TIMERS));
+        self.extra_slowdown = slowdown.saturating_sub(1) as u32;
     }
 
     pub(super) fn read(&mut self, now: Mono) -> Mono {
         let passed = now.saturating_sub(self.real);
-        let counted = passed.checked_div(self.drag.saturating_add(1));
+        let counted = passed.checked_div(self.extra_slowdown.saturating_add(1));
         self.own = self.own.saturating_add(counted.unwrap_or(passed));
         self.real = self.real.max(now);
-        if self.drag > 0 {
-            self.out_of_step = now + OUT_OF_STEP;
+        if self.extra_slowdown > 0 {
+            self.out_of_step_until = now + OUT_OF_STEP_FOR;
         }
         self.own
     }
 
     /// Whether it has been slow lately. The clocks of other members have then run at other speeds.
     pub(super) fn is_out_of_step(&self) -> bool {
-        self.real < self.out_of_step
+        self.real < self.out_of_step_until
     }
 
     /// When it will show this time, if it keeps its speed.
     pub(super) fn real_time_of(&self, own: Mono) -> Mono {
         let left = own.saturating_sub(self.own);
-        (self.real).saturating_add(left.saturating_mul(self.drag.saturating_add(1)))
+        (self.real).saturating_add(left.saturating_mul(self.extra_slowdown.saturating_add(1)))
     }
 }
 

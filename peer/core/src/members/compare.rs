@@ -4,51 +4,58 @@ use std::time::Duration;
 
 use easypeers_proto::wire::frame::{self, Index};
 
-use super::link::{per_frame, send_members};
+use super::link::{records_per_frame, send_members};
 use super::list::Status;
 use super::{Members, Output};
 use crate::mesh::LinkId;
 use crate::time::Mono;
 
 /// From a change of the list to its digest, and between two of our indexes.
-const COMPARE: Duration = Duration::from_secs(1);
+const COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Bytes of records in the answer to one index. The neighbour asks again for the rest.
-const ANSWER_BYTES: usize = 768 << 10;
+const MAX_REPLY_BYTES: usize = 768 << 10;
 
 /// Bytes of a record without name and profile, about.
-const RECORD_BYTES: usize = 140;
+const RECORD_OVERHEAD_BYTES: usize = 140;
 
 impl Members {
     /// Tells the neighbours of a new digest, and asks one that has more.
     pub(super) fn compare(&mut self, now: Mono) {
         let digest = self.digest();
-        if digest != self.digest.0 {
-            self.digest = (digest, now);
-            self.tell_at.get_or_insert(now + COMPARE);
+        if digest != self.last_digest.0 {
+            self.last_digest = (digest, now);
+            self.send_digest_at.get_or_insert(now + COMPARE_INTERVAL);
         }
         if self.next_digest().is_some_and(|due| due <= now) {
             // A digest must not overtake the news in it.
-            (self.tell_at, self.batches.last) = (None, Some(now));
+            (self.send_digest_at, self.batches.last) = (None, Some(now));
             self.flush();
-            let told = self.links.keys().map(|id| Output::Send(*id, digest.into()));
-            self.out.extend(told);
+            let frames = self.links.keys().map(|id| Output::Send(*id, digest.into()));
+            self.out.extend(frames);
         }
-        if let Some((_, id)) = self.next_to_ask().filter(|(due, _)| *due <= now) {
-            self.ask(now, id);
+        if let Some((_, id)) = self.next_index().filter(|(due, _)| *due <= now) {
+            self.send_index(now, id);
         }
     }
 
     /// When the neighbours get our digest. It shares its packet with the news that waits.
     pub(super) fn next_digest(&self) -> Option<Mono> {
-        Some(self.tell_at?.max(self.next_batch().unwrap_or_default()))
+        Some(
+            self.send_digest_at?
+                .max(self.next_batch().unwrap_or_default()),
+        )
     }
 
-    pub(super) fn ask(&mut self, now: Mono, id: LinkId) {
+    pub(super) fn send_index(&mut self, now: Mono, id: LinkId) {
         let Some(link) = self.links.get_mut(&id) else {
             return;
         };
-        (link.asked, link.is_awaited, link.is_stranger) = (Some(now), true, false);
+        (
+            link.index_sent_at,
+            link.awaits_reply,
+            link.may_be_from_partition,
+        ) = (Some(now), true, false);
         // A newcomer leaves the neighbour's own record out, so that the answer shows whether the neighbour was in when it answered.
         let wanted = (!self.entering.is_in).then_some(link.peer);
         let known = self.list().filter(|it| Some(it.address()) != wanted);
@@ -58,15 +65,20 @@ impl Members {
             .map(|it| it.fingerprint())
             .collect();
         self.out.push_back(Output::Send(id, index.into()));
-        self.next_index = now + COMPARE;
+        self.may_send_index_at = now + COMPARE_INTERVAL;
     }
 
-    pub(super) fn next_to_ask(&self) -> Option<(Mono, LinkId)> {
-        let (digest, changed) = self.digest;
+    pub(super) fn next_index(&self) -> Option<(Mono, LinkId)> {
+        let (digest, changed_at) = self.last_digest;
         let links = self.links.iter().filter(|_| !self.list.is_full());
-        let due =
-            links.filter_map(|(id, it)| Some((it.ask_at(digest, changed, self.list.shrunk)?, *id)));
-        due.min().map(|(due, id)| (due.max(self.next_index), id))
+        let due = links.filter_map(|(id, it)| {
+            Some((
+                it.index_due_at(digest, changed_at, self.list.shrunk_at)?,
+                *id,
+            ))
+        });
+        due.min()
+            .map(|(due, id)| (due.max(self.may_send_index_at), id))
     }
 
     pub(super) fn on_index(&mut self, from: LinkId, mut theirs: Index) {
@@ -84,17 +96,23 @@ impl Members {
                 .binary_search(&it.fingerprint())
                 .is_err()
         });
-        let mut room = Some(ANSWER_BYTES);
+        let mut bytes_left = Some(MAX_REPLY_BYTES);
         let fitting = lacking.take_while(|it| {
             let pass = it.pass().map_or(0, |it| it.jwt.len());
-            let sizes = [RECORD_BYTES, it.name().len(), it.profile().len(), pass];
-            room = room.and_then(|room| room.checked_sub(sizes.iter().sum()));
-            room.is_some()
+            let sizes = [
+                RECORD_OVERHEAD_BYTES,
+                it.name().len(),
+                it.profile().len(),
+                pass,
+            ];
+            bytes_left =
+                bytes_left.and_then(|bytes_left| bytes_left.checked_sub(sizes.iter().sum()));
+            bytes_left.is_some()
         });
         let records: Vec<_> = fitting.cloned().collect();
         send_members(from, false, &records, &[], &mut self.out);
         // A frame that is not full ends the answer.
-        if records.len().is_multiple_of(per_frame(&records)) {
+        if records.len().is_multiple_of(records_per_frame(&records)) {
             let end = frame::Members::default();
             self.out.push_back(Output::Send(from, end.into()));
         }

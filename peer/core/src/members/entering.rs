@@ -12,21 +12,21 @@ use crate::time::{Mono, Now, ms};
 
 /// How long a newcomer that has found no member waits for the remaining trackers. With a round trip of 600 ms, DNS, TCP, TLS, the
 /// WebSocket's handshake and the announce take 3 s.
-const SLOW_TRACKER_WAIT: Duration = Duration::from_millis(3500);
+const WAIT_FOR_SLOW_TRACKERS: Duration = Duration::from_millis(3500);
 
 /// From the first link until we are in, if all that the trackers count are listed and none of them is in. They have joined at
 /// the same moment, or run an older release.
-const NOBODY_IS_IN: Duration = Duration::from_secs(2);
+const WAIT_FOR_RANKED_MEMBER: Duration = Duration::from_secs(2);
 
 /// The same while members are missing. They may be out of reach, or have another password.
-const SOME_ARE_MISSING: Duration = Duration::from_secs(10);
+const WAIT_FOR_MISSING_MEMBERS: Duration = Duration::from_secs(10);
 
 /// A neighbour that has been in for less than this may be a visitor that is about to leave. If it were a newcomer's only way to the
 /// room, the newcomer's first messages would leave with it. So the newcomer waits up to this long for another neighbour.
-const VISIT: Duration = Duration::from_secs(1);
+const ESTABLISHED_AFTER: Duration = Duration::from_secs(1);
 
 /// The longest list that a member passes on while it fetches it.
-const MAX_RECORDS_PASSED_ON: u32 = 20;
+const MAX_LIST_TO_FORWARD: u32 = 20;
 
 /// What a newcomer knows besides its list.
 #[derive(Debug, Clone, Copy, Default)]
@@ -58,8 +58,8 @@ pub(super) struct Entering {
     linked_since: Option<Mono>,
     /// Since when it has had a list, which may lack the host.
     fetched_since: Option<Mono>,
-    /// For a member that has been in: what it waits in place of [`NOBODY_IS_IN`].
-    patience: Option<Duration>,
+    /// For a member that has been in: what it waits in place of [`WAIT_FOR_RANKED_MEMBER`].
+    resync_wait: Option<Duration>,
 }
 
 impl Members {
@@ -76,18 +76,18 @@ impl Members {
         let mono = self.clock.read(now.mono);
         let now = Now { mono, ..now };
         let fetched = self.fetch_list(now.mono);
-        let is_covered = self.links.is_empty()
+        let is_nobody_missing = self.links.is_empty()
             || (self.links.values().all(|it| it.fetched.is_some())
                 && census.others <= Some(self.list.digest.count as usize));
-        let patience = if is_covered {
-            self.entering.patience.unwrap_or(NOBODY_IS_IN)
+        let link_wait = if is_nobody_missing {
+            self.entering.resync_wait.unwrap_or(WAIT_FOR_RANKED_MEMBER)
         } else {
-            SOME_ARE_MISSING
+            WAIT_FOR_MISSING_MEMBERS
         };
-        let grace = if census.is_complete {
+        let tracker_wait = if census.is_complete {
             Duration::ZERO
         } else {
-            SLOW_TRACKER_WAIT
+            WAIT_FOR_SLOW_TRACKERS
         };
         let since = |first: &mut Option<Mono>, holds: bool| {
             *first = holds.then(|| first.unwrap_or(now.mono));
@@ -97,42 +97,46 @@ impl Members {
         let linked = since(&mut self.entering.linked_since, census.is_linked);
         let fetched_since = since(&mut self.entering.fetched_since, fetched != Fetched::NotYet);
         // A member that resynchronises waits for neither a host nor a lasting neighbour, because the next host may need its states.
-        let is_newcomer = self.entering.patience.is_none();
+        let is_newcomer = self.entering.resync_wait.is_none();
         let has_list = (fetched == Fetched::Whole
-            || (fetched == Fetched::SecondHand && is_covered))
+            || (fetched == Fetched::SecondHand && is_nobody_missing))
             && !(is_newcomer && self.lacks_reported_host());
         let may_wait = has_list && expects_link && is_newcomer;
-        let wait = VISIT * u32::from(may_wait && !self.has_lasting_neighbor(now.wall_ms));
+        let neighbor_wait =
+            ESTABLISHED_AFTER * u32::from(may_wait && !self.has_established_neighbor(now.wall_ms));
         // While a crowd joins, the host's record may take long to reach a newcomer whose neighbours are newcomers too.
         let is_in_crowd =
-            is_newcomer && !is_covered && fetched != Fetched::Whole && self.is_anybody_in();
-        let longer = self.stretch.relinking() * u32::from(is_in_crowd);
+            is_newcomer && !is_nobody_missing && fetched != Fetched::Whole && self.is_anybody_in();
+        let crowd_wait = self.stretch.relinking() * u32::from(is_in_crowd);
         let due = [
-            fetched_since.filter(|_| has_list).map(|it| it + wait),
-            alone.map(|it| it + grace),
-            linked.map(|it| it + patience.max(grace * u32::from(is_newcomer)) + longer),
-            fetched_since.map(|it| it + NOBODY_IS_IN + longer),
+            fetched_since
+                .filter(|_| has_list)
+                .map(|it| it + neighbor_wait),
+            alone.map(|it| it + tracker_wait),
+            linked.map(|it| it + link_wait.max(tracker_wait * u32::from(is_newcomer)) + crowd_wait),
+            fetched_since.map(|it| it + WAIT_FOR_RANKED_MEMBER + crowd_wait),
         ];
         let due = due.into_iter().flatten().min();
         if due.is_some_and(|due| due <= now.mono) {
             return self.rank_last(now);
         }
-        let is_unasked = self.links.values().any(|it| it.is_unasked());
-        let ask = (is_unasked && fetched == Fetched::NotYet).then_some(self.next_index);
-        self.entering.due = due.into_iter().chain(ask).min();
+        let needs_index = self.links.values().any(|it| it.needs_index());
+        let index_due =
+            (needs_index && fetched == Fetched::NotYet).then_some(self.may_send_index_at);
+        self.entering.due = due.into_iter().chain(index_due).min();
     }
 
     /// Passes a fetched record on to the neighbours that know only us. They may have come in with that partial list, and would choose
     /// a host from it.
-    pub(super) fn share_with_dependants(&mut self, from: LinkId, record: &Arc<Record>) {
+    pub(super) fn forward_to_dependants(&mut self, from: LinkId, record: &Arc<Record>) {
         for (id, link) in self.links.iter_mut() {
             let knows_only_us = link.roster.is_some_and(|(it, _)| it.count <= 2);
             if *id != from
                 && knows_only_us
                 && !self.entering.is_in
-                && self.list.digest.count <= MAX_RECORDS_PASSED_ON
+                && self.list.digest.count <= MAX_LIST_TO_FORWARD
             {
-                link.add_record(record);
+                link.queue_record(record);
             }
         }
     }
@@ -141,11 +145,11 @@ impl Members {
         self.list().any(|it| rank::of(it).is_some())
     }
 
-    /// Whether a neighbour is the earliest member, or has been in for longer than a [`VISIT`].
-    fn has_lasting_neighbor(&self, wall_ms: u64) -> bool {
+    /// Whether a neighbour is the earliest member, or has been in for longer than a [`ESTABLISHED_AFTER`].
+    fn has_established_neighbor(&self, wall_ms: u64) -> bool {
         let first = self.list().filter_map(|it| rank::of(it)).min();
         let mut ranks = (self.links.values()).filter_map(|it| rank::of(self.get(it.peer)?));
-        ranks.any(|it| Some(it) == first || it.0.abs_diff(wall_ms) >= ms(VISIT))
+        ranks.any(|it| Some(it) == first || it.0.abs_diff(wall_ms) >= ms(ESTABLISHED_AFTER))
     }
 
     /// Whether a neighbour has reported a member that we do not know, and that ranks before all that we do know. If that member is
@@ -159,17 +163,21 @@ impl Members {
     }
 
     /// This peer gives up its rank, and has to enter again.
-    pub(crate) fn go_out(&mut self, patience: Option<Duration>) {
-        let was_in = self.entering.is_in;
+    pub(crate) fn go_out(&mut self, resync_wait: Option<Duration>) {
+        let was_in_at_reply = self.entering.is_in;
         self.entering = Entering {
-            patience,
+            resync_wait,
             ..Entering::default()
         };
         for link in self.links.values_mut() {
             (link.fetched, link.roster) = (None, None);
-            (link.is_awaited, link.has_answered, link.was_in) = (false, false, false);
+            (
+                link.awaits_reply,
+                link.has_reply_ended,
+                link.was_in_at_reply,
+            ) = (false, false, false);
         }
-        if was_in {
+        if was_in_at_reply {
             let outdated = self.outdated.take().unwrap_or(0);
             self.sign(outdated, true);
         }
@@ -191,9 +199,10 @@ impl Members {
             let entry = self.list.get(link.peer).filter(|it| it.is_listed());
             let is_in = entry.is_some_and(|it| rank::of(&it.record).is_some());
             let agrees = link.roster.is_some_and(|(it, _)| digests.contains(&it));
-            let has_answered = std::mem::take(&mut link.has_answered) && (link.was_in || !is_in);
-            if has_answered || agrees {
-                (link.fetched, link.is_awaited) = (Some((is_in, is_anybody_in)), false);
+            let has_reply_ended =
+                std::mem::take(&mut link.has_reply_ended) && (link.was_in_at_reply || !is_in);
+            if has_reply_ended || agrees {
+                (link.fetched, link.awaits_reply) = (Some((is_in, is_anybody_in)), false);
             } else if link.fetched != Some((is_in, is_anybody_in)) {
                 // It has met the others since, and knows more now.
                 link.fetched = None;
@@ -206,10 +215,13 @@ impl Members {
         if is_anybody_in && !self.links.is_empty() && links().all(|it| it.fetched.is_some()) {
             return Fetched::SecondHand;
         }
-        let may_ask = now >= self.next_index || !links().any(|it| it.is_awaited);
-        let next = self.links.iter().find(|(_, it)| may_ask && it.is_unasked());
+        let may_ask = now >= self.may_send_index_at || !links().any(|it| it.awaits_reply);
+        let next = self
+            .links
+            .iter()
+            .find(|(_, it)| may_ask && it.needs_index());
         if let Some(id) = next.map(|(id, _)| *id) {
-            self.ask(now, id);
+            self.send_index(now, id);
         }
         Fetched::NotYet
     }

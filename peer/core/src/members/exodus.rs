@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::time::Mono;
 
 /// Goodbyes within this time count together. It also lets the members that stay find new links before they are reported.
-const TOGETHER: Duration = Duration::from_secs(2);
+const GOODBYE_WINDOW: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
 pub(super) struct Exodus {
@@ -33,7 +33,7 @@ impl Exodus {
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        (self.goodbyes > 0).then(|| self.first + TOGETHER)
+        (self.goodbyes > 0).then(|| self.first + GOODBYE_WINDOW)
     }
 
     /// If an exodus has just ended, returns the time of its last goodbye. `listed` members remain.

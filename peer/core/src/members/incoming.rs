@@ -21,10 +21,10 @@ impl Members {
         verify: impl Fn(&Record) -> bool,
     ) {
         if let Some(link) = self.links.get_mut(&from).filter(|_| !frame.is_news) {
-            link.on_answer(&frame.records);
+            link.on_reply(&frame.records);
         }
         for record in frame.records {
-            if !self.is_new(now, from, &record) {
+            if !self.should_verify(now, from, &record) {
                 continue;
             }
             let key = self.key.as_ref().filter(|_| record.has_proof());
@@ -36,10 +36,10 @@ impl Members {
             }
             if record.address() == self.own.address() {
                 // An earlier run signed it, with a clock that was ahead.
-                self.outdate(record.incarnation());
+                self.supersede(record.incarnation());
                 continue;
             }
-            match self.judge(&record) {
+            match self.check_pass(&record) {
                 Verdict::Valid => {}
                 Verdict::Void => {
                     self.out.push_back(Output::VoidPass);
@@ -59,7 +59,7 @@ impl Members {
             // An answer can overtake the news of a refutation, which would then end here.
             let is_refutation =
                 known.is_some_and(|it| matches!(it.status, Status::Suspect | Status::Gone));
-            let is_stranger = self.entering.is_in
+            let may_be_from_partition = self.entering.is_in
                 && known.is_none_or(|it| !it.is_listed())
                 && rank::of(&record).is_some();
             if known.is_some_and(|it| it.status == Status::Absent) && !record.has_left() {
@@ -69,7 +69,7 @@ impl Members {
             self.batches.on_record(now);
             if record.has_left() {
                 self.out.push_back(Output::Goodbye(record.address()));
-                self.roll_call.want();
+                self.roll_call.request();
                 self.exodus.on_goodbye(now);
                 for link in self.links.values_mut() {
                     link.is_leaving |= link.peer == record.address();
@@ -77,15 +77,16 @@ impl Members {
             }
             if frame.is_news || is_refutation {
                 self.batches.is_urgent |= !is_join || record.has_left();
-                self.pass_on(Some(from), |link| link.add_record(&record));
+                self.queue_news(Some(from), |link| link.queue_record(&record));
             } else {
-                self.share_with_dependants(from, &record);
+                self.forward_to_dependants(from, &record);
             }
             if let Some(link) = self.links.get_mut(&from) {
-                link.asked.take_if(|_| !frame.is_news);
+                link.index_sent_at.take_if(|_| !frame.is_news);
                 // In a crowd, a link often overtakes the news of its member.
-                link.is_stranger |=
-                    is_stranger && link.peer == record.address() && !self.batches.has_crowd();
+                link.may_be_from_partition |= may_be_from_partition
+                    && link.peer == record.address()
+                    && !self.batches.is_in_burst();
             }
             while let Some((link, incarnation)) = self.take_early_report(record.address()) {
                 self.on_report(now, link, record.address(), incarnation);
@@ -99,19 +100,21 @@ impl Members {
     /// A split of the room has healed, so the other members that missed the roll call are fetched again too.
     fn on_absent_member_back(&mut self) {
         self.list.forget_absent();
-        self.roll_call.want();
-        self.links.values_mut().for_each(|link| link.asked = None);
+        self.roll_call.request();
+        self.links
+            .values_mut()
+            .for_each(|link| link.index_sent_at = None);
     }
 
     fn take_early_report(&mut self, address: PeerId) -> Option<(LinkId, u64)> {
         let mut links = self.links.iter_mut();
-        links.find_map(|(id, link)| Some((*id, link.take_report(address)?)))
+        links.find_map(|(id, link)| Some((*id, link.take_early_report(address)?)))
     }
 
     fn on_report(&mut self, now: Mono, from: LinkId, address: PeerId, incarnation: u64) {
         if address == self.own.address() {
             if incarnation == self.own.incarnation() {
-                self.outdate(incarnation);
+                self.supersede(incarnation);
             }
             return;
         }
@@ -119,14 +122,14 @@ impl Members {
             return;
         };
         let Some(entry) = self.list.get(address) else {
-            return link.keep_report(address, incarnation);
+            return link.keep_early_report(address, incarnation);
         };
         if entry.status != Status::Alive || !link.may_report(now) {
             return;
         }
         if incarnation < entry.record.incarnation() {
             // The member would not refute a report about an old record, so the neighbour needs the record that it has missed.
-            link.add_record(&entry.record);
+            link.queue_record(&entry.record);
             self.batches.is_urgent = true;
         } else {
             self.report(now, Some(from), address, incarnation);
@@ -134,12 +137,12 @@ impl Members {
     }
 
     /// Whether a record is worth a check. A neighbour that brings one of a member that is gone is corrected.
-    fn is_new(&mut self, now: Mono, from: LinkId, record: &Record) -> bool {
+    fn should_verify(&mut self, now: Mono, from: LinkId, record: &Record) -> bool {
         let (address, incarnation) = (record.address(), record.incarnation());
         let Some(link) = self.links.get_mut(&from) else {
             return false;
         };
-        link.forget_records(record);
+        link.unqueue_up_to(record);
         // A member that is handing on its last messages may link to us after its goodbye has arrived.
         link.is_leaving |= address == link.peer && record.has_left();
         let is_new = match self.list.get(address) {
@@ -173,6 +176,6 @@ impl Members {
         // A batch has a limit, however often a neighbour repeats what is out of date.
         link.records.truncate(frame::MAX_MEMBERS);
         link.lost.truncate(frame::MAX_MEMBERS);
-        is_new && link.may_check(now)
+        is_new && link.may_verify(now)
     }
 }

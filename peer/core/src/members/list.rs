@@ -16,10 +16,10 @@ use crate::time::Mono;
 pub(crate) const REFUTE: Duration = Duration::from_secs(5);
 
 /// How long a member that left or was reported is remembered. Neighbours that missed it are corrected meanwhile.
-const GONE: Duration = Duration::from_secs(60);
+const REMEMBER_GONE_FOR: Duration = Duration::from_secs(60);
 
 /// How long a member that missed a roll call is kept out. Neighbours come to the same verdict sooner than that.
-const ABSENT: Duration = Duration::from_secs(10);
+const REMEMBER_ABSENT_FOR: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Status {
@@ -37,11 +37,11 @@ pub(super) struct Entry {
     pub(super) record: Arc<Record>,
     pub(super) status: Status,
     /// When its status ends.
-    until: Mono,
+    expires_at: Mono,
     /// When its record arrived.
-    pub(super) learned: Mono,
+    pub(super) received_at: Mono,
     /// When it last answered a roll call.
-    pub(super) present: Option<Mono>,
+    pub(super) answered_at: Option<Mono>,
 }
 
 impl Entry {
@@ -50,8 +50,8 @@ impl Entry {
     }
 
     /// When it was last known to be there.
-    pub(super) fn heard(&self) -> Mono {
-        self.present.unwrap_or_default().max(self.learned)
+    pub(super) fn last_heard(&self) -> Mono {
+        self.answered_at.unwrap_or_default().max(self.received_at)
     }
 }
 
@@ -64,7 +64,7 @@ pub(super) struct List {
     /// No status ends before this.
     pub(super) due: Option<Mono>,
     /// When a member was last taken off the list.
-    pub(super) shrunk: Mono,
+    pub(super) shrunk_at: Mono,
     /// A member has been reported, and had not refuted that at the last sweep.
     pub(super) has_suspects: bool,
 }
@@ -104,8 +104,8 @@ impl List {
         let Some(viewer) = self.entries.iter_mut().find(is_viewer) else {
             return false;
         };
-        (viewer.status, viewer.until) = (Status::Absent, now);
-        uncount(&mut self.digest, &viewer.record);
+        (viewer.status, viewer.expires_at) = (Status::Absent, now);
+        remove_from_digest(&mut self.digest, &viewer.record);
         out.push_back(Output::Leave(Arc::clone(&viewer.record)));
         true
     }
@@ -117,29 +117,30 @@ impl List {
         }
         let found = self.find(record.address());
         let old = found.ok().and_then(|at| self.entries.get(at));
-        let present = old.and_then(|old| old.present);
+        let answered_at = old.and_then(|old| old.answered_at);
         let old = old.filter(|old| old.is_listed());
         let old = old.map(|old| Arc::clone(&old.record));
         let mut entry = Entry {
             record: Arc::clone(record),
             status: Status::Alive,
-            until: Mono::MAX,
-            learned: now,
-            present,
+            expires_at: Mono::MAX,
+            received_at: now,
+            answered_at,
         };
         if let Some(old) = &old {
-            uncount(&mut self.digest, old);
+            remove_from_digest(&mut self.digest, old);
         }
         if record.has_left() {
-            (entry.status, entry.until, self.shrunk) = (Status::Gone, now + GONE, now);
-            self.wake(entry.until);
+            (entry.status, entry.expires_at, self.shrunk_at) =
+                (Status::Gone, now + REMEMBER_GONE_FOR, now);
+            self.schedule_sweep(entry.expires_at);
             out.extend(old.map(Output::Leave));
         } else {
             self.digest.count = self.digest.count.saturating_add(1);
             self.digest.hash ^= record.fingerprint();
             match old {
                 None => out.push_back(Output::Join(Arc::clone(record))),
-                Some(old) if about(&old) == about(record) => {}
+                Some(old) if visible_fields(&old) == visible_fields(record) => {}
                 Some(_) => out.push_back(Output::Update(Arc::clone(record))),
             }
         }
@@ -155,55 +156,57 @@ impl List {
             .find(address)
             .ok()
             .and_then(|at| self.entries.get_mut(at));
-        let is_meant =
+        let is_reported =
             |it: &&mut Entry| it.status == Status::Alive && it.record.incarnation() == incarnation;
-        let Some(entry) = entry.filter(is_meant) else {
+        let Some(entry) = entry.filter(is_reported) else {
             return false;
         };
-        (entry.status, entry.until) = (Status::Suspect, now + REFUTE);
+        (entry.status, entry.expires_at) = (Status::Suspect, now + REFUTE);
         self.has_suspects = true;
-        self.wake(now + REFUTE);
+        self.schedule_sweep(now + REFUTE);
         true
     }
 
-    fn wake(&mut self, at: Mono) {
+    fn schedule_sweep(&mut self, at: Mono) {
         self.due = Some(self.due.map_or(at, |due| due.min(at)));
     }
 
-    /// Ends what is due. `missed` is the time since which a member must have been heard of, if a roll call is over.
+    /// Ends what is due. `cutoff` is the time since which a member must have been heard of, if a roll call is over.
     /// Neighbours stay. Returns whether that calls for a roll call: a reported member is gone, or one stays only because it is new here.
     pub(super) fn sweep(
         &mut self,
         now: Mono,
-        missed: Option<Mono>,
+        cutoff: Option<Mono>,
         is_neighbor: impl Fn(PeerId) -> bool,
         out: &mut Outputs,
     ) -> bool {
-        self.entries.retain(|it| it.is_listed() || now < it.until);
-        let mut wants_call = false;
+        self.entries
+            .retain(|it| it.is_listed() || now < it.expires_at);
+        let mut needs_roll_call = false;
         for entry in self.entries.iter_mut().filter(|it| it.is_listed()) {
-            let is_reported = entry.until <= now;
-            if !is_reported && missed.is_none_or(|missed| entry.heard() >= missed) {
-                wants_call |= missed > entry.present && !is_neighbor(entry.record.address());
+            let is_reported = entry.expires_at <= now;
+            if !is_reported && cutoff.is_none_or(|cutoff| entry.last_heard() >= cutoff) {
+                needs_roll_call |=
+                    cutoff > entry.answered_at && !is_neighbor(entry.record.address());
                 continue;
             }
-            (entry.status, entry.until) = if is_neighbor(entry.record.address()) {
+            (entry.status, entry.expires_at) = if is_neighbor(entry.record.address()) {
                 (Status::Alive, Mono::MAX)
             } else if is_reported {
-                (Status::Gone, now + GONE)
+                (Status::Gone, now + REMEMBER_GONE_FOR)
             } else {
-                (Status::Absent, now + ABSENT)
+                (Status::Absent, now + REMEMBER_ABSENT_FOR)
             };
             if !entry.is_listed() {
-                (wants_call, self.shrunk) = (wants_call || is_reported, now);
-                uncount(&mut self.digest, &entry.record);
+                (needs_roll_call, self.shrunk_at) = (needs_roll_call || is_reported, now);
+                remove_from_digest(&mut self.digest, &entry.record);
                 out.push_back(Output::Leave(Arc::clone(&entry.record)));
             }
         }
         self.has_suspects = self.entries.iter().any(|it| it.status == Status::Suspect);
-        let ends = self.entries.iter().map(|it| it.until);
+        let ends = self.entries.iter().map(|it| it.expires_at);
         self.due = ends.min().filter(|due| *due < Mono::MAX);
-        wants_call
+        needs_roll_call
     }
 
     /// Deletes the entries that may not stay. Returns whether any of them was listed.
@@ -217,8 +220,8 @@ impl List {
         self.entries.retain(|entry| {
             let stays = stays(&entry.record);
             if !stays && entry.is_listed() {
-                self.shrunk = now;
-                uncount(&mut self.digest, &entry.record);
+                self.shrunk_at = now;
+                remove_from_digest(&mut self.digest, &entry.record);
                 out.push_back(Output::Leave(Arc::clone(&entry.record)));
             }
             stays
@@ -236,12 +239,12 @@ impl List {
     }
 }
 
-fn about(record: &Record) -> ([&str; 3], bool) {
+fn visible_fields(record: &Record) -> ([&str; 3], bool) {
     let user = record.pass().map_or("", |it| it.user.json());
     ([record.name(), record.profile(), user], record.has_proof())
 }
 
-const fn uncount(digest: &mut Roster, record: &Record) {
+const fn remove_from_digest(digest: &mut Roster, record: &Record) {
     digest.count = digest.count.saturating_sub(1);
     digest.hash ^= record.fingerprint();
 }

@@ -51,10 +51,10 @@ use exodus::Exodus;
 use link::{Link, send_members};
 pub(crate) use list::REFUTE;
 use list::{Entry, List, Status};
-use roll_call::{RollCall, SAME_ANSWER};
+use roll_call::{DUPLICATE_ANSWER_WINDOW, RollCall};
 
 /// Shortest time between two of our records.
-const SIGN: Duration = Duration::from_millis(250);
+const MIN_SIGN_INTERVAL: Duration = Duration::from_millis(250);
 
 /// What the member list wants done or known.
 #[derive(Debug)]
@@ -98,10 +98,10 @@ pub struct Members {
     pub(crate) passes: Option<Box<Passes>>,
     pass: Option<Arc<Pass>>,
     /// Our name and profile, which may be newer than `own`.
-    about: (String, String),
+    name_and_profile: (String, String),
     /// We owe a record with a higher incarnation than this.
     outdated: Option<u64>,
-    next_signature: Mono,
+    may_sign_at: Mono,
     list: List,
     is_partial: bool,
     /// Members were taken off the list for lack of a link, and nobody was told.
@@ -110,11 +110,11 @@ pub struct Members {
     clock: Clock,
     stretch: Stretch,
     batches: Batches,
-    next_index: Mono,
+    may_send_index_at: Mono,
     /// The digest at the last turn, and since when.
-    digest: (Roster, Mono),
+    last_digest: (Roster, Mono),
     /// When the neighbours get our digest.
-    tell_at: Option<Mono>,
+    send_digest_at: Option<Mono>,
     roll_call: RollCall,
     exodus: Exodus,
     entering: Entering,
@@ -140,9 +140,9 @@ impl Members {
             proof: None,
             passes: None,
             pass: None,
-            about: (name.to_owned(), profile.to_owned()),
+            name_and_profile: (name.to_owned(), profile.to_owned()),
             outdated: None,
-            next_signature: Mono::ZERO,
+            may_sign_at: Mono::ZERO,
             list: List::default(),
             is_partial: false,
             has_forgotten: false,
@@ -150,9 +150,9 @@ impl Members {
             clock: Clock::default(),
             stretch: Stretch::default(),
             batches: Batches::default(),
-            next_index: Mono::ZERO,
-            digest: (Roster::default(), Mono::ZERO),
-            tell_at: None,
+            may_send_index_at: Mono::ZERO,
+            last_digest: (Roster::default(), Mono::ZERO),
+            send_digest_at: None,
             roll_call: RollCall::default(),
             exodus: Exodus::default(),
             entering: Entering::default(),
@@ -162,11 +162,11 @@ impl Members {
 
     /// Changes our name and profile.
     pub fn set_profile(&mut self, name: &str, profile: &str) {
-        self.about = (name.to_owned(), profile.to_owned());
-        self.outdate(self.own.incarnation());
+        self.name_and_profile = (name.to_owned(), profile.to_owned());
+        self.supersede(self.own.incarnation());
     }
 
-    fn outdate(&mut self, incarnation: u64) {
+    fn supersede(&mut self, incarnation: u64) {
         self.outdated = self.outdated.max(Some(incarnation));
     }
 
@@ -269,32 +269,32 @@ impl Members {
     fn report(&mut self, now: Mono, from: Option<LinkId>, address: PeerId, incarnation: u64) {
         if self.list.suspect(now, address, incarnation) {
             self.batches.is_urgent = true;
-            self.pass_on(from, |link| link.lost.push((address, incarnation)));
+            self.queue_news(from, |link| link.lost.push((address, incarnation)));
         }
     }
 
-    fn pass_on(&mut self, from: Option<LinkId>, add: impl Fn(&mut Link)) {
+    fn queue_news(&mut self, from: Option<LinkId>, add: impl Fn(&mut Link)) {
         let others = self.links.iter_mut().filter(|(id, _)| Some(**id) != from);
         others.for_each(|(_, link)| add(link));
     }
 
     fn on_present(&mut self, now: Mono, from: LinkId, present: &Present) {
         if present.is_call {
-            self.answer_call(now, Some(from));
+            self.join_roll_call(now, Some(from));
         }
         for prefix in &present.prefixes {
             self.note_present(now, Some(from), *prefix);
         }
     }
 
-    fn answer_call(&mut self, now: Mono, from: Option<LinkId>) {
+    fn join_roll_call(&mut self, now: Mono, from: Option<LinkId>) {
         if !self.roll_call.join(now) {
             return;
         }
         self.batches.is_urgent = true;
-        self.pass_on(from, |link| link.present.is_call = true);
+        self.queue_news(from, |link| link.present.is_call = true);
         let me = prefix(self.own.address());
-        self.pass_on(None, |link| link.present.prefixes.push(me));
+        self.queue_news(None, |link| link.present.prefixes.push(me));
         // Their timers may run late.
         let neighbors: Vec<_> = self.links.iter().map(|(id, it)| (*id, it.peer)).collect();
         for (link, peer) in neighbors {
@@ -305,12 +305,15 @@ impl Members {
     fn note_present(&mut self, now: Mono, from: Option<LinkId>, prefix: [u8; 4]) {
         let mut is_news = false;
         for entry in self.list.with_prefix(prefix) {
-            if entry.present.is_none_or(|last| now >= last + SAME_ANSWER) {
-                (entry.present, is_news) = (Some(now), true);
+            if entry
+                .answered_at
+                .is_none_or(|last| now >= last + DUPLICATE_ANSWER_WINDOW)
+            {
+                (entry.answered_at, is_news) = (Some(now), true);
             }
         }
         if is_news {
-            self.pass_on(from, |link| link.present.prefixes.push(prefix));
+            self.queue_news(from, |link| link.present.prefixes.push(prefix));
         }
     }
 
@@ -323,19 +326,19 @@ impl Members {
             self.list.forget_lost();
             // A neighbour may hand back those of them that have crashed.
             if std::mem::take(&mut self.has_forgotten) {
-                self.roll_call.want();
+                self.roll_call.request();
             }
         }
         let mut link = Link::new(now, neighbor.peer);
         // The neighbour may be in a part of the room that a running roll call and its answers have not reached.
-        let began = self.roll_call.began();
-        if began.is_some() {
-            let present = self.list.listed().filter(|it| it.present >= began);
+        let started_at = self.roll_call.started_at();
+        if started_at.is_some() {
+            let present = self.list.listed().filter(|it| it.answered_at >= started_at);
             let present = present.map(|it| &it.record).chain([&self.own]);
             link.present.prefixes = present.map(|it| prefix(it.address())).collect();
             // Newcomers get no call, or a stream of them would keep it going for ever.
             let known = self.list.get(neighbor.peer);
-            link.present.is_call = known.is_some_and(|it| Some(it.heard()) < began);
+            link.present.is_call = known.is_some_and(|it| Some(it.last_heard()) < started_at);
         }
         self.links.insert(neighbor.link, link);
         // A member that was cut off for a moment has missed the report that it has to refute.
@@ -352,32 +355,32 @@ impl Members {
     pub fn advance(&mut self, now: Mono, neighbors: &[Neighbor]) {
         let now = self.clock.read(now);
         self.set_links(now, neighbors);
-        let mut missed = self.roll_call.finish(now);
+        let mut cutoff = self.roll_call.finish(now);
         // A roll call is only reliable while all clocks keep step. Otherwise, members that have missed it may refute that.
-        if let Some(missed) = missed.take_if(|_| self.clock.is_out_of_step()) {
-            self.report_absent(now, &|it| it.heard() < missed);
+        if let Some(cutoff) = cutoff.take_if(|_| self.clock.is_out_of_step()) {
+            self.report_matching(now, &|it| it.last_heard() < cutoff);
         }
         if let Some(end) = self.exodus.finish(now, self.list.digest.count) {
-            self.report_absent(now, &|it| it.learned <= end);
+            self.report_matching(now, &|it| it.received_at <= end);
         }
-        if let Some(missed) = missed {
+        if let Some(cutoff) = cutoff {
             // Once it is off our list, a neighbour that has missed the call would hand it back.
-            self.report_silent_host(now, missed);
+            self.report_silent_host(now, cutoff);
         }
-        if missed.is_some() || self.list.due.is_some_and(|due| due <= now) {
+        if cutoff.is_some() || self.list.due.is_some_and(|due| due <= now) {
             let is_neighbor = |peer| neighbors.iter().any(|it| it.peer == peer);
-            if self.list.sweep(now, missed, is_neighbor, &mut self.out) {
-                self.roll_call.want();
+            if self.list.sweep(now, cutoff, is_neighbor, &mut self.out) {
+                self.roll_call.request();
             }
         }
-        if let Some(missed) = missed {
-            self.report_silent_host(now, missed);
+        if let Some(cutoff) = cutoff {
+            self.report_silent_host(now, cutoff);
         }
         if self.roll_call.is_due(now) {
-            self.answer_call(now, None);
+            self.join_roll_call(now, None);
         }
-        if let Some(outdated) = self.outdated.take_if(|_| now >= self.next_signature) {
-            self.next_signature = now + SIGN;
+        if let Some(outdated) = self.outdated.take_if(|_| now >= self.may_sign_at) {
+            self.may_sign_at = now + MIN_SIGN_INTERVAL;
             self.sign(outdated, true);
         }
         self.compare(now);
@@ -391,8 +394,8 @@ impl Members {
     }
 
     /// Reports these members as lost, unless they are neighbours.
-    fn report_absent(&mut self, now: Mono, is_absent: &dyn Fn(&Entry) -> bool) {
-        let absent = self.list.listed().filter(|it| is_absent(it));
+    fn report_matching(&mut self, now: Mono, matches: &dyn Fn(&Entry) -> bool) {
+        let absent = self.list.listed().filter(|it| matches(it));
         let absent: Vec<_> = absent.map(|it| Arc::clone(&it.record)).collect();
         for record in absent {
             if self.links.values().all(|it| it.peer != record.address()) {
@@ -409,7 +412,7 @@ impl Members {
 
     /// Whether a member will be taken off the list unless it answers in time.
     pub(crate) fn is_judging(&self) -> bool {
-        self.roll_call.began().is_some() || self.list.has_suspects
+        self.roll_call.started_at().is_some() || self.list.has_suspects
     }
 
     /// Says how long the neighbours take to answer at present, and what else stretches the waits. Call it before
@@ -442,7 +445,10 @@ impl Members {
         if self.has_left() {
             return;
         }
-        let about = is_here.then_some((self.about.0.as_str(), self.about.1.as_str()));
+        let about = is_here.then_some((
+            self.name_and_profile.0.as_str(),
+            self.name_and_profile.1.as_str(),
+        ));
         let incarnation = rank::next(outdated.max(self.own.incarnation()), self.entering.is_in);
         let own = Arc::new(Record::sign_with_pass(
             &self.identity,
@@ -453,7 +459,7 @@ impl Members {
             self.pass.clone(),
         ));
         self.batches.is_urgent = true;
-        self.pass_on(None, |link| link.add_record(&own));
+        self.queue_news(None, |link| link.queue_record(&own));
         self.own = own;
     }
 
@@ -493,11 +499,11 @@ impl Members {
             self.list.due,
             self.roll_call.deadline(),
             self.exodus.deadline(),
-            self.outdated.map(|_| self.next_signature),
+            self.outdated.map(|_| self.may_sign_at),
             self.next_batch(),
             self.next_digest(),
             self.entering.due,
-            self.next_to_ask().map(|(due, _)| due),
+            self.next_index().map(|(due, _)| due),
         ];
         let due = deadlines.into_iter().flatten().min();
         due.map(|due| self.clock.real_time_of(due))

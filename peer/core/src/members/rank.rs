@@ -10,15 +10,15 @@
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
 
-const SHIFT: u32 = 20;
-const LOW_BITS: u64 = 15;
+const ENTRY_TIME_SHIFT: u32 = 20;
+const UNRANKED_MASK: u64 = 15;
 
 /// The year 2004. It is far above the incarnations of members that are not in.
-const EARLIEST: u64 = 1 << 40;
+const MIN_ENTRY_TIME_MS: u64 = 1 << 40;
 
 /// The year 2248. Above it there is room for the members that follow one with such a clock.
-const LATEST_CLOCK: u64 = 1 << 43;
-const LATEST: u64 = (1 << 44) - 2;
+const MAX_WALL_CLOCK_MS: u64 = 1 << 43;
+const MAX_ENTRY_TIME_MS: u64 = (1 << 44) - 2;
 
 /// A member's place in the order of arrival. The lowest is the host.
 pub(crate) type Rank = (u64, PeerId);
@@ -29,22 +29,26 @@ pub(crate) fn of(record: &Record) -> Option<Rank> {
 }
 
 pub(super) fn of_incarnation(address: PeerId, incarnation: u64) -> Option<Rank> {
-    is_ranked(incarnation).then_some((incarnation >> SHIFT, address))
+    is_ranked(incarnation).then_some((incarnation >> ENTRY_TIME_SHIFT, address))
 }
 
 const fn is_ranked(incarnation: u64) -> bool {
-    incarnation >> SHIFT >= EARLIEST && incarnation & LOW_BITS == 0
+    incarnation >> ENTRY_TIME_SHIFT >= MIN_ENTRY_TIME_MS && incarnation & UNRANKED_MASK == 0
 }
 
 /// An incarnation that ranks after the `highest` that is known.
 pub(super) fn after(highest: u64, wall_ms: u64) -> u64 {
-    let next = (highest >> SHIFT).saturating_add(1);
-    wall_ms.clamp(EARLIEST, LATEST_CLOCK).max(next).min(LATEST) << SHIFT
+    let next = (highest >> ENTRY_TIME_SHIFT).saturating_add(1);
+    wall_ms
+        .clamp(MIN_ENTRY_TIME_MS, MAX_WALL_CLOCK_MS)
+        .max(next)
+        .min(MAX_ENTRY_TIME_MS)
+        << ENTRY_TIME_SHIFT
 }
 
 /// The incarnation that follows `last`. It has a rank only if the member is in.
 pub(super) const fn next(last: u64, is_in: bool) -> u64 {
-    let next = (if is_in { last | LOW_BITS } else { last }).saturating_add(1);
+    let next = (if is_in { last | UNRANKED_MASK } else { last }).saturating_add(1);
     if !is_in && is_ranked(next) {
         next | 1
     } else {

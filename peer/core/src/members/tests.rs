@@ -204,7 +204,7 @@ fn a_report_reaches_its_member_through_a_newcomer_that_gets_the_record_only_late
 fn a_report_about_an_old_record_is_answered_with_the_present_one() {
     let mut graph = Graph::chain(3);
     let old = Arc::clone(&graph.nodes[2].own);
-    graph.nodes[2].outdate(old.incarnation());
+    graph.nodes[2].supersede(old.incarnation());
     let end = graph.now + 2 * SECOND;
     while graph.now < end {
         graph.run(STEP);
@@ -217,7 +217,7 @@ fn a_report_about_an_old_record_is_answered_with_the_present_one() {
 }
 
 #[test]
-fn a_refutation_is_passed_on_even_if_it_arrives_in_the_answer_to_an_index() {
+fn a_refutation_is_forwarded_even_if_it_arrives_in_the_reply_to_an_index() {
     let mut graph = Graph::chain(4);
     graph.isolate(3);
     // This leaves no time for a comparison of the lists.
@@ -237,7 +237,7 @@ fn a_roll_call_reaches_members_that_get_a_way_to_the_caller_only_after_it_began(
     for at in graph.links.remove(&LinkId(2)).unwrap() {
         graph.nodes[at].on_goodbye(LinkId(2));
     }
-    graph.nodes[0].roll_call.want();
+    graph.nodes[0].roll_call.request();
     graph.run(SECOND);
     assert!(graph.nodes[1].is_judging() && !graph.nodes[2].is_judging());
     graph.link(1, 2);
@@ -320,7 +320,7 @@ fn a_full_list_says_that_it_is_partial_and_invented_members_miss_the_roll_call()
     graph.run(15 * SECOND);
     assert_eq!(graph.count(0), MAX_MEMBERS);
     assert!(graph.nodes[0].is_partial());
-    graph.nodes[0].roll_call.want();
+    graph.nodes[0].roll_call.request();
     graph.run(30 * SECOND);
     assert_eq!((graph.count(0), graph.count(1)), (1, 1));
     assert!(!graph.nodes[0].is_partial());
@@ -444,13 +444,13 @@ fn a_list_that_a_neighbour_sent_before_it_came_in_does_not_count_as_whole() {
         is_complete: true,
         is_linked: true,
     };
-    let mut answers = Vec::new();
+    let mut replies = Vec::new();
     for step in 0..200 {
-        // The first answer waits in a queue, while the neighbour meets the host and comes in.
+        // The first reply waits in a queue, while the neighbour meets the host and comes in.
         match step {
             10 => drop(graph.link(1, host)),
             20 => graph.nodes[1].rank_last(clocks(graph.now)),
-            80 => graph.frames.append(&mut answers),
+            80 => graph.frames.append(&mut replies),
             _ => {}
         }
         graph.nodes[new].entering.due = None;
@@ -460,7 +460,7 @@ fn a_list_that_a_neighbour_sent_before_it_came_in_does_not_count_as_whole() {
                 continue;
             };
             if !members.is_news && step < 80 {
-                answers.push((*link, *to, members.clone().into()));
+                replies.push((*link, *to, members.clone().into()));
                 (members.is_news, members.records) = (true, Vec::new());
             } else if members.is_news {
                 // The record of a host that is further away is no news.

@@ -38,7 +38,7 @@ impl Members {
     }
 
     /// Judges the pass of a record whose signature was verified.
-    pub(super) fn judge(&mut self, record: &Record) -> Verdict {
+    pub(super) fn check_pass(&mut self, record: &Record) -> Verdict {
         match (&mut self.passes, record.pass()) {
             (None, None) => Verdict::Valid,
             // A former writer still has the edit key.
@@ -62,7 +62,7 @@ impl Members {
         let stays = |record: &Record| record.pass().is_some_and(|it| passes.is_in_force(it));
         if self.list.evict(self.clock.read(now), stays, &mut self.out) {
             // They may have been the only way to other members.
-            self.roll_call.want();
+            self.roll_call.request();
         }
     }
 }

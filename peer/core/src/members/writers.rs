@@ -35,7 +35,7 @@ impl Members {
 
     /// Reports the host if it has not answered a roll call. Neighbours whose verdicts come at different times can hand a record
     /// back and forth for ever, and a room cannot wait for that.
-    pub(super) fn report_silent_host(&mut self, now: Mono, missed: Mono) {
+    pub(super) fn report_silent_host(&mut self, now: Mono, cutoff: Mono) {
         let own = self.rank().filter(|_| self.can_write(self.own.address()));
         let first = self
             .writers()
@@ -43,7 +43,7 @@ impl Members {
             .chain(own)
             .min();
         let host = first.and_then(|(_, address)| self.list.get(address));
-        if let Some(host) = host.filter(|it| it.present < Some(missed))
+        if let Some(host) = host.filter(|it| it.answered_at < Some(cutoff))
             && self
                 .links
                 .values()
