@@ -1,16 +1,17 @@
-//! Decides when news about members goes out to the neighbours.
+//! Decides when queued news is sent to the neighbours.
 //!
-//! Every member handles every join, and a packet costs far more than a record in it. So the joins of a crowd wait for each other, while
-//! a few joins cross the room as quickly as any other news.
+//! Every member handles every join, and a packet costs far more than one more record in it. During a burst of
+//! joins, we therefore send fewer and larger batches. A few joins cross the room as quickly as any other
+//! news.
 
 use std::time::Duration;
 
 use crate::time::Mono;
 
-/// Shortest time between two batches of news. The first one goes out at once.
+/// The minimum time between two batches. News that follows a quiet period is sent at once.
 const MIN_BATCH_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Joins and answers to a roll call wait this long for each member that has recently sent a record, up to the limit.
+/// The interval between batches that are not urgent is this long for each record of the current burst.
 const DELAY_PER_RECENT_RECORD: Duration = Duration::from_millis(4);
 const MAX_BATCH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -21,7 +22,7 @@ const BURST_ENDS_AFTER: Duration = Duration::from_secs(2);
 pub(super) struct Batches {
     /// When the last batch went out.
     pub(super) last: Option<Mono>,
-    /// News waits that is more than a join or an answer to a roll call.
+    /// The queued news includes something other than joins and answers to a roll call.
     pub(super) is_urgent: bool,
     recent_records: u32,
     last_record: Mono,
@@ -36,7 +37,8 @@ impl Batches {
         self.last_record = now;
     }
 
-    /// Whether so many records have arrived lately that joins wait for each other.
+    /// Whether so many records have arrived recently that the interval between batches may exceed its
+    /// minimum.
     pub(super) fn is_in_burst(&self) -> bool {
         DELAY_PER_RECENT_RECORD.saturating_mul(self.recent_records) > MIN_BATCH_INTERVAL
     }

@@ -1,41 +1,46 @@
-//! The member list's own clock, which runs slower while news travels slowly.
+//! The member list's own clock, which runs slower while the room is overloaded.
 //!
-//! The list takes a member off when it has not answered in time. In an overloaded room, fixed times would remove living members, and
-//! the repair would add to the load. With a slower clock, members get more time to answer, and news goes out in fewer, larger batches.
-//! The idea is that of Lifeguard (Dadgar, Phillips and Currey, 2017).
+//! A member is removed if we do not hear from it in time. In an overloaded room, fixed timeouts would remove
+//! living members, and adding them again would increase the load. A slower clock extends all timeouts at
+//! once, and news is sent in fewer, larger batches. The idea comes from Lifeguard (Dadgar, Phillips and
+//! Currey, 2017).
 
 use std::time::Duration;
 
 use super::list::REFUTE;
 use crate::time::{Mono, ms};
 
-/// The clock runs at most this many times slower than real time, so a member that has crashed is gone within five minutes.
+/// The clock runs at most this many times slower than real time, so a member that has crashed is gone within
+/// five minutes.
 const MAX_SLOWDOWN: u64 = 60;
 
-/// The same limit for late timers, which are remembered for longer than a load lasts.
+/// Our own late timers slow the clock down by at most this factor. It is lower than [`MAX_SLOWDOWN`] because
+/// a late timer is remembered for longer than the load lasts.
 const MAX_SLOWDOWN_BY_LATE_TIMERS: u64 = 12;
 
-/// In a room of N members, a member gets at least log2(N) times this many round trips to refute a report. That is several times
-/// what the report and the refutation need to cross the room.
+/// In a room of N members, a member gets at least log2(N) times this many round trips to refute a report.
+/// That is several times what the report and the refutation need to cross the room.
 const ROUND_TRIPS_PER_HOP: u64 = 3;
 
-/// This is longer than a roll call and the pause before it.
+/// How long the clock counts as out of step after it ran slowly. This covers a roll call and the wait before
+/// it.
 const OUT_OF_STEP_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(super) struct Clock {
-    /// The real time and its own time when it was last read.
+    /// The real time at the last [`Self::read`].
     real: Mono,
+    /// The time that this clock showed at the last [`Self::read`].
     own: Mono,
-    /// How many further real seconds pass for each of its own.
+    /// One second on this clock takes `1 + extra_slowdown` real seconds.
     extra_slowdown: u32,
-    /// It counts as out of step with the clocks of other members until this real time.
+    /// The real time until which [`Self::is_out_of_step`] holds.
     out_of_step_until: Mono,
 }
 
 impl Clock {
-    /// Sets its speed from the round trip to the neighbours and the size of the room. `timer_lateness` is the round trip that our own late timers
-    /// count as.
+    /// Sets the speed from the round-trip time to the neighbours and the size of the room. `timer_lateness`
+    /// says how late our own timers fire, expressed as an equivalent round-trip time.
     pub(super) fn set_speed(
         &mut self,
         round_trip: Duration,
@@ -53,6 +58,7 @@ impl Clock {
         self.extra_slowdown = slowdown.saturating_sub(1) as u32;
     }
 
+    /// Advances the clock to the real time `now`, and returns the time that it shows.
     pub(super) fn read(&mut self, now: Mono) -> Mono {
         let passed = now.saturating_sub(self.real);
         let counted = passed.checked_div(self.extra_slowdown.saturating_add(1));
@@ -64,12 +70,13 @@ impl Clock {
         self.own
     }
 
-    /// Whether it has been slow lately. The clocks of other members have then run at other speeds.
+    /// Whether the clock ran slowly of late. The clocks of other members have then probably run at other
+    /// speeds.
     pub(super) fn is_out_of_step(&self) -> bool {
         self.real < self.out_of_step_until
     }
 
-    /// When it will show this time, if it keeps its speed.
+    /// The real time at which the clock will show `own`, if it keeps its current speed.
     pub(super) fn real_time_of(&self, own: Mono) -> Mono {
         let left = own.saturating_sub(self.own);
         (self.real).saturating_add(left.saturating_mul(self.extra_slowdown.saturating_add(1)))

@@ -1,4 +1,8 @@
-//! Neighbours compare the digests of their lists after a change. One that lacks records sends an index and gets the others.
+//! Repairs lists that have missed news, by comparing them between neighbours (anti-entropy).
+//!
+//! After its list has changed, a member sends its digest to its neighbours. A neighbour that seems to lack
+//! records sends back an index of those that it has, and the reply contains the rest. A newcomer fetches its
+//! first list with an index too.
 
 use std::time::Duration;
 
@@ -10,17 +14,17 @@ use super::{Members, Output};
 use crate::mesh::LinkId;
 use crate::time::Mono;
 
-/// From a change of the list to its digest, and between two of our indexes.
+/// The delay from a change of the list until we send its digest, and the time between two of our indexes.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Bytes of records in the answer to one index. The neighbour asks again for the rest.
+/// The maximum size of the records in one reply. The neighbour sends another index for the rest.
 const MAX_REPLY_BYTES: usize = 768 << 10;
 
-/// Bytes of a record without name and profile, about.
+/// The approximate size of a record without its name, profile and pass.
 const RECORD_OVERHEAD_BYTES: usize = 140;
 
 impl Members {
-    /// Tells the neighbours of a new digest, and asks one that has more.
+    /// Sends our digest and our next index, if they are due.
     pub(super) fn compare(&mut self, now: Mono) {
         let digest = self.digest();
         if digest != self.last_digest.0 {
@@ -28,7 +32,7 @@ impl Members {
             self.send_digest_at.get_or_insert(now + COMPARE_INTERVAL);
         }
         if self.next_digest().is_some_and(|due| due <= now) {
-            // A digest must not overtake the news in it.
+            // Queued news goes first, or the neighbours would request records that they are about to receive.
             (self.send_digest_at, self.batches.last) = (None, Some(now));
             self.flush();
             let frames = self.links.keys().map(|id| Output::Send(*id, digest.into()));
@@ -39,7 +43,7 @@ impl Members {
         }
     }
 
-    /// When the neighbours get our digest. It shares its packet with the news that waits.
+    /// When our digest is due. It waits for the next batch of news, so that both share a packet.
     pub(super) fn next_digest(&self) -> Option<Mono> {
         Some(
             self.send_digest_at?
@@ -56,7 +60,8 @@ impl Members {
             link.awaits_reply,
             link.may_be_from_partition,
         ) = (Some(now), true, false);
-        // A newcomer leaves the neighbour's own record out, so that the answer shows whether the neighbour was in when it answered.
+        // A newcomer omits the neighbour's own record. The reply then contains that record, which shows
+        // whether the neighbour was in when it replied.
         let wanted = (!self.entering.is_in).then_some(link.peer);
         let known = self.list().filter(|it| Some(it.address()) != wanted);
         let mut index = Index::default();
@@ -68,6 +73,7 @@ impl Members {
         self.may_send_index_at = now + COMPARE_INTERVAL;
     }
 
+    /// When our next index is due, and on which link. A full list requests no records.
     pub(super) fn next_index(&self) -> Option<(Mono, LinkId)> {
         let (digest, changed_at) = self.last_digest;
         let links = self.links.iter().filter(|_| !self.list.is_full());
@@ -81,9 +87,10 @@ impl Members {
             .map(|(due, id)| (due.max(self.may_send_index_at), id))
     }
 
+    /// Replies with the records that are missing from a neighbour's index.
     pub(super) fn on_index(&mut self, from: LinkId, mut theirs: Index) {
-        // The answer leaves out suspects, or newcomers would hand a dead member on to each other for ever. The neighbour has to
-        // have their reports by then, because one of them may be the host.
+        // The reply omits suspects, or newcomers would copy a dead member from each other for ever. Queued
+        // reports are sent first, because the neighbour has to know if an omitted suspect may be the host.
         if let Some(link) = self.links.get_mut(&from).filter(|it| !it.lost.is_empty()) {
             link.flush(from, &mut self.out);
         }
@@ -111,7 +118,8 @@ impl Members {
         });
         let records: Vec<_> = fitting.cloned().collect();
         send_members(from, false, &records, &[], &mut self.out);
-        // A frame that is not full ends the answer.
+        // The receiver recognises the end of a reply by a frame that is not full, so we may need an empty
+        // one.
         if records.len().is_multiple_of(records_per_frame(&records)) {
             let end = frame::Members::default();
             self.out.push_back(Output::Send(from, end.into()));

@@ -1,5 +1,11 @@
-//! Decides when a newcomer is *in*: it has the list of a member that is in, or the trackers say that nobody is there. It then
-//! signs a record that ranks after all that it knows.
+//! Decides when a newcomer is *in*, which means that it knows the room well enough to take a rank.
+//!
+//! A newcomer that entered too early could miss the host and consider itself the host. It therefore waits
+//! until it has fetched the list of a member that is in, or until the trackers say that the room is empty.
+//! Timeouts cover the remaining cases, such as a room in which everybody is a newcomer. It then signs a
+//! record that ranks after all writers that it knows.
+//!
+//! A member that was asleep or cut off *resynchronises*: it gives up its rank and enters again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,32 +16,35 @@ use super::{Members, rank};
 use crate::mesh::LinkId;
 use crate::time::{Mono, Now, ms};
 
-/// How long a newcomer that has found no member waits for the remaining trackers. With a round trip of 600 ms, DNS, TCP, TLS, the
-/// WebSocket's handshake and the announce take 3 s.
+/// How long a newcomer that has found no member waits for the remaining trackers. With a round trip of 600
+/// ms, DNS, TCP, TLS, the WebSocket's handshake and the announce take 3 s.
 const WAIT_FOR_SLOW_TRACKERS: Duration = Duration::from_millis(3500);
 
-/// From the first link until we are in, if all that the trackers count are listed and none of them is in. They have joined at
-/// the same moment, or run an older release.
+/// How long a newcomer waits from its first link, if it lists as many members as the trackers count and none
+/// of them is in. Those members have joined at the same moment, or run an older release. This also limits the
+/// wait after fetching a list that may lack the host.
 const WAIT_FOR_RANKED_MEMBER: Duration = Duration::from_secs(2);
 
-/// The same while members are missing. They may be out of reach, or have another password.
+/// How long a newcomer waits from its first link, if a neighbour's list or a member that the trackers count
+/// is still missing. Such a member may be unreachable, or have another password.
 const WAIT_FOR_MISSING_MEMBERS: Duration = Duration::from_secs(10);
 
-/// A neighbour that has been in for less than this may be a visitor that is about to leave. If it were a newcomer's only way to the
-/// room, the newcomer's first messages would leave with it. So the newcomer waits up to this long for another neighbour.
+/// A neighbour that has been in for less than this may be a visitor that is about to leave. If it were a
+/// newcomer's only path to the room, the newcomer's first messages would be lost. So the newcomer waits up to
+/// this long for another neighbour.
 const ESTABLISHED_AFTER: Duration = Duration::from_secs(1);
 
-/// The longest list that a member passes on while it fetches it.
+/// A newcomer forwards fetched records only while its list has at most this many members.
 const MAX_LIST_TO_FORWARD: u32 = 20;
 
-/// What a newcomer knows besides its list.
+/// What the trackers and the mesh tell a newcomer about the room.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Census {
-    /// The most other members that any tracker counts.
+    /// The highest number of other members that any tracker counts, or `None` if there is no count yet.
     pub others: Option<usize>,
     /// Every tracker has answered or failed.
     pub is_complete: bool,
-    /// There is a link, with or without a member list at its end.
+    /// We have at least one link, even if that neighbour does not support member lists.
     pub is_linked: bool,
 }
 
@@ -43,32 +52,38 @@ pub struct Census {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fetched {
     NotYet,
-    /// It has the lists of all neighbours, and these name a member that is in, but no neighbour is in itself. One of an older
-    /// release never is, and has the whole list. Another newcomer may have only a part of it, without the host.
+    /// We have the lists of all neighbours and know a member that is in, but no neighbour is in itself. Such
+    /// a neighbour either runs an older release and has the whole list, or is a newcomer whose list may lack
+    /// the host.
     SecondHand,
-    /// It has the list of a member that is in.
+    /// We have the list of a neighbour that is in.
     Whole,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Entering {
     pub(super) is_in: bool,
+    /// When [`Members::enter`] has to be called again.
     pub(super) due: Option<Mono>,
+    /// Since when the trackers have counted no other member.
     alone_since: Option<Mono>,
     linked_since: Option<Mono>,
-    /// Since when it has had a list, which may lack the host.
+    /// Since when we have had a neighbour's list, which may lack the host.
     fetched_since: Option<Mono>,
-    /// For a member that has been in: what it waits in place of [`WAIT_FOR_RANKED_MEMBER`].
+    /// Replaces [`WAIT_FOR_RANKED_MEMBER`] after the first link while we resynchronise. It is `None` for a
+    /// newcomer.
     resync_wait: Option<Duration>,
 }
 
 impl Members {
-    /// Call it after each [`advance`](Self::advance). A peer that never does is listed, but is never the host.
+    /// Fetches the list from the neighbours, and takes a rank once this peer knows the room. Call it after
+    /// each [`advance`](Self::advance). A peer that never calls it is listed, but never becomes the host.
     pub fn enter(&mut self, now: Now, census: Census) {
         self.enter_expecting(now, census, false);
     }
 
-    /// The same for a peer that knows whether it `expects_link`: one of its offers may still bring another neighbour.
+    /// Like [`enter`](Self::enter). `expects_link` says that one of our offers may still bring another
+    /// neighbour.
     pub(crate) fn enter_expecting(&mut self, now: Now, census: Census, expects_link: bool) {
         if self.entering.is_in {
             return;
@@ -96,7 +111,8 @@ impl Members {
         let alone = since(&mut self.entering.alone_since, census.others == Some(0));
         let linked = since(&mut self.entering.linked_since, census.is_linked);
         let fetched_since = since(&mut self.entering.fetched_since, fetched != Fetched::NotYet);
-        // A member that resynchronises waits for neither a host nor a lasting neighbour, because the next host may need its states.
+        // A member that resynchronises waits neither for a reported host nor for an established neighbour,
+        // because the next host may need its shared state.
         let is_newcomer = self.entering.resync_wait.is_none();
         let has_list = (fetched == Fetched::Whole
             || (fetched == Fetched::SecondHand && is_nobody_missing))
@@ -104,10 +120,12 @@ impl Members {
         let may_wait = has_list && expects_link && is_newcomer;
         let neighbor_wait =
             ESTABLISHED_AFTER * u32::from(may_wait && !self.has_established_neighbor(now.wall_ms));
-        // While a crowd joins, the host's record may take long to reach a newcomer whose neighbours are newcomers too.
+        // While a crowd joins, the host's record may take long to reach a newcomer whose neighbours are
+        // newcomers too.
         let is_in_crowd =
             is_newcomer && !is_nobody_missing && fetched != Fetched::Whole && self.is_anybody_in();
         let crowd_wait = self.stretch.relinking() * u32::from(is_in_crowd);
+        // We enter at the earliest of these deadlines.
         let due = [
             fetched_since
                 .filter(|_| has_list)
@@ -126,8 +144,8 @@ impl Members {
         self.entering.due = due.into_iter().chain(index_due).min();
     }
 
-    /// Passes a fetched record on to the neighbours that know only us. They may have come in with that partial list, and would choose
-    /// a host from it.
+    /// While we are not in, forwards a fetched record to the neighbours that list nobody but us. They may
+    /// have entered with that incomplete list, and would choose a host from it.
     pub(super) fn forward_to_dependants(&mut self, from: LinkId, record: &Arc<Record>) {
         for (id, link) in self.links.iter_mut() {
             let knows_only_us = link.roster.is_some_and(|(it, _)| it.count <= 2);
@@ -145,15 +163,15 @@ impl Members {
         self.list().any(|it| rank::of(it).is_some())
     }
 
-    /// Whether a neighbour is the earliest member, or has been in for longer than a [`ESTABLISHED_AFTER`].
+    /// Whether a neighbour ranks first, or has been in for at least [`ESTABLISHED_AFTER`].
     fn has_established_neighbor(&self, wall_ms: u64) -> bool {
         let first = self.list().filter_map(|it| rank::of(it)).min();
         let mut ranks = (self.links.values()).filter_map(|it| rank::of(self.get(it.peer)?));
         ranks.any(|it| Some(it) == first || it.0.abs_diff(wall_ms) >= ms(ESTABLISHED_AFTER))
     }
 
-    /// Whether a neighbour has reported a member that we do not know, and that ranks before all that we do know. If that member is
-    /// alive, its new record is about to arrive.
+    /// Whether a neighbour has reported a member that we do not know, and that ranks before all that we do
+    /// know. If that member is alive, its new record is about to arrive.
     fn lacks_reported_host(&self) -> bool {
         let first = self.writers().filter_map(|it| rank::of(it)).min();
         let mut reported = self.links.values().flat_map(|it| &it.early_reports);
@@ -162,7 +180,8 @@ impl Members {
         })
     }
 
-    /// This peer gives up its rank, and has to enter again.
+    /// Gives up our rank, so that we have to fetch the list and enter again. `resync_wait` is `None` if we
+    /// have never been in.
     pub(crate) fn go_out(&mut self, resync_wait: Option<Duration>) {
         let was_in_at_reply = self.entering.is_in;
         self.entering = Entering {
@@ -183,7 +202,7 @@ impl Members {
         }
     }
 
-    /// Takes all members but the neighbours off the list.
+    /// Removes all members except our neighbours from the list, without reporting them.
     pub(crate) fn forget_others(&mut self, now: Mono) {
         let now = self.clock.read(now);
         let is_neighbor = |peer| self.links.values().any(|it| it.peer == peer);
@@ -191,7 +210,7 @@ impl Members {
         (self.list).sweep(now, Some(Mono::MAX), is_neighbor, &mut self.out);
     }
 
-    /// Asks one neighbour after the other.
+    /// Requests the list from one neighbour after another, and returns how much of it we have.
     fn fetch_list(&mut self, now: Mono) -> Fetched {
         let digests = [self.digest(), self.list.digest];
         let is_anybody_in = self.is_anybody_in();
@@ -204,7 +223,8 @@ impl Members {
             if has_reply_ended || agrees {
                 (link.fetched, link.awaits_reply) = (Some((is_in, is_anybody_in)), false);
             } else if link.fetched != Some((is_in, is_anybody_in)) {
-                // It has met the others since, and knows more now.
+                // Who is in has changed since we fetched this list, so the neighbour may know more members
+                // now.
                 link.fetched = None;
             }
         }
@@ -226,18 +246,19 @@ impl Members {
         Fetched::NotYet
     }
 
-    /// This peer is in, after all members that it knows.
+    /// Enters with a rank after all writers that we know. If we are already in, this moves us to the end.
     pub(crate) fn rank_last(&mut self, now: Now) {
         let own = self.entering.is_in.then(|| self.own.incarnation());
         self.entering = Entering {
             is_in: true,
             ..Entering::default()
         };
-        // A viewer could claim the last rank there is, and so end the order of later writers.
+        // Viewers are ignored. One could claim the highest possible rank, which would leave no way to order
+        // later writers.
         let known = self.writers().map(|it| it.incarnation()).max();
         let highest = known.max(own).max(self.outdated.take()).unwrap_or(0);
         self.sign(rank::after(highest, now.wall_ms), true);
-        // Later newcomers rank after this record, so it does not wait for a batch.
+        // Later newcomers need this record to rank after us, so it does not wait for a batch.
         self.flush();
     }
 }

@@ -1,4 +1,5 @@
-//! Checks the records and the reports that a neighbour sends, applies those that are new, and passes them on.
+//! Verifies the records and the reports that a neighbour sends, applies those that are new, and forwards
+//! them.
 
 use std::sync::Arc;
 
@@ -13,6 +14,7 @@ use crate::passes::Verdict;
 use crate::time::Mono;
 
 impl Members {
+    /// Handles a MEMBERS frame, which is either news or a part of the reply to our index.
     pub(super) fn on_members(
         &mut self,
         now: Mono,
@@ -35,7 +37,7 @@ impl Members {
                 return self.out.push_back(Output::BrokenRule(from));
             }
             if record.address() == self.own.address() {
-                // An earlier run signed it, with a clock that was ahead.
+                // Our identity signed this record before a restart. Our next record has to be newer.
                 self.supersede(record.incarnation());
                 continue;
             }
@@ -56,7 +58,8 @@ impl Members {
             }
             let is_join =
                 known.is_none_or(|it| it.status == Status::Alive && rank::of(&it.record).is_none());
-            // An answer can overtake the news of a refutation, which would then end here.
+            // A refutation is forwarded even if it arrives in a reply. When it arrives again as news, we drop
+            // it as a duplicate, so it would otherwise spread no further.
             let is_refutation =
                 known.is_some_and(|it| matches!(it.status, Status::Suspect | Status::Gone));
             let may_be_from_partition = self.entering.is_in
@@ -83,7 +86,8 @@ impl Members {
             }
             if let Some(link) = self.links.get_mut(&from) {
                 link.index_sent_at.take_if(|_| !frame.is_news);
-                // In a crowd, a link often overtakes the news of its member.
+                // During a burst of joins, a member often links to us before its record arrives as news, so
+                // an unknown neighbour is no sign of a partition.
                 link.may_be_from_partition |= may_be_from_partition
                     && link.peer == record.address()
                     && !self.batches.is_in_burst();
@@ -97,7 +101,8 @@ impl Members {
         }
     }
 
-    /// A split of the room has healed, so the other members that missed the roll call are fetched again too.
+    /// A member that missed a roll call is back, so a partition has probably healed. This allows the other
+    /// absent members to be fetched again, and requests a roll call to check them.
     fn on_absent_member_back(&mut self) {
         self.list.forget_absent();
         self.roll_call.request();
@@ -111,6 +116,7 @@ impl Members {
         links.find_map(|(id, link)| Some((*id, link.take_early_report(address)?)))
     }
 
+    /// Handles a neighbour's report. If it is about our own latest record, we refute it.
     fn on_report(&mut self, now: Mono, from: LinkId, address: PeerId, incarnation: u64) {
         if address == self.own.address() {
             if incarnation == self.own.incarnation() {
@@ -128,7 +134,8 @@ impl Members {
             return;
         }
         if incarnation < entry.record.incarnation() {
-            // The member would not refute a report about an old record, so the neighbour needs the record that it has missed.
+            // The member would not refute a report about an old record, so the neighbour needs the record
+            // that it has missed.
             link.queue_record(&entry.record);
             self.batches.is_urgent = true;
         } else {
@@ -136,20 +143,22 @@ impl Members {
         }
     }
 
-    /// Whether a record is worth a check. A neighbour that brings one of a member that is gone is corrected.
+    /// Whether a record is new, may fit on the list, and is within the link's rate limit for signature
+    /// checks. If the record shows that the neighbour is out of date, this also queues a correction.
     fn should_verify(&mut self, now: Mono, from: LinkId, record: &Record) -> bool {
         let (address, incarnation) = (record.address(), record.incarnation());
         let Some(link) = self.links.get_mut(&from) else {
             return false;
         };
         link.unqueue_up_to(record);
-        // A member that is handing on its last messages may link to us after its goodbye has arrived.
+        // A member that is still delivering its last messages may link to us after its goodbye has arrived.
         link.is_leaving |= address == link.peer && record.has_left();
         let is_new = match self.list.get(address) {
             _ if address == self.own.address() => incarnation > self.own.incarnation(),
             Some(known) if incarnation <= known.record.incarnation() => {
                 if address == link.peer && incarnation < known.record.incarnation() {
-                    // It has restarted, and has to sign above its earlier run.
+                    // The neighbour has restarted. We send it its earlier record, so that it can sign a newer
+                    // one.
                     link.records.push(Arc::clone(&known.record));
                     self.batches.is_urgent = true;
                 } else if !record.has_left()
@@ -166,14 +175,14 @@ impl Members {
                 false
             }
             Some(known) if known.is_listed() => true,
-            // The goodbye of a short visit overtakes its join, or takes its place in a batch.
+            // After a short visit, a member's goodbye may arrive before its first record, or instead of it.
             known if record.has_left() => known.is_none() && !self.list.is_full(),
             _ => {
                 self.is_partial |= self.list.is_full();
                 !self.list.is_full() || record.has_proof()
             }
         };
-        // A batch has a limit, however often a neighbour repeats what is out of date.
+        // The queues stay bounded, however many outdated records a neighbour sends.
         link.records.truncate(frame::MAX_MEMBERS);
         link.lost.truncate(frame::MAX_MEMBERS);
         is_new && link.may_verify(now)

@@ -1,4 +1,5 @@
-//! What the member list keeps for one link: what waits to be passed on along it, and how the list at its other end compares.
+//! The member list's state for one link: the queued news, the progress of comparing lists with the neighbour,
+//! and the neighbour's rate limits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,40 +13,51 @@ use crate::mesh::LinkId;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
-/// Signatures that one neighbour can have checked: a whole list twice, and a large topic that fills in 20 s.
+/// Limits how many records we verify for one neighbour. The burst covers a full list twice, and the rate
+/// covers a room that fills the list in 20 s.
 const SIGNATURE_CHECK_RATE: Rate = Rate::new(100.0, 4000.0);
 
-/// Reports of one neighbour that are passed on. A partition can lose a whole list at once.
+/// Limits how many reports we accept from one neighbour. The burst covers a partition that cuts off a full
+/// list.
 const REPORT_RATE: Rate = Rate::new(10.0, 2000.0);
 
-/// Time for two lists that differ by the latest news to agree by themselves.
+/// How long we delay an index when news that is still in flight may make the two lists agree.
 const WAIT_FOR_NEWS: Duration = Duration::from_secs(3);
 
-/// Time before a neighbour whose answer brought nothing is asked again.
+/// The time before we send another index to a neighbour whose reply brought nothing new.
 const INDEX_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub(super) struct Link {
     pub(super) peer: PeerId,
-    /// One side has said goodbye, so its end says nothing about the member.
+    /// The link is being closed on purpose, so the neighbour is not reported when it closes.
     pub(super) is_leaving: bool,
     /// The neighbour's digest, and when it arrived.
     pub(super) roster: Option<(Roster, Mono)>,
-    /// The neighbour was in before we knew of it, so it may come from another part of the room. It has not been asked since.
+    /// The neighbour was already in when we learned of it, so it may come from the other side of a partition.
+    /// Sending it an index clears this flag.
     pub(super) may_be_from_partition: bool,
-    /// When it got our INDEX, unless the answer brought something new.
+    /// When we last sent an index. A reply that brings a new record clears this, so the next index need not
+    /// wait.
     pub(super) index_sent_at: Option<Mono>,
-    /// The answer to our INDEX has not ended yet, or has just ended.
+    /// We have sent an index, and the last frame of the reply has not arrived yet.
     pub(super) awaits_reply: bool,
+    /// The reply is complete, and `fetch_list` has not seen that yet.
     pub(super) has_reply_ended: bool,
-    /// Whether the neighbour was in when it made that answer. The record with which it comes in may overtake the answer.
+    /// Whether the neighbour was in when it replied. Our list cannot tell us, because the record with which
+    /// the neighbour entered may overtake an earlier reply.
     pub(super) was_in_at_reply: bool,
-    /// While we are not in: we have the neighbour's list, and whether the neighbour and whether anybody was in then.
+    /// Set once we have the neighbour's list while we are entering. The flags say whether the neighbour was
+    /// in at that time, and whether any listed member was.
     pub(super) fetched: Option<(bool, bool)>,
+    /// The records for the next batch.
     pub(super) records: Vec<Arc<Record>>,
+    /// The reports for the next batch, each with a peer address and an incarnation.
     pub(super) lost: Vec<(PeerId, u64)>,
+    /// The roll call and the answers for the next batch.
     pub(super) present: Present,
-    /// The neighbour's reports about members whose records we do not have yet. The oldest is forgotten.
+    /// The neighbour's reports about members whose records we do not have yet. When it is full, the oldest is
+    /// dropped.
     pub(super) early_reports: Vec<(PeerId, u64)>,
     signature_checks: TokenBucket,
     reports: TokenBucket,
@@ -80,7 +92,8 @@ impl Link {
         self.reports.take(now, REPORT_RATE)
     }
 
-    /// Keeps a report until its record arrives. A newcomer may be the only way on which the report can reach its member.
+    /// Keeps a report until the member's record arrives. We may be the only path on which the report can
+    /// reach that member.
     pub(super) fn keep_early_report(&mut self, address: PeerId, incarnation: u64) {
         if self.early_reports.len() == MAX_RECORDS {
             self.early_reports.remove(0);
@@ -88,13 +101,14 @@ impl Link {
         self.early_reports.push((address, incarnation));
     }
 
-    /// The incarnation of this member that the neighbour had reported before we knew the member.
+    /// Removes an early report about this member, and returns the reported incarnation.
     pub(super) fn take_early_report(&mut self, address: PeerId) -> Option<u64> {
         let at = self.early_reports.iter().position(|it| it.0 == address)?;
         Some(self.early_reports.remove(at).1)
     }
 
-    /// When to ask this neighbour for the records that we lack. Our list last `changed_at` and `shrunk_at` at these times.
+    /// When to send this neighbour an index, or `None` if its digest gives no reason to. `changed_at` and
+    /// `shrunk_at` say when our list last changed and last lost a member.
     pub(super) fn index_due_at(
         &self,
         ours: Roster,
@@ -103,9 +117,9 @@ impl Link {
     ) -> Option<Mono> {
         let (theirs, received_at) = self.roster.filter(|(theirs, _)| *theirs != ours)?;
         let ready = match theirs.count.cmp(&ours.count) {
-            // No news is under way that would make the lists agree.
+            // After a partition, no news is in flight that would make the lists agree.
             _ if self.may_be_from_partition => received_at,
-            // It asks us first.
+            // The side with the shorter list sends its index first.
             std::cmp::Ordering::Less => return None,
             std::cmp::Ordering::Equal => changed_at.max(received_at) + WAIT_FOR_NEWS,
             std::cmp::Ordering::Greater if received_at < shrunk_at => shrunk_at + WAIT_FOR_NEWS,
@@ -116,7 +130,7 @@ impl Link {
         }))
     }
 
-    /// A frame of the answer to our INDEX has arrived.
+    /// Handles one frame of the reply to our index. A frame that is not full is the last.
     pub(super) fn on_reply(&mut self, records: &[Arc<Record>]) {
         if let Some(own) = records.iter().find(|it| it.address() == self.peer) {
             self.was_in_at_reply = rank::of(own).is_some();
@@ -141,13 +155,14 @@ impl Link {
         self.records.push(Arc::clone(record));
     }
 
-    /// The neighbour has this record, or is about to get it. It needs neither a copy nor an older one.
+    /// Removes this record and older ones of its member from the queue, because the neighbour has the record
+    /// or is about to get it.
     pub(super) fn unqueue_up_to(&mut self, record: &Record) {
         let (address, incarnation) = (record.address(), record.incarnation());
         (self.records).retain(|it| it.address() != address || it.incarnation() > incarnation);
     }
 
-    /// Sends what waits.
+    /// Sends all queued news.
     pub(super) fn flush(&mut self, id: LinkId, out: &mut Outputs) {
         let (records, lost) = (
             std::mem::take(&mut self.records),
@@ -161,7 +176,7 @@ impl Link {
     }
 }
 
-/// How many of these records make a full frame.
+/// How many of these records make a full frame. Records with passes are larger, so fewer fit.
 pub(super) fn records_per_frame(records: &[Arc<Record>]) -> usize {
     match records.first().and_then(|it| it.pass()) {
         Some(_) => MAX_RECORDS / 2,

@@ -1,6 +1,7 @@
-//! The list itself: what is known of each member, and its digest.
+//! Stores the latest record and the status of each member, and keeps the digest up to date.
 //!
-//! A member that is gone keeps its entry for a while, so an old record does not bring it back.
+//! A member is *listed* while it is alive or a suspect. After its removal, its entry stays for a while as a
+//! tombstone, so that an old record cannot bring the member back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,23 +13,26 @@ use easypeers_proto::wire::frame::{MAX_MEMBERS, Roster};
 use super::{Output, Outputs};
 use crate::time::Mono;
 
-/// Time for a member to refute a report that it is lost.
+/// How long a suspect has to refute a report before it is removed.
 pub(crate) const REFUTE: Duration = Duration::from_secs(5);
 
-/// How long a member that left or was reported is remembered. Neighbours that missed it are corrected meanwhile.
+/// How long the tombstone of a [`Status::Gone`] member is kept. Meanwhile, we correct neighbours that still
+/// send its record.
 const REMEMBER_GONE_FOR: Duration = Duration::from_secs(60);
 
-/// How long a member that missed a roll call is kept out. Neighbours come to the same verdict sooner than that.
+/// How long the tombstone of a [`Status::Absent`] member is kept. By then, our neighbours have finished the
+/// same roll call and removed the member too.
 const REMEMBER_ABSENT_FOR: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Status {
     Alive,
-    /// Reported as lost, and still listed.
+    /// The member was reported, and stays listed while it has time to refute that.
     Suspect,
-    /// It left, or did not refute a report.
+    /// The member said goodbye, or did not refute a report.
     Gone,
-    /// It missed a roll call. Nobody is told: if a partition heals, its record is simply fetched again.
+    /// The member missed a roll call, or lost its place on a full list. This is not sent as news, so the same
+    /// record can be fetched again when a partition heals.
     Absent,
 }
 
@@ -36,11 +40,11 @@ pub(super) enum Status {
 pub(super) struct Entry {
     pub(super) record: Arc<Record>,
     pub(super) status: Status,
-    /// When its status ends.
+    /// When a suspect is removed, or a tombstone is deleted.
     expires_at: Mono,
-    /// When its record arrived.
+    /// When the record arrived.
     pub(super) received_at: Mono,
-    /// When it last answered a roll call.
+    /// When the member last answered a roll call.
     pub(super) answered_at: Option<Mono>,
 }
 
@@ -49,7 +53,7 @@ impl Entry {
         matches!(self.status, Status::Alive | Status::Suspect)
     }
 
-    /// When it was last known to be there.
+    /// When we last received a new record or an answer to a roll call from the member.
     pub(super) fn last_heard(&self) -> Mono {
         self.answered_at.unwrap_or_default().max(self.received_at)
     }
@@ -57,11 +61,12 @@ impl Entry {
 
 #[derive(Debug, Default)]
 pub(super) struct List {
-    /// Sorted by address. At most [`MAX_MEMBERS`] are listed, and as many are gone.
+    /// Sorted by peer address. At most [`MAX_MEMBERS`] are listed. All tombstones are dropped when there are
+    /// twice that many entries.
     entries: Vec<Entry>,
-    /// Of the listed entries.
+    /// The digest of the listed entries, without our own record.
     pub(super) digest: Roster,
-    /// No status ends before this.
+    /// When the next sweep is due. No entry expires before this.
     pub(super) due: Option<Mono>,
     /// When a member was last taken off the list.
     pub(super) shrunk_at: Mono,
@@ -110,7 +115,7 @@ impl List {
         true
     }
 
-    /// Takes a record that is newer than what is known of its member.
+    /// Stores a record and emits the resulting event. The record must be newer than the one that it replaces.
     pub(super) fn put(&mut self, now: Mono, record: &Arc<Record>, out: &mut Outputs) {
         if self.entries.len() >= 2 * MAX_MEMBERS {
             self.entries.retain(Entry::is_listed);
@@ -150,7 +155,7 @@ impl List {
         }
     }
 
-    /// A member is reported as lost. Returns whether that is news.
+    /// Makes a member a suspect, if it is alive and has this incarnation. Returns whether its status changed.
     pub(super) fn suspect(&mut self, now: Mono, address: PeerId, incarnation: u64) -> bool {
         let entry = self
             .find(address)
@@ -171,8 +176,11 @@ impl List {
         self.due = Some(self.due.map_or(at, |due| due.min(at)));
     }
 
-    /// Ends what is due. `cutoff` is the time since which a member must have been heard of, if a roll call is over.
-    /// Neighbours stay. Returns whether that calls for a roll call: a reported member is gone, or one stays only because it is new here.
+    /// Deletes expired tombstones and removes expired suspects. At the end of a roll call, it also removes
+    /// the members that were last heard before `cutoff`. Neighbours are never removed.
+    ///
+    /// Returns whether another roll call is needed: a suspect was removed, or a member did not answer and
+    /// stays only because its record arrived recently.
     pub(super) fn sweep(
         &mut self,
         now: Mono,
@@ -209,7 +217,8 @@ impl List {
         needs_roll_call
     }
 
-    /// Deletes the entries that may not stay. Returns whether any of them was listed.
+    /// Deletes the entries for which `stays` returns `false`, and leaves no tombstones. Returns whether any
+    /// of them was listed.
     pub(super) fn evict(
         &mut self,
         now: Mono,
@@ -233,12 +242,13 @@ impl List {
         self.entries.retain(|it| it.status != Status::Absent);
     }
 
-    /// Forgets the members that were taken off the list without a goodbye.
+    /// Deletes the tombstones of the members that were removed without a goodbye.
     pub(super) fn forget_lost(&mut self) {
         (self.entries).retain(|it| it.is_listed() || it.record.has_left());
     }
 }
 
+/// The parts of a record that the application sees. A change to any of them causes an [`Output::Update`].
 fn visible_fields(record: &Record) -> ([&str; 3], bool) {
     let user = record.pass().map_or("", |it| it.user.json());
     ([record.name(), record.profile(), user], record.has_proof())

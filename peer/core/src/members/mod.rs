@@ -1,16 +1,46 @@
-//! The member list: who is in the topic. A pure core that runs next to the [`Mesh`](crate::mesh::Mesh), and sends nothing
-//! while nobody joins or leaves.
+//! Keeps the list of a room's members, and the order that decides which of them is the host.
 //!
-//! - A member signs a [`Record`] when it joins, changes or leaves. Neighbours pass on what is new to them.
-//! - Neighbours compare digests after a change. One that lacks records sends an index and gets the others.
-//! - When a link breaks without a goodbye, each end reports the other. A member that is alive refutes that with a new
-//!   record (SWIM: Das, Gupta and Motivala, 2002).
-//! - A roll call after a loss finds the members that were cut off along with all their neighbours. `exodus` is quicker after many goodbyes.
-//! - All times are those of a `clock` that runs slower while the room is overloaded.
-//! - In a topic with a key, the record of a writer has a proof. See `writers`. In a room with passes, every record has one. See `users`.
-//! - A newcomer is *in* once it has the list. Of those that are in, the one that came first is the host.
+//! A member is linked to only a few others, its *neighbours*, and no server has the list. Yet every member has
+//! to learn who joins, leaves or crashes. This module spreads those changes by gossip, and sends nothing while
+//! nothing changes. It detects crashes with the suspicion mechanism of SWIM (Das, Gupta and Motivala, 2002).
 //!
-//! The driver hands over frames, calls [`Members::advance`] and [`Members::enter`] once a turn, and then takes the outputs.
+//! # Terms
+//!
+//! - A [`Record`] is a member's signed description of itself. Its *incarnation* is a version number, and the
+//!   highest one wins (`list`). A *goodbye* is a record which says that the member has left.
+//! - A *report* says that a member's link broke unannounced. The member is then a *suspect*. It is removed as
+//!   *lost* unless it *refutes* the report by signing a newer record (`incoming`).
+//! - In a *roll call*, every member has to *answer*. This finds members that vanished together with all their
+//!   neighbours, so that nobody reported them (`roll_call`, and `exodus` for a faster special case).
+//! - *News* is what each member forwards to its neighbours: new records, reports, roll calls and answers. It is
+//!   queued for each link (`link`) and sent in batches (`batches`).
+//! - A *digest* ([`Roster`]) is the length and the hash of a list. If the digests of two neighbours differ, one
+//!   sends an *index* of its records, and the *reply* contains those that it lacks (`compare`).
+//! - A *newcomer* *enters* once it has the list, and is then *in* (`entering`). Its *rank* is its place in the
+//!   order of entry (`rank`). The *host* is the first in that order among the members that can write.
+//! - A record may carry a *proof* of the right to write (`writers`), and a *pass* that names a user (`users`).
+//!
+//! # Example: a link breaks
+//!
+//! ```text
+//! A ----- B
+//! |       x
+//! D ----- C
+//! ```
+//!
+//! 1. B loses its link to C, and reports C's current incarnation. The report travels through A to D. All three
+//!    now treat C as a suspect, but still list it.
+//! 2. If C is alive, it gets the report from D and signs a newer record, which travels back to B. C has also
+//!    reported B, which refutes that in the same way. No application sees anybody leave.
+//! 3. If C has crashed, no record arrives. After five seconds, A, B and D each emit [`Output::Leave`]. They then
+//!    hold a roll call, in case C was their only path to other members.
+//!
+//! # Usage
+//!
+//! [`Members`] does no I/O, and runs next to the [`Mesh`](crate::mesh::Mesh). In each turn of its event loop, the
+//! driver passes frames to [`Members::on_frame`], calls [`Members::advance`] and [`Members::enter`], and drains
+//! [`Members::poll_output`]. These methods convert real time to that of a `clock` which runs slower while the
+//! room is overloaded, so all timeouts grow with the load.
 
 mod batches;
 mod clock;
@@ -53,25 +83,25 @@ pub(crate) use list::REFUTE;
 use list::{Entry, List, Status};
 use roll_call::{DUPLICATE_ANSWER_WINDOW, RollCall};
 
-/// Shortest time between two of our records.
+/// The minimum time between two records that we sign to change our profile or to refute a report.
 const MIN_SIGN_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What the member list wants done or known.
+/// A frame to send or an event to handle, from [`Members::poll_output`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Output {
     /// Send a frame along a link.
     Send(LinkId, Addition),
-    /// A member is new on the list.
+    /// A member was added to the list.
     Join(Arc<Record>),
-    /// A member has another name or profile.
+    /// A member's name, profile, user or right to write has changed.
     Update(Arc<Record>),
-    /// A member is off the list. This is its last record.
+    /// A member was removed from the list. This is the last record with which it was listed.
     Leave(Arc<Record>),
     /// A member has signed its goodbye. It need not have been on the list.
     #[doc(hidden)]
     Goodbye(PeerId),
-    /// This neighbour passed on a record with a wrong signature.
+    /// This neighbour sent a record with a forged signature, proof or pass.
     BrokenRule(LinkId),
     /// A record was dropped, because its pass has expired or was removed.
     #[doc(hidden)]
@@ -80,6 +110,7 @@ pub enum Output {
 
 type Outputs = VecDeque<Output>;
 
+/// The first bytes of a peer address, which identify a member in a roll call.
 fn prefix(address: PeerId) -> [u8; 4] {
     let [a, b, c, d, ..] = *address.as_bytes();
     [a, b, c, d]
@@ -90,30 +121,34 @@ fn prefix(address: PeerId) -> [u8; 4] {
 pub struct Members {
     identity: Arc<Identity>,
     topic: InfoHash,
+    /// Our latest record.
     own: Arc<Record>,
-    /// In a topic with a key: that, and our proof if we can write.
+    /// The room's edit key or view key, if it has one. Either can verify the proofs of writers.
     key: Option<Arc<Key>>,
+    /// Our proof that we hold the edit key, which goes into each of our records.
     proof: Option<Signature>,
-    /// In a room with passes: what judges them, and the one for our records.
+    /// Verifies the passes of other members, if the room requires passes.
     pub(crate) passes: Option<Box<Passes>>,
+    /// Our own pass, which goes into each of our records.
     pass: Option<Arc<Pass>>,
     /// Our name and profile, which may be newer than `own`.
     name_and_profile: (String, String),
-    /// We owe a record with a higher incarnation than this.
+    /// If this is set, we have to sign a new record whose incarnation is higher than this one.
     outdated: Option<u64>,
     may_sign_at: Mono,
     list: List,
     is_partial: bool,
-    /// Members were taken off the list for lack of a link, and nobody was told.
+    /// [`Self::forget_others`] has removed members without reporting them. The first link after an isolation
+    /// then starts a roll call.
     has_forgotten: bool,
     links: Map<LinkId, Link>,
     clock: Clock,
     stretch: Stretch,
     batches: Batches,
     may_send_index_at: Mono,
-    /// The digest at the last turn, and since when.
+    /// Our digest as of the last [`Self::advance`], and when it last changed.
     last_digest: (Roster, Mono),
-    /// When the neighbours get our digest.
+    /// The earliest time at which a changed digest is sent to the neighbours.
     send_digest_at: Option<Mono>,
     roll_call: RollCall,
     exodus: Exodus,
@@ -122,7 +157,7 @@ pub struct Members {
 }
 
 impl Members {
-    /// A list without members. `name` and `profile` are ours, within the limits of a [`Record`].
+    /// Creates an empty list. `name` and `profile` are ours, and must be within the limits of a [`Record`].
     #[must_use]
     pub fn new(
         now: Now,
@@ -132,7 +167,8 @@ impl Members {
         profile: &str,
     ) -> Self {
         Self {
-            // The time as incarnation is above those of earlier runs.
+            // Starting from the wall clock makes this record newer than the unranked records that the same
+            // identity signed before a restart.
             own: Record::sign(&identity, &topic, now.wall_ms, Some((name, profile))).into(),
             identity,
             topic,
@@ -166,6 +202,7 @@ impl Members {
         self.supersede(self.own.incarnation());
     }
 
+    /// Schedules a new record of ours, with an incarnation above this one.
     fn supersede(&mut self, incarnation: u64) {
         self.outdated = self.outdated.max(Some(incarnation));
     }
@@ -185,24 +222,25 @@ impl Members {
     /// Whether this member has said goodbye or was lost, within the last minute.
     #[must_use]
     pub fn is_gone(&self, address: PeerId) -> bool {
-        // With a new link, it is back before its record says so.
+        // A member that has linked to us again is back, even if its new record has not arrived yet.
         let is_back = |link: &Link| link.peer == address && !link.is_leaving;
         self.list.get(address).is_some_and(|it| !it.is_listed())
             && !self.links.values().any(is_back)
     }
 
-    /// Whether this member is off the list without a goodbye.
+    /// Whether this member is not listed and we know of no goodbye from it.
     pub(crate) fn is_lost(&self, address: PeerId) -> bool {
         (self.list.get(address)).is_none_or(|it| !it.is_listed() && !it.record.has_left())
     }
 
-    /// Whether this peer is in: see [`enter`](Self::enter).
+    /// Whether this peer has finished joining and has a rank. See [`enter`](Self::enter).
     #[must_use]
     pub const fn is_in(&self) -> bool {
         self.entering.is_in
     }
 
-    /// The member that has been in longest, among this peer and those that it `allows`. `None` until this peer is in.
+    /// The member that has been in longest, among this peer and the members for which `allows` returns
+    /// `true`. Returns `None` until this peer is in.
     #[must_use]
     pub fn host(&self, allows: impl Fn(PeerId) -> bool) -> Option<PeerId> {
         let mut first = self.rank()?;
@@ -214,19 +252,21 @@ impl Members {
         Some(first.1)
     }
 
+    /// Our own rank, once we are in.
     pub(crate) fn rank(&self) -> Option<rank::Rank> {
-        // An earlier run may have used up the incarnations.
+        // If this identity used up its incarnations before a restart, our record cannot encode a rank, and we
+        // rank last.
         let last = (u64::MAX, self.own.address());
         (self.entering.is_in).then(|| rank::of(&self.own).unwrap_or(last))
     }
 
-    /// Whether the topic has more members than the list holds.
+    /// Whether the room has more members than the list can hold.
     #[must_use]
     pub const fn is_partial(&self) -> bool {
         self.is_partial
     }
 
-    /// The digest of the list, with this peer. Lists that agree have the same.
+    /// The digest of the list, including this peer. Members whose lists agree have the same digest.
     #[must_use]
     pub fn digest(&self) -> Roster {
         let mut digest = self.list.digest;
@@ -235,14 +275,16 @@ impl Members {
         digest
     }
 
-    /// One side of this link has said goodbye.
+    /// Notes that either side is closing this link on purpose, so the neighbour is not reported when it
+    /// closes.
     pub fn on_goodbye(&mut self, link: LinkId) {
         if let Some(link) = self.links.get_mut(&link) {
             link.is_leaving = true;
         }
     }
 
-    /// A neighbour sent a frame of the member list. `verify` checks the signature of a record.
+    /// Handles a neighbour's MEMBERS, ROSTER, INDEX or PRESENT frame. `verify` checks the signature of a
+    /// record.
     pub fn on_frame(
         &mut self,
         now: Mono,
@@ -266,6 +308,7 @@ impl Members {
         }
     }
 
+    /// Makes a member a suspect, and forwards the report if it is new. `from` is `None` for our own reports.
     fn report(&mut self, now: Mono, from: Option<LinkId>, address: PeerId, incarnation: u64) {
         if self.list.suspect(now, address, incarnation) {
             self.batches.is_urgent = true;
@@ -273,6 +316,7 @@ impl Members {
         }
     }
 
+    /// Calls `add` for every link except the one that the news came `from`.
     fn queue_news(&mut self, from: Option<LinkId>, add: impl Fn(&mut Link)) {
         let others = self.links.iter_mut().filter(|(id, _)| Some(**id) != from);
         others.for_each(|(_, link)| add(link));
@@ -287,6 +331,7 @@ impl Members {
         }
     }
 
+    /// Forwards and answers a roll call, unless one is already running. `from` is `None` if we start it.
     fn join_roll_call(&mut self, now: Mono, from: Option<LinkId>) {
         if !self.roll_call.join(now) {
             return;
@@ -295,13 +340,14 @@ impl Members {
         self.queue_news(from, |link| link.present.is_call = true);
         let me = prefix(self.own.address());
         self.queue_news(None, |link| link.present.prefixes.push(me));
-        // Their timers may run late.
+        // We answer for our neighbours too, because their timers may fire late, as in a hidden browser tab.
         let neighbors: Vec<_> = self.links.iter().map(|(id, it)| (*id, it.peer)).collect();
         for (link, peer) in neighbors {
             self.note_present(now, Some(link), prefix(peer));
         }
     }
 
+    /// Stores a member's answer to a roll call, and forwards it unless it is a duplicate.
     fn note_present(&mut self, now: Mono, from: Option<LinkId>, prefix: [u8; 4]) {
         let mut is_news = false;
         for entry in self.list.with_prefix(prefix) {
@@ -317,14 +363,15 @@ impl Members {
         }
     }
 
+    /// If this link is new, sends the neighbour our record, the unrefuted reports and our digest.
     fn add_link(&mut self, now: Mono, neighbor: Neighbor) {
         if self.links.contains_key(&neighbor.link) {
             return;
         }
         if self.links.is_empty() {
-            // It was we who were cut off.
+            // We had no link, so the members that we considered lost were probably only out of our reach.
             self.list.forget_lost();
-            // A neighbour may hand back those of them that have crashed.
+            // We are about to fetch the forgotten members again, including any that have crashed.
             if std::mem::take(&mut self.has_forgotten) {
                 self.roll_call.request();
             }
@@ -336,7 +383,8 @@ impl Members {
             let present = self.list.listed().filter(|it| it.answered_at >= started_at);
             let present = present.map(|it| &it.record).chain([&self.own]);
             link.present.prefixes = present.map(|it| prefix(it.address())).collect();
-            // Newcomers get no call, or a stream of them would keep it going for ever.
+            // The call is not forwarded to newcomers, or a steady stream of them would keep it going for
+            // ever.
             let known = self.list.get(neighbor.peer);
             link.present.is_call = known.is_some_and(|it| Some(it.last_heard()) < started_at);
         }
@@ -350,13 +398,14 @@ impl Members {
             .push_back(Output::Send(neighbor.link, self.digest().into()));
     }
 
-    /// Notes which links there are, runs the timers and sends what waits. `neighbors` is what
+    /// Updates the set of links, runs the timers and sends the news that is due. `neighbors` is what
     /// [`Mesh::member_neighbors`](crate::mesh::Mesh::member_neighbors) returns.
     pub fn advance(&mut self, now: Mono, neighbors: &[Neighbor]) {
         let now = self.clock.read(now);
         self.set_links(now, neighbors);
         let mut cutoff = self.roll_call.finish(now);
-        // A roll call is only reliable while all clocks keep step. Otherwise, members that have missed it may refute that.
+        // A roll call is reliable only while the clocks of all members run at the same speed. If ours was
+        // slowed down, we report the silent members instead of removing them, so that they can refute it.
         if let Some(cutoff) = cutoff.take_if(|_| self.clock.is_out_of_step()) {
             self.report_matching(now, &|it| it.last_heard() < cutoff);
         }
@@ -364,7 +413,8 @@ impl Members {
             self.report_matching(now, &|it| it.received_at <= end);
         }
         if let Some(cutoff) = cutoff {
-            // Once it is off our list, a neighbour that has missed the call would hand it back.
+            // The host has to be reported before the sweep removes it. Otherwise we would fetch its record
+            // again from a neighbour that has missed the roll call.
             self.report_silent_host(now, cutoff);
         }
         if cutoff.is_some() || self.list.due.is_some_and(|due| due <= now) {
@@ -393,7 +443,7 @@ impl Members {
         }
     }
 
-    /// Reports these members as lost, unless they are neighbours.
+    /// Reports every listed member that `matches`, except our neighbours.
     fn report_matching(&mut self, now: Mono, matches: &dyn Fn(&Entry) -> bool) {
         let absent = self.list.listed().filter(|it| matches(it));
         let absent: Vec<_> = absent.map(|it| Arc::clone(&it.record)).collect();
@@ -404,24 +454,27 @@ impl Members {
         }
     }
 
-    /// When the news goes out, if there is any.
+    /// When the next batch is due, or `None` if no news is queued.
     fn next_batch(&self) -> Option<Mono> {
         let due = self.batches.due(self.list.digest.count);
         self.links.values().any(Link::has_news).then_some(due)
     }
 
-    /// Whether a member will be taken off the list unless it answers in time.
+    /// Whether a roll call or a report is pending, so that a member will be removed unless we hear from it in
+    /// time.
     pub(crate) fn is_judging(&self) -> bool {
         self.roll_call.started_at().is_some() || self.list.has_suspects
     }
 
-    /// Says how long the neighbours take to answer at present, and what else stretches the waits. Call it before
-    /// [`advance`](Self::advance).
+    /// Adapts the timeouts to the current round-trip time to the neighbours, and to the load and room size in
+    /// `stretch`. Call it before [`advance`](Self::advance).
     pub(crate) fn set_pace(&mut self, round_trip: Duration, stretch: Stretch) {
         self.stretch = stretch;
         (self.clock).set_speed(round_trip, stretch.round_trip(), self.list.digest.count);
     }
 
+    /// Adds and removes links to match `neighbors`, and reports each neighbour whose last link broke
+    /// unannounced.
     fn set_links(&mut self, now: Mono, neighbors: &[Neighbor]) {
         let mut broken = Vec::new();
         self.links.retain(|id, link| {
@@ -441,6 +494,8 @@ impl Members {
         }
     }
 
+    /// Signs and queues a record that is newer than both `outdated` and our latest one. If `is_here` is
+    /// `false`, the record is our goodbye.
     fn sign(&mut self, outdated: u64, is_here: bool) {
         if self.has_left() {
             return;
@@ -470,7 +525,7 @@ impl Members {
         }
     }
 
-    /// This peer leaves. Its goodbye has to be sent before the links are closed.
+    /// Signs and sends our goodbye. The caller must send the resulting frames before it closes the links.
     pub fn leave(&mut self) {
         self.sign(self.outdated.unwrap_or(0), false);
         self.flush();
@@ -480,14 +535,16 @@ impl Members {
         self.own.has_left()
     }
 
-    /// The neighbours that have said goodbye. While we are a newcomer that `misses_members`, these are also the other newcomers.
+    /// The neighbours that we cannot rely on to carry a message to the room, because their links are closing.
+    /// If we are a newcomer that `misses_members` and knows nobody who is in, this returns all neighbours,
+    /// since they may be cut off from the room together with us.
     pub(crate) fn unreliable_neighbors(&self, misses_members: bool) -> Vec<PeerId> {
         let is_apart = misses_members && !self.is_in() && !self.is_anybody_in();
         let links = self.links.values().filter(|it| it.is_leaving || is_apart);
         links.map(|it| it.peer).collect()
     }
 
-    /// The next thing to be done or known.
+    /// Takes the next frame to send or event to handle.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.out.pop_front()
     }

@@ -1,11 +1,13 @@
-//! Who has been there longest. A member that is in says in the incarnation of its record since when, so older releases pass
-//! that on, and every list with the same records has the same host.
+//! Encodes the order in which members have entered the room, which decides who is the host.
 //!
-//! | bits | |
+//! A member's entry time is part of the incarnation of its record. Older releases therefore forward it without
+//! understanding it, and all members that have the same records choose the same host.
+//!
+//! | Bits, highest first | Meaning |
 //! | --- | --- |
-//! | 44 | since when: milliseconds since 1970, but later than every member that it found |
-//! | 16 | counts its records |
-//! | 4 | 0. An older release that takes over the identity counts in these |
+//! | 44 | The entry time in milliseconds since 1970, raised if needed to follow every known writer. |
+//! | 16 | A counter of the records that the member has signed since it entered. |
+//! | 4 | Zero if the member is in. An older release that reuses the identity adds 1, and so has no rank. |
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
@@ -13,17 +15,17 @@ use easypeers_proto::crypto::record::Record;
 const ENTRY_TIME_SHIFT: u32 = 20;
 const UNRANKED_MASK: u64 = 15;
 
-/// The year 2004. It is far above the incarnations of members that are not in.
+/// A time in 2004. Once shifted, it is far above the plain timestamps that newcomers use as incarnations.
 const MIN_ENTRY_TIME_MS: u64 = 1 << 40;
 
-/// The year 2248. Above it there is room for the members that follow one with such a clock.
+/// A time in 2248. Later clocks are clamped to it, which leaves ranks for the members that enter afterwards.
 const MAX_WALL_CLOCK_MS: u64 = 1 << 43;
 const MAX_ENTRY_TIME_MS: u64 = (1 << 44) - 2;
 
-/// A member's place in the order of arrival. The lowest is the host.
+/// A member's entry time, with its peer address to break ties. The writer with the lowest rank is the host.
 pub(crate) type Rank = (u64, PeerId);
 
-/// `None` for a member that is not in yet, or of an older release.
+/// The rank in a record, or `None` if its member is not in or runs an older release.
 pub(crate) fn of(record: &Record) -> Option<Rank> {
     of_incarnation(record.address(), record.incarnation())
 }
@@ -36,7 +38,8 @@ const fn is_ranked(incarnation: u64) -> bool {
     incarnation >> ENTRY_TIME_SHIFT >= MIN_ENTRY_TIME_MS && incarnation & UNRANKED_MASK == 0
 }
 
-/// An incarnation that ranks after the `highest` that is known.
+/// An incarnation whose entry time is `wall_ms`, or later if that is needed to rank after the incarnation
+/// `highest`.
 pub(super) fn after(highest: u64, wall_ms: u64) -> u64 {
     let next = (highest >> ENTRY_TIME_SHIFT).saturating_add(1);
     wall_ms

@@ -1,30 +1,34 @@
-//! Roll calls find the members that nobody can report, because all their neighbours are gone too.
+//! Times the roll calls, which find crashed members that nobody reports because all their neighbours are gone
+//! too.
 //!
-//! A member starts one after somebody was lost or left. The call spreads, each member answers with the start of its address, and
-//! answers spread in batches. After [`ANSWER_TIMEOUT`], each member takes those that it has not heard of off its own list.
+//! A member starts a roll call after another member has left or was lost. The call is flooded through the
+//! room, and so is each member's answer, which is the prefix of its peer address. After [`ANSWER_TIMEOUT`],
+//! each member removes from its own list the members that it has not heard from.
 
 use std::time::Duration;
 
 use crate::time::Mono;
 
-/// A member answers one call in this time, and judges at its end.
+/// How long a member collects answers. It ignores further calls during this time.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A member starts no call sooner after another one. Those that are cut off after a call then miss the next one.
+/// The minimum time from one call until we start another. By then the earlier answers no longer count, so a
+/// member that was cut off after answering misses the new call.
 const MIN_CALL_INTERVAL: Duration = Duration::from_secs(25);
 
-/// Answers from this long before a call count for it. Their members ignore the call.
+/// Answers that arrived up to this long before a call count for it, because their senders may still be in an
+/// earlier call and ignore this one.
 const EARLY_ANSWER_WINDOW: Duration = Duration::from_secs(13);
 
-/// An answer that comes again within this time is not passed on.
+/// A member's answer that arrives again within this time is a duplicate, and is not forwarded.
 pub(super) const DUPLICATE_ANSWER_WINDOW: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Default)]
 pub(super) struct RollCall {
-    /// When we last answered.
+    /// When we last started or joined a call.
     last_call: Option<Mono>,
     is_running: bool,
-    /// Somebody was lost since the last call.
+    /// We have to start a call as soon as [`MIN_CALL_INTERVAL`] allows.
     is_requested: bool,
 }
 
@@ -33,6 +37,7 @@ impl RollCall {
         self.is_requested = true;
     }
 
+    /// When the running call ends, or else when the requested call starts.
     pub(super) fn deadline(&self) -> Option<Mono> {
         match self.last_call {
             Some(last_call) if self.is_running => Some(last_call + ANSWER_TIMEOUT),
@@ -41,22 +46,23 @@ impl RollCall {
         }
     }
 
-    /// When the call began that is running.
+    /// When we started or joined the running call, if there is one.
     pub(super) fn started_at(&self) -> Option<Mono> {
         self.last_call.filter(|_| self.is_running)
     }
 
-    /// Whether it is time to start one.
+    /// Whether it is time to start a call.
     pub(super) fn is_due(&self, now: Mono) -> bool {
         !self.is_running && self.deadline().is_some_and(|due| due <= now)
     }
 
-    /// Takes part in a call. Returns `false` if we already do.
+    /// Starts or joins a call. Returns `false` if one is already running.
     pub(super) fn join(&mut self, now: Mono) -> bool {
         if self.is_running {
             return false;
         }
-        // Answers to a recent call count for this one too, and may be from members that were cut off since.
+        // This call satisfies our own request, unless the previous call was recent. Its answers then count
+        // for this one too, and may come from members that have been cut off since.
         self.is_requested &= self.last_call.is_some_and(|last_call| {
             now < last_call + EARLY_ANSWER_WINDOW + DUPLICATE_ANSWER_WINDOW
         });
@@ -64,13 +70,15 @@ impl RollCall {
         true
     }
 
-    /// If a call is over: since when a member must have been heard of.
+    /// Ends the running call if its time is up, and returns the cutoff: members that were last heard before
+    /// that time have missed the call.
     pub(super) fn finish(&mut self, now: Mono) -> Option<Mono> {
         let last_call = self
             .last_call
             .filter(|last_call| self.is_running && *last_call + ANSWER_TIMEOUT <= now)?;
         self.is_running = false;
-        // A timer that fires this late means that the machine slept, and has missed the answers.
+        // If the timer fires this late, we assume that the device was asleep and missed the answers, so we
+        // repeat the call.
         let is_late = now > last_call + MIN_CALL_INTERVAL;
         self.is_requested |= is_late;
         (!is_late).then(|| last_call.saturating_sub(EARLY_ANSWER_WINDOW))

@@ -1,7 +1,8 @@
-//! Which user a member is, in a room with passes.
+//! Maps members to users in a room that requires passes. A *pass* is a statement, signed by the application's
+//! backend, that a peer address belongs to a user. Every record in such a room carries one.
 //!
-//! Invariant: in such a room, the list has a record only while its pass is in force. That includes the records of members that
-//! have left. A record has the proof of a writer only if its pass has the right to write.
+//! Invariants: the list keeps a record, even as a tombstone, only while its pass is valid. A record has a
+//! writer's proof only if its pass grants the right to write.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use crate::passes::Verdict;
 use crate::time::Mono;
 
 impl Members {
-    /// Signs a record with a new pass. The member keeps its rank.
+    /// Signs a record with our new pass. We keep our rank.
     pub(crate) fn set_pass(&mut self, pass: Arc<Pass>, key: Arc<Key>) {
         self.pass = Some(pass);
         self.set_key(key);
@@ -26,7 +27,7 @@ impl Members {
         self.pass.as_ref().map(|it| it.issued_ms)
     }
 
-    /// The user of this peer or of another member. That is known for a while after a member has left.
+    /// The user of this peer or of another member. It stays available for a while after the member has left.
     #[doc(hidden)]
     #[must_use]
     pub fn user(&self, address: PeerId) -> Option<&User> {
@@ -37,11 +38,12 @@ impl Members {
         }
     }
 
-    /// Judges the pass of a record whose signature was verified.
+    /// Checks the pass of a record whose signature has been verified.
     pub(super) fn check_pass(&mut self, record: &Record) -> Verdict {
         match (&mut self.passes, record.pass()) {
             (None, None) => Verdict::Valid,
-            // A former writer still has the edit key.
+            // A proof alone is not enough, because a user who has lost the right to write still has the edit
+            // key.
             (Some(passes), Some(pass)) if pass.can_write || !record.has_proof() => {
                 let known = self.list.get(record.address());
                 passes.judge(
@@ -61,7 +63,7 @@ impl Members {
         };
         let stays = |record: &Record| record.pass().is_some_and(|it| passes.is_in_force(it));
         if self.list.evict(self.clock.read(now), stays, &mut self.out) {
-            // They may have been the only way to other members.
+            // The evicted members may have been our only path to others.
             self.roll_call.request();
         }
     }

@@ -1,6 +1,8 @@
-//! Who can write. Without a key every member can. With one, only a member whose record has the proof of the edit key.
+//! Tells *writers*, which may change shared state and become the host, from *viewers*, which may not.
 //!
-//! A record is listed only after its proof was checked. The proof names the member's keys, so it is of no use to another.
+//! In a room without an edit key, every member is a writer. Otherwise a writer's record carries a *proof*: a
+//! signature of the member's public keys, made with the edit key. No other member can reuse that proof, and
+//! it is verified before the record is listed.
 
 use std::sync::Arc;
 
@@ -12,14 +14,16 @@ use super::{Members, rank};
 use crate::time::Mono;
 
 impl Members {
-    /// Call it before anything else, and when a pass brings another key.
+    /// Sets the room's edit key or view key, and signs a new record. Call it right after [`Self::new`], and
+    /// whenever a pass brings another key.
     pub(crate) fn set_key(&mut self, key: Arc<Key>) {
         self.proof = key.prove(&self.topic, self.identity.public());
         self.key = Some(key);
         self.sign(0, true);
     }
 
-    /// Whether this peer or another member can write. That is known for a while after a member has left.
+    /// Whether this peer or another member can write. The result stays available for a while after the member
+    /// has left.
     #[doc(hidden)]
     #[must_use]
     pub fn can_write(&self, address: PeerId) -> bool {
@@ -33,8 +37,9 @@ impl Members {
         (self.list()).filter(|it| self.key.is_none() || it.has_proof())
     }
 
-    /// Reports the host if it has not answered a roll call. Neighbours whose verdicts come at different times can hand a record
-    /// back and forth for ever, and a room cannot wait for that.
+    /// Reports the host if it is not a neighbour and has answered no roll call since `cutoff`. Removing it
+    /// silently is not enough: neighbours whose roll calls end at different times could fetch its record from
+    /// each other for ever, and the room would get no new host.
     pub(super) fn report_silent_host(&mut self, now: Mono, cutoff: Mono) {
         let own = self.rank().filter(|_| self.can_write(self.own.address()));
         let first = self
