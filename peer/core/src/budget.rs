@@ -33,25 +33,26 @@ pub const PER_LINK: Rate = Rate::new(250.0, 2500.0);
 
 /// A neighbour that spends no more than this on frames that spread may use the last half of [`IN_ALL`]: the share of each of eight
 /// busy neighbours, and a burst.
-const MODEST: Rate = Rate::new(IN_ALL.per_second / 8.0, PER_LINK.burst / 4.0);
+const FAIR_SHARE_RATE: Rate = Rate::new(IN_ALL.per_second / 8.0, PER_LINK.burst / 4.0);
 
-/// Points for what we flood ourselves: what neighbours allow beyond what we pass on for others.
-const OWN: Rate = Rate::new(
+/// Points for the frames that we flood ourselves: what a neighbour allows us beyond the frames that we
+/// forward.
+const OWN_FLOOD_RATE: Rate = Rate::new(
     PER_LINK.per_second - IN_ALL.per_second,
     PER_LINK.burst - IN_ALL.burst,
 );
 
-/// Bytes that cost as much as a small frame, where a frame causes others to be sent.
-const BYTES: f32 = 1024.0;
+/// When a frame makes us send data, this many bytes of it cost one point.
+const BYTES_PER_POINT: f32 = 1024.0;
 
 /// Points for each id that is announced. At 50 messages a second a neighbour spends 5 points.
-const ANNOUNCED: f32 = 0.1;
+const POINTS_PER_ANNOUNCED_ID: f32 = 0.1;
 
 /// Points for each prefix in a summary. At 5,000 messages a second a neighbour spends 100 points.
-const SUMMARIZED: f32 = 0.02;
+const POINTS_PER_SUMMARY_PREFIX: f32 = 0.02;
 
-/// Neighbours that a frame to all of them reaches.
-const NEIGHBORS: f32 = 8.0;
+/// The number of neighbours that a flooded frame is assumed to reach.
+const FLOOD_FANOUT: f32 = 8.0;
 
 /// What a frame costs.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -162,10 +163,12 @@ const fn cap(what: &'static str, per_link: usize, in_all: usize, beyond: &'stati
     }
 }
 
-/// Half of them for one neighbour, because newcomers are to get in through the others.
+/// Limits our pending offers over the mesh. One neighbour may cause only half of them, so newcomers can still
+/// join through the other neighbours.
 pub const INVITATIONS: Cap = cap("our offers over the mesh", 4, 8, "refused");
 
-/// A full member has two places for them. How far a walk has come is the word of the neighbour that brings it.
+/// Limits the pending offers to guests that one neighbour's walks may cause. A full member has room for only
+/// two guests, and cannot verify how far a walk has travelled.
 pub const GUESTS: Cap = cap(
     "our offers to guests, whose walks came far",
     1,
@@ -173,8 +176,9 @@ pub const GUESTS: Cap = cap(
     "the walk goes on",
 );
 
-/// A host asks another neighbour after 17 s, when the first connection may still be failing. Besides, all of them
-/// together take half of the links that can be accepted: the others are for trackers and our own walks.
+/// Limits our pending answers to offers that we did not request. It allows two because a splitter asks
+/// another partner after 17 s, when the first connection may still be failing. Together, such answers may
+/// also use only half of the links that we can accept, which leaves the rest for trackers and our own walks.
 pub const UNASKED: Cap = cap(
     "answers to offers that we did not look for",
     2,
@@ -182,10 +186,11 @@ pub const UNASKED: Cap = cap(
     "refused",
 );
 
-/// One for each link that we may want.
+/// Limits our pending answers to offers over the mesh: one for each link that we may want.
 pub const ANSWERS: Cap = cap("offers over the mesh that we answer", ANY, 32, "refused");
 
-/// An attempt whose connection fails lasts longer than its invitation.
+/// Limits the connections being set up over the mesh. It is above [`INVITATIONS`] because a failing attempt
+/// outlasts its invitation.
 pub const ATTEMPTS: Cap = cap(
     "connections being made over the mesh",
     ANY,
@@ -193,7 +198,8 @@ pub const ATTEMPTS: Cap = cap(
     "no more offers are made",
 );
 
-/// An honest neighbour prepares one in some seconds, and each lasts for 30 s.
+/// Limits the flips whose offers a neighbour has told us to expect. An honest neighbour prepares one every
+/// few seconds at most, and each lasts for 30 s.
 pub const PREPARED: Cap = cap(
     "flips that were prepared",
     8,
@@ -201,7 +207,8 @@ pub const PREPARED: Cap = cap(
     "the neighbour's oldest is forgotten",
 );
 
-/// A member that passes on all that it may remembers some 1,500 within their 30 s.
+/// Limits the exchanges of other members whose paths we remember. A member that forwards at the highest
+/// allowed rate collects about 1,500 in the 30 s for which they are kept.
 pub const PATHS: Cap = cap(
     "exchanges that pass through",
     ANY,
@@ -209,7 +216,8 @@ pub const PATHS: Cap = cap(
     "the oldest is forgotten",
 );
 
-/// An offer, its answer and a refusal for each of the neighbours that a host may try.
+/// Limits the signals that we relay for one exchange: an offer, an answer and a refusal for each partner that
+/// a splitter may try.
 pub const RELAYS: Cap = cap(
     "descriptions passed on for one exchange",
     ANY,
@@ -217,7 +225,8 @@ pub const RELAYS: Cap = cap(
     "dropped",
 );
 
-/// A neighbour that has more than this to tell compares digests.
+/// Limits the messages that a neighbour has announced and we still lack. Further ones are found by comparing
+/// digests.
 pub const MISSING: Cap = cap(
     "announced messages that are missing",
     256,
@@ -225,7 +234,7 @@ pub const MISSING: Cap = cap(
     "not remembered",
 );
 
-/// A quarter for one neighbour: others have room as well.
+/// Limits the large messages that wait for memory. One neighbour may cause a quarter of them.
 pub const LARGE: Cap = cap("large messages without room yet", 256, 1024, "dropped");
 
 /// Caps on what neighbours cause.
@@ -257,7 +266,7 @@ pub enum Verdict {
 /// What the neighbours may still spend.
 #[derive(Debug)]
 pub(crate) struct Budget {
-    /// By [`PER_LINK`], and by [`MODEST`].
+    /// By [`PER_LINK`], and by [`FAIR_SHARE_RATE`].
     links: Map<LinkId, [TokenBucket; 2]>,
     all: TokenBucket,
     own: TokenBucket,
@@ -268,12 +277,12 @@ impl Budget {
         Self {
             links: Map::default(),
             all: TokenBucket::full(Mono::ZERO, IN_ALL),
-            own: TokenBucket::full(Mono::ZERO, OWN),
+            own: TokenBucket::full(Mono::ZERO, OWN_FLOOD_RATE),
         }
     }
 
     pub(crate) fn add_link(&mut self, now: Mono, link: LinkId) {
-        let buckets = [PER_LINK, MODEST].map(|rate| TokenBucket::full(now, rate));
+        let buckets = [PER_LINK, FAIR_SHARE_RATE].map(|rate| TokenBucket::full(now, rate));
         self.links.insert(link, buckets);
     }
 
@@ -324,8 +333,8 @@ impl Budget {
             let left_in_all = self.all.level(now, IN_ALL);
             // The last half is for neighbours that have spent little. Messages that go to all take the first quarter only,
             // because a question finds a way for them at less cost.
-            let has_spent = modest.level(now, MODEST) < points;
-            modest.charge(now, MODEST, if has_spent { 0.0 } else { points });
+            let has_spent = modest.level(now, FAIR_SHARE_RATE) < points;
+            modest.charge(now, FAIR_SHARE_RATE, if has_spent { 0.0 } else { points });
             let kept = match frame {
                 Frame::Route(_) => IN_ALL.burst * 0.75,
                 _ if has_spent => IN_ALL.burst * 0.5,
@@ -359,8 +368,8 @@ impl Budget {
             _ => 0,
         };
         let (points, answer) = (
-            price.points + ids as f32 * SUMMARIZED,
-            answer as f32 / BYTES,
+            price.points + ids as f32 * POINTS_PER_SUMMARY_PREFIX,
+            answer as f32 / BYTES_PER_POINT,
         );
         let left = bucket.level(now, PER_LINK);
         if left < points {
@@ -392,7 +401,7 @@ impl Budget {
         };
         let points = price.points + extra(frame, 0);
         // What others do not need is ours too.
-        [(&mut self.own, OWN), (&mut self.all, IN_ALL)]
+        [(&mut self.own, OWN_FLOOD_RATE), (&mut self.all, IN_ALL)]
             .into_iter()
             .any(|(bucket, rate)| {
                 let has_room = bucket.level(now, rate) >= points;
@@ -411,10 +420,10 @@ fn price_of(frame: &Frame) -> Option<&'static Price> {
 /// What is charged beyond the points for each frame.
 fn extra(frame: &Frame, answer: usize) -> f32 {
     match frame {
-        Frame::IHave(have) => have.ids.len() as f32 * ANNOUNCED,
-        Frame::Pull(_) => answer as f32 / BYTES,
+        Frame::IHave(have) => have.ids.len() as f32 * POINTS_PER_ANNOUNCED_ID,
+        Frame::Pull(_) => answer as f32 / BYTES_PER_POINT,
         Frame::Route(route) if route.flood => {
-            NEIGHBORS * (1.0 + route.sealed.body.len() as f32 / BYTES)
+            FLOOD_FANOUT * (1.0 + route.sealed.body.len() as f32 / BYTES_PER_POINT)
         }
         _ => 0.0,
     }

@@ -18,7 +18,7 @@ use crate::time::{Mono, nanos};
 
 /// Up to this many entries there is no index and a lookup compares them all. With half as many, the index
 /// is dropped again.
-const FEW: usize = 16;
+const MAX_UNINDEXED_ENTRIES: usize = 16;
 
 /// Keyed once per process. A peer that chooses ids does not know the key, so it cannot cause collisions.
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::default);
@@ -48,9 +48,9 @@ struct Index {
 
 /// Bits of a slot that hold the number. One more bit says that the slot is taken. The others are bits of
 /// the hash.
-const NUMBER: u32 = 17;
-const NUMBERS: u32 = (1 << NUMBER) - 1;
-const TAKEN: u32 = 1 << NUMBER;
+const NUMBER_BITS: u32 = 17;
+const NUMBER_MASK: u32 = (1 << NUMBER_BITS) - 1;
+const TAKEN_BIT: u32 = 1 << NUMBER_BITS;
 
 impl Index {
     fn build(&mut self, hashes: impl ExactSizeIterator<Item = u64>) {
@@ -92,15 +92,15 @@ impl Index {
         (start..)
             .map_while(move |at| self.slots.get(at & mask))
             .take_while(|slot| **slot != 0)
-            .filter(move |slot| **slot & !NUMBERS == word(hash, 0))
-            .map(|slot| slot & NUMBERS)
+            .filter(move |slot| **slot & !NUMBER_MASK == word(hash, 0))
+            .map(|slot| slot & NUMBER_MASK)
     }
 }
 
 /// The content of the slot of an entry with this hash and number.
 const fn word(hash: u64, number: u32) -> u32 {
     // The lower bits of the hash already say where the slot is, so it holds upper ones.
-    ((hash >> 32) as u32 & !(NUMBERS | TAKEN)) | TAKEN | (number & NUMBERS)
+    ((hash >> 32) as u32 & !(NUMBER_MASK | TAKEN_BIT)) | TAKEN_BIT | (number & NUMBER_MASK)
 }
 
 /// A bounded map whose entries expire. They are in order of insertion. Replacing the value of an entry
@@ -122,7 +122,7 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
     #[must_use]
     pub fn new(capacity: u32, age: Duration) -> Self {
         debug_assert!(
-            capacity <= NUMBERS / 2 + 1,
+            capacity <= NUMBER_MASK / 2 + 1,
             "numbers of entries must fit into slots"
         );
         Self {
@@ -143,7 +143,7 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
         if !self.is_indexed() {
             return self.entries.iter().position(is_it);
         }
-        let place = |number: u32| (number.wrapping_sub(self.index.first) & NUMBERS) as usize;
+        let place = |number: u32| (number.wrapping_sub(self.index.first) & NUMBER_MASK) as usize;
         let mut places = self.index.find(HASHER.hash_one(key)).map(place);
         places.find(|at| self.entries.get(*at).is_some_and(is_it))
     }
@@ -193,7 +193,7 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
         if self.is_indexed() && !self.index.is_full() {
             let number = self.index.first.wrapping_add(len as u32);
             self.index.add(HASHER.hash_one(key), number);
-        } else if self.is_indexed() || len == FEW {
+        } else if self.is_indexed() || len == MAX_UNINDEXED_ENTRIES {
             self.build_index();
         }
     }
@@ -279,7 +279,7 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
             self.entries = VecDeque::new();
         }
         self.index.first = self.index.first.wrapping_add(1);
-        if self.entries.len() <= FEW / 2 {
+        if self.entries.len() <= MAX_UNINDEXED_ENTRIES / 2 {
             self.index.clear();
         }
         Some(oldest)

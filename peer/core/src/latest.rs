@@ -31,26 +31,29 @@ use crate::time::Mono;
 
 pub use seen::Seen;
 
-/// Datagrams with values that go along one link: twice what a fast screen shows. Beyond that a value waits, and may be replaced.
-const SENT: Rate = Rate::new(250.0, 32.0);
+/// Limits the datagrams with values on one link to twice the frame rate of a fast screen. Beyond that, a
+/// value waits and may be replaced by a newer one.
+const SEND_RATE: Rate = Rate::new(250.0, 32.0);
 
 /// Datagrams that are taken from one link: values, receipts for ours, and as many again. They bunch up while a page is busy.
-pub const ACCEPTED: Rate = Rate::new(4.0 * SENT.per_second, 1000.0);
+pub const ACCEPTED: Rate = Rate::new(4.0 * SEND_RATE.per_second, 1000.0);
 
-/// A key without a new value for this long has paused. A sender of ten values a second has not.
-const PAUSE: Duration = Duration::from_millis(120);
+/// A key without a new value for this long has paused. The time is just above the interval of a sender of ten
+/// values a second.
+const KEY_PAUSED_AFTER: Duration = Duration::from_millis(120);
 
 /// A key that never pauses is sent reliably this often: for members that are not known here yet, and in case no datagram arrives.
-const REFRESH: Duration = Duration::from_secs(1);
+const RELIABLE_COPY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// While the tracker has paused the bulk data of all links, each key sends one value in this time.
-const SLOWED: Duration = Duration::from_secs(10);
+const THROTTLED_SEND_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Keys whose values are under way as datagrams. The values of further keys are sent reliably.
-const KEYS: usize = 256;
+const MAX_DATAGRAM_KEYS: usize = 256;
 
-/// Keys that may wait to be sent reliably before no further one takes datagrams. Receivers remember a key until its copy arrives.
-const BACKLOG: usize = 2 * KEYS;
+/// While this many keys wait to be sent reliably, new keys do not use datagrams. A receiver has to remember
+/// each key until its reliable copy arrives.
+const MAX_RELIABLE_BACKLOG: usize = 2 * MAX_DATAGRAM_KEYS;
 
 /// A value of a channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -168,7 +171,8 @@ impl<C> Values<C> {
 
         let at = self.keys.iter().position(|key| key.id == id);
         let old = at.map(|at| self.keys.remove(at));
-        let has_room = old.is_some() || (self.keys.len() < KEYS && around.backlog < BACKLOG);
+        let has_room = old.is_some()
+            || (self.keys.len() < MAX_DATAGRAM_KEYS && around.backlog < MAX_RELIABLE_BACKLOG);
         let place = at.filter(|_| old.as_ref().is_some_and(|old| old.is_waiting));
         let (mut calls, copy) = old.map(|old| (old.calls, old.copy)).unwrap_or_default();
         calls.push(Call {
@@ -178,7 +182,8 @@ impl<C> Values<C> {
         });
 
         if self.is_slowed && has_room {
-            let due = copy.map_or_else(|| now.saturating_add(SLOWED), |(_, at)| at);
+            let due =
+                copy.map_or_else(|| now.saturating_add(THROTTLED_SEND_INTERVAL), |(_, at)| at);
             return self.keys.push(Key {
                 id,
                 value,
@@ -194,8 +199,10 @@ impl<C> Values<C> {
             has_room && value.item.len() <= Latest::MAX_ITEMS && near >= far.max(1);
         let copy = if takes_datagram && far == 0 {
             let receiver = around.near.iter().find(|it| Some(it.peer) == value.to);
-            let pause = PAUSE.saturating_add(receiver.map_or(Duration::ZERO, |it| it.rtt));
-            let refresh = copy.map_or_else(|| now.saturating_add(REFRESH), |(_, at)| at);
+            let pause =
+                KEY_PAUSED_AFTER.saturating_add(receiver.map_or(Duration::ZERO, |it| it.rtt));
+            let refresh =
+                copy.map_or_else(|| now.saturating_add(RELIABLE_COPY_INTERVAL), |(_, at)| at);
             Some((now.saturating_add(pause), refresh))
         } else {
             let callers = calls.drain(..).map(|call| call.caller).collect();
@@ -228,7 +235,8 @@ impl<C> Values<C> {
                 self.out.push_back(Output::Delivered(call.caller, rtt));
             }
             // Datagrams arrive, so there is nothing to refresh.
-            key.copy = (key.copy).map(|(paused, _)| (paused, now.saturating_add(REFRESH)));
+            key.copy =
+                (key.copy).map(|(paused, _)| (paused, now.saturating_add(RELIABLE_COPY_INTERVAL)));
             !key.calls.is_empty()
         });
     }
@@ -252,7 +260,7 @@ impl<C> Values<C> {
                 continue;
             }
             if key.is_waiting {
-                let token = Duration::from_secs_f32(SENT.per_second.recip());
+                let token = Duration::from_secs_f32(SEND_RATE.per_second.recip());
                 self.retry = Some(now.saturating_add(token));
             }
             self.keys.push(key);
@@ -275,7 +283,7 @@ impl<C> Values<C> {
                 && packet.items.len().saturating_add(value.item.len()) <= Latest::MAX_ITEMS
         };
         let is_allowed = |to: &Near| {
-            (self.allowances.get(&to.link)).is_none_or(|it| it.has(now, SENT))
+            (self.allowances.get(&to.link)).is_none_or(|it| it.has(now, SEND_RATE))
                 || packets.iter().any(|packet| fits(packet, to.link))
         };
         if !receivers(value.to, near).all(is_allowed) {
@@ -286,9 +294,9 @@ impl<C> Values<C> {
                 packet.items.extend_from_slice(&value.item);
                 continue;
             }
-            let full = || TokenBucket::full(now, SENT);
+            let full = || TokenBucket::full(now, SEND_RATE);
             if let Some(allowance) = self.allowances.get_or_insert_with(link, full) {
-                allowance.take(now, SENT);
+                allowance.take(now, SEND_RATE);
             }
             packets.push(Packet {
                 link,

@@ -3,7 +3,7 @@
 //! So does, in a browser, the size of the code for each type of map.
 
 /// Up to this many entries the vector has no spare capacity.
-const FEW: usize = 8;
+const MAX_EXACT_CAPACITY: usize = 8;
 
 /// A map whose entries are in the order of their keys.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl<K: Ord, V> Map<K, V> {
                 old.map(|(_, old)| std::mem::replace(old, value))
             }
             Err(at) => {
-                if self.entries.len() < FEW {
+                if self.entries.len() < MAX_EXACT_CAPACITY {
                     self.entries.reserve_exact(1);
                 }
                 self.entries.insert(at, (key, value));
@@ -82,7 +82,7 @@ impl<K: Ord, V> Map<K, V> {
 
     /// Few entries take no more memory than they need, and an empty map owns none.
     fn shrink(&mut self) {
-        if self.entries.len() <= FEW {
+        if self.entries.len() <= MAX_EXACT_CAPACITY {
             self.entries.shrink_to_fit();
         }
     }

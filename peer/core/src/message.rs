@@ -22,7 +22,7 @@ pub const HOP_LIMIT: u8 = 64;
 
 /// A broadcast with more payload than this travels along the tree, and counts as bulk towards a slow
 /// neighbour. Below it, announcing a message costs about as much as sending it.
-const BULK: usize = 1024;
+const BULK_THRESHOLD_BYTES: usize = 1024;
 
 /// A signed envelope whose signature was checked, or that we signed ourselves.
 #[derive(Debug)]
@@ -120,7 +120,7 @@ impl Signed {
     /// Whether it travels along the tree.
     #[must_use]
     pub const fn is_large(&self) -> bool {
-        self.payload.end.saturating_sub(self.payload.start) > BULK
+        self.payload.end.saturating_sub(self.payload.start) > BULK_THRESHOLD_BYTES
     }
 
     /// What its author wants to say.

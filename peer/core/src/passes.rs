@@ -20,17 +20,17 @@ const MAX_REMOVALS: usize = 16_000;
 
 /// Up to this many removals are passed on to every neighbour. Further ones are passed on only when they void a pass that this
 /// peer meets, or a backend that deletes thousands of accounts would make every new link in every room cost a megabyte.
-const ALWAYS_SHARED: usize = 128;
+const MAX_EAGERLY_SHARED_REMOVALS: usize = 128;
 
 /// How long a removal is kept. The extra minute allows for a backend whose servers have different clocks.
-const KEPT_MS: u64 = MAX_LIFETIME_MS + 60_000;
+const REMOVAL_LIFETIME_MS: u64 = MAX_LIFETIME_MS + 60_000;
 
 /// How far a pass may be dated into the future, where no removal would void it. A tracker allows one minute, and the other is for
 /// the error in this peer's idea of the backend's time.
 const MAX_AHEAD_MS: u64 = 120_000;
 
 /// After this many removals that could not be taken, the further ones of a link are ignored. Each costs a signature check.
-const MAX_VOID_REMOVALS: usize = 4 * ALWAYS_SHARED;
+const MAX_VOID_REMOVALS: usize = 4 * MAX_EAGERLY_SHARED_REMOVALS;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -100,7 +100,7 @@ impl Passes {
         }
         (self.anchor, self.now_ms, self.issuers) = ((now, issued_ms), issued_ms, issuers);
         self.removals.retain(|it| {
-            it.removal.issued_ms.saturating_add(KEPT_MS) > issued_ms
+            it.removal.issued_ms.saturating_add(REMOVAL_LIFETIME_MS) > issued_ms
                 && (!self.has_dropped_key || self.issuers.verify(&it.jwt))
         });
     }
@@ -211,7 +211,8 @@ impl Passes {
         if (known.is_none() && self.removals.len() >= MAX_REMOVALS) || !self.issuers.verify(jwt) {
             return Verdict::Void;
         }
-        let is_shared = self.removals.len() < ALWAYS_SHARED || known.is_some_and(|it| it.is_shared);
+        let is_shared = self.removals.len() < MAX_EAGERLY_SHARED_REMOVALS
+            || known.is_some_and(|it| it.is_shared);
         if is_shared {
             self.news.push(jwt.to_owned());
         }

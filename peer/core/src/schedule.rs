@@ -16,27 +16,27 @@ const MAX_INTERVAL: Duration = Duration::from_secs(3600);
 const URGENT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// First pause between attempts to connect, and between announces of a peer that is alone.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Longest such pause.
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Longest pause between attempts to connect of a peer with few links or none, because it needs the
 /// tracker most.
-const LONGEST_PAUSE_IN_NEED: Duration = Duration::from_secs(20);
+const MAX_BACKOFF_WITH_FEW_LINKS: Duration = Duration::from_secs(20);
 
 /// First pause between announces of a peer that has no link although there are other peers. Its offers
 /// may have reached peers that can accept no more links. Others can.
-const ISOLATED_FIRST_PAUSE: Duration = Duration::from_secs(1);
+const ISOLATED_INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Longest such pause.
-const ISOLATED_LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const ISOLATED_MAX_BACKOFF: Duration = Duration::from_secs(5);
 
 /// How many announces an isolated peer makes after the first pause, before the pause doubles with each.
-const ISOLATED_FIRST_PAUSES: u32 = 6;
+const ISOLATED_ANNOUNCES_BEFORE_DOUBLING: u32 = 6;
 
 /// After this many announces an isolated peer makes the pauses of a peer that is alone.
-const ISOLATED_ANNOUNCES: u32 = 60;
+const MAX_ISOLATED_ANNOUNCES: u32 = 60;
 
 /// How long to wait for the offers of an announce before asking for them again.
 const OFFERS_TIMEOUT: Duration = Duration::from_secs(8);
@@ -99,10 +99,10 @@ impl Backoff {
     /// The next pause. `random` is uniform in [0, 1).
     pub fn next(&mut self, deficit: Deficit, random: f64) -> Duration {
         let longest = match deficit {
-            Deficit::Alone | Deficit::Isolated | Deficit::Most => LONGEST_PAUSE_IN_NEED,
-            Deficit::Some | Deficit::None => LONGEST_PAUSE,
+            Deficit::Alone | Deficit::Isolated | Deficit::Most => MAX_BACKOFF_WITH_FEW_LINKS,
+            Deficit::Some | Deficit::None => MAX_BACKOFF,
         };
-        let pause = FIRST_PAUSE.saturating_mul(1 << self.attempts.min(6));
+        let pause = INITIAL_BACKOFF.saturating_mul(1 << self.attempts.min(6));
         self.attempts = self.attempts.saturating_add(1);
         pause.min(longest).mul_f64(1.0 - random / 4.0)
     }
@@ -238,10 +238,12 @@ impl Schedule {
     /// The pause of a peer that is isolated, unless nobody can be reached.
     fn isolated_pause(&self, random: f64) -> Option<Duration> {
         let announces = self.urgent_announces;
-        let is_hopeful = self.deficit == Deficit::Isolated && announces <= ISOLATED_ANNOUNCES;
-        let doublings = announces.saturating_sub(ISOLATED_FIRST_PAUSES).min(8);
-        let pause = ISOLATED_FIRST_PAUSE.saturating_mul(1 << doublings);
-        let pause = pause.min(ISOLATED_LONGEST_PAUSE);
+        let is_hopeful = self.deficit == Deficit::Isolated && announces <= MAX_ISOLATED_ANNOUNCES;
+        let doublings = announces
+            .saturating_sub(ISOLATED_ANNOUNCES_BEFORE_DOUBLING)
+            .min(8);
+        let pause = ISOLATED_INITIAL_BACKOFF.saturating_mul(1 << doublings);
+        let pause = pause.min(ISOLATED_MAX_BACKOFF);
         is_hopeful.then(|| pause.mul_f64(1.0 - random / 4.0))
     }
 
@@ -346,7 +348,7 @@ mod tests {
             schedule.announced(at, 0.0);
             assert_eq!(schedule.due(), at + s(pause));
         }
-        for _ in 0..ISOLATED_ANNOUNCES {
+        for _ in 0..MAX_ISOLATED_ANNOUNCES {
             schedule.announced(s(100), 0.0);
         }
         assert!(schedule.due() > s(110), "nobody can be reached");

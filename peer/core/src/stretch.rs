@@ -13,10 +13,10 @@ use easypeers_proto::wire::frame::MAX_MEMBERS;
 use crate::time::Mono;
 
 /// What each member adds to the time that news may take to cross an overloaded room. Every member handles every join and write.
-const EACH_MEMBER: Duration = Duration::from_millis(100);
+const CROSSING_TIME_PER_MEMBER: Duration = Duration::from_millis(100);
 
 /// The fixed waits are long enough for a room of this size.
-const SMALL_ROOM: u32 = 20;
+const MAX_UNSTRETCHED_ROOM_SIZE: u32 = 20;
 
 /// A tracker's count stretches waits as if the room had at most this many members. It includes peers with another password, and
 /// anybody who knows the infohash can raise it.
@@ -24,13 +24,16 @@ const MAX_COUNTED: u32 = 200;
 
 /// In a room of this size, late timers slow the member list down as much as a round trip of the same length does. The larger the
 /// room, the more likely it is that the list itself causes the load.
-const CROWD: u32 = 300;
+const LATENESS_REFERENCE_ROOM_SIZE: u32 = 300;
 
 /// A late timer counts half as much after this time.
-const HALF_LIFE: Duration = Duration::from_secs(30);
+const LATENESS_HALF_LIFE: Duration = Duration::from_secs(30);
 
-/// A machine is saturated if its timers are this late on average, and counts as saturated for some time after that.
-const SATURATED: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(8));
+/// A machine is saturated if its timers are this late on average.
+const SATURATION_THRESHOLD: Duration = Duration::from_millis(10);
+
+/// How long a machine still counts as saturated after its timers were last that late.
+const SATURATED_FOR: Duration = Duration::from_secs(8);
 
 /// The most by which a recent timer was late. It shows stalls, such as those of a hidden tab or a swapping machine.
 #[derive(Debug, Default)]
@@ -55,7 +58,7 @@ impl Lateness {
     }
 
     pub(crate) fn get(&self, now: Mono) -> Duration {
-        let halvings = now.saturating_sub(self.at).as_secs_f64() / HALF_LIFE.as_secs_f64();
+        let halvings = now.saturating_sub(self.at).as_secs_f64() / LATENESS_HALF_LIFE.as_secs_f64();
         // It is linear between two halvings, because `powf` has a table of 4 KiB, which a browser would have to download.
         let part = 1.0 - halvings.fract() / 2.0;
         self.peak.mul_f64(0.5f64.powi(halvings as i32) * part)
@@ -77,9 +80,9 @@ pub(crate) struct Saturation {
 impl Saturation {
     /// A timer fires now, and is this `late`.
     pub(crate) fn note(&mut self, now: Mono, late: Duration) {
-        self.average = (self.average * 3 + late.min(SATURATED.0 * 16)) / 4;
-        if self.average > SATURATED.0 {
-            self.until = now + SATURATED.1;
+        self.average = (self.average * 3 + late.min(SATURATION_THRESHOLD * 16)) / 4;
+        if self.average > SATURATION_THRESHOLD {
+            self.until = now + SATURATED_FOR;
         }
     }
 
@@ -94,7 +97,7 @@ pub(crate) fn broadcast_delay(members: u32) -> Duration {
 }
 
 const fn crossing(members: u32) -> Duration {
-    EACH_MEMBER.saturating_mul(members)
+    CROSSING_TIME_PER_MEMBER.saturating_mul(members)
 }
 
 /// What a peer knows about its room and its own load.
@@ -127,7 +130,8 @@ impl Stretch {
     /// What is added to the waits of a member without links, or with links only to newcomers. When a large room gains or loses
     /// many members at once, a new link takes a while because everybody wants one.
     pub(crate) fn relinking(self) -> Duration {
-        self.crossing().saturating_sub(crossing(SMALL_ROOM))
+        self.crossing()
+            .saturating_sub(crossing(MAX_UNSTRETCHED_ROOM_SIZE))
     }
 
     /// How much later than usual a timer may fire without counting as a sleep. A member that resynchronises adds to the load of
@@ -138,7 +142,7 @@ impl Stretch {
 
     /// The round trip that this peer's late timers count as for the member list's clock.
     pub(crate) fn round_trip(self) -> Duration {
-        self.lateness.saturating_mul(self.room_size()) / CROWD
+        self.lateness.saturating_mul(self.room_size()) / LATENESS_REFERENCE_ROOM_SIZE
     }
 }
 

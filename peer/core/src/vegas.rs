@@ -2,7 +2,7 @@
 //! promptly as ever, and shrinks when they show a queue. It is no part of this crate's API.
 
 /// An acknowledgement that takes this many seconds longer than the fastest one has waited in a queue.
-const QUEUEING: f32 = 0.05;
+const QUEUEING_THRESHOLD_SECS: f32 = 0.05;
 
 /// A window of `LEAST` to `MOST` bytes.
 #[derive(Debug)]
@@ -32,11 +32,11 @@ impl<const LEAST: usize, const MOST: usize> Vegas<LEAST, MOST> {
     /// `bytes` were acknowledged after `took` seconds. In a round trip, a window that `was_used` grows or shrinks by half.
     pub fn on_ack(&mut self, bytes: usize, took: f32, was_used: bool) {
         self.fastest = self.fastest.min(took);
-        if took > self.fastest + QUEUEING {
+        if took > self.fastest + QUEUEING_THRESHOLD_SECS {
             self.size = LEAST.max(self.size.saturating_sub(bytes / 2));
             if self.size == LEAST {
                 // So few bytes can hardly be the cause. The path may have become longer.
-                self.fastest += QUEUEING / 16.0;
+                self.fastest += QUEUEING_THRESHOLD_SECS / 16.0;
             }
         } else if was_used {
             self.size = MOST.min(self.size.saturating_add(bytes / 2));

@@ -13,25 +13,25 @@ use crate::mesh::{Input, LinkId, Opened};
 use crate::time::Mono;
 
 /// Unread bytes above which senders of large parts wait.
-pub(super) const UNREAD: usize = QUEUE_BYTES / 2;
+pub(super) const MAX_UNREAD_FOR_LARGE_PARTS: usize = QUEUE_BYTES / 2;
 
 /// Unread bytes above which all senders wait. A file does not hold up the chat of others before that.
-const UNREAD_SMALL: usize = QUEUE_BYTES / 4 * 3;
+const MAX_UNREAD_FOR_SMALL_PARTS: usize = QUEUE_BYTES / 4 * 3;
 
 /// Parts up to this many bytes are small.
-const SMALL: usize = 16 << 10;
+const MAX_SMALL_PART_BYTES: usize = 16 << 10;
 
 /// Acknowledgements that are held back at most: the windows of two neighbours.
-const MOST_HELD: usize = 8192;
+const MAX_HELD_ACKS: usize = 8192;
 
 /// How often to look whether the application has read something.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const READ_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// While the application reads, one held acknowledgement goes out this often, so its sender does not give up.
-const TRICKLE: Duration = Duration::from_secs(2);
+const KEEPALIVE_ACK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// After this long no sender waits for an acknowledgement any more.
-const STALE: Duration = Duration::from_secs(300);
+const HELD_ACK_LIFETIME: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Ack {
@@ -55,7 +55,7 @@ pub(super) struct Acks {
 impl Acks {
     /// Whether another part may be taken. If not, it gets no acknowledgement and its sender tries again.
     pub(super) fn has_room(&self, unread: usize) -> bool {
-        unread < QUEUE_BYTES && self.held.len() < MOST_HELD
+        unread < QUEUE_BYTES && self.held.len() < MAX_HELD_ACKS
     }
 
     /// Whether the acknowledgement of this sealed message is held back.
@@ -66,7 +66,11 @@ impl Acks {
 
     /// Owes an acknowledgement for a part of `length` bytes.
     pub(super) fn push(&mut self, now: Mono, ack: Ack, length: usize, unread: usize) {
-        let most = if length > SMALL { UNREAD } else { UNREAD_SMALL };
+        let most = if length > MAX_SMALL_PART_BYTES {
+            MAX_UNREAD_FOR_LARGE_PARTS
+        } else {
+            MAX_UNREAD_FOR_SMALL_PARTS
+        };
         if unread <= most {
             return self.make_due(ack);
         }
@@ -89,7 +93,7 @@ impl Acks {
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        (!self.held.is_empty()).then_some(self.looked + LOOK_AGAIN)
+        (!self.held.is_empty()).then_some(self.looked + READ_CHECK_INTERVAL)
     }
 
     /// Sends those that need not wait any longer.
@@ -98,11 +102,11 @@ impl Acks {
         (self.unread, self.looked) = (unread, now);
         let stale = self
             .held
-            .partition_point(|(since, _)| *since + STALE <= now);
+            .partition_point(|(since, _)| *since + HELD_ACK_LIFETIME <= now);
         self.held.drain(..stale);
-        if unread <= UNREAD {
+        if unread <= MAX_UNREAD_FOR_LARGE_PARTS {
             self.release(usize::MAX);
-        } else if self.has_read && now >= self.trickled + TRICKLE {
+        } else if self.has_read && now >= self.trickled + KEEPALIVE_ACK_INTERVAL {
             (self.has_read, self.trickled) = (false, now);
             self.release(1);
         }

@@ -15,18 +15,19 @@ use super::{Lane, Outcome, PART, Ticket};
 use crate::mesh::LinkId;
 use crate::time::{Mono, Now};
 
-/// How far a number may be ahead of the oldest one in flight: half of what a receiver tells apart.
-const SPAN: u64 = 4096;
+/// How far a sequence number may be ahead of the oldest one in flight. This is half of the receiver's window
+/// for detecting duplicates.
+const MAX_SEQUENCE_SPAN: u64 = 4096;
 
 /// Time without an acknowledgement after which DIRECT frames are sent again. A link loses nothing while it is up, but
 /// the receiver may have had no room.
-const RESEND: Duration = Duration::from_secs(10);
+const RESEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time without an acknowledgement after which messages to a neighbour are given up.
-const STANDSTILL: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A sealed part up to this size is cheap to send once more.
-const SMALL: usize = PART / 4;
+const MAX_CHEAP_RESEND_BYTES: usize = PART / 4;
 
 /// A message that is accepted and not finished.
 #[derive(Debug)]
@@ -183,7 +184,7 @@ impl Conversation {
         let sequence = sequence.max(message.first);
         let oldest = self.flights.front().map_or(sequence, |it| it.sequence);
         let (_, data) = message.part(sequence)?;
-        (sequence.saturating_sub(oldest) < SPAN).then_some((sequence, data.len()))
+        (sequence.saturating_sub(oldest) < MAX_SEQUENCE_SPAN).then_some((sequence, data.len()))
     }
 
     /// Takes the part that [`peek`](Self::peek) has named, and counts it as in flight.
@@ -227,7 +228,9 @@ impl Conversation {
     /// receiver may have been away, and all later messages would wait for the mesh's next try.
     pub(super) fn set_link(&mut self, link: Option<LinkId>) {
         if std::mem::replace(&mut self.link, link) != link {
-            self.repeat(|it| it.way == Some(Way::Link) || (link.is_some() && it.cost <= SMALL));
+            self.repeat(|it| {
+                it.way == Some(Way::Link) || (link.is_some() && it.cost <= MAX_CHEAP_RESEND_BYTES)
+            });
         }
     }
 
@@ -243,7 +246,7 @@ impl Conversation {
 
     pub(super) fn deadline(&self) -> Option<Mono> {
         let oldest = self.flights.front()?;
-        let due = (self.moved.max(self.resent) + RESEND).min(self.moved + STANDSTILL);
+        let due = (self.moved.max(self.resent) + RESEND_TIMEOUT).min(self.moved + STALL_TIMEOUT);
         (oldest.way == Some(Way::Link)).then_some(due)
     }
 
@@ -258,7 +261,7 @@ impl Conversation {
         let is_large = self
             .messages
             .front()
-            .is_some_and(|it| it.data.len() > SMALL);
+            .is_some_and(|it| it.data.len() > MAX_CHEAP_RESEND_BYTES);
         if is_large && self.deadline().is_some_and(|due| due <= now) {
             self.moved = now;
         }
@@ -272,7 +275,7 @@ impl Conversation {
         if self.deadline().is_none_or(|due| now < due) {
             return;
         }
-        if now < self.moved + STANDSTILL {
+        if now < self.moved + STALL_TIMEOUT {
             self.resent = now;
             return self.repeat(|it| it.way == Some(Way::Link) && !is_queued);
         }

@@ -17,9 +17,9 @@ use super::{Delivery, Output, Outputs, Payload};
 use crate::mesh::{Neighbor, Opened};
 use crate::time::{Mono, Now};
 
-/// The most that a DIRECT frame is taken to be old. Nobody but its sender can repeat one, so a neighbour's clock may be off
-/// by any amount.
-const FRAME_AGE: Duration = Duration::from_secs(60);
+/// A DIRECT frame counts as at most this old, whatever its timestamp says. Only its sender can replay it, so
+/// a neighbour's clock may be off by any amount.
+const MAX_ASSUMED_FRAME_AGE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(super) struct Incoming {
@@ -71,7 +71,7 @@ impl Incoming {
     ) {
         let arrived = Arrived::from_frame((from.peer, from.epoch, direct.stream), direct);
         let has_room = self.acks.has_room(unread);
-        let taken = has_room.then(|| self.take(now, &arrived, FRAME_AGE, out));
+        let taken = has_room.then(|| self.take(now, &arrived, MAX_ASSUMED_FRAME_AGE, out));
         let Some(is_whole) = taken.flatten() else {
             return out.push_back(Output::Rejected);
         };

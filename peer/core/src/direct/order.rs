@@ -1,6 +1,6 @@
 //! Holds a sender's messages back until the ones before them have arrived.
 //!
-//! They wait while earlier parts keep arriving, and [`HOLD`] longer. A message that arrives after that is late.
+//! They wait while earlier parts keep arriving, and [`REORDER_TIMEOUT`] longer. A message that arrives after that is late.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -11,13 +11,13 @@ use super::{Delivery, LEAST_BYTES, MAX_MESSAGE, Output, Outputs, Run};
 use crate::map::Map;
 use crate::time::Mono;
 
-/// How long a message waits for earlier ones of which nothing arrives.
-pub(super) const HOLD: Duration = Duration::from_secs(2);
+/// How long a message waits for earlier messages while no part of them arrives.
+pub(super) const REORDER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Bytes that are held back, of all senders: the largest message and a window of others. Beyond that, or beyond
-/// [`SENDERS`], a sender's messages stop waiting.
-pub(super) const HELD_BYTES: usize = MAX_MESSAGE + (8 << 20);
-const SENDERS: usize = 256;
+/// [`MAX_HELD_SENDERS`], a sender's messages stop waiting.
+pub(super) const MAX_HELD_BYTES: usize = MAX_MESSAGE + (8 << 20);
+const MAX_HELD_SENDERS: usize = 256;
 
 #[derive(Debug)]
 struct Held {
@@ -43,7 +43,7 @@ struct Queue {
 
 impl Queue {
     fn deadline(&self) -> Option<Mono> {
-        Some(self.held.front()?.arrived.max(self.progress) + HOLD)
+        Some(self.held.front()?.arrived.max(self.progress) + REORDER_TIMEOUT)
     }
 }
 
@@ -94,9 +94,9 @@ impl Order {
             let at = queue.held.partition_point(|it| it.numbers.start < start);
             queue.held.insert(at, held);
         }
-        while (self.bytes > HELD_BYTES || self.queues.len() > SENDERS) && self.skip(run, next, out)
-        {
-        }
+        while (self.bytes > MAX_HELD_BYTES || self.queues.len() > MAX_HELD_SENDERS)
+            && self.skip(run, next, out)
+        {}
     }
 
     /// Delivers the held messages whose turn it is.

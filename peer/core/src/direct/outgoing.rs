@@ -21,29 +21,29 @@ use crate::map::Map;
 use crate::mesh::{Input, MAX_SENDS, SHORT};
 use crate::time::{Mono, Now};
 
-/// Messages that are accepted whatever their size.
-const ALWAYS: usize = 256;
+/// The queue accepts this many messages even if they exceed [`QUEUE_BYTES`].
+const MIN_QUEUE_CAPACITY: usize = 256;
 
 /// Receivers that messages wait for at once, counted once for each stream. Each turn looks at all of them.
-const RECEIVERS: usize = 4096;
+const MAX_CONVERSATIONS: usize = 4096;
 
-/// Receivers whose keys are looked for at once: half of what the mesh takes.
-const LOOKUPS: usize = 128;
+/// How many receivers' public keys we look up at once. This is half of what the mesh allows.
+const MAX_KEY_LOOKUPS: usize = 128;
 
 /// Bytes in flight to one receiver along a route: eight parts.
-pub(super) const ALONG_ROUTE: usize = 8 * PART;
+pub(super) const MAX_IN_FLIGHT_PER_ROUTE: usize = 8 * PART;
 
 /// Bytes in flight along all routes. These may meet in one queue, where a sender has room for 1 MiB. Half of it is for
 /// copies, and for messages to the neighbour itself.
-const ALONG_ROUTES: usize = 10 * PART;
+const MAX_IN_FLIGHT_ON_ALL_ROUTES: usize = 10 * PART;
 
 /// Messages up to this size are [`SHORT`] once they are sealed. Links have another queue for those, with room for as many
 /// as there can be.
-const LINE: usize = SHORT / 2;
+const MAX_SHORT_MESSAGE_BYTES: usize = SHORT / 2;
 
-/// The least that a sealed part counts. It keeps 32 short ones to one receiver in flight, so a receiver that is gone
-/// cannot hold up the messages to all others.
-const LEAST_SEALED: usize = ALONG_ROUTE / 32;
+/// A sealed part counts as at least this many bytes in flight. That allows 32 short parts for one receiver,
+/// so a receiver that is gone cannot hold up the messages to all others.
+const MIN_SEALED_PART_COST: usize = MAX_IN_FLIGHT_PER_ROUTE / 32;
 
 /// A sealed part that the mesh has.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ struct Routed {
     lane: Lane,
     sequence: u64,
     key: AckKey,
-    /// What it counts towards [`ALONG_ROUTES`].
+    /// What it counts towards [`MAX_IN_FLIGHT_ON_ALL_ROUTES`].
     along_route: usize,
     sent: Mono,
 }
@@ -85,11 +85,11 @@ impl Outgoing {
         let is_shared = self.last_data.as_ref().is_some_and(|it| it.ptr_eq(&weak));
         let charge = LEAST_BYTES.max(if is_shared { 0 } else { data.len() });
         let bytes = self.bytes.saturating_add(charge);
-        if self.count >= ALWAYS && bytes > QUEUE_BYTES {
+        if self.count >= MIN_QUEUE_CAPACITY && bytes > QUEUE_BYTES {
             return Err(Busy);
         }
         if self.conversation(lane).is_none() {
-            if self.conversations.len() >= RECEIVERS {
+            if self.conversations.len() >= MAX_CONVERSATIONS {
                 return Err(Busy);
             }
             let first = self.highest.saturating_add(1);
@@ -239,7 +239,7 @@ impl Outgoing {
             match conversation.keys {
                 // A lookup that fails now says nothing about the receiver.
                 Keys::Wanted if link.is_some() => conversation.keys = Keys::Unknown,
-                Keys::Unknown if link.is_none() && lookups < LOOKUPS => {
+                Keys::Unknown if link.is_none() && lookups < MAX_KEY_LOOKUPS => {
                     lookups = lookups.saturating_add(1);
                     conversation.keys = Keys::Wanted;
                     out.push_back(Output::Mesh(Input::FindKeys(conversation.lane.0)));
@@ -272,7 +272,7 @@ impl Outgoing {
     ) -> Option<Output> {
         let (sequence, length) = conversation.peek()?;
         let neighbor = outlet.as_ref().and_then(|it| it.direct);
-        let cost = length.max(neighbor.map_or(LEAST_SEALED, |_| LEAST_BYTES));
+        let cost = length.max(neighbor.map_or(MIN_SEALED_PART_COST, |_| LEAST_BYTES));
         let in_flight = conversation.in_flight.saturating_add(cost);
         let mut along_route = 0;
         let has_room = match outlet {
@@ -281,13 +281,14 @@ impl Outgoing {
                 outlet.queued = outlet.queued.saturating_add(length);
                 has_room
             }
-            None if length <= LINE => in_flight <= ALONG_ROUTE,
+            None if length <= MAX_SHORT_MESSAGE_BYTES => in_flight <= MAX_IN_FLIGHT_PER_ROUTE,
             None => {
                 // Receivers that have left must not keep all of it.
                 let kept = if in_flight == cost { 0 } else { 2 * PART };
                 along_route = length;
                 let in_all = self.along_routes.saturating_add(length);
-                in_all.saturating_add(kept) <= ALONG_ROUTES && in_flight <= ALONG_ROUTE
+                in_all.saturating_add(kept) <= MAX_IN_FLIGHT_ON_ALL_ROUTES
+                    && in_flight <= MAX_IN_FLIGHT_PER_ROUTE
             }
         };
         if !has_room {

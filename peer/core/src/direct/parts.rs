@@ -15,26 +15,26 @@ use crate::map::Map;
 use crate::time::Mono;
 
 /// Bytes reserved for unfinished messages: four of the largest, or about 500 of the smallest.
-const BYTES: usize = 4 * MAX_MESSAGE;
+const MAX_RESERVED_BYTES: usize = 4 * MAX_MESSAGE;
 
 /// Bytes of one sender. It sends large messages one after the other, and begins with one before the last
 /// parts of another are acknowledged.
-const BYTES_EACH: usize = 2 * MAX_MESSAGE;
+const MAX_RESERVED_BYTES_PER_SENDER: usize = 2 * MAX_MESSAGE;
 
 /// A message is given up when no new part arrives for this long. Its sender gives up after 30 s without an
 /// acknowledgement.
-const PATIENCE: Duration = Duration::from_secs(40);
+const NEXT_PART_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// A message that has had this long and is still slower than [`SLOW`] gives way when there is no room. One
-/// part now and then must not keep others out.
-const TRIAL: Duration = Duration::from_secs(5);
+/// How long a new message is exempt from [`MIN_BYTES_PER_SECOND`].
+const SPEED_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// Bytes per second.
-const SLOW: f32 = (64 << 10) as f32;
+/// A message that arrives more slowly may be dropped when memory is short. Otherwise a sender could block all
+/// others by sending one part now and then.
+const MIN_BYTES_PER_SECOND: f32 = (64 << 10) as f32;
 
 /// Messages that are remembered after they were given up, and for how long. Their senders give up within five minutes.
-const GIVEN_UP: u32 = 4096;
-const GIVEN_UP_AGE: Duration = Duration::from_secs(360);
+const MAX_REMEMBERED_GIVEN_UP: u32 = 4096;
+const REMEMBER_GIVEN_UP_FOR: Duration = Duration::from_secs(360);
 
 #[derive(Debug)]
 struct Group {
@@ -62,7 +62,7 @@ impl Default for Parts {
     fn default() -> Self {
         Self {
             groups: Map::default(),
-            given_up: ExpiringMap::new(GIVEN_UP, GIVEN_UP_AGE),
+            given_up: ExpiringMap::new(MAX_REMEMBERED_GIVEN_UP, REMEMBER_GIVEN_UP_FOR),
         }
     }
 }
@@ -129,10 +129,12 @@ impl Parts {
         let reserved = MAX_MESSAGE.min(count.saturating_mul(MAX_PAYLOAD));
         if count == 0
             || self.given_up.contains(&id)
-            || !self.make_room(now, BYTES_EACH.saturating_sub(reserved), |(from, _)| {
-                *from == id.0
-            })
-            || !self.make_room(now, BYTES.saturating_sub(reserved), |_| true)
+            || !self.make_room(
+                now,
+                MAX_RESERVED_BYTES_PER_SENDER.saturating_sub(reserved),
+                |(from, _)| *from == id.0,
+            )
+            || !self.make_room(now, MAX_RESERVED_BYTES.saturating_sub(reserved), |_| true)
         {
             return false;
         }
@@ -160,7 +162,7 @@ impl Parts {
             let speeds = groups().filter_map(|(id, group)| {
                 let time = now.saturating_sub(group.since);
                 let speed = group.bytes as f32 / time.as_secs_f32();
-                (time >= TRIAL && speed < SLOW).then_some((*id, speed))
+                (time >= SPEED_GRACE_PERIOD && speed < MIN_BYTES_PER_SECOND).then_some((*id, speed))
             });
             let Some((slowest, _)) = speeds.min_by(|a, b| a.1.total_cmp(&b.1)) else {
                 return false;
@@ -180,7 +182,7 @@ impl Parts {
         let given_up = &mut self.given_up;
         given_up.expire(now);
         self.groups.retain(|id, group| {
-            let keep = now < group.last + PATIENCE;
+            let keep = now < group.last + NEXT_PART_TIMEOUT;
             if !keep {
                 given_up.insert(now, *id, ());
             }
@@ -190,7 +192,7 @@ impl Parts {
 
     pub(super) fn deadline(&self) -> Option<Mono> {
         let groups = self.groups.values();
-        groups.map(|group| group.last + PATIENCE).min()
+        groups.map(|group| group.last + NEXT_PART_TIMEOUT).min()
     }
 }
 
@@ -202,7 +204,7 @@ mod tests {
     const BOB: PeerId = PeerId::new([2; 20]);
 
     /// Parts of a message of the largest size.
-    const MANY: u32 = 342;
+    const MAX_PART_COUNT: u32 = 342;
 
     fn part(group: u8, index: u32, count: u32, data: &[u8]) -> Part<'_> {
         Part {
@@ -243,14 +245,15 @@ mod tests {
     fn large_messages_of_one_sender_leave_room_for_others() {
         let mut parts = Parts::default();
         let (now, full) = (Mono::ZERO, vec![0; PART]);
-        let taken = (0..9)
-            .filter(|group| parts.add(now, ALICE, &part(*group, 0, MANY, &full)) == Added::Kept);
+        let taken = (0..9).filter(|group| {
+            parts.add(now, ALICE, &part(*group, 0, MAX_PART_COUNT, &full)) == Added::Kept
+        });
         assert_eq!(taken.count(), 2);
         for group in 0..2 {
-            let added = parts.add(now, BOB, &part(group, 0, MANY, &full));
+            let added = parts.add(now, BOB, &part(group, 0, MAX_PART_COUNT, &full));
             assert_eq!(added, Added::Kept);
         }
-        parts.expire(PATIENCE);
+        parts.expire(NEXT_PART_TIMEOUT);
         assert!(parts.groups.is_empty());
     }
 
@@ -262,27 +265,39 @@ mod tests {
         let full = vec![0; PART];
         for index in 0..10 {
             for sender in 1..=3 {
-                let slow = parts.add(now, PeerId::new([sender; 20]), &part(1, index, MANY, &full));
+                let slow = parts.add(
+                    now,
+                    PeerId::new([sender; 20]),
+                    &part(1, index, MAX_PART_COUNT, &full),
+                );
                 assert_eq!(slow, Added::Kept);
             }
             for at in 0..10 {
-                let next = part(1, 10 * index + at, MANY, &full);
+                let next = part(1, 10 * index + at, MAX_PART_COUNT, &full);
                 assert_eq!(parts.add(now, PeerId::new([9; 20]), &next), Added::Kept);
             }
-            if now < TRIAL {
-                let refused = parts.add(now, PeerId::new([8; 20]), &part(1, 0, MANY, &full));
+            if now < SPEED_GRACE_PERIOD {
+                let refused = parts.add(
+                    now,
+                    PeerId::new([8; 20]),
+                    &part(1, 0, MAX_PART_COUNT, &full),
+                );
                 assert_eq!(refused, Added::Refused);
             }
             now += Duration::from_secs(1);
         }
-        let newcomer = parts.add(now, PeerId::new([8; 20]), &part(1, 0, MANY, &full));
+        let newcomer = parts.add(
+            now,
+            PeerId::new([8; 20]),
+            &part(1, 0, MAX_PART_COUNT, &full),
+        );
         assert_eq!(newcomer, Added::Kept);
         assert!(parts.groups.contains_key(&(PeerId::new([9; 20]), [1; 20])));
         let given_up = (1..=3).find(|sender| {
             let id = (PeerId::new([*sender; 20]), [1; 20]);
             !parts.groups.contains_key(&id)
         });
-        let more = part(1, 50, MANY, &full);
+        let more = part(1, 50, MAX_PART_COUNT, &full);
         let more = parts.add(now, PeerId::new([given_up.unwrap(); 20]), &more);
         assert_eq!(more, Added::Refused, "it cannot be completed any more");
     }

@@ -22,14 +22,14 @@ struct Seen {
 }
 
 /// Streams of authors in one set. Both sets cannot take more than 9 MiB, however many identities somebody makes up.
-const AUTHORS: usize = 4096;
+const MAX_STREAMS_PER_SET: usize = 4096;
 
 /// How far a sender's clock may be off, as for broadcasts.
-pub(super) const CLOCK: Duration = Duration::from_secs(5 * 60);
+pub(super) const MAX_CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 
-/// How long to remember a message. It may be dated up to [`CLOCK`] in the future, and is accepted until that date is
-/// [`CLOCK`] in the past.
-const AGE: Duration = CLOCK.saturating_mul(2);
+/// How long to remember a message. It may be dated up to [`MAX_CLOCK_SKEW`] in the future, and is accepted until that date is
+/// [`MAX_CLOCK_SKEW`] in the past.
+const REMEMBER_MESSAGE_FOR: Duration = MAX_CLOCK_SKEW.saturating_mul(2);
 
 /// What is known of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +73,7 @@ impl Replays {
 
     /// Notes that a message was delivered.
     pub(super) fn note(&mut self, now: Mono, run: Run, sequence: u64) {
-        if self.current.len() >= AUTHORS && !self.current.contains_key(&run) {
+        if self.current.len() >= MAX_STREAMS_PER_SET && !self.current.contains_key(&run) {
             self.begin(now);
         }
         let previous = &mut self.previous;
@@ -91,7 +91,7 @@ impl Replays {
     /// Forgets messages that are too old to be taken again.
     pub(super) fn expire(&mut self, now: Mono) {
         let is_empty = self.current.is_empty() && self.previous.is_empty();
-        if !is_empty && now >= self.since + AGE {
+        if !is_empty && now >= self.since + REMEMBER_MESSAGE_FOR {
             self.begin(now);
         }
     }
@@ -142,7 +142,7 @@ mod tests {
         }
         assert_eq!(known(&replays, now, alice, 9000), Known::Delivered);
         for _ in 0..2 {
-            now += AGE;
+            now += REMEMBER_MESSAGE_FOR;
             replays.expire(now);
         }
         assert!(replays.current.is_empty() && replays.previous.is_empty());
@@ -155,14 +155,17 @@ mod tests {
         let alice = author(0);
         replays.note(SECOND, alice, 1);
         let mut now = SECOND;
-        for number in 1..=3 * AUTHORS as u64 {
+        for number in 1..=3 * MAX_STREAMS_PER_SET as u64 {
             now += SECOND / 1000;
             assert_eq!(
                 replays.look_up(now, author(number), 1, Duration::ZERO),
                 Known::New
             );
             replays.note(now, author(number), 1);
-            assert!(replays.current.len() <= AUTHORS && replays.previous.len() <= AUTHORS);
+            assert!(
+                replays.current.len() <= MAX_STREAMS_PER_SET
+                    && replays.previous.len() <= MAX_STREAMS_PER_SET
+            );
             let replayed = replays.look_up(now, alice, 1, now - SECOND);
             assert_ne!(replayed, Known::New, "after {number} authors");
         }

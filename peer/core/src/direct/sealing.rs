@@ -1,6 +1,6 @@
 //! A part of a direct message as a signed and sealed envelope, and back.
 //!
-//! The envelope has no field for the order. Its nonce, which receivers need not look at, carries [`MARK`] and how far the
+//! The envelope has no field for the order. Its nonce, which receivers need not look at, carries [`ORDERED_NONCE_PREFIX`] and how far the
 //! part's number is ahead of the oldest one that is worth waiting for.
 
 use std::sync::Arc;
@@ -16,14 +16,14 @@ use rand::{RngExt, SeedableRng};
 use sha1::{Digest, Sha1};
 
 use super::Run;
-use super::replays::CLOCK;
+use super::replays::MAX_CLOCK_SKEW;
 use crate::time::ms;
 
-/// The first half of a nonce that carries an order.
-const MARK: [u8; 4] = *b"ord1";
+/// A nonce that starts with these bytes carries ordering information in its second half.
+const ORDERED_NONCE_PREFIX: [u8; 4] = *b"ord1";
 
 /// The kind of an envelope whose payload is a stream (4 bytes) and a part. Peers without channels refuse it.
-const OF_STREAM: u8 = 8;
+const STREAM_ENVELOPE_KIND: u8 = 8;
 
 const ID_LABEL: &[u8] = b"easypeers/2 direct message id";
 
@@ -116,12 +116,14 @@ impl Sealer {
             sequence: direct.sequence,
             time_ms: direct.time_ms,
             recipients: &[to],
-            nonce: *[MARK, behind].as_flattened().first_chunk()?,
+            nonce: *[ORDERED_NONCE_PREFIX, behind]
+                .as_flattened()
+                .first_chunk()?,
             payload,
         };
         let envelope = match direct.stream {
             0 => draft.sign(&self.identity),
-            _ => draft.sign_extension(OF_STREAM, &self.identity)?,
+            _ => draft.sign_extension(STREAM_ENVELOPE_KIND, &self.identity)?,
         };
         let (body, key) = seal::seal(&envelope, self.me, keys, &self.rng.random()).ok()?;
         let sealed = Sealed {
@@ -146,14 +148,14 @@ impl Sealer {
         wall_ms: u64,
     ) -> Option<(Arrived<'a>, PublicKeys)> {
         let envelope = Envelope::decode_any(bytes).ok()?;
-        let is_recent = wall_ms.abs_diff(envelope.time_ms()) <= ms(CLOCK);
+        let is_recent = wall_ms.abs_diff(envelope.time_ms()) <= ms(MAX_CLOCK_SKEW);
         if envelope.from() != from || !envelope.recipients().eq([self.me]) || !is_recent {
             return None;
         }
         envelope.verify().ok()?;
         let mut stream = 0;
         let part = match envelope.kind() {
-            _ if envelope.extension() == Some(OF_STREAM) => {
+            _ if envelope.extension() == Some(STREAM_ENVELOPE_KIND) => {
                 let (number, part) = envelope.payload().split_first_chunk()?;
                 stream = Some(u32::from_be_bytes(*number)).filter(|stream| *stream != 0)?;
                 Part::decode(part).ok()?
@@ -173,7 +175,7 @@ impl Sealer {
         let arrived = Arrived {
             run: (from, envelope.epoch(), stream),
             sequence,
-            oldest: ([a, b, c, d] == MARK).then_some(oldest),
+            oldest: ([a, b, c, d] == ORDERED_NONCE_PREFIX).then_some(oldest),
             time_ms: envelope.time_ms(),
             content: envelope.content(),
             hops,

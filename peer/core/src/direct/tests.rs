@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use easypeers_proto::wire::frame::{Direct, Receipt};
 
-use super::outgoing::ALONG_ROUTE;
-use super::window::{AHEAD, LARGEST};
+use super::outgoing::MAX_IN_FLIGHT_PER_ROUTE;
+use super::window::{MAX_WINDOW_BYTES, MIN_WINDOW_BYTES};
 use super::*;
 use crate::mesh::{Input, LinkId, Opened};
 use crate::testing::{STARTED_MS, clocks};
@@ -297,7 +297,7 @@ fn held_messages_are_limited_in_bytes_and_delivered_at_the_end() {
         let frame = Direct::new(sequence, 1, STARTED_MS, Content::Binary, &[7; PART]);
         [Packet::Frame(frame.into())]
     };
-    let most = (order::HELD_BYTES / PART) as u64;
+    let most = (order::MAX_HELD_BYTES / PART) as u64;
     for at in 0..=most {
         assert!(bob.delivered.is_empty());
         bob.take(alice.address(), &after_a_gap(2 + at));
@@ -326,7 +326,7 @@ fn nothing_waits_for_a_message_that_was_given_up() {
 #[test]
 fn a_route_has_a_window_of_eight_parts() {
     let (mut alice, mut bob) = pair(Path::Route);
-    let ticket = alice.send(&bob, &vec![7; 2 * ALONG_ROUTE]);
+    let ticket = alice.send(&bob, &vec![7; 2 * MAX_IN_FLIGHT_PER_ROUTE]);
     let mut in_flight = alice.turn();
     assert_eq!(in_flight.len(), 8);
     while let Some(last) = in_flight.pop() {
@@ -368,7 +368,7 @@ fn messages_to_many_members_along_routes_fit_the_queue_of_one_link() {
 fn a_neighbour_gets_as_much_as_its_link_takes() {
     let (mut alice, mut bob) = pair(Path::Link(1));
     for _ in 0..3 {
-        alice.send(&bob, &vec![7; 2 * LARGEST]);
+        alice.send(&bob, &vec![7; 2 * MAX_WINDOW_BYTES]);
     }
     let mut in_flight = VecDeque::from(alice.turn());
     let mut ack = |queued| {
@@ -377,8 +377,15 @@ fn a_neighbour_gets_as_much_as_its_link_takes() {
         in_flight.extend(alice.take(bob.address(), &acks));
         in_flight.len()
     };
-    assert_eq!([(); 8].map(|()| ack(AHEAD)), [4; 8], "its link is busy");
-    assert_eq!((0..500).map(|_| ack(0)).max(), Some(LARGEST / PART));
+    assert_eq!(
+        [(); 8].map(|()| ack(MIN_WINDOW_BYTES)),
+        [4; 8],
+        "its link is busy"
+    );
+    assert_eq!(
+        (0..500).map(|_| ack(0)).max(),
+        Some(MAX_WINDOW_BYTES / PART)
+    );
 }
 
 /// What waits in a page holds up everything else that comes from the same neighbour.
@@ -418,7 +425,7 @@ fn a_slow_reader_slows_the_sender_and_one_that_reads_nothing_gets_no_more() {
     let (mut alice, mut bob) = pair(Path::Link(1));
     let tickets: Vec<_> = (0..200).map(|_| alice.send(&bob, &[7; PART])).collect();
     let (from, mut packets) = (alice.address(), alice.turn());
-    bob.unread = acks::UNREAD + 1000;
+    bob.unread = acks::MAX_UNREAD_FOR_LARGE_PARTS + 1000;
     for _ in 0..120 {
         (alice.now, bob.now) = (alice.now + SECOND, bob.now + SECOND);
         bob.unread -= 1;

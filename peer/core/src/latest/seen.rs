@@ -6,14 +6,15 @@
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::item::{Item, ItemKind};
 
-use super::{BACKLOG, KEYS};
+use super::{MAX_DATAGRAM_KEYS, MAX_RELIABLE_BACKLOG};
 use crate::map::Map;
 
-/// Keys that are remembered at least, for each sender and way: all whose copies the sender may still hold, and some under way.
-const REMEMBERED: usize = BACKLOG + 2 * KEYS;
+/// How many keys are remembered at least, for each sender and way of sending. This covers all keys whose
+/// reliable copies the sender may still hold, and some that are in flight.
+const MIN_REMEMBERED_KEYS: usize = MAX_RELIABLE_BACKLOG + 2 * MAX_DATAGRAM_KEYS;
 
 /// Senders that are remembered. The longest silent one is forgotten, if possible one that has sent no datagram.
-const SENDERS: usize = 128;
+const MAX_REMEMBERED_SENDERS: usize = 128;
 
 /// Numbers by the ids of their keys. When the newer half is full, the older one is forgotten.
 #[derive(Debug, Default)]
@@ -29,7 +30,7 @@ impl Numbers {
 
     fn set(&mut self, id: u64, number: u64) {
         self.newer.insert(id, number);
-        if self.newer.len() >= REMEMBERED {
+        if self.newer.len() >= MIN_REMEMBERED_KEYS {
             self.older = std::mem::take(&mut self.newer);
         }
     }
@@ -56,7 +57,7 @@ impl Seen {
         if item.kind != ItemKind::Message || item.id == 0 {
             return true;
         }
-        if self.senders.len() >= SENDERS && !self.senders.contains_key(&from) {
+        if self.senders.len() >= MAX_REMEMBERED_SENDERS && !self.senders.contains_key(&from) {
             self.forget_one();
         }
         let Some(sender) = self.senders.get_or_insert_with(from, Sender::default) else {

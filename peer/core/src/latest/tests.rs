@@ -314,7 +314,7 @@ fn values_of_several_keys_share_datagrams_and_take_turns_at_the_rate_of_the_link
         (0..20).for_each(|key| world.send(key, None, 200));
         world.run(1);
     }
-    let most = SENT.burst + 0.9 * SENT.per_second;
+    let most = SEND_RATE.burst + 0.9 * SEND_RATE.per_second;
     assert!(
         (200..=most as usize).contains(&world.datagrams),
         "{}",

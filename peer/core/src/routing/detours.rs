@@ -10,9 +10,9 @@ use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
-/// KiB that one neighbour may have carried on detours: at once, all that two members have on their way to each other
-/// when a link on it breaks.
-const DETOURS: Rate = Rate::new(64.0, 768.0);
+/// Limits the KiB that we carry on detours for one neighbour. The burst covers all that two members have in
+/// flight to each other when a link on their route breaks.
+const DETOUR_RATE_KIB: Rate = Rate::new(64.0, 768.0);
 
 /// What each neighbour may still have carried.
 #[derive(Debug, Default)]
@@ -29,7 +29,8 @@ impl Detours {
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
-        self.links.retain(|_, left| !left.is_full(now, DETOURS));
+        self.links
+            .retain(|_, left| !left.is_full(now, DETOUR_RATE_KIB));
     }
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
@@ -39,13 +40,13 @@ impl Detours {
     /// Whether a message of this neighbour with this many bytes may take a detour, which it then does.
     pub(super) fn take(&mut self, now: Mono, link: LinkId, bytes: usize) -> bool {
         let price = 1.0 + bytes as f32 / 1024.0;
-        let full = || TokenBucket::full(now, DETOURS);
+        let full = || TokenBucket::full(now, DETOUR_RATE_KIB);
         let Some(left) = self.links.get_or_insert_with(link, full) else {
             return false;
         };
-        let taken = left.level(now, DETOURS) >= price;
+        let taken = left.level(now, DETOUR_RATE_KIB) >= price;
         if taken {
-            left.charge(now, DETOURS, price);
+            left.charge(now, DETOUR_RATE_KIB, price);
         }
         taken
     }

@@ -5,13 +5,13 @@ use std::time::Duration;
 use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::{MessageId, PeerId};
 
-use super::{MEMBERS, RETRY};
+use super::{MAX_REMEMBERED_MEMBERS, RETRY_INTERVAL};
 use crate::expiring_map::ExpiringMap;
 use crate::map::Map;
 use crate::time::Mono;
 
 /// How long keys are remembered. They never change, so this bounds memory only.
-const AGE: Duration = Duration::from_secs(3600);
+const REMEMBER_KEYS_FOR: Duration = Duration::from_secs(3600);
 
 /// Members whose keys we look for at once.
 const MAX_LOOKUPS: usize = 256;
@@ -46,7 +46,7 @@ pub(super) struct KeyBook {
 impl KeyBook {
     pub(super) fn new() -> Self {
         Self {
-            known: ExpiringMap::new(MEMBERS, AGE),
+            known: ExpiringMap::new(MAX_REMEMBERED_MEMBERS, REMEMBER_KEYS_FOR),
             lookups: Map::default(),
         }
     }
@@ -130,15 +130,15 @@ impl KeyBook {
             self.lookups.remove(&peer);
             return Some(Due::GiveUp);
         }
-        lookup.next = now + RETRY;
-        let is_late = now >= lookup.since + RETRY;
+        lookup.next = now + RETRY_INTERVAL;
+        let is_late = now >= lookup.since + RETRY_INTERVAL;
         Some(Due::Ask { is_late })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::PATIENCE;
+    use super::super::GIVE_UP_AFTER;
     use super::*;
 
     const PEER: PeerId = PeerId::new([1; 20]);
@@ -150,11 +150,11 @@ mod tests {
         assert!(keys.look_for(Mono::ZERO, PEER), "the same one");
         let mut now = Mono::ZERO;
         let mut asked = 0;
-        while let Some(Due::Ask { .. }) = keys.retry(now, PEER, PATIENCE) {
+        while let Some(Due::Ask { .. }) = keys.retry(now, PEER, GIVE_UP_AFTER) {
             asked += 1;
             now = keys.deadline().unwrap();
         }
-        assert_eq!(asked, PATIENCE.as_secs() / RETRY.as_secs());
+        assert_eq!(asked, GIVE_UP_AFTER.as_secs() / RETRY_INTERVAL.as_secs());
         assert_eq!(keys.deadline(), None);
     }
 

@@ -47,30 +47,30 @@ pub use receipts::{MAX_SENDS, SHORT};
 pub(crate) use routes::Basis;
 pub use routes::Routes;
 
-/// Members whose routes are remembered, and members whose keys are, neighbours aside.
-const MEMBERS: u32 = 4096;
+/// For how many members, besides our neighbours, we remember a route and public keys.
+const MAX_REMEMBERED_MEMBERS: u32 = 4096;
 
-/// Between two tries.
-const RETRY: Duration = Duration::from_secs(2);
+/// The time between two tries to send a message or to look up keys.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// From the first try, or the last progress of a message before it, to giving up.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long we keep trying, counted from the first try or from the last progress of an earlier message.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(10);
 
-/// How much longer it takes while questions for keys have to be dropped, because neighbours pass on too many.
-const CROWDED: u32 = 3;
+/// Multiplies [`GIVE_UP_AFTER`] while we have to drop key lookups because neighbours forward too many.
+const CROWDED_TIMEOUT_FACTOR: u32 = 3;
 
 /// A message up to this many bytes that has no route is flooded at once, which is cheaper than to ask first.
-const SMALL: usize = 1024;
+const MAX_IMMEDIATE_FLOOD_BYTES: usize = 1024;
 
-/// Ways that are tried before a message is flooded.
-const WAYS: u32 = 2;
+/// How often a message is sent along a route before it is flooded as well.
+const TRIES_BEFORE_FLOOD: u32 = 2;
 
-/// Tries after which it is not flooded again. Who had it does not pass it on once more, but a question for its receiver may still
-/// find a new way.
-const FLOODS: u32 = WAYS + 3;
+/// After this try, a message is no longer flooded, because members that have seen it do not forward it again.
+/// A lookup of its receiver may still find a new route.
+const LAST_FLOODED_TRY: u32 = TRIES_BEFORE_FLOOD + 3;
 
-/// What a detour costs of a message's hop limit. It keeps detours few.
-const DETOUR: u8 = 4;
+/// Each detour lowers a message's hop limit by this much, so a message can take only a few.
+const DETOUR_HOP_COST: u8 = 4;
 
 /// Direct messages on their way.
 #[derive(Debug)]
@@ -196,8 +196,13 @@ impl Routing {
 
     /// How long a member is looked for, and how long a message is tried.
     fn patience(&self, now: Mono) -> Duration {
-        let is_crowded = (self.dropped).is_some_and(|dropped| now < dropped + PATIENCE);
-        PATIENCE * if is_crowded { CROWDED } else { 1 }
+        let is_crowded = (self.dropped).is_some_and(|dropped| now < dropped + GIVE_UP_AFTER);
+        GIVE_UP_AFTER
+            * if is_crowded {
+                CROWDED_TIMEOUT_FACTOR
+            } else {
+                1
+            }
     }
 
     /// Whether the keys of a member that is no neighbour are known.
@@ -395,15 +400,15 @@ impl Routing {
             self.out.push(Output::Used(link, to));
             self.send(vec![link], route(sealed, 0, HOP_LIMIT, false));
         }
-        if way.is_none() || tries > WAYS {
+        if way.is_none() || tries > TRIES_BEFORE_FLOOD {
             // The first flood gets its chance before anything is signed.
-            self.ask_who(now, cx, to, tries > WAYS + 1);
-            let most = if tries > FLOODS {
+            self.ask_who(now, cx, to, tries > TRIES_BEFORE_FLOOD + 1);
+            let most = if tries > LAST_FLOODED_TRY {
                 0
-            } else if tries > WAYS {
-                receipts::LARGE
+            } else if tries > TRIES_BEFORE_FLOOD {
+                receipts::MAX_FLOOD_BYTES
             } else {
-                SMALL
+                MAX_IMMEDIATE_FLOOD_BYTES
             };
             if sealed.body.len() <= most {
                 self.relay.flood(now, id);
@@ -423,7 +428,7 @@ impl Routing {
         let neighbors = cx.neighbors;
         let (id, from, to) = (sealed.id, sealed.from, sealed.to);
         let me = neighbors.me();
-        if flood && sealed.body.len() > receipts::LARGE {
+        if flood && sealed.body.len() > receipts::MAX_FLOOD_BYTES {
             // Nobody sends or passes on such a message to all.
             add(&mut self.rejected, 1);
             return self.out.push(Output::Penalize(link, Penalty::BrokenRule));
@@ -460,7 +465,7 @@ impl Routing {
             _ if flood => (neighbors.others(Some(link)), true),
             _ => {
                 // Another neighbour that has heard of the receiver knows a way, most likely not through us.
-                hop_limit = hop_limit.saturating_sub(DETOUR);
+                hop_limit = hop_limit.saturating_sub(DETOUR_HOP_COST);
                 let others = neighbors.others(Some(link)).into_iter();
                 let detour = others.filter(|other| Some(*other) != back);
                 let detour = detour.choose(cx.rng).filter(|_| hops < hop_limit);

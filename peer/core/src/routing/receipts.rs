@@ -7,8 +7,8 @@ use easypeers_proto::wire::frame::Sealed;
 use easypeers_proto::{MessageId, PeerId};
 
 use super::interface::Opened;
-use super::relay::PASSING;
-use super::{PATIENCE, RETRY, WAYS};
+use super::relay::MAX_RETURN_PATHS;
+use super::{GIVE_UP_AFTER, RETRY_INTERVAL, TRIES_BEFORE_FLOOD};
 use crate::expiring_map::ExpiringMap;
 use crate::map::Map;
 use crate::message::LinkId;
@@ -18,30 +18,30 @@ use crate::time::Mono;
 pub const MAX_SENDS: usize = 256;
 
 /// How long an opened message is remembered. When it comes again, it is acknowledged again without opening it.
-const OPENED_AGE: Duration = Duration::from_secs(600);
+const REMEMBER_OPENED_FOR: Duration = Duration::from_secs(600);
 
-/// Bytes to one member within [`BULK_AGE`] that deserve a link of their own.
-const BULK: usize = 256 << 10;
-const BULK_AGE: Duration = Duration::from_secs(10);
-const RECEIVERS: u32 = 64;
+/// Bytes to one member within [`TRAFFIC_WINDOW`] that deserve a link of their own.
+const BULK_LINK_THRESHOLD_BYTES: usize = 256 << 10;
+const TRAFFIC_WINDOW: Duration = Duration::from_secs(10);
+const MAX_TRACKED_RECEIVERS: u32 = 64;
 
 /// Sealed messages up to this many bytes do not wait for longer ones in the queues along their way.
 pub const SHORT: usize = 4 << 10;
 
-/// Larger messages are parts of a transfer. They wait in queues along their way, so patience with them is measured
-/// by what their receiver acknowledges. They are never flooded.
-pub(super) const LARGE: usize = 16 << 10;
+/// Larger messages are parts of a transfer, and are never flooded. They wait in queues along their route, so
+/// their timeout runs from the receiver's last acknowledgement.
+pub(super) const MAX_FLOOD_BYTES: usize = 16 << 10;
 
 /// A transfer whose receiver acknowledges nothing for this long is given up. It may have to find a new way
 /// after an outage, which takes up to 20 s.
-const STANDSTILL: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The longest time for one part.
-const PART: Duration = Duration::from_secs(300);
+/// A part is given up after this time, even if its receiver keeps acknowledging other parts.
+const PART_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Before a part is sent again along the link of its receiver, which loses nothing while it is up. The receiver may
-/// have had no room.
-const ROOM: Duration = Duration::from_secs(10);
+/// How long we wait before we resend a part to a neighbour. A link loses nothing while it is up, but the
+/// receiver's buffer may have been full.
+const NEIGHBOR_RESEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The last acknowledgement of a receiver.
 #[derive(Debug, Clone, Copy)]
@@ -120,9 +120,9 @@ impl Receipts {
         Self {
             sends: Map::default(),
             count: 0,
-            opened: ExpiringMap::new(PASSING, OPENED_AGE),
-            traffic: ExpiringMap::new(RECEIVERS, BULK_AGE),
-            heard: ExpiringMap::new(RECEIVERS, STANDSTILL),
+            opened: ExpiringMap::new(MAX_RETURN_PATHS, REMEMBER_OPENED_FOR),
+            traffic: ExpiringMap::new(MAX_TRACKED_RECEIVERS, TRAFFIC_WINDOW),
+            heard: ExpiringMap::new(MAX_TRACKED_RECEIVERS, STALL_TIMEOUT),
         }
     }
 
@@ -133,7 +133,7 @@ impl Receipts {
     }
 
     fn expire_heard(&mut self, now: Mono) {
-        let is_recent = |heard: &Heard| now < heard.at + STANDSTILL;
+        let is_recent = |heard: &Heard| now < heard.at + STALL_TIMEOUT;
         self.heard.expire_unless(now, is_recent);
     }
 
@@ -169,7 +169,7 @@ impl Receipts {
             has_error: false,
             open_tries: 0,
             reachable: false,
-            pause: RETRY,
+            pause: RETRY_INTERVAL,
             receipt: None,
         };
         self.sends.insert(id, sending);
@@ -181,7 +181,7 @@ impl Receipts {
         let before = self.traffic.get(&to).copied().unwrap_or(0);
         let bytes = before.saturating_add(bytes);
         self.traffic.insert(now, to, bytes);
-        bytes >= BULK
+        bytes >= BULK_LINK_THRESHOLD_BYTES
     }
 
     /// A message was acknowledged. Those behind it have come nearer, and another copy of them would only make the queue
@@ -201,7 +201,7 @@ impl Receipts {
             }
         }
         // A neighbour that drops messages may still pass on receipts of those that went another way.
-        let is_flooded = done.tries > WAYS || done.along.is_none();
+        let is_flooded = done.tries > TRIES_BEFORE_FLOOD || done.along.is_none();
         let way = done.receipt;
         let way = way.filter(|(link, _)| (done.along == Some(*link)) != is_flooded);
         way.map(|(link, hops)| (done.sealed.to, link, hops))
@@ -255,12 +255,12 @@ impl Receipts {
     pub(super) fn retry(&mut self, now: Mono, id: MessageId, patience: Duration) -> Option<Due> {
         // Messages to members that are gone must not take the places of others for long.
         let has_room = self.sends.len() < MAX_SENDS / 2;
-        let patience = if has_room { patience } else { PATIENCE };
+        let patience = if has_room { patience } else { GIVE_UP_AFTER };
         let send = self.sends.get_mut(&id)?;
-        let is_large = send.sealed.body.len() > LARGE;
+        let is_large = send.sealed.body.len() > MAX_FLOOD_BYTES;
         let heard = self.heard.get(&send.sealed.to).filter(|_| is_large);
         let ends = heard.map_or(send.moved + patience, |heard| {
-            (heard.at.max(send.since) + STANDSTILL).min(send.since + PART)
+            (heard.at.max(send.since) + STALL_TIMEOUT).min(send.since + PART_TIMEOUT)
         });
         if now >= ends {
             let reachable = send.reachable;
@@ -270,7 +270,10 @@ impl Receipts {
         let took = heard.map_or(Duration::ZERO, |heard| heard.took);
         send.tries = send.tries.saturating_add(1);
         send.tried = now;
-        send.next = now + took.saturating_mul(4).clamp(RETRY, ROOM);
+        send.next = now
+            + took
+                .saturating_mul(4)
+                .clamp(RETRY_INTERVAL, NEIGHBOR_RESEND_TIMEOUT);
         Some(Due::Try {
             sealed: Arc::clone(&send.sealed),
             before: send.along,
@@ -284,11 +287,11 @@ impl Receipts {
             let is_open = send.along.is_some() && !send.has_error;
             send.open_tries = send.open_tries.saturating_add(is_open.into());
             (send.along, send.has_error) = (way, false);
-            send.pause = RETRY;
+            send.pause = RETRY_INTERVAL;
             send.reachable |= end != End::Unknown;
-            if end == End::Receiver && send.sealed.body.len() > LARGE {
-                send.next = send.tried + ROOM;
-                send.pause = ROOM;
+            if end == End::Receiver && send.sealed.body.len() > MAX_FLOOD_BYTES {
+                send.next = send.tried + NEIGHBOR_RESEND_TIMEOUT;
+                send.pause = NEIGHBOR_RESEND_TIMEOUT;
             }
         }
     }
@@ -308,7 +311,7 @@ impl Receipts {
             return is_unexpected.then_some(Err(Stale));
         }
         // A late error tells nothing, and no neighbour may have a message flooded again and again.
-        if send.tries > WAYS || send.next <= now {
+        if send.tries > TRIES_BEFORE_FLOOD || send.next <= now {
             return None;
         }
         send.next = now;
@@ -362,16 +365,16 @@ mod tests {
     /// Sends a part along the receiver's own link. Returns when it is given up, and how often it was sent.
     fn part(acknowledged: &[u64]) -> (Duration, u32) {
         let mut receipts = Receipts::new();
-        receipts.start(Mono::ZERO, with_body(0, LARGE + 1));
+        receipts.start(Mono::ZERO, with_body(0, MAX_FLOOD_BYTES + 1));
         let mut tries = 0;
         for second in 0..1000 {
             let now = Duration::from_secs(second);
             if acknowledged.contains(&second) {
-                receipts.start(now, with_body(9, LARGE + 1));
+                receipts.start(now, with_body(9, MAX_FLOOD_BYTES + 1));
                 receipts.finish(now, MessageId::new([9; 20]));
             }
             for id in receipts.due(now) {
-                match receipts.retry(now, id, PATIENCE).unwrap() {
+                match receipts.retry(now, id, GIVE_UP_AFTER).unwrap() {
                     Due::Try { .. } => receipts.note_way(id, Some(LinkId(1)), End::Receiver),
                     Due::GiveUp { .. } => return (now, tries),
                 }
@@ -383,18 +386,18 @@ mod tests {
 
     #[test]
     fn a_transfer_lasts_as_long_as_its_receiver_acknowledges_something() {
-        assert_eq!(part(&[]), (PATIENCE, 1), "nothing at all");
+        assert_eq!(part(&[]), (GIVE_UP_AFTER, 1), "nothing at all");
         let (ended, tries) = part(&[5, 30, 55, 80]);
-        assert_eq!(ended, Duration::from_secs(80) + STANDSTILL);
+        assert_eq!(ended, Duration::from_secs(80) + STALL_TIMEOUT);
         assert!(tries <= 11, "{tries}");
         let always: Vec<u64> = (0..1000).collect();
-        assert_eq!(part(&always).0, PART);
+        assert_eq!(part(&always).0, PART_TIMEOUT);
     }
 
     /// Forty messages of 10 KB over 256 kbit/s. The receiver of the last one is gone.
     #[test]
     fn on_a_slow_link_messages_wait_for_those_before_them() {
-        const EACH: u32 = 350;
+        const ACK_INTERVAL_MS: u32 = 350;
         let mut receipts = Receipts::new();
         for id in 0..=40 {
             receipts.start(Mono::ZERO, with_body(id, 10_000));
@@ -402,12 +405,12 @@ mod tests {
         let (mut tries, mut given_up) = ([0; 41], None);
         for ms in 0..60_000 {
             let now = Duration::from_millis(ms.into());
-            if ms > 0 && ms % EACH == 0 && ms / EACH <= 40 {
-                let done = (ms / EACH - 1) as u8;
+            if ms > 0 && ms % ACK_INTERVAL_MS == 0 && ms / ACK_INTERVAL_MS <= 40 {
+                let done = (ms / ACK_INTERVAL_MS - 1) as u8;
                 receipts.finish(now, MessageId::new([done; 20]));
             }
             for id in receipts.due(now) {
-                match receipts.retry(now, id, PATIENCE).unwrap() {
+                match receipts.retry(now, id, GIVE_UP_AFTER).unwrap() {
                     Due::Try { .. } => receipts.note_way(id, Some(LinkId(1)), End::Relay),
                     Due::GiveUp { .. } => assert_eq!(given_up.replace((id, now)), None),
                 }
@@ -415,7 +418,7 @@ mod tests {
             }
         }
         assert_eq!(tries[..40], [1; 40]);
-        let end = Duration::from_millis((40 * EACH).into()) + PATIENCE;
+        let end = Duration::from_millis((40 * ACK_INTERVAL_MS).into()) + GIVE_UP_AFTER;
         assert_eq!(given_up, Some((MessageId::new([40; 20]), end)));
     }
 
@@ -423,8 +426,8 @@ mod tests {
     fn what_went_along_a_lost_link_is_sent_again_at_once() {
         let mut receipts = Receipts::new();
         let id = MessageId::new([0; 20]);
-        receipts.start(Mono::ZERO, with_body(0, LARGE + 1));
-        receipts.retry(Mono::ZERO, id, PATIENCE);
+        receipts.start(Mono::ZERO, with_body(0, MAX_FLOOD_BYTES + 1));
+        receipts.retry(Mono::ZERO, id, GIVE_UP_AFTER);
         receipts.note_way(id, Some(LinkId(1)), End::Receiver);
         let now = Duration::from_secs(1);
         receipts.forget_link(now, LinkId(2));
@@ -441,7 +444,7 @@ mod tests {
         let mut all = Vec::new();
         let mut now = Mono::ZERO;
         loop {
-            match receipts.retry(now, id, PATIENCE).unwrap() {
+            match receipts.retry(now, id, GIVE_UP_AFTER).unwrap() {
                 Due::Try { tries, .. } => all.push(tries),
                 Due::GiveUp { reachable } => {
                     assert!(!reachable);
@@ -450,7 +453,7 @@ mod tests {
             }
             now = receipts.deadline().unwrap();
         }
-        assert_eq!((all, now), (vec![1, 2, 3, 4, 5], PATIENCE));
+        assert_eq!((all, now), (vec![1, 2, 3, 4, 5], GIVE_UP_AFTER));
     }
 
     #[test]
@@ -460,8 +463,8 @@ mod tests {
             receipts.start(Mono::ZERO, sealed(id));
         }
         assert!(receipts.is_full());
-        for id in receipts.due(PATIENCE) {
-            receipts.retry(PATIENCE, id, PATIENCE * 3);
+        for id in receipts.due(GIVE_UP_AFTER) {
+            receipts.retry(GIVE_UP_AFTER, id, GIVE_UP_AFTER * 3);
         }
         assert!(receipts.sends.len() < MAX_SENDS / 2);
     }
@@ -471,7 +474,7 @@ mod tests {
         let mut receipts = Receipts::new();
         receipts.start(Mono::ZERO, sealed(7));
         let id = MessageId::new([7; 20]);
-        receipts.retry(Mono::ZERO, id, PATIENCE);
+        receipts.retry(Mono::ZERO, id, GIVE_UP_AFTER);
         receipts.note_way(id, Some(LinkId(1)), End::Relay);
         let error = |receipts: &mut Receipts, link| receipts.on_route_error(Mono::ZERO, id, link);
         assert_eq!(error(&mut receipts, LinkId(2)), Some(Err(Stale)));
@@ -497,8 +500,11 @@ mod tests {
     #[test]
     fn much_traffic_to_one_member_deserves_a_link() {
         let mut receipts = Receipts::new();
-        assert!(!receipts.count_traffic(Mono::ZERO, BOB, BULK - 1));
+        assert!(!receipts.count_traffic(Mono::ZERO, BOB, BULK_LINK_THRESHOLD_BYTES - 1));
         assert!(receipts.count_traffic(Mono::ZERO, BOB, 1));
-        assert!(!receipts.count_traffic(BULK_AGE, BOB, 1), "it was long ago");
+        assert!(
+            !receipts.count_traffic(TRAFFIC_WINDOW, BOB, 1),
+            "it was long ago"
+        );
     }
 }

@@ -10,11 +10,11 @@ use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::Mono;
 
-/// Messages and questions whose way back is remembered.
-pub(super) const PASSING: u32 = 8192;
+/// For how many relayed messages and lookups we remember the link that they came from.
+pub(super) const MAX_RETURN_PATHS: u32 = 8192;
 
-/// How long. A message and its acknowledgement take less.
-const AGE: Duration = Duration::from_secs(60);
+/// This is longer than the round trip of a message and its acknowledgement.
+const RETURN_PATH_LIFETIME: Duration = Duration::from_secs(60);
 
 /// Where a message or question came from, and to which member it goes.
 #[derive(Debug, Clone, Copy)]
@@ -33,8 +33,8 @@ pub(super) struct Relay {
 impl Relay {
     pub(super) fn new() -> Self {
         Self {
-            origins: ExpiringMap::new(PASSING, AGE),
-            flooded: ExpiringMap::new(PASSING, AGE),
+            origins: ExpiringMap::new(MAX_RETURN_PATHS, RETURN_PATH_LIFETIME),
+            flooded: ExpiringMap::new(MAX_RETURN_PATHS, RETURN_PATH_LIFETIME),
         }
     }
 

@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 
-use super::MEMBERS;
+use super::MAX_REMEMBERED_MEMBERS;
 use crate::expiring_map::ExpiringMap;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Short};
 
 /// How long a route is used after it was last seen to work.
-const AGE: Duration = Duration::from_secs(600);
+const ROUTE_LIFETIME: Duration = Duration::from_secs(600);
 
 /// A link that is never up. A route along it leads nowhere.
 const NO_LINK: LinkId = LinkId(u64::MAX);
@@ -51,7 +51,7 @@ pub struct Routes {
 impl Routes {
     pub(super) fn new() -> Self {
         Self {
-            by_member: ExpiringMap::new(MEMBERS, AGE),
+            by_member: ExpiringMap::new(MAX_REMEMBERED_MEMBERS, ROUTE_LIFETIME),
         }
     }
 
@@ -76,10 +76,10 @@ impl Routes {
     ) {
         let old = self.by_member.get(&peer);
         let better = old.is_none_or(|old| {
-            let works = neighbors.is_up(old.link) && now < Mono::from(old.at) + AGE;
-            let is_shorter = hops <= old.hops || now >= Mono::from(old.at) + AGE / 10;
+            let works = neighbors.is_up(old.link) && now < Mono::from(old.at) + ROUTE_LIFETIME;
+            let is_shorter = hops <= old.hops || now >= Mono::from(old.at) + ROUTE_LIFETIME / 10;
             // The member may have moved. If not, the next receipt brings this route back.
-            let is_old = now >= Mono::from(old.since) + AGE / 10;
+            let is_old = now >= Mono::from(old.since) + ROUTE_LIFETIME / 10;
             let is_as_good = match (old.basis, basis) {
                 (Basis::Receipt, Basis::Receipt) => true,
                 (Basis::Receipt, Basis::Word) => is_old && is_shorter,
@@ -116,7 +116,8 @@ impl Routes {
         let neighbor = mesh_links.find(|(_, link)| link.peer == to);
         let learned = || {
             let route = self.by_member.get(&to)?;
-            (now < Mono::from(route.at) + AGE && neighbors.is_up(route.link)).then_some(route.link)
+            (now < Mono::from(route.at) + ROUTE_LIFETIME && neighbors.is_up(route.link))
+                .then_some(route.link)
         };
         neighbor
             .map(|(id, _)| id)

@@ -7,11 +7,11 @@
 
 use easypeers_proto::PeerId;
 
-use super::{PATIENCE, RETRY};
+use super::{GIVE_UP_AFTER, RETRY_INTERVAL};
 use crate::time::Mono;
 
-/// Members that we ask for within [`PATIENCE`].
-pub(super) const MOST: usize = 32;
+/// How many members we look up within [`GIVE_UP_AFTER`].
+pub(super) const MAX_SIGNED_LOOKUPS: usize = 32;
 
 /// What we have signed lately.
 #[derive(Debug, Default)]
@@ -24,18 +24,22 @@ impl SignedLookups {
     /// Asserts the cap of its table.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
-        assert!(self.named.len() <= MOST + 1, "signed lookups");
+        assert!(self.named.len() <= MAX_SIGNED_LOOKUPS + 1, "signed lookups");
     }
 
     /// Whether we may sign a lookup for this member now. If so, it is counted.
     pub(super) fn take(&mut self, now: Mono, peer: PeerId, me: PeerId) -> bool {
         self.named.retain(|(_, again)| now < *again);
         let is_answer = peer == me;
-        let has_room = is_answer || self.named.len() < MOST;
+        let has_room = is_answer || self.named.len() < MAX_SIGNED_LOOKUPS;
         let taken = has_room && self.named.iter().all(|(named, _)| *named != peer);
         if taken {
-            // A member signs its question after `RETRY`, so it has heard any answer that is newer than that.
-            let pause = if is_answer { RETRY } else { PATIENCE };
+            // A member signs its question after `RETRY_INTERVAL`, so it has heard any answer that is newer than that.
+            let pause = if is_answer {
+                RETRY_INTERVAL
+            } else {
+                GIVE_UP_AFTER
+            };
             self.named.push((peer, now + pause));
         }
         taken

@@ -140,7 +140,7 @@ fn messages_that_cannot_be_opened_push_out_none_that_was() {
     let recorded = sealed(ALICE, ME);
     assert!(is_new(&arrives(&mut world, &recorded)));
     world.handle(Mono::ZERO, opened(ALICE));
-    for number in 0..2 * relay::PASSING {
+    for number in 0..2 * relay::MAX_RETURN_PATHS {
         let mut id = [0; 20];
         id[..4].copy_from_slice(&number.to_be_bytes());
         let junk = Sealed {
@@ -196,7 +196,7 @@ fn messages_in_the_name_of_a_member_do_not_lead_others_astray() {
 fn a_large_message_that_is_sent_to_all_ends_here() {
     let mut world = World::new(3);
     let sealed = Arc::new(Sealed {
-        body: vec![0; receipts::LARGE + 1].into(),
+        body: vec![0; receipts::MAX_FLOOD_BYTES + 1].into(),
         ..(*sealed(ALICE, BOB)).clone()
     });
     let input = Input::Route(LinkId(1), route(&sealed, 1, HOP_LIMIT, true));
@@ -295,7 +295,7 @@ fn our_message_is_tried_along_its_way_and_then_flooded() {
 fn invented_senders_push_out_no_route() {
     let mut world = World::new(2);
     world.learn(BOB, 2);
-    for at in 0..2 * u64::from(MEMBERS) {
+    for at in 0..2 * u64::from(MAX_REMEMBERED_MEMBERS) {
         let mut from = [8; 20];
         from[..8].copy_from_slice(&at.to_be_bytes());
         let forged = route(&sealed(PeerId::new(from), ME), 3, HOP_LIMIT, false);
@@ -362,9 +362,12 @@ fn wait(world: &mut World, crowded: Duration) -> Duration {
 #[test]
 fn members_and_ways_are_tried_for_longer_while_questions_are_dropped() {
     for (crowded, patience) in [
-        (Duration::ZERO, PATIENCE),
-        (RETRY / 2, PATIENCE),
-        (PATIENCE * CROWDED, PATIENCE * CROWDED),
+        (Duration::ZERO, GIVE_UP_AFTER),
+        (RETRY_INTERVAL / 2, GIVE_UP_AFTER),
+        (
+            GIVE_UP_AFTER * CROWDED_TIMEOUT_FACTOR,
+            GIVE_UP_AFTER * CROWDED_TIMEOUT_FACTOR,
+        ),
     ] {
         for input in [Input::FindKeys(BOB), Input::Send(sealed(ME, BOB))] {
             let mut world = World::new(3);

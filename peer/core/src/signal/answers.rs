@@ -8,40 +8,40 @@ use std::time::Duration;
 
 use easypeers_proto::{OfferId, PeerId};
 
-use super::{OFFER_AGE, Via};
+use super::{OFFER_LIFETIME, Via};
 use crate::back_off::BackOff;
 use crate::expiring_map::ExpiringMap;
 use crate::time::Mono;
 
 /// Answers a minute to offers that arrive through trackers, to all peers together. An answer stops counting when its peer is
 /// admitted, so only answers that fail or are still under way use this up.
-const ANSWERS: usize = 10;
+const MAX_ANSWERS_PER_MINUTE: usize = 10;
 
 /// The same for one peer.
-const ANSWERS_TO_ONE: usize = 4;
+const MAX_ANSWERS_PER_PEER: usize = 4;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// How long a peer is not answered after its first, its second and each further failure.
-const SHUNNED: [Duration; 3] = [
+const BACKOFF_AFTER_FAILURES: [Duration; 3] = [
     Duration::from_secs(5),
     Duration::from_secs(15),
     Duration::from_secs(60),
 ];
 
 /// How many peers' failures are remembered.
-const FAILURES: u32 = 1024;
+const MAX_FAILED_PEERS: u32 = 1024;
 
 /// How long they are remembered.
-const FAILURE_AGE: Duration = Duration::from_secs(600);
+const REMEMBER_FAILURES_FOR: Duration = Duration::from_secs(600);
 
 /// How many answered offers are remembered. An offer that arrives twice is answered once, unless that attempt
 /// has stalled. One that was not answered may be answered the next time.
-const ANSWERED_OFFERS: u32 = 1024;
+const MAX_REMEMBERED_OFFERS: u32 = 1024;
 
 #[derive(Debug)]
 pub(super) struct Answers {
-    /// Answers of the last minute whose peers have not been admitted since, oldest first. At most [`ANSWERS`].
+    /// Answers of the last minute whose peers have not been admitted since, oldest first. At most [`MAX_ANSWERS_PER_MINUTE`].
     recent: VecDeque<(Mono, PeerId)>,
     answered_offers: ExpiringMap<(PeerId, OfferId), ()>,
     failures: ExpiringMap<PeerId, BackOff>,
@@ -51,8 +51,8 @@ impl Default for Answers {
     fn default() -> Self {
         Self {
             recent: VecDeque::new(),
-            answered_offers: ExpiringMap::new(ANSWERED_OFFERS, OFFER_AGE + MINUTE),
-            failures: ExpiringMap::new(FAILURES, FAILURE_AGE),
+            answered_offers: ExpiringMap::new(MAX_REMEMBERED_OFFERS, OFFER_LIFETIME + MINUTE),
+            failures: ExpiringMap::new(MAX_FAILED_PEERS, REMEMBER_FAILURES_FOR),
         }
     }
 }
@@ -61,7 +61,10 @@ impl Answers {
     /// Asserts the caps of its tables.
     #[cfg(any(test, fuzzing))]
     pub(super) fn check(&self) {
-        assert!(self.recent.len() <= ANSWERS, "answers of the last minute");
+        assert!(
+            self.recent.len() <= MAX_ANSWERS_PER_MINUTE,
+            "answers of the last minute"
+        );
         self.answered_offers.check("answered offers");
         self.failures.check("failures");
     }
@@ -97,7 +100,7 @@ impl Answers {
             Via::Mesh => true,
             Via::Tracker(_) => {
                 let to_peer = self.recent.iter().filter(|(_, other)| *other == peer);
-                self.recent.len() < ANSWERS && to_peer.count() < ANSWERS_TO_ONE
+                self.recent.len() < MAX_ANSWERS_PER_MINUTE && to_peer.count() < MAX_ANSWERS_PER_PEER
             }
         }
     }
@@ -113,7 +116,7 @@ impl Answers {
     /// An attempt with this peer failed.
     pub(super) fn note_failure(&mut self, now: Mono, peer: PeerId) {
         let mut failures = self.failures.get(&peer).copied().unwrap_or_default();
-        failures.note_failure(now, &SHUNNED);
+        failures.note_failure(now, &BACKOFF_AFTER_FAILURES);
         self.failures.insert(now, peer, failures);
     }
 
@@ -163,9 +166,12 @@ mod tests {
         let mut answers = Answers::default();
         let now = Mono::ZERO;
         let to_one = (0..20).filter(|n| answer(&mut answers, now, TRACKER, 1, *n));
-        assert_eq!(to_one.count(), ANSWERS_TO_ONE);
+        assert_eq!(to_one.count(), MAX_ANSWERS_PER_PEER);
         let to_others = (30..50).filter(|n| answer(&mut answers, now, TRACKER, *n, *n));
-        assert_eq!(to_others.count(), ANSWERS - ANSWERS_TO_ONE);
+        assert_eq!(
+            to_others.count(),
+            MAX_ANSWERS_PER_MINUTE - MAX_ANSWERS_PER_PEER
+        );
         let mesh = (50..70).filter(|n| answer(&mut answers, now, Via::Mesh, 1, *n));
         assert_eq!(mesh.count(), 20);
         assert!(answer(&mut answers, MINUTE, TRACKER, 1, 80));
@@ -186,7 +192,12 @@ mod tests {
     fn a_peer_is_shunned_longer_with_each_failure_until_a_link_is_up() {
         let mut answers = Answers::default();
         let mut now = Mono::ZERO;
-        for shunned in [SHUNNED[0], SHUNNED[1], SHUNNED[2], SHUNNED[2]] {
+        for shunned in [
+            BACKOFF_AFTER_FAILURES[0],
+            BACKOFF_AFTER_FAILURES[1],
+            BACKOFF_AFTER_FAILURES[2],
+            BACKOFF_AFTER_FAILURES[2],
+        ] {
             answers.note_failure(now, peer(1));
             let end = now + shunned;
             assert!(answers.is_shunned(end - Duration::from_nanos(1), peer(1)));
@@ -195,6 +206,6 @@ mod tests {
         }
         answers.note_success(peer(1));
         answers.note_failure(now, peer(1));
-        assert!(!answers.is_shunned(now + SHUNNED[0], peer(1)));
+        assert!(!answers.is_shunned(now + BACKOFF_AFTER_FAILURES[0], peer(1)));
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use easypeers_proto::{OfferId, PeerId};
 
-use super::{AttemptId, MAKING_TIMEOUT, Output, Via};
+use super::{AttemptId, DESCRIPTION_TIMEOUT, Output, Via};
 use crate::budget::ATTEMPTS;
 use crate::map::Map;
 use crate::time::Mono;
@@ -24,7 +24,7 @@ pub(super) const OPENING_TIMEOUT: Duration = Duration::from_secs(70);
 const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// Age at which an offer to one peer over the mesh is dropped.
-const INVITATION_AGE: Duration = Duration::from_secs(15);
+const INVITATION_LIFETIME: Duration = Duration::from_secs(15);
 
 /// How far an attempt has got.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl Attempts {
     /// Asserts the cap of its table. `most` is the largest number of links that was ever acceptable.
     #[cfg(any(test, fuzzing))]
     pub(super) fn check(&self, most: usize) {
-        let room = ATTEMPTS.in_all + 2 * most + super::offers::POOL_WITHOUT_LINK;
+        let room = ATTEMPTS.in_all + 2 * most + super::offers::MAX_POOLED_OFFERS_WITHOUT_LINK;
         assert!(self.len() <= room, "{} attempts", self.len());
     }
 
@@ -164,7 +164,7 @@ impl Attempts {
 
     /// Begins an offer to this peer over the mesh.
     pub(super) fn invite(&mut self, now: Mono, peer: PeerId, exchange: OfferId) -> Output {
-        let deadline = now + MAKING_TIMEOUT;
+        let deadline = now + DESCRIPTION_TIMEOUT;
         let attempt = self.start(peer, Stage::MakingOffer, deadline, Some(exchange));
         Output::MakeOffer { attempt }
     }
@@ -177,7 +177,7 @@ impl Attempts {
             && let Some(offer_id) = attempt.exchange
         {
             attempt.stage = Stage::Offered;
-            attempt.deadline = now + INVITATION_AGE;
+            attempt.deadline = now + INVITATION_LIFETIME;
             return Output::SendOffer {
                 peer: attempt.peer,
                 offer_id,
@@ -236,7 +236,7 @@ impl Attempts {
     ) -> AttemptId {
         let exchange = (via == Via::Mesh).then_some(offer_id);
         let stage = Stage::MakingAnswer { via, offer_id };
-        self.start(peer, stage, now + MAKING_TIMEOUT, exchange)
+        self.start(peer, stage, now + DESCRIPTION_TIMEOUT, exchange)
     }
 
     /// An answer was made. If its attempt was given up, the answer is dropped.
@@ -295,7 +295,7 @@ mod tests {
             sdp: "sdp".into(),
         };
         assert_eq!(sent, expected);
-        assert_eq!(attempts.next_deadline(), Some(INVITATION_AGE));
+        assert_eq!(attempts.next_deadline(), Some(INVITATION_LIFETIME));
         assert_eq!(attempts.accept(Mono::ZERO, OTHER, EXCHANGE), None);
         assert_eq!(attempts.accept(Mono::ZERO, PEER, EXCHANGE), Some(id));
         assert_eq!(attempts.next_deadline(), Some(OPENING_TIMEOUT));
@@ -386,10 +386,10 @@ mod tests {
         let answer = attempts.answer(Mono::ZERO, Via::Mesh, PEER, EXCHANGE);
         assert!(
             attempts
-                .overdue(MAKING_TIMEOUT - Duration::from_nanos(1))
+                .overdue(DESCRIPTION_TIMEOUT - Duration::from_nanos(1))
                 .is_empty()
         );
-        assert_eq!(attempts.overdue(MAKING_TIMEOUT), [answer]);
+        assert_eq!(attempts.overdue(DESCRIPTION_TIMEOUT), [answer]);
         assert_eq!(attempts.overdue(OPENING_TIMEOUT), [public, answer]);
     }
 }

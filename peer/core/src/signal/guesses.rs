@@ -19,13 +19,13 @@ use crate::time::Mono;
 /// Guesses from strangers. One in 30 s is 2,880 a day and member: a password of six random letters and
 /// digits then lasts for 2,000 years, but one of the 10,000 most common only for three days. Without the
 /// burst, two groups that use the same topic with different passwords would lock their newcomers out.
-const GUESSES: Rate = Rate::new(1.0 / 30.0, 20.0);
+const PASSWORD_GUESS_RATE: Rate = Rate::new(1.0 / 30.0, 20.0);
 
 /// How many known peers are remembered.
-const KNOWN: u32 = 1024;
+const MAX_KNOWN_PEERS: u32 = 1024;
 
 /// How long they are remembered: somebody who closes the laptop for the night is still known.
-const KNOWN_AGE: Duration = Duration::from_secs(24 * 3600);
+const REMEMBER_PEER_FOR: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Debug)]
 pub(super) struct Guesses {
@@ -39,9 +39,9 @@ pub(super) struct Guesses {
 impl Default for Guesses {
     fn default() -> Self {
         Self {
-            left: TokenBucket::full(Mono::ZERO, GUESSES),
+            left: TokenBucket::full(Mono::ZERO, PASSWORD_GUESS_RATE),
             charged: Vec::new(),
-            known: ExpiringMap::new(KNOWN, KNOWN_AGE),
+            known: ExpiringMap::new(MAX_KNOWN_PEERS, REMEMBER_PEER_FOR),
         }
     }
 }
@@ -55,7 +55,7 @@ impl Guesses {
 
     /// Whether a link to this peer, which a tracker introduced, may be made now.
     pub(super) fn allow(&self, now: Mono, peer: PeerId) -> bool {
-        self.known.get(&peer) == Some(&true) || self.left.has(now, GUESSES)
+        self.known.get(&peer) == Some(&true) || self.left.has(now, PASSWORD_GUESS_RATE)
     }
 
     /// A link opened, and this peer was not admitted.
@@ -64,16 +64,16 @@ impl Guesses {
             *known = false;
         }
         // Links that were made at the same time may overdraw it, which the next ones wait for.
-        self.left.charge(now, GUESSES, 1.0);
+        self.left.charge(now, PASSWORD_GUESS_RATE, 1.0);
         self.charged.insert(0, peer);
-        self.charged.truncate(GUESSES.burst as usize);
+        self.charged.truncate(PASSWORD_GUESS_RATE.burst as usize);
     }
 
     /// This member has said goodbye.
     pub(super) fn on_goodbye(&mut self, now: Mono, peer: PeerId) {
         if self.charged.contains(&peer) {
             self.charged.retain(|it| *it != peer);
-            self.left.charge(now, GUESSES, -1.0);
+            self.left.charge(now, PASSWORD_GUESS_RATE, -1.0);
         }
     }
 

@@ -45,10 +45,10 @@ use offers::Offers;
 pub use interface::{AttemptId, Input, Output, Settings, Via};
 
 /// Age at which a public offer is dropped. Trackers and NATs forget after about a minute.
-const OFFER_AGE: Duration = Duration::from_secs(50);
+const OFFER_LIFETIME: Duration = Duration::from_secs(50);
 
 /// How long making an offer or an answer may take.
-const MAKING_TIMEOUT: Duration = Duration::from_secs(20);
+const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The signalling core of one peer in one swarm.
 #[derive(Debug)]

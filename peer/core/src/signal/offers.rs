@@ -9,17 +9,17 @@ use std::time::Duration;
 
 use easypeers_proto::OfferId;
 
-use super::{AttemptId, MAKING_TIMEOUT, OFFER_AGE, Output};
+use super::{AttemptId, DESCRIPTION_TIMEOUT, OFFER_LIFETIME, Output};
 use crate::map::Map;
 use crate::time::Mono;
 use crate::tracker::TrackerId;
 
 /// Most offers in the pool. Browsers allow few connections in the life of a page, and each offer costs
 /// a socket. A newcomer needs two members that accept it; each of them finds it a second link.
-pub(super) const POOL: usize = 2;
+pub(super) const MAX_POOLED_OFFERS: usize = 2;
 
 /// Most offers in the pool of a peer without a link.
-pub(super) const POOL_WITHOUT_LINK: usize = 4;
+pub(super) const MAX_POOLED_OFFERS_WITHOUT_LINK: usize = 4;
 
 /// An offer that would be dropped this soon is not published again, because an answer takes time.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(10);
@@ -64,7 +64,10 @@ impl Offers {
     #[cfg(any(test, fuzzing))]
     pub(super) fn check(&self) {
         // Others take the place of those that are too old to be published.
-        assert!(self.pool.len() <= 2 * POOL_WITHOUT_LINK, "public offers");
+        assert!(
+            self.pool.len() <= 2 * MAX_POOLED_OFFERS_WITHOUT_LINK,
+            "public offers"
+        );
     }
 
     /// An announce is due. This peer has `open_links` links.
@@ -87,10 +90,13 @@ impl Offers {
         // A peer without a link tries one more with every other announce, because those it has found may never
         // connect.
         let (pool, most) = match self.announces_without_link {
-            0 => (POOL, wanted),
+            0 => (MAX_POOLED_OFFERS, wanted),
             announces => (
-                POOL_WITHOUT_LINK,
-                wanted.min((announces.saturating_sub(1) / 2).saturating_add(POOL_WITHOUT_LINK)),
+                MAX_POOLED_OFFERS_WITHOUT_LINK,
+                wanted.min(
+                    (announces.saturating_sub(1) / 2)
+                        .saturating_add(MAX_POOLED_OFFERS_WITHOUT_LINK),
+                ),
             ),
         };
         let target = pool.min(most.saturating_sub(connecting));
@@ -118,7 +124,7 @@ impl Offers {
     pub(super) fn start(&mut self, now: Mono, attempt: AttemptId) -> Output {
         let offer = PublicOffer {
             made: None,
-            deadline: now + MAKING_TIMEOUT,
+            deadline: now + DESCRIPTION_TIMEOUT,
         };
         self.pool.insert(attempt, offer);
         Output::MakeOffer { attempt }
@@ -146,7 +152,7 @@ impl Offers {
     ) {
         if let Some(offer) = self.pool.get_mut(&attempt) {
             offer.made = Some((offer_id, sdp));
-            offer.deadline = now + OFFER_AGE;
+            offer.deadline = now + OFFER_LIFETIME;
         }
     }
 
@@ -235,11 +241,11 @@ mod tests {
         let mut plan =
             |now, wanted, connecting| offers.plan_announce(now, TRACKER, wanted, connecting);
         assert_eq!(plan(Mono::ZERO, 1, 0), 0);
-        assert_eq!(plan(Mono::ZERO, 6, 0), POOL - 1);
+        assert_eq!(plan(Mono::ZERO, 6, 0), MAX_POOLED_OFFERS - 1);
         assert_eq!(plan(Mono::ZERO, 6, 5), 0, "five links are under way");
         assert_eq!(
-            plan(OFFER_AGE - TIME_TO_ANSWER, 6, 0),
-            POOL,
+            plan(OFFER_LIFETIME - TIME_TO_ANSWER, 6, 0),
+            MAX_POOLED_OFFERS,
             "it is too old"
         );
     }
@@ -251,11 +257,22 @@ mod tests {
             offers.note_links(0);
             offers.plan_announce(Mono::ZERO, TRACKER, 6, connecting)
         };
-        assert_eq!(plan(0), POOL_WITHOUT_LINK);
-        assert_eq!(plan(POOL_WITHOUT_LINK), 0, "they may still connect");
-        assert_eq!(plan(POOL_WITHOUT_LINK), 1, "one more than are connecting");
+        assert_eq!(plan(0), MAX_POOLED_OFFERS_WITHOUT_LINK);
+        assert_eq!(
+            plan(MAX_POOLED_OFFERS_WITHOUT_LINK),
+            0,
+            "they may still connect"
+        );
+        assert_eq!(
+            plan(MAX_POOLED_OFFERS_WITHOUT_LINK),
+            1,
+            "one more than are connecting"
+        );
         offers.note_links(1);
-        assert_eq!(offers.plan_announce(Mono::ZERO, TRACKER, 6, 3), POOL);
+        assert_eq!(
+            offers.plan_announce(Mono::ZERO, TRACKER, 6, 3),
+            MAX_POOLED_OFFERS
+        );
     }
 
     #[test]
@@ -286,8 +303,8 @@ mod tests {
         let mut offers = with_an_offer();
         offers.start(Mono::ZERO, AttemptId(1));
         assert!(!offers.is_making(AttemptId(0)) && offers.is_making(AttemptId(1)));
-        assert_eq!(offers.overdue(MAKING_TIMEOUT), [AttemptId(1)]);
-        assert_eq!(offers.overdue(OFFER_AGE), [AttemptId(0), AttemptId(1)]);
+        assert_eq!(offers.overdue(DESCRIPTION_TIMEOUT), [AttemptId(1)]);
+        assert_eq!(offers.overdue(OFFER_LIFETIME), [AttemptId(0), AttemptId(1)]);
         assert!(offers.remove(AttemptId(1)) && !offers.remove(AttemptId(1)));
         assert_eq!(offers.clear(), [AttemptId(0)]);
         assert_eq!(offers.next_deadline(), None);

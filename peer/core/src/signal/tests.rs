@@ -1,5 +1,5 @@
 use super::attempts::OPENING_TIMEOUT;
-use super::offers::POOL;
+use super::offers::MAX_POOLED_OFFERS;
 use super::*;
 
 const ME: PeerId = PeerId::new([0; 20]);
@@ -403,13 +403,16 @@ fn random_inputs_keep_the_bounds() {
                         known.push(attempt);
                     }
                     Output::Announce { offers: sent, .. } => {
-                        assert!(sent.len() <= 2 * POOL, "seed {seed}");
+                        assert!(sent.len() <= 2 * MAX_POOLED_OFFERS, "seed {seed}");
                         offers.extend(sent.into_iter().map(|(id, _)| id));
                     }
                     _ => {}
                 }
             }
-            assert!(signal.attempts.len() <= 6 + 2 * POOL, "seed {seed}");
+            assert!(
+                signal.attempts.len() <= 6 + 2 * MAX_POOLED_OFFERS,
+                "seed {seed}"
+            );
             let due = signal.poll_timeout();
             assert!(due.is_none_or(|due| due > now), "seed {seed}");
         }

@@ -31,47 +31,50 @@ use crate::mesh::{LinkId, Neighbor};
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 
-/// The `number` of an item.
-const WRITES: u64 = 0;
-const DIGEST: u64 = 1;
-const ASK: u64 = 2;
-const DONE: u64 = 3;
+/// The kinds of items, which are sent in an item's `number`.
+const KIND_WRITES: u64 = 0;
+const KIND_DIGEST: u64 = 1;
+const KIND_ASK: u64 = 2;
+const KIND_DONE: u64 = 3;
 /// Its sender uses states and is not loaded. That news has to reach the earliest member, before which nobody is loaded.
-const WAITING: u64 = 5;
+const KIND_WAITING: u64 = 5;
 
-/// The `id` of `DONE` from a loaded member. Older releases never say so.
-const LOADED: u64 = 1;
+/// The `id` of `KIND_DONE` from a loaded member. Older releases never say so.
+const ID_LOADED: u64 = 1;
 
 /// The `id` of writes that come with a request or an answer. They are broadcast too.
-const ALSO_BROADCAST: u64 = 1;
+const ID_ALSO_BROADCAST: u64 = 1;
 
 /// The `name` of a digest or question from a partner that is no neighbour. It wants our digests from now on.
-const FROM_AFAR: &str = "afar";
+const NAME_FROM_AFAR: &str = "afar";
 
-/// From the last change to its digest. Broadcasts have arrived by then, so digests agree. In a large room it is longer.
-const QUIET: Duration = Duration::from_secs(1);
+/// How long after the last change we send our digest. The broadcasts have arrived by then, so the digests
+/// agree. A large room waits longer.
+const DIGEST_DELAY: Duration = Duration::from_secs(1);
 
-/// From an answer or a load that brought something to the digest. No broadcast takes that to the others.
-const REPAIRED: Duration = Duration::from_millis(50);
+/// The shorter delay after an answer or a load has changed our state, since no broadcast tells the other
+/// members of that.
+const DIGEST_DELAY_AFTER_REPAIR: Duration = Duration::from_millis(50);
 
-/// From the first change to a digest, if changes never pause.
-const LONGEST: Duration = Duration::from_secs(15);
+/// If changes never pause, we send our digest this long after the first one.
+const MAX_DIGEST_DELAY: Duration = Duration::from_secs(15);
 
-/// Time for an answer, before another partner is asked.
-const ANSWER: Duration = Duration::from_secs(30);
+/// How long we wait for an answer before we ask another partner.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time for the neighbours of the earliest member to answer. Those of older releases do not. It begins again for those that a silent
-/// one has kept from being asked.
-const POLL: Duration = Duration::from_secs(2);
+/// How long a poll waits for answers, which neighbours of older releases never send. After a silent
+/// neighbour, the time starts again for those that have not been asked yet.
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Viewers do not answer. The earliest writer waits this long for them to pass on the record of one that came at the same moment.
-const CROSSING: Duration = Duration::from_millis(300);
+/// Viewers do not answer a poll. The earliest writer waits this long for them to forward the record of a
+/// writer that joined at the same moment.
+const WAIT_FOR_CONCURRENT_WRITER: Duration = Duration::from_millis(300);
 
 /// A member that is not in when the list has been unchanged for this long is no newcomer, but runs an older release.
-const STEADY: Duration = Duration::from_secs(2);
+const ASSUME_OLDER_RELEASE_AFTER: Duration = Duration::from_secs(2);
 
 /// Pause after a message to a partner has failed.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Twice the most neighbours. Digests and questions of further members are ignored.
 const MAX_PARTNERS: usize = 128;
@@ -108,7 +111,7 @@ struct Partner {
     is_guest: bool,
     /// Whether it is loaded, as far as it has said.
     is_loaded: Option<bool>,
-    /// It has no use for `WAITING`: it has heard from us since its last question, or is loaded itself.
+    /// It has no use for `KIND_WAITING`: it has heard from us since its last question, or is loaded itself.
     is_informed: bool,
     /// Our digest as it knows it.
     told: Option<u64>,
@@ -211,7 +214,7 @@ impl Exchange {
 
     /// The items with own writes after a version, to go with another item.
     pub(crate) fn writes_after(tables: &Tables, after: u64) -> Vec<u8> {
-        items_of(&mut tables.own_writes(after), ALSO_BROADCAST)
+        items_of(&mut tables.own_writes(after), ID_ALSO_BROADCAST)
     }
 
     /// [`Around::allows`] has other answers.
@@ -241,36 +244,36 @@ impl Exchange {
     ) -> bool {
         self.is_active = true;
         match item.number {
-            WRITES => {
-                self.was_repaired |= is_direct && item.id != ALSO_BROADCAST;
+            KIND_WRITES => {
+                self.was_repaired |= is_direct && item.id != ID_ALSO_BROADCAST;
                 return tables.merge(item.name, item.body, now.wall_ms) == Ok(0);
             }
             _ if !is_direct => return false,
-            DONE if self.asked.is_some_and(|(asked, _)| asked == from) => {
+            KIND_DONE if self.asked.is_some_and(|(asked, _)| asked == from) => {
                 self.asked = None;
                 if let Some(partner) = self.partners.get_mut(&from) {
-                    (partner.has_answered, partner.is_loaded) = (true, Some(item.id == LOADED));
+                    (partner.has_answered, partner.is_loaded) = (true, Some(item.id == ID_LOADED));
                     let is_enough =
-                        partner.rank < self.own || (item.id == LOADED && !self.is_first);
+                        partner.rank < self.own || (item.id == ID_LOADED && !self.is_first);
                     self.is_loaded |= partner.rank.is_some() && is_enough;
                 }
             }
-            DIGEST | ASK | WAITING => {
+            KIND_DIGEST | KIND_ASK | KIND_WAITING => {
                 if self.partners.len() >= MAX_PARTNERS && !self.partners.contains_key(&from) {
                     return false;
                 }
                 let Some(partner) = self.partners.get_or_insert_with(from, Partner::default) else {
                     return false;
                 };
-                partner.is_guest |= item.name == FROM_AFAR;
+                partner.is_guest |= item.name == NAME_FROM_AFAR;
                 // Its link may have closed since it sent this.
                 self.chosen_for.take_if(|_| partner.link.is_none());
                 match item.number {
-                    ASK => {
+                    KIND_ASK => {
                         (partner.question, partner.is_informed) =
                             (Some(fingerprints(item.body)), false)
                     }
-                    DIGEST => {
+                    KIND_DIGEST => {
                         partner.theirs = Some(item.id);
                         (partner.is_loaded, partner.is_informed) = (Some(true), true);
                     }
@@ -291,7 +294,7 @@ impl Exchange {
         partner.in_flight = partner.in_flight.saturating_sub(1);
         if !is_delivered {
             partner.told = None;
-            self.pause = Some(now + RETRY);
+            self.pause = Some(now + RETRY_INTERVAL);
             if let Some((_, end)) = self.asked.as_mut().filter(|(asked, _)| *asked == to) {
                 *end = now;
             }
@@ -341,7 +344,10 @@ impl Exchange {
 
     fn note_list(&mut self, now: Mono, members: &Members, patience: Duration) {
         if self.list.0 != members.digest() {
-            self.list = (members.digest(), Some(now + STEADY + patience));
+            self.list = (
+                members.digest(),
+                Some(now + ASSUME_OLDER_RELEASE_AFTER + patience),
+            );
         } else if self.list.1.take_if(|due| *due <= now).is_some() {
             self.has_older = members.list().any(|it| rank::of(it).is_none());
             self.chosen_for = None;
@@ -355,13 +361,17 @@ impl Exchange {
                 !around.members.can_write(it.peer)
                     || (self.partners.get(&it.peer)).is_some_and(|it| it.has_answered)
             };
-            let end = self.poll_end.get_or_insert(now + POLL);
+            let end = self.poll_end.get_or_insert(now + POLL_TIMEOUT);
             let is_awaited = |it: &Partner| it.rank.is_some() && !it.has_answered;
             if around.neighbors.iter().all(has_answered) && !self.partners.values().any(is_awaited)
             {
                 let has_viewers =
                     (around.neighbors.iter()).any(|it| !around.members.can_write(it.peer));
-                *end = (*end).min(if has_viewers { now + CROSSING } else { now });
+                *end = (*end).min(if has_viewers {
+                    now + WAIT_FOR_CONCURRENT_WRITER
+                } else {
+                    now
+                });
             }
             let asked = self.asked.map(|it| it.0).filter(|_| now >= *end);
             let is_unasked =
@@ -369,7 +379,7 @@ impl Exchange {
             if self.partners.iter().any(is_unasked)
                 && let Some(silent) = asked.and_then(|it| self.partners.get_mut(&it))
             {
-                (silent.has_answered, self.asked, *end) = (true, None, now + POLL);
+                (silent.has_answered, self.asked, *end) = (true, None, now + POLL_TIMEOUT);
             }
             self.is_loaded = !self.polls || now >= *end;
         }
@@ -441,11 +451,13 @@ impl Exchange {
     fn note_digest(&mut self, now: Mono, digest: u64) {
         let was_repaired = std::mem::take(&mut self.was_repaired);
         if std::mem::replace(&mut self.digest, digest) != digest {
-            let mut latest = self.tell.map_or(now + LONGEST, |(_, latest)| latest);
+            let mut latest = self
+                .tell
+                .map_or(now + MAX_DIGEST_DELAY, |(_, latest)| latest);
             if was_repaired {
-                latest = latest.min(now + REPAIRED);
+                latest = latest.min(now + DIGEST_DELAY_AFTER_REPAIR);
             }
-            let quiet = QUIET.max(self.stretch.spreading());
+            let quiet = DIGEST_DELAY.max(self.stretch.spreading());
             self.tell = Some((latest.min(now + quiet), latest));
         }
         self.tell.take_if(|(due, _)| *due <= now);
@@ -485,8 +497,8 @@ impl Exchange {
         }
         if let Some((_, to, partner)) = next {
             partner.theirs = None;
-            self.asked = Some((to, now + ANSWER));
-            let items = partner.item(ASK, 0, &tables.fingerprints());
+            self.asked = Some((to, now + ANSWER_TIMEOUT));
+            let items = partner.item(KIND_ASK, 0, &tables.fingerprints());
             self.out.push_back(partner.send(to, items));
         }
     }
@@ -498,7 +510,7 @@ impl Exchange {
             let may_answer = (is_serving || is_polled) && partner.in_flight == 0;
             if let Some(known) = partner.question.take_if(|_| may_answer) {
                 let mut items = items_of(&mut tables.others_than(&known), 0);
-                items.extend(partner.item(DONE, if is_serving { LOADED } else { 0 }, &[]));
+                items.extend(partner.item(KIND_DONE, if is_serving { ID_LOADED } else { 0 }, &[]));
                 self.out.push_back(partner.send(*to, items));
             }
             let is_due = partner
@@ -506,10 +518,10 @@ impl Exchange {
                 .is_none_or(|it| it != self.digest && self.tell.is_none());
             if is_serving && is_due && (partner.rank.is_some() || partner.is_guest) {
                 partner.told = Some(self.digest);
-                let items = partner.item(DIGEST, self.digest, &[]);
+                let items = partner.item(KIND_DIGEST, self.digest, &[]);
                 self.out.push_back(partner.send(*to, items));
             } else if !self.is_loaded && !partner.is_informed {
-                let items = partner.item(WAITING, 0, &[]);
+                let items = partner.item(KIND_WAITING, 0, &[]);
                 self.out.push_back(partner.send(*to, items));
             }
         }
@@ -544,7 +556,7 @@ impl Exchange {
 impl Partner {
     fn item(&self, number: u64, id: u64, body: &[u8]) -> Vec<u8> {
         let is_afar = self.rank.is_some() && self.link.is_none();
-        let mut item = Item::new(ItemKind::State, if is_afar { FROM_AFAR } else { "" });
+        let mut item = Item::new(ItemKind::State, if is_afar { NAME_FROM_AFAR } else { "" });
         (item.number, item.id, item.body) = (number, id, body);
         item.encode()
     }
@@ -572,7 +584,7 @@ fn items_of(states: &mut dyn Iterator<Item = (&str, Vec<u8>)>, id: u64) -> Vec<u
         // The first byte is the format.
         if writes.len() > 1 {
             let mut item = Item::new(ItemKind::State, name);
-            (item.number, item.id, item.body) = (WRITES, id, &writes);
+            (item.number, item.id, item.body) = (KIND_WRITES, id, &writes);
             items.extend(item.encode());
         }
     }

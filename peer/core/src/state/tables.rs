@@ -21,15 +21,17 @@ const MAX_BYTES: usize = 1_100_000;
 /// Deleted keys that a state remembers. The oldest is forgotten.
 pub(super) const MAX_DELETED: usize = 20_000;
 
-/// States and their weight in all, for own writes and for those of others. All of them fit into one direct message.
-const OWN: (usize, usize) = (256, 7 << 20);
-const OTHERS: (usize, usize) = (1024, 15 << 20);
+/// The number of states, and their total weight in bytes, up to which our own writes are accepted.
+const LIMITS_FOR_OWN_WRITES: (usize, usize) = (256, 7 << 20);
+/// The higher limits for the writes of other members. All states together still fit into one direct message.
+const LIMITS_FOR_REMOTE_WRITES: (usize, usize) = (1024, 15 << 20);
 
-/// What an entry weighs besides its key and value. It is more than it takes in a message.
-const OVERHEAD: usize = 48;
+/// What an entry weighs besides its key and value. This is more than its overhead in a message.
+const ENTRY_OVERHEAD_BYTES: usize = 48;
 
-/// The latest time of a write, to which the wall clock is added. The limit keeps moving, so a write at it can be replaced.
-const HORIZON: u64 = 1 << 62;
+/// How far a write's time may be ahead of the wall clock. The limit moves with the clock, so even a write at
+/// the limit can be replaced later.
+const MAX_WRITE_TIME_AHEAD: u64 = 1 << 62;
 
 /// A write does not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,7 +85,7 @@ impl Entry {
     }
 
     fn weight(&self) -> usize {
-        (self.size().unwrap_or(self.now.key.len())).saturating_add(OVERHEAD)
+        (self.size().unwrap_or(self.now.key.len())).saturating_add(ENTRY_OVERHEAD_BYTES)
     }
 }
 
@@ -207,7 +209,7 @@ impl Tables {
     /// [`Full`], and nothing has changed. A write that makes a state smaller always fits.
     pub fn set(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
         let earliest = self.time(name, write.key).saturating_add(1);
-        write.time = write.time.min(HORIZON / 2).max(earliest);
+        write.time = write.time.min(MAX_WRITE_TIME_AHEAD / 2).max(earliest);
         self.put_own(name, write)
     }
 
@@ -243,7 +245,7 @@ impl Tables {
     pub fn merge(&mut self, name: &str, bytes: &[u8], wall_ms: u64) -> Result<usize, StateError> {
         let mut refused = 0usize;
         for write in Write::decode_all(bytes)? {
-            let is_valid = (1..=HORIZON.saturating_add(wall_ms)).contains(&write.time)
+            let is_valid = (1..=MAX_WRITE_TIME_AHEAD.saturating_add(wall_ms)).contains(&write.time)
                 && write.key != RESERVED_KEY
                 && (write.value.is_empty() || (self.is_json)(write.value));
             let is_taken = is_valid && self.put(name, write, false).is_ok();
@@ -265,7 +267,11 @@ impl Tables {
             changed: version,
             written: if is_own { version } else { 0 },
         };
-        let (most_tables, most_weight) = if is_own { OWN } else { OTHERS };
+        let (most_tables, most_weight) = if is_own {
+            LIMITS_FOR_OWN_WRITES
+        } else {
+            LIMITS_FOR_REMOTE_WRITES
+        };
         let found = self.tables.iter().position(|it| it.name == name);
         let old = found.and_then(|at| self.tables.get(at)?.get(write.key));
         if old.is_some_and(|old| old.order() >= entry.order()) {

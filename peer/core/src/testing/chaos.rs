@@ -25,21 +25,21 @@ use crate::testing::STARTED_MS;
 use crate::time::{Now, ms};
 
 /// Links and members that inputs name.
-const FEW: u8 = 12;
+const DISTINCT_IDS: u8 = 12;
 
 /// Most links that are wanted at any time.
 const MAX_PEERS: u8 = 11;
 
 /// Most that one input may want done. A neighbour that asks for 64 messages gets as many frames, and when a
 /// link comes up, 64 messages that waited go out with their announcements.
-pub(super) const OUTPUTS: usize = 300;
+pub(super) const MAX_OUTPUTS_PER_INPUT: usize = 300;
 
 /// Bytes that choices are made from. Once they are used up, every choice is the first.
 #[derive(Debug)]
 pub struct Choices<'a> {
     bytes: &'a [u8],
     /// The current number of each link, and whether it is open. A number is never used twice.
-    links: [(u64, bool); FEW as usize],
+    links: [(u64, bool); DISTINCT_IDS as usize],
 }
 
 impl<'a> Choices<'a> {
@@ -83,7 +83,7 @@ impl<'a> Choices<'a> {
 
     /// A link, mostly one that may be there.
     pub fn link(&mut self) -> LinkId {
-        let at = self.below(FEW);
+        let at = self.below(DISTINCT_IDS);
         LinkId(self.links[usize::from(at)].0)
     }
 
@@ -105,7 +105,7 @@ impl<'a> Choices<'a> {
     /// A member: often a neighbour or we ourselves.
     pub fn peer(&mut self) -> PeerId {
         match self.byte() {
-            number @ 0..200 => keys(number % (FEW + 1)).address(),
+            number @ 0..200 => keys(number % (DISTINCT_IDS + 1)).address(),
             _ => PeerId::new(self.id()),
         }
     }
@@ -285,7 +285,7 @@ impl<'a> Choices<'a> {
             .into(),
             17 => Keys {
                 id: self.message(),
-                keys: keys(self.below(FEW)),
+                keys: keys(self.below(DISTINCT_IDS)),
                 hops: self.byte(),
             }
             .into(),
@@ -346,7 +346,7 @@ impl<'a> Choices<'a> {
         };
         // An id is a hash, so it belongs to one author.
         let id = self.message();
-        let keys = keys(id.as_bytes()[0] % FEW);
+        let keys = keys(id.as_bytes()[0] % DISTINCT_IDS);
         // Of the header, the mesh reads whether it is an extension, and the place.
         let mut bytes = vec![0; NONCE_AT];
         bytes[KIND_AT] = self.below(8);
@@ -397,7 +397,7 @@ impl<'a> Choices<'a> {
                 }
             }
             0..=2 => {
-                self.links[at] = (link.0 + u64::from(FEW), false);
+                self.links[at] = (link.0 + u64::from(DISTINCT_IDS), false);
                 Input::LinkClosed(link)
             }
             3 => Input::LinkSuspect(link),
@@ -476,12 +476,12 @@ impl<'a> Choices<'a> {
 fn keys(number: u8) -> PublicKeys {
     use std::sync::LazyLock;
     static KEYS: LazyLock<Vec<PublicKeys>> = LazyLock::new(|| {
-        let seeds = (0..=FEW).map(|number| [number; 32]);
+        let seeds = (0..=DISTINCT_IDS).map(|number| [number; 32]);
         seeds
             .map(|seed| *Identity::from_seed(&seed).public())
             .collect()
     });
-    KEYS[usize::from(number % (FEW + 1))]
+    KEYS[usize::from(number % (DISTINCT_IDS + 1))]
 }
 
 /// Feeds a mesh with inputs made from these bytes. Returns how many there were.
@@ -520,7 +520,11 @@ pub fn run_mesh(bytes: &[u8]) -> u64 {
         let outputs = std::iter::from_fn(|| mesh.poll_effect());
         let outputs = outputs.filter(|it| !matches!(it, Effect::Output(Output::Disconnect(_))));
         let count = outputs.count();
-        assert!(count <= OUTPUTS, "{count} outputs after {}", what.0);
+        assert!(
+            count <= MAX_OUTPUTS_PER_INPUT,
+            "{count} outputs after {}",
+            what.0
+        );
         mesh.check(MAX_PEERS.into());
     }
     steps

@@ -22,7 +22,7 @@ use crate::rate::AUTHOR_RATE;
 use crate::time::{Mono, ms};
 
 /// The data of every large broadcast. It has two pieces.
-const LARGE: &[u8] = &[7; CHUNK + 1];
+const LARGE_PAYLOAD: &[u8] = &[7; CHUNK + 1];
 
 /// What the peer has done with the frames.
 #[derive(Debug, Default)]
@@ -147,7 +147,7 @@ impl Subject {
                 let kinds = [Kind::Manifest, Kind::Bridged, Kind::Beacon, Kind::Lookup];
                 self.gossip(author, kinds[usize::from(choice >> 6)], 0, data)
             }
-            3 => self.gossip(author, Kind::Manifest, 0, &Manifest::encode(LARGE)),
+            3 => self.gossip(author, Kind::Manifest, 0, &Manifest::encode(LARGE_PAYLOAD)),
             4 | 5 => self.chunk(choice >> 7),
             _ => data.to_vec(),
         };
@@ -207,8 +207,10 @@ impl Subject {
     }
 
     fn chunk(&self, index: u8) -> Vec<u8> {
-        let (Some(manifest), Some(data)) = (&self.manifest, LARGE.chunks(CHUNK).nth(index.into()))
-        else {
+        let (Some(manifest), Some(data)) = (
+            &self.manifest,
+            LARGE_PAYLOAD.chunks(CHUNK).nth(index.into()),
+        ) else {
             return Vec::new();
         };
         let chunk = Chunk {

@@ -12,7 +12,7 @@ use easypeers_proto::wire::frame::{self, Addition, Capabilities, Frame};
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use rand::SeedableRng;
 
-use super::chaos::{Choices, OUTPUTS};
+use super::chaos::{Choices, MAX_OUTPUTS_PER_INPUT};
 use super::{STARTED_MS, clocks, link_up_with, neighbors};
 use crate::broadcast::{self, Broadcast};
 use crate::direct::{self, Directs, Outlet};
@@ -31,10 +31,10 @@ use crate::topology::{self, Topology};
 use crate::tracker::TrackerId;
 
 /// Links that are up while a state is tested alone.
-const LINKS: u64 = 5;
+const LINK_COUNT: u64 = 5;
 
 /// Most links that are acceptable while signalling is tested alone.
-const MOST: u8 = 7;
+const MAX_ACCEPTABLE_LINKS: u8 = 7;
 
 /// What a state needs to run alone.
 struct Alone<'a> {
@@ -52,7 +52,7 @@ impl<'a> Alone<'a> {
             neighbors: neighbors(6),
             rng: Random::seed_from_u64(1),
         };
-        for number in 0..LINKS {
+        for number in 0..LINK_COUNT {
             let capabilities = if number < 2 {
                 Capabilities::default()
             } else {
@@ -70,7 +70,7 @@ impl<'a> Alone<'a> {
 
     /// One of the links. The mesh hands on nothing of others.
     fn link(&mut self) -> LinkId {
-        LinkId(u64::from(self.choices.byte()) % LINKS)
+        LinkId(u64::from(self.choices.byte()) % LINK_COUNT)
     }
 
     /// Whether there are choices left. Time passes.
@@ -96,8 +96,8 @@ pub fn run_neighbors(bytes: &[u8]) {
             _ => continue,
         };
         alone.neighbors.handle(now, &mut alone.rng, input);
-        assert!(alone.neighbors.take_outputs().len() <= OUTPUTS);
-        alone.neighbors.check(LINKS as usize);
+        assert!(alone.neighbors.take_outputs().len() <= MAX_OUTPUTS_PER_INPUT);
+        alone.neighbors.check(LINK_COUNT as usize);
     }
 }
 
@@ -137,7 +137,7 @@ pub fn run_topology(bytes: &[u8]) {
             rng: &mut alone.rng,
         };
         topology.handle(now, &mut cx, input);
-        assert!(topology.take_outputs().len() <= OUTPUTS);
+        assert!(topology.take_outputs().len() <= MAX_OUTPUTS_PER_INPUT);
         topology.check(&alone.neighbors);
     }
 }
@@ -146,7 +146,7 @@ pub fn run_topology(bytes: &[u8]) {
 pub fn run_broadcast(bytes: &[u8]) {
     let mut alone = Alone::new(bytes);
     let mut broadcast = Broadcast::new(STARTED_MS, AUTHOR_RATE, Duration::from_secs(60));
-    for number in 0..LINKS {
+    for number in 0..LINK_COUNT {
         broadcast.handle(
             alone.now,
             &alone.neighbors,
@@ -176,7 +176,10 @@ pub fn run_broadcast(bytes: &[u8]) {
             },
         };
         broadcast.handle(now, &alone.neighbors, input);
-        assert!(broadcast.take_outputs().len() + broadcast.take_additions().len() <= OUTPUTS);
+        assert!(
+            broadcast.take_outputs().len() + broadcast.take_additions().len()
+                <= MAX_OUTPUTS_PER_INPUT
+        );
         broadcast.check(&alone.neighbors);
     }
 }
@@ -208,7 +211,7 @@ pub fn run_routing(bytes: &[u8]) {
         };
         routing.handle(now.mono, &mut cx, input);
         // Every pending message may be tried again at once, along two ways or to all neighbours.
-        assert!(routing.take_outputs().len() <= OUTPUTS + 2 * routing::MAX_SENDS);
+        assert!(routing.take_outputs().len() <= MAX_OUTPUTS_PER_INPUT + 2 * routing::MAX_SENDS);
         routing.check(&alone.neighbors);
     }
 }
@@ -232,7 +235,10 @@ pub fn run_signal(bytes: &[u8]) {
         } else {
             Via::Tracker(tracker)
         };
-        let (sdp, links) = ("v=0".to_owned(), usize::from(choices.below(MOST + 1)));
+        let (sdp, links) = (
+            "v=0".to_owned(),
+            usize::from(choices.below(MAX_ACCEPTABLE_LINKS + 1)),
+        );
         let input = match (choices.below(14), picked) {
             (0, _) => signal::Input::Due {
                 tracker,
@@ -279,8 +285,8 @@ pub fn run_signal(bytes: &[u8]) {
                 attempts.truncate(64);
             }
         }
-        assert!(count <= OUTPUTS, "{count} outputs");
-        signal.check(MOST.into());
+        assert!(count <= MAX_OUTPUTS_PER_INPUT, "{count} outputs");
+        signal.check(MAX_ACCEPTABLE_LINKS.into());
     }
 }
 
@@ -451,7 +457,7 @@ pub fn run_members(bytes: &[u8]) {
             ..Default::default()
         };
         members.enter(now, census);
-        assert!(std::iter::from_fn(|| members.poll_output()).count() <= OUTPUTS);
+        assert!(std::iter::from_fn(|| members.poll_output()).count() <= MAX_OUTPUTS_PER_INPUT);
         assert_eq!(members.digest().count as usize, members.list().count() + 1);
         assert!(members.poll_timeout().is_none_or(|due| due > now.mono));
     }

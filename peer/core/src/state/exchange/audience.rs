@@ -12,22 +12,22 @@ use easypeers_proto::wire::frame::Roster;
 use easypeers_proto::wire::item::{Item, ItemKind};
 
 use super::{
-    ANSWER, ASK, Around, DIGEST, DONE, Exchange, Partner, RETRY, Tables, WRITES, fingerprints,
-    items_of,
+    ANSWER_TIMEOUT, Around, Exchange, KIND_ASK, KIND_DIGEST, KIND_DONE, KIND_WRITES, Partner,
+    RETRY_INTERVAL, Tables, fingerprints, items_of,
 };
 use crate::time::{Mono, Now};
 
 /// Shortest time between two broadcasts of the digest.
-const ANNOUNCE: Duration = Duration::from_millis(500);
+const MIN_ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long a viewer that has read its store waits for a digest, before it asks.
-const LISTEN: Duration = Duration::from_secs(2);
+const WAIT_FOR_DIGEST: Duration = Duration::from_secs(2);
 
 /// Questions that wait at a writer, and their bytes. Further ones are ignored, and their viewers ask again.
-const QUESTIONS: (usize, usize) = (4096, 16 << 20);
+const MAX_QUEUED_QUESTIONS: (usize, usize) = (4096, 16 << 20);
 
-/// Answers without a receipt, and their bytes, at which questions wait.
-const ANSWERS: (usize, usize) = (256, 8 << 20);
+/// The number and the bytes of unacknowledged answers. At either limit, further questions stay queued.
+const MAX_ANSWERS_IN_FLIGHT: (usize, usize) = (256, 8 << 20);
 
 #[derive(Debug, Default)]
 pub(super) struct Audience {
@@ -63,15 +63,15 @@ impl Audience {
 impl Exchange {
     /// A writer takes an item of a viewer, who may only ask. Returns whether it was taken.
     pub(crate) fn on_viewers_item(&mut self, from: PeerId, item: &Item<'_>) -> bool {
-        if item.number != ASK {
+        if item.number != KIND_ASK {
             return false;
         }
         self.is_active = true;
         let questions = &mut self.audience.questions;
         questions.retain(|(other, _)| *other != from);
         let bytes: usize = questions.iter().map(|it| size_of_val(&*it.1)).sum();
-        let fits =
-            questions.len() < QUESTIONS.0 && bytes.saturating_add(item.body.len()) <= QUESTIONS.1;
+        let fits = questions.len() < MAX_QUEUED_QUESTIONS.0
+            && bytes.saturating_add(item.body.len()) <= MAX_QUEUED_QUESTIONS.1;
         questions.extend(fits.then(|| (from, fingerprints(item.body))));
         fits
     }
@@ -79,13 +79,13 @@ impl Exchange {
     /// Whether these items are a viewer's question and nothing else.
     pub(crate) fn is_viewers_question(items: &[u8]) -> bool {
         let is_question =
-            |it: Item<'_>| (it.kind, it.number, it.name) == (ItemKind::State, ASK, "");
+            |it: Item<'_>| (it.kind, it.number, it.name) == (ItemKind::State, KIND_ASK, "");
         Item::decode_all(items).all(|it| it.is_ok_and(is_question))
     }
 
     /// Whether this is the digest that a writer broadcasts. Other writers have their partners, and skip it.
     pub(crate) const fn is_announcement(item: &Item<'_>, is_direct: bool) -> bool {
-        item.number == DIGEST && !is_direct
+        item.number == KIND_DIGEST && !is_direct
     }
 
     /// A writer answers its viewers. Call it after [`advance`](Self::advance). Returns an item to broadcast after its own writes.
@@ -95,14 +95,14 @@ impl Exchange {
         if !self.is_loaded || self.is_held {
             return Vec::new();
         }
-        while audience.answers.len() < ANSWERS.0
-            && audience.answers.iter().map(|it| it.1).sum::<usize>() < ANSWERS.1
+        while audience.answers.len() < MAX_ANSWERS_IN_FLIGHT.0
+            && audience.answers.iter().map(|it| it.1).sum::<usize>() < MAX_ANSWERS_IN_FLIGHT.1
             && let Some(at) = (audience.questions.iter())
                 .position(|(from, _)| audience.answers.iter().all(|it| it.0 != *from))
             && let Some((to, known)) = audience.questions.remove(at)
         {
             let mut items = items_of(&mut tables.others_than(&known), 0);
-            items.extend(Partner::default().item(DONE, 0, &[]));
+            items.extend(Partner::default().item(KIND_DONE, 0, &[]));
             audience.answers.push((to, items.len()));
             self.out.push_back(Partner::default().send(to, items));
         }
@@ -116,8 +116,8 @@ impl Exchange {
         if !members.is_partial() && members.list().all(|it| it.has_proof()) {
             return Vec::new();
         }
-        audience.next_announce = now + ANNOUNCE;
-        Partner::default().item(DIGEST, self.digest, &[])
+        audience.next_announce = now + MIN_ANNOUNCE_INTERVAL;
+        Partner::default().item(KIND_DIGEST, self.digest, &[])
     }
 
     pub(super) fn on_audience_receipt(&mut self, now: Mono, to: PeerId, is_delivered: bool) {
@@ -136,12 +136,12 @@ impl Exchange {
         tables: &mut Tables,
     ) -> bool {
         match item.number {
-            WRITES => return tables.merge(item.name, item.body, now.wall_ms) == Ok(0),
-            DIGEST => {
+            KIND_WRITES => return tables.merge(item.name, item.body, now.wall_ms) == Ok(0),
+            KIND_DIGEST => {
                 self.audience.heard = Some((from, item.id));
                 self.compare(tables);
             }
-            DONE => self.is_loaded |= self.asked.take_if(|it| it.0 == from).is_some(),
+            KIND_DONE => self.is_loaded |= self.asked.take_if(|it| it.0 == from).is_some(),
             _ => {}
         }
         true
@@ -168,7 +168,7 @@ impl Exchange {
         self.pause.take_if(|end| *end <= now);
         let is_over = |(to, end): &mut (PeerId, Mono)| *end <= now || members.get(*to).is_none();
         if let Some((silent, _)) = self.asked.take_if(is_over) {
-            (self.silent, self.pause) = (Some(silent), Some(now + RETRY));
+            (self.silent, self.pause) = (Some(silent), Some(now + RETRY_INTERVAL));
             self.audience.asks_again = true;
         }
         if !self.is_active || !members.is_in() || self.asked.is_some() || self.pause.is_some() {
@@ -191,13 +191,13 @@ impl Exchange {
         };
         // A question through the mesh takes a search, which every member has to pass on.
         let may_listen = heard.is_none() && near.is_none() && !self.is_loaded;
-        let listen_end = *audience.listen_end.get_or_insert(now + LISTEN);
+        let listen_end = *audience.listen_end.get_or_insert(now + WAIT_FOR_DIGEST);
         if may_listen && tables.digest() != 0 && !audience.has_come(now, listen_end) {
             return;
         }
         (audience.asked_for, audience.asks_again) = (heard.map(|it| it.1), false);
-        self.asked = Some((to, now + ANSWER));
-        let items = Partner::default().item(ASK, 0, &tables.fingerprints());
+        self.asked = Some((to, now + ANSWER_TIMEOUT));
+        let items = Partner::default().item(KIND_ASK, 0, &tables.fingerprints());
         self.out.push_back(Partner::default().send(to, items));
     }
 }

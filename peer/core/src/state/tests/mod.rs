@@ -12,7 +12,7 @@ use crate::peer::world::{SECOND, World};
 use crate::peer::{Count, Output};
 
 /// The latency of a link.
-const STEP: Duration = Duration::from_millis(25);
+const LATENCY: Duration = Duration::from_millis(25);
 const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
 /// Clocks that are right, a little off, far off, in 1970 and beyond any date.
@@ -21,7 +21,7 @@ const SKEWS: [i64; 8] = [0, 0, 900, -60_000, YEAR_MS, -YEAR_MS, i64::MIN, i64::M
 /// A world with member lists, whose links stay as the test makes them.
 fn room(seed: u64) -> World {
     let mut world = World::room(16, seed);
-    world.latency = Some(STEP);
+    world.latency = Some(LATENCY);
     world
 }
 
@@ -74,7 +74,7 @@ fn chain(skews: &[i64]) -> World {
     for (at, skew_ms) in skews.iter().enumerate() {
         world.join(*skew_ms, at.checked_sub(1).as_slice());
         // One step brings the link up.
-        world.run(5 * STEP);
+        world.run(5 * LATENCY);
         let members = world.nodes[at].peer.members();
         assert!(members.is_in(), "within a round trip and a half");
         assert_eq!(members.list().count(), at);
@@ -113,7 +113,7 @@ fn newcomers_that_meet_each_other_first_wait_for_the_room() {
 
 #[test]
 fn a_host_that_restarts_with_its_identity_is_a_newcomer() {
-    for pause in [STEP, 10 * SECOND] {
+    for pause in [LATENCY, 10 * SECOND] {
         let mut world = chain(&[YEAR_MS, 0, 0]);
         world.crash(0);
         world.run(pause);
@@ -142,7 +142,7 @@ fn a_member_of_an_older_release_is_never_the_host_and_states_cross_it() {
     world.run(5 * SECOND);
     let second = world.join(0, &[]);
     world.set(second, "b", "2");
-    world.run(STEP);
+    world.run(LATENCY);
     world.link_once(second, old);
     world.run(SECOND);
     for at in [first, second] {
@@ -163,7 +163,7 @@ fn a_newcomer_gets_a_full_state_once_and_then_nothing_is_sent() {
     world.run(5 * SECOND);
     let new = world.join(0, &[0, 1, 2, 3]);
     while !world.is_current(new) {
-        world.run(STEP);
+        world.run(LATENCY);
     }
     assert_eq!(world.board(new), world.board(0));
     world.run(10 * SECOND);
@@ -275,7 +275,7 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
             world.set(0, &format!("own {}", round - 1), "");
             expected.remove(&format!("own {}", round - 1));
         }
-        let pause = *[STEP, 4 * STEP, SECOND, 7 * SECOND]
+        let pause = *[LATENCY, 4 * LATENCY, SECOND, 7 * SECOND]
             .choose(&mut world.rng)
             .unwrap();
         world.run(pause);
