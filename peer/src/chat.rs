@@ -36,13 +36,13 @@ const MAX_PENDING: usize = 32;
 const MAX_SENT: usize = 1024;
 
 /// How long the thread that reads a pipe may take to show that there are more lines.
-const NEXT_LINE: Duration = Duration::from_millis(250);
+const NEXT_LINE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// How long after the start a `/msg` from a pipe waits for the member list. A broadcast waits as long for a link.
-const MEMBER_LIST: Duration = Duration::from_secs(10);
+const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Characters of a line that name it.
-const EXCERPT: usize = 40;
+/// How much of a line is quoted in a message about that line.
+const MAX_EXCERPT_CHARS: usize = 40;
 
 /// What became of a message that this peer sent.
 enum Outcome {
@@ -190,7 +190,7 @@ async fn interrupt(typed: &mut mpsc::Receiver<Typed>, signals: &mut Signals, has
 
 /// Whether the input has another line, which is then discarded.
 async fn has_more(typed: &mut mpsc::Receiver<Typed>) -> bool {
-    let next = tokio::time::timeout(NEXT_LINE, typed.recv()).await;
+    let next = tokio::time::timeout(NEXT_LINE_TIMEOUT, typed.recv()).await;
     matches!(next, Ok(Some(Typed::Line(_) | Typed::Unsendable(_))))
 }
 
@@ -487,7 +487,8 @@ impl Chat {
         if found.is_ok() || self.is_typed {
             return found;
         }
-        let _ = tokio::time::timeout_at(self.started + MEMBER_LIST, self.peer.joined()).await;
+        let _ =
+            tokio::time::timeout_at(self.started + MEMBER_LIST_TIMEOUT, self.peer.joined()).await;
         for member in self.peer.members() {
             self.members.note_name(&member);
         }
@@ -515,7 +516,7 @@ impl Chat {
 
 /// How a line is named in errors.
 fn name(number: usize, text: &str) -> String {
-    let excerpt: String = text.chars().take(EXCERPT).collect();
+    let excerpt: String = text.chars().take(MAX_EXCERPT_CHARS).collect();
     let dots = if excerpt.len() < text.len() {
         "..."
     } else {

@@ -15,9 +15,9 @@ const SEND_FORMS: &str = "peer send FILE..., peer send --text TEXT, or COMMAND |
 const RECEIVE_FORM: &str = "peer receive CODE";
 
 /// Flags by their long names.
-const OF_SEND: [&str; 3] = ["text", "exclude", "gitignore"];
-const OF_RECEIVE: [&str; 4] = ["dir", "overwrite", "stdout", "yes"];
-const NOT_OF_FILES: [&str; 9] = [
+const SEND_FLAGS: [&str; 3] = ["text", "exclude", "gitignore"];
+const RECEIVE_FLAGS: [&str; 4] = ["dir", "overwrite", "stdout", "yes"];
+const NON_TRANSFER_FLAGS: [&str; 9] = [
     "name",
     "password",
     "key",
@@ -28,7 +28,7 @@ const NOT_OF_FILES: [&str; 9] = [
     "stay",
     "no-commands",
 ];
-const OF_DOCTOR: [&str; 10] = [
+const DOCTOR_FLAGS: [&str; 10] = [
     "doctor",
     "tracker",
     "public",
@@ -125,15 +125,17 @@ impl Command {
         let arguments = &self.arguments;
         let one_of = |flags: &[&str]| given.iter().find(|it| flags.contains(it));
         for (topic, flags, form) in [
-            ("send", &OF_SEND[..], "peer send"),
-            ("receive", &OF_RECEIVE, RECEIVE_FORM),
+            ("send", &SEND_FLAGS[..], "peer send"),
+            ("receive", &RECEIVE_FLAGS, RECEIVE_FORM),
         ] {
             if let Some(flag) = one_of(flags).filter(|_| arguments.topic != topic) {
                 return Err(format!("--{flag} is for \"{form}\""));
             }
         }
         let has_more = !arguments.operands.is_empty()
-            || one_of(&OF_SEND).or_else(|| one_of(&OF_RECEIVE)).is_some();
+            || one_of(&SEND_FLAGS)
+                .or_else(|| one_of(&RECEIVE_FLAGS))
+                .is_some();
         let operands =
             Vec::from_iter(arguments.operands.iter().map(|it| it.to_string_lossy())).join(" ");
         let is_watched = !arguments.json && terminals.output && terminals.errors;
@@ -219,10 +221,10 @@ impl Command {
         let arguments = &self.arguments;
         let job = other_job(arguments);
         let has_effect = |flag: &str| match job {
-            Some("doctor") => OF_DOCTOR.contains(&flag),
+            Some("doctor") => DOCTOR_FLAGS.contains(&flag),
             Some("healthcheck") => matches!(flag, "healthcheck" | "metrics-listen"),
             Some(job) => flag == job,
-            None => self.task.is_none() || !NOT_OF_FILES.contains(&flag),
+            None => self.task.is_none() || !NON_TRANSFER_FLAGS.contains(&flag),
         };
         let context = job.map_or_else(
             || format!("\"peer {}\"", arguments.topic),

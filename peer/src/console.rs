@@ -84,7 +84,7 @@ impl Console {
     pub(crate) async fn stuck(&self) {
         loop {
             let before = self.writes.load(Ordering::Relaxed);
-            tokio::time::sleep(READING).await;
+            tokio::time::sleep(OUTPUT_STUCK_AFTER).await;
             if before % 2 == 1 && self.writes.load(Ordering::Relaxed) == before {
                 return;
             }
@@ -118,13 +118,13 @@ impl Console {
 }
 
 /// A line of the chat that takes longer to write is stuck.
-const READING: Duration = Duration::from_secs(10);
+const OUTPUT_STUCK_AFTER: Duration = Duration::from_secs(10);
 
-/// Log lines that wait for a terminal or pipe that takes none. More are lost, and counted.
-const LOG_QUEUE: usize = 1024;
+/// How many log lines may wait for a blocked terminal or pipe. Further lines are dropped and counted.
+const MAX_QUEUED_LOG_LINES: usize = 1024;
 
 /// How long the end of the program waits for the last log lines.
-const LOG_PATIENCE: Duration = Duration::from_secs(1);
+const LOG_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 enum LogItem {
@@ -148,7 +148,7 @@ impl LogWriter {
     }
 
     fn start_with(note: impl Fn(&str) + Send + 'static) -> io::Result<Self> {
-        let (items, written) = mpsc::sync_channel(LOG_QUEUE);
+        let (items, written) = mpsc::sync_channel(MAX_QUEUED_LOG_LINES);
         let lost = Arc::new(AtomicU64::new(0));
         let writer = Self {
             items,
@@ -176,7 +176,7 @@ impl LogWriter {
     pub(crate) fn flush_all(&self) {
         let (done, written) = mpsc::sync_channel(1);
         if self.items.try_send(LogItem::Flush(done)).is_ok() {
-            let _ = written.recv_timeout(LOG_PATIENCE);
+            let _ = written.recv_timeout(LOG_FLUSH_TIMEOUT);
         }
     }
 }
@@ -205,7 +205,7 @@ mod tests {
         let (lines, read) = mpsc::sync_channel(0);
         let note = move |line: &str| drop(lines.send(line.to_owned()));
         let mut log = LogWriter::start_with(note).unwrap();
-        for number in 0..2 * LOG_QUEUE {
+        for number in 0..2 * MAX_QUEUED_LOG_LINES {
             // As the subscriber does it: one call for a whole line.
             let line = format!("line {number}\n");
             log.write_all(line.as_bytes()).unwrap();
@@ -213,6 +213,9 @@ mod tests {
         assert_eq!(read.recv().unwrap(), "line 0");
         let lost = read.iter().find(|line| line.contains("lost")).unwrap();
         let lost: usize = lost.split(' ').next().unwrap().parse().unwrap();
-        assert!((LOG_QUEUE - 1..=LOG_QUEUE).contains(&lost), "{lost}");
+        assert!(
+            (MAX_QUEUED_LOG_LINES - 1..=MAX_QUEUED_LOG_LINES).contains(&lost),
+            "{lost}"
+        );
     }
 }

@@ -14,7 +14,7 @@ use crate::args::Arguments;
 const INDENT: usize = 18;
 
 /// Columns of a line, as on the smallest usual terminal.
-const WIDTH: usize = 80;
+const LINE_WIDTH: usize = 80;
 
 /// Exits with 1 if a check has failed.
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
@@ -69,7 +69,7 @@ fn wrap(text: &str) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
         match lines.last_mut() {
-            Some(line) if INDENT + line.len() + word.len() < WIDTH => line.extend([" ", word]),
+            Some(line) if INDENT + line.len() + word.len() < LINE_WIDTH => line.extend([" ", word]),
             _ => lines.push(word.to_owned()),
         }
     }

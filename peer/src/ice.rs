@@ -7,11 +7,13 @@ use easypeers::link::IceServer;
 use easypeers_cli::credentials;
 use easypeers_proto::ice::IceUrl;
 
-const FORMS: &str = "use stun:HOST[:PORT] or turn:USER:PASSWORD@HOST[:PORT]";
+const URL_FORMS_HINT: &str = "use stun:HOST[:PORT] or turn:USER:PASSWORD@HOST[:PORT]";
 
 /// Reads one server.
 pub(crate) fn parse(text: &str) -> Result<IceServer, String> {
-    let (scheme, _) = text.split_once(':').ok_or_else(|| FORMS.to_owned())?;
+    let (scheme, _) = text
+        .split_once(':')
+        .ok_or_else(|| URL_FORMS_HINT.to_owned())?;
     match scheme {
         "stun" | "stuns" => Ok(IceServer {
             // A query means nothing here, but some lists have one.
@@ -29,7 +31,7 @@ pub(crate) fn parse(text: &str) -> Result<IceServer, String> {
                 credential: Some(password),
             })
         }
-        _ => Err(FORMS.to_owned()),
+        _ => Err(URL_FORMS_HINT.to_owned()),
     }
 }
 
@@ -37,7 +39,7 @@ pub(crate) fn parse(text: &str) -> Result<IceServer, String> {
 fn url(text: &str) -> Result<String, String> {
     let read = text.parse::<IceUrl>();
     read.map(|url| url.to_string())
-        .map_err(|error| format!("{error}; {FORMS}"))
+        .map_err(|error| format!("{error}; {URL_FORMS_HINT}"))
 }
 
 #[cfg(test)]

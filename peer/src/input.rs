@@ -17,10 +17,10 @@ use super::typed::Typed;
 use super::{pipe, stdio};
 
 /// The most lines that are read ahead.
-const READ_AHEAD: usize = 16;
+const MAX_READ_AHEAD_LINES: usize = 16;
 
 /// The most lines that the arrow keys bring back.
-const HISTORY: usize = 1000;
+const MAX_HISTORY_LINES: usize = 1000;
 
 const PROMPT: &str = "> ";
 
@@ -29,7 +29,7 @@ pub(crate) fn open(
     json: bool,
     members: Members,
 ) -> anyhow::Result<(Arc<Console>, mpsc::Receiver<Typed>)> {
-    let (sender, typed) = mpsc::channel(READ_AHEAD);
+    let (sender, typed) = mpsc::channel(MAX_READ_AHEAD_LINES);
     let edits = !json
         && io::stdin().is_terminal()
         && io::stdout().is_terminal()
@@ -64,7 +64,7 @@ type LineEditor = Editor<Completion, MemHistory>;
 
 fn new_editor(members: Members) -> Result<LineEditor, ReadlineError> {
     let config = Config::builder()
-        .max_history_size(HISTORY)?
+        .max_history_size(MAX_HISTORY_LINES)?
         .completion_type(CompletionType::List)
         // While the editor waits for a second Tab, it prints no message.
         .completion_show_all_if_ambiguous(true)

@@ -3,7 +3,7 @@
 use easypeers::PeerId;
 
 /// The fewest digits of an abbreviated address. Fewer would soon match several peers.
-const MIN_PREFIX: usize = 4;
+const MIN_PREFIX_DIGITS: usize = 4;
 
 /// What a line asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,7 +109,7 @@ pub(crate) fn address(word: &str) -> Option<Address> {
         return Some(Address::Full(full));
     }
     let hex = word.bytes().all(|byte| byte.is_ascii_hexdigit());
-    (hex && (MIN_PREFIX..40).contains(&word.len()))
+    (hex && (MIN_PREFIX_DIGITS..40).contains(&word.len()))
         .then(|| Address::Prefix(word.to_ascii_lowercase()))
 }
 

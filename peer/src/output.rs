@@ -18,7 +18,7 @@ use super::json::{self, Line, Who, milliseconds};
 use super::members::{Members, shown_name};
 
 /// Hex digits of an address in lines for people.
-const SHORT: usize = 8;
+const SHORT_ADDRESS_DIGITS: usize = 8;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Output {
@@ -397,7 +397,7 @@ fn info_text(topic: &str, peer: &Easypeers, status: &Status, stats: &Stats) -> S
 
 pub(crate) fn short(peer: &PeerId) -> String {
     let mut hex = peer.to_string();
-    hex.truncate(SHORT);
+    hex.truncate(SHORT_ADDRESS_DIGITS);
     hex
 }
 

@@ -8,7 +8,7 @@ use easypeers::MAX_MESSAGE;
 use super::typed::Typed;
 
 /// Not part of any UTF-8 text, so the line that has it is refused.
-const INVALID: u8 = 0xff;
+const INVALID_UTF8_BYTE: u8 = 0xff;
 
 /// The bytes of `from` as UTF-8. Waits for the first of them.
 pub(crate) fn decoded<'a>(mut from: impl BufRead + 'a) -> Box<dyn BufRead + 'a> {
@@ -38,7 +38,7 @@ impl<R: BufRead> Read for Utf16<R> {
             Some((self.unit)(bytes))
         });
         let Some(Ok(character)) = char::decode_utf16(&mut units).next() else {
-            to[0] = INVALID;
+            to[0] = INVALID_UTF8_BYTE;
             return Ok(1);
         };
         Ok(character.encode_utf8(to).len())

@@ -15,10 +15,10 @@ use tokio::time::Instant;
 use crate::mailbox::Mailbox;
 
 /// How long an answer is used before the question is asked again.
-const FRESH: Duration = Duration::from_secs(1);
+const ANSWER_LIFETIME: Duration = Duration::from_secs(1);
 
 /// How long a peer waits for Node's thread. Without an answer, the address is refused this time.
-const WAIT: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Answers that are remembered: twice the longest list of members. With more, all are forgotten.
 const MAX_ANSWERS: usize = 4096;
@@ -42,7 +42,7 @@ impl Gate {
     pub(crate) fn allows(&self, address: PeerId) -> bool {
         let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         match answers.get_mut(&address) {
-            Some((is_allowed, asked)) if asked.elapsed() < FRESH => return *is_allowed,
+            Some((is_allowed, asked)) if asked.elapsed() < ANSWER_LIFETIME => return *is_allowed,
             Some((true, asked)) => {
                 *asked = Instant::now();
                 self.ask(address);
@@ -54,7 +54,9 @@ impl Gate {
         // The other peers of the process go on meanwhile.
         tokio::task::block_in_place(|| {
             let is_open = |answers: &mut HashMap<_, _>| !answers.contains_key(&address);
-            let waited = self.answered.wait_timeout_while(answers, WAIT, is_open);
+            let waited = self
+                .answered
+                .wait_timeout_while(answers, ANSWER_TIMEOUT, is_open);
             let (answers, _) = waited.unwrap_or_else(PoisonError::into_inner);
             matches!(answers.get(&address), Some((true, _)))
         })

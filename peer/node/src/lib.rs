@@ -34,10 +34,10 @@ static RUNTIME: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {
 });
 
 /// How long the end of the process waits for messages that are being sent.
-const FINISH: Duration = Duration::from_secs(5);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long it then waits for the goodbyes.
-const GOODBYE: Duration = Duration::from_millis(500);
+const GOODBYE_TIMEOUT: Duration = Duration::from_millis(500);
 
 fn runtime() -> Result<&'static Runtime> {
     let runtime = RUNTIME.as_ref();
@@ -159,9 +159,9 @@ impl Peer {
                 peer.flush().await?;
                 peer.depart().await
             };
-            let flushed = timeout(FINISH, finish).await;
+            let flushed = timeout(FLUSH_TIMEOUT, finish).await;
             // Neighbours that were not told find out by their probes.
-            let _ = timeout(GOODBYE, peer.leave()).await;
+            let _ = timeout(GOODBYE_TIMEOUT, peer.leave()).await;
             // A peer that is closed has flushed before.
             matches!(flushed, Ok(Ok(()) | Err(SendError::Closed)))
         });

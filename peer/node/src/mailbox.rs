@@ -16,10 +16,10 @@ use napi::{Result, Status};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Bytes of messages on their way to Node's thread: the largest message.
-const BYTES_UNDER_WAY: usize = MAX_MESSAGE;
+const MAX_BYTES_IN_FLIGHT: usize = MAX_MESSAGE;
 
 /// Events on their way to Node's thread: those of a few seconds, in which a program may compute without losing any.
-const EVENTS_UNDER_WAY: usize = 4096;
+const MAX_EVENTS_IN_FLIGHT: usize = 4096;
 
 /// The two parts of a batch.
 pub(crate) type ListenerArguments = FnArgs<(String, Vec<Buffer>)>;
@@ -76,10 +76,13 @@ impl Mailbox {
 
     /// Adds each event until the peer or Node's thread ends.
     pub(crate) async fn forward(self: Arc<Self>, mut entries: Entries) {
-        let room = Arc::new(Semaphore::new(BYTES_UNDER_WAY));
+        let room = Arc::new(Semaphore::new(MAX_BYTES_IN_FLIGHT));
         while let Some(entry) = entries.next().await {
             let bytes = entry.size();
-            let share = bytes.clamp(BYTES_UNDER_WAY / EVENTS_UNDER_WAY, BYTES_UNDER_WAY) as u32;
+            let share = bytes.clamp(
+                MAX_BYTES_IN_FLIGHT / MAX_EVENTS_IN_FLIGHT,
+                MAX_BYTES_IN_FLIGHT,
+            ) as u32;
             let permit = Arc::clone(&room).acquire_many_owned(share).await.ok();
             if !self.add(0, entry, permit) {
                 return;

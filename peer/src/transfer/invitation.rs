@@ -16,13 +16,13 @@ use crate::args::Arguments;
 use crate::config;
 
 /// Time for a tracker to say where its page is.
-const PAGE: Duration = Duration::from_secs(3);
+const PAGE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Printed in place of an access token, which is not ours to hand out.
 const TOKEN: &str = "TOKEN";
 
 /// Light modules around a QR code. The standard asks for four, but then it would not fit on 24 lines.
-const MARGIN: usize = 2;
+const QR_MARGIN: usize = 2;
 
 pub(super) async fn print(
     code: &Code,
@@ -55,7 +55,7 @@ pub(super) async fn print(
     let link = match host {
         Some(url) => Some(code.link(&page_of(
             url,
-            timeout(PAGE, page::is_moved(url)).await == Ok(true),
+            timeout(PAGE_LOOKUP_TIMEOUT, page::is_moved(url)).await == Ok(true),
         ))),
         None => None,
     };
@@ -143,7 +143,7 @@ fn qr_code(link: &str) -> Option<String> {
     let code = QrCode::with_error_correction_level(link, EcLevel::L).ok()?;
     let modules: Vec<Color> = code.to_colors();
     let mut renderer =
-        qrcode::render::Renderer::<Dense1x2>::new(&modules, code.width(), MARGIN as u32);
+        qrcode::render::Renderer::<Dense1x2>::new(&modules, code.width(), QR_MARGIN as u32);
     let drawn = renderer
         .dark_color(Dense1x2::Light)
         .light_color(Dense1x2::Dark)

@@ -11,35 +11,35 @@ use super::failure::fail;
 use super::screen::Screen;
 
 /// How often the peer's counts are read.
-pub(super) const POLL: Duration = Duration::from_millis(20);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Time to link to the other side, and to link again after a cut.
-pub(super) const RELINK: Duration = Duration::from_secs(60);
+pub(super) const LINK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Wrong guesses that end an offer.
-const GUESSES: u64 = 3;
+const MAX_WRONG_GUESSES: u64 = 3;
 
 /// Time for the first tracker to answer.
-const TRACKER: Duration = Duration::from_secs(20);
+const TRACKER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long the tracker may say that nobody else is there. The nodes of a cluster learn of each other's members late.
-const ALONE: Duration = Duration::from_secs(4);
+const EMPTY_ROOM_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How long a sender may take to return to a tracker that was away.
-const RETURN: Duration = Duration::from_secs(25);
+const SENDER_RECONNECT_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Time for the answer to `alive`, and between two such requests.
-const ALIVE: Duration = Duration::from_secs(5);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time for the answer to `stop`.
-const STOP: Duration = Duration::from_secs(2);
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Waits until a tracker has answered. Returns whether all had failed before.
 pub(super) async fn reach_tracker(peer: &Easypeers, screen: &Screen) -> anyhow::Result<bool> {
     let (start, mut has_told) = (Instant::now(), false);
     while peer.stats().members.is_none() && peer.wire_count() == 0 {
         let reason = peer.status().reason;
-        if start.elapsed() >= TRACKER {
+        if start.elapsed() >= TRACKER_TIMEOUT {
             return fail(
                 "no_tracker",
                 format!("{reason}. Name a tracker with --tracker URL, or use --public"),
@@ -49,13 +49,20 @@ pub(super) async fn reach_tracker(peer: &Easypeers, screen: &Screen) -> anyhow::
             screen.note(&reason);
             has_told = true;
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(has_told)
 }
 
 pub(super) async fn find_sender(peer: &Easypeers, was_away: bool) -> anyhow::Result<PeerId> {
-    let (start, alone) = (Instant::now(), if was_away { RETURN } else { ALONE });
+    let (start, alone) = (
+        Instant::now(),
+        if was_away {
+            SENDER_RECONNECT_TIMEOUT
+        } else {
+            EMPTY_ROOM_TIMEOUT
+        },
+    );
     loop {
         let members = peer.members();
         if let Some(sender) = members.iter().find(|it| it.profile["send"] == 1) {
@@ -75,13 +82,13 @@ pub(super) async fn find_sender(peer: &Easypeers, was_away: bool) -> anyhow::Res
                 "nobody offers files under this code right now. Check its number, and that both sides use the same tracker. A code works once. If the sender is still waiting and its connection or the tracker was down, try again in half a minute",
             );
         }
-        if start.elapsed() >= RELINK {
+        if start.elapsed() >= LINK_TIMEOUT {
             return fail(
                 "unreachable",
                 format!("cannot reach the sender: {}", peer.status().reason),
             );
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -98,17 +105,17 @@ fn guesses(peer: &Easypeers) -> u64 {
 /// Until then, it tells the user once if the tracker slows the transfer down.
 pub(super) async fn guard<T>(peer: &Easypeers, screen: &Screen) -> anyhow::Result<T> {
     let mut has_told = false;
-    while guesses(peer) < GUESSES {
+    while guesses(peer) < MAX_WRONG_GUESSES {
         let reason = peer.status().reason;
         if !has_told && peer.wire_count() > 0 && reason.contains("WebSocket fallback") {
             screen.note(&reason);
             has_told = true;
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     peer.use_trackers(false).await?;
     while peer.wire_count() > 0 {
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     fail(
         "too_many_guesses",
@@ -118,15 +125,15 @@ pub(super) async fn guard<T>(peer: &Easypeers, screen: &Screen) -> anyhow::Resul
 
 /// Nobody handles this request, so every version answers that it has no handler.
 pub(super) async fn is_alive(peer: &Easypeers, member: PeerId) -> bool {
-    let answer = peer.request_within::<_, Value>(ALIVE, member, "alive", &Value::Null);
+    let answer = peer.request_within::<_, Value>(KEEPALIVE_INTERVAL, member, "alive", &Value::Null);
     matches!(answer.await, Ok(_) | Err(AppError::NoHandler(_)))
 }
 
 /// Fails once the member has been silent for a minute. A stream may pause for longer, with no transfer open that would notice.
 pub(super) async fn watch<T>(peer: &Easypeers, member: PeerId) -> anyhow::Result<T> {
     let mut heard = Instant::now();
-    while heard.elapsed() < RELINK {
-        sleep(ALIVE).await;
+    while heard.elapsed() < LINK_TIMEOUT {
+        sleep(KEEPALIVE_INTERVAL).await;
         // On a slow link the request waits behind the data. A link is only up while bytes arrive on it.
         let is_linked = peer.peers().iter().any(|it| it.address == member);
         if is_linked || is_alive(peer, member).await {
@@ -139,8 +146,8 @@ pub(super) async fn watch<T>(peer: &Easypeers, member: PeerId) -> anyhow::Result
 /// Tells the other members why this one stops. They get only the code, because the words may name local folders.
 pub(super) async fn say_stop(peer: &Easypeers, code: &str) {
     let (code, members) = (code.to_owned(), peer.members());
-    let told =
-        (members.iter()).map(|it| peer.request_within::<_, Value>(STOP, it.address, "stop", &code));
+    let told = (members.iter())
+        .map(|it| peer.request_within::<_, Value>(STOP_TIMEOUT, it.address, "stop", &code));
     join_all(told).await;
 }
 

@@ -7,11 +7,11 @@ use tokio::sync::oneshot;
 
 use super::screen::Screen;
 
-/// The largest of them, in bytes. It is what a transfer sends before it hears from the receiver.
-pub(super) const LARGEST: usize = 1 << 20;
+/// The size limit of such a transfer. It equals what a transfer may send before it hears from the receiver.
+pub(super) const MAX_IN_MEMORY_BYTES: usize = 1 << 20;
 
 /// Transfers that run at once, so that they do not each wait for their round trips.
-pub(super) const AT_ONCE: usize = 16;
+pub(super) const MAX_CONCURRENT_TRANSFERS: usize = 16;
 
 pub(super) fn offer(
     peer: &Easypeers,

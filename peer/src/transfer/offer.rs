@@ -13,7 +13,7 @@ use super::stream::{self, Input};
 use super::walk::{self, Filter};
 
 /// The name under which a receiver of the first version saves a text.
-const TEXT: &str = "text.txt";
+const TEXT_FILE_NAME: &str = "text.txt";
 
 /// What the command line asks to send.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Offer {
                 ));
             }
             Content::Text(text) => (
-                TEXT,
+                TEXT_FILE_NAME,
                 Some(details.text.insert(text).clone().into_bytes()),
                 None,
             ),
@@ -59,7 +59,7 @@ impl Offer {
                 let mut input = Input::start()?;
                 let whole = input.whole(screen).await?;
                 details.stream = whole.is_none();
-                (stream::NAME, whole, details.stream.then_some(input))
+                (stream::FILE_NAME, whole, details.stream.then_some(input))
             }
         };
         let size = held.as_ref().map_or(0, Vec::len) as u64;

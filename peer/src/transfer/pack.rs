@@ -5,16 +5,16 @@ use std::fs::File;
 use std::io::{self, Read};
 
 use super::list::Entry;
-use super::memory::LARGEST;
+use super::memory::MAX_IN_MEMORY_BYTES;
 
 /// The largest file that goes into a pack, in bytes.
-const SMALL: u64 = 128 << 10;
+const MAX_PACKED_FILE_BYTES: u64 = 128 << 10;
 
 /// Files in a pack.
-const MOST: usize = 500;
+const MAX_FILES_PER_PACK: usize = 500;
 
 pub(super) const fn takes(file: &Entry) -> bool {
-    file.size <= SMALL
+    file.size <= MAX_PACKED_FILE_BYTES
 }
 
 /// Divides these small files into packs.
@@ -23,10 +23,10 @@ pub(super) fn divide(files: &[Entry], indices: &[usize]) -> Vec<Vec<usize>> {
     for &index in indices {
         let size = 1 + files[index].size as usize;
         match packs.last_mut() {
-            Some(pack) if size <= room && pack.len() < MOST => pack.push(index),
+            Some(pack) if size <= room && pack.len() < MAX_FILES_PER_PACK => pack.push(index),
             _ => {
                 packs.push(vec![index]);
-                room = LARGEST;
+                room = MAX_IN_MEMORY_BYTES;
             }
         }
         room -= size;
@@ -41,7 +41,7 @@ pub(super) fn size(files: &[Entry], indices: &[usize]) -> Option<u64> {
         .map(|index| Some(1 + files.get(*index)?.size));
     sizes
         .sum::<Option<u64>>()
-        .filter(|it| *it <= LARGEST as u64)
+        .filter(|it| *it <= MAX_IN_MEMORY_BYTES as u64)
 }
 
 /// Reads files whose [`size`] is known. Blocks.
@@ -93,14 +93,20 @@ mod tests {
 
     #[test]
     fn every_file_is_in_one_pack_that_the_sender_accepts() {
-        let files = files((0..3000).map(|at| if at < 2000 { at % 3 } else { SMALL }));
+        let files = files((0..3000).map(|at| {
+            if at < 2000 {
+                at % 3
+            } else {
+                MAX_PACKED_FILE_BYTES
+            }
+        }));
         let all = Vec::from_iter(0..files.len());
         let packs = divide(&files, &all);
         assert_eq!(packs.concat(), all);
         assert!(
             packs
                 .iter()
-                .all(|it| it.len() <= MOST && size(&files, it).is_some())
+                .all(|it| it.len() <= MAX_FILES_PER_PACK && size(&files, it).is_some())
         );
         assert_eq!((size(&files, &all), size(&files, &[3000])), (None, None));
     }

@@ -19,18 +19,18 @@ use super::failure::{Failure, code_of, fail};
 use super::folder::{self, Draft, Folder};
 use super::list::{self, Details, List};
 use super::meeting::{find_sender, guard, reach_tracker};
-use super::memory::{self, AT_ONCE};
+use super::memory::{self, MAX_CONCURRENT_TRANSFERS};
 use super::screen::{Arrived, Outlook, Screen, amount};
-use super::source::{ANSWER, Source};
+use super::source::{REQUEST_TIMEOUT, Source};
 use super::{pack, stream};
 use crate::disk;
 use crate::stdio;
 
-/// Bytes that the sender hashes in a second at least.
-const HASHED: u64 = 5_000_000;
+/// We assume that the sender hashes a file at least this fast, and extend the request's timeout accordingly.
+const MIN_HASHED_BYTES_PER_SECOND: u64 = 5_000_000;
 
 /// Up to this many small files are synced one by one. For more it is faster to sync the whole file system once.
-const SYNCED_ALONE: usize = 200;
+const MAX_FILES_SYNCED_SINGLY: usize = 200;
 
 /// Where the files go, and on what terms.
 #[derive(Debug)]
@@ -174,7 +174,10 @@ impl Receiver<'_> {
         if self.is_old {
             return Ok(());
         }
-        let started = self.source.ask("start", &Value::Null, ANSWER).await;
+        let started = self
+            .source
+            .ask("start", &Value::Null, REQUEST_TIMEOUT)
+            .await;
         started.map_err(|error| match code_of(&error) {
             "refused" => Failure("busy", error.to_string()).into(),
             _ => error,
@@ -238,7 +241,10 @@ impl Receiver<'_> {
 
     async fn save(&self) -> anyhow::Result<u64> {
         let compared = iter(0..self.list.files.len()).map(|index| self.compare(index));
-        let mut found: Vec<_> = compared.buffered(AT_ONCE).try_collect().await?;
+        let mut found: Vec<_> = compared
+            .buffered(MAX_CONCURRENT_TRANSFERS)
+            .try_collect()
+            .await?;
         self.warn_of_room(&found);
         self.agree(&format!("Save in {}?", self.root().display()))
             .await?;
@@ -287,14 +293,19 @@ impl Receiver<'_> {
                 _ => alone.push(index),
             }
         }
-        let syncs_each = !disk::CAN_SYNC_ALL || small.len() <= SYNCED_ALONE;
+        let syncs_each = !disk::CAN_SYNC_ALL || small.len() <= MAX_FILES_SYNCED_SINGLY;
         let packs = iter(pack::divide(&self.list.files, &small))
             .map(|it| self.fetch_pack(it, &folder, syncs_each));
-        alone.extend(packs.buffer_unordered(AT_ONCE).try_concat().await?);
+        alone.extend(
+            packs
+                .buffer_unordered(MAX_CONCURRENT_TRANSFERS)
+                .try_concat()
+                .await?,
+        );
         let fetch = |index: usize| self.fetch_alone(index, &folder, found[index] == Found::Other);
         iter(alone)
             .map(Ok)
-            .try_for_each_concurrent(AT_ONCE, fetch)
+            .try_for_each_concurrent(MAX_CONCURRENT_TRANSFERS, fetch)
             .await?;
         folder.stamp_folders(&self.list.folders, &self.details.folders);
         if folder.has_lost_stamps.load(Ordering::Relaxed) {
@@ -323,7 +334,7 @@ impl Receiver<'_> {
         if !found.is_file() || found.len() != file.size || self.details.stream {
             return Ok(Found::Other);
         }
-        let time = ANSWER + Duration::from_secs(file.size / HASHED);
+        let time = REQUEST_TIMEOUT + Duration::from_secs(file.size / MIN_HASHED_BYTES_PER_SECOND);
         let theirs = self.source.ask::<_, String>("hash", &index, time);
         Ok(match tokio::join!(list::hash(path), theirs) {
             (Ok(ours), Ok(theirs)) if ours == theirs => Found::Same,
@@ -382,8 +393,8 @@ impl Receiver<'_> {
 
     /// The name is ours, since a stream has none.
     async fn save_stream(&self, folder: &Folder, replaces: bool) -> anyhow::Result<u64> {
-        let target = folder.path(stream::NAME);
-        let replaces = replaces && self.list.files[0].name == stream::NAME;
+        let target = folder.path(stream::FILE_NAME);
+        let replaces = replaces && self.list.files[0].name == stream::FILE_NAME;
         let save = async {
             let draft = Draft::beside(&target).map_err(FileError::from)?;
             let (draft, arrived) = stream::receive(self.source, draft, self.screen).await?;
@@ -393,7 +404,7 @@ impl Receiver<'_> {
             self.screen.list_arrived([&arrived]);
             anyhow::Ok(arrived.size)
         };
-        save.await.with_context(|| self.shown(stream::NAME))
+        save.await.with_context(|| self.shown(stream::FILE_NAME))
     }
 
     /// Returns the files that are still missing.
@@ -440,7 +451,9 @@ impl Receiver<'_> {
                 .map(|(index, hash)| Arrived::of(&self.list.files[*index], hash)),
         );
         let saved = Vec::from_iter(saved.into_iter().map(|(index, _)| index));
-        self.source.ask::<_, ()>("stored", &saved, ANSWER).await?;
+        self.source
+            .ask::<_, ()>("stored", &saved, REQUEST_TIMEOUT)
+            .await?;
         indices.retain(|it| saved.binary_search(it).is_err());
         Ok(indices)
     }

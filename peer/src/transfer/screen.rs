@@ -13,16 +13,16 @@ use tokio::time::{Instant, sleep};
 use super::list::{Entry, List};
 use crate::stdio;
 
-const BAR: &str =
+const BAR_TEMPLATE: &str =
     "{wide_bar} {decimal_bytes}/{decimal_total_bytes}  {decimal_bytes_per_sec}  {eta} left";
-const STREAM_BAR: &str = "{decimal_bytes}  {decimal_bytes_per_sec}";
+const STREAM_BAR_TEMPLATE: &str = "{decimal_bytes}  {decimal_bytes_per_sec}";
 
 /// Between two updates of the bar, and between two events for progress.
-const REDRAW: Duration = Duration::from_millis(100);
-const REPORT: Duration = Duration::from_millis(500);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
+const PROGRESS_EVENT_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Names that are shown before the question.
-const LISTED: usize = 15;
+/// How many file names are shown before the user is asked to accept an offer.
+const MAX_LISTED_FILES: usize = 15;
 
 #[derive(Debug)]
 pub(super) struct Screen {
@@ -142,7 +142,7 @@ impl Screen {
         ));
         let files = list.files.iter().filter(|_| size.is_some());
         let top_folders = list.folders.iter().filter(|it| !it.contains('/'));
-        let is_short = list.files.len() <= LISTED;
+        let is_short = list.files.len() <= MAX_LISTED_FILES;
         let folder_rows = top_folders.map(|name| {
             let name = format!("{name}/");
             let inside = files.clone().filter(|it| it.name.starts_with(&name));
@@ -156,7 +156,7 @@ impl Screen {
             .filter(|it| is_short || !it.name.contains('/'));
         let mut rows =
             folder_rows.chain(shown.map(|it| format!("{}  {}", it.name, DecimalBytes(it.size))));
-        for row in rows.by_ref().take(2 * LISTED) {
+        for row in rows.by_ref().take(2 * MAX_LISTED_FILES) {
             self.note(&format!("  {row}"));
         }
         if rows.next().is_some() {
@@ -183,7 +183,11 @@ impl Screen {
     /// Counts from 0, towards this many bytes if they are known.
     pub(super) fn start(&self, size: Option<u64>) {
         *self.lock() = Progress::default();
-        let style = ProgressStyle::with_template(if size.is_some() { BAR } else { STREAM_BAR });
+        let style = ProgressStyle::with_template(if size.is_some() {
+            BAR_TEMPLATE
+        } else {
+            STREAM_BAR_TEMPLATE
+        });
         self.bar.set_style(style.expect("a valid template"));
         size.inspect(|size| self.bar.set_length(*size));
         self.bar.reset();
@@ -266,9 +270,9 @@ impl Screen {
 
     /// Keeps the progress up to date. It never returns.
     pub(super) async fn run<T>(&self) -> T {
-        let (mut was_resumed, mut reported) = (0, (0, Instant::now() - REPORT));
+        let (mut was_resumed, mut reported) = (0, (0, Instant::now() - PROGRESS_EVENT_INTERVAL));
         loop {
-            sleep(REDRAW).await;
+            sleep(REDRAW_INTERVAL).await;
             let (bytes, resumed) = self.lock().sums();
             // A pack is a little larger than its files, and counts for nothing while they are stored.
             let bytes = bytes
@@ -279,7 +283,10 @@ impl Screen {
             if std::mem::replace(&mut was_resumed, resumed) != resumed {
                 self.bar.reset_eta();
             }
-            if self.is_json && bytes != reported.0 && reported.1.elapsed() >= REPORT {
+            if self.is_json
+                && bytes != reported.0
+                && reported.1.elapsed() >= PROGRESS_EVENT_INTERVAL
+            {
                 reported = (bytes, Instant::now());
                 let event = json!({"event": "progress", "bytes": bytes, "size": self.bar.length()});
                 self.tell(&event, "");

@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use super::code::Code;
 use super::failure::fail;
-use super::meeting::{self, POLL};
+use super::meeting::{self, POLL_INTERVAL};
 use super::offer::Offer;
 use super::screen::{Arrived, Screen, amount};
 use super::stream::{self, Input};
@@ -26,11 +26,11 @@ use super::{invitation, memory, pack};
 use crate::args::Arguments;
 
 /// How long the receiver has to take the last answer and leave first.
-const LAST_ANSWER: Duration = Duration::from_secs(5);
+const RECEIVER_LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-const BUSY: &str = "another receiver is fetching this offer, and a code works once. If that one fails or is closed, try again";
-const ENDED: &str = "the offer has ended";
-const CUT_SHORT: &str = "the stream was cut short, and its input cannot be read again";
+const BUSY_ERROR: &str = "another receiver is fetching this offer, and a code works once. If that one fails or is closed, try again";
+const ENDED_ERROR: &str = "the offer has ended";
+const CUT_SHORT_ERROR: &str = "the stream was cut short, and its input cannot be read again";
 
 /// A request. docs/internals/peer-protocol.md describes them.
 enum Asked {
@@ -115,10 +115,10 @@ pub(super) async fn run(
     meeting::say_stop(peer, "done").await;
     let alone = async {
         while peer.wire_count() > 0 {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
-    let _ = timeout(LAST_ANSWER, alone).await;
+    let _ = timeout(RECEIVER_LEAVE_TIMEOUT, alone).await;
     result
 }
 
@@ -127,7 +127,7 @@ fn answer_requests(
     offer: &Arc<Offer>,
 ) -> anyhow::Result<mpsc::Receiver<Question>> {
     // Handlers wait while it is full.
-    let (tell, asked) = mpsc::channel(memory::AT_ONCE);
+    let (tell, asked) = mpsc::channel(memory::MAX_CONCURRENT_TRANSFERS);
     let it = Arc::clone(offer);
     peer.handle("list", move |version: Value, _| {
         let too_old = "this offer is a stream, which needs a newer version on your side. The code still works";
@@ -193,7 +193,7 @@ async fn pass_on(tell: mpsc::Sender<Question>, request: Request, asked: Asked) -
     let (reply, answer) = oneshot::channel();
     // Without the loop, the reply is dropped.
     let _ = tell.send((request.from, asked, reply)).await;
-    answer.await.unwrap_or_else(|_| Err(ENDED.to_owned()))
+    answer.await.unwrap_or_else(|_| Err(ENDED_ERROR.to_owned()))
 }
 
 impl<'a> Sender<'a> {
@@ -229,7 +229,7 @@ impl<'a> Sender<'a> {
         match asked {
             Asked::Compared(index) => drop(self.compared.insert(index)),
             Asked::Stop(code) => self.on_stop(from, &code)?,
-            _ if !self.may_serve(from).await => return Ok(Err(BUSY.to_owned())),
+            _ if !self.may_serve(from).await => return Ok(Err(BUSY_ERROR.to_owned())),
             Asked::Start => self.turn.skips = true,
             Asked::Get(index) => return Ok(self.on_get(from, index).await),
             Asked::Pack(name, bytes, hashes) => {
@@ -304,7 +304,7 @@ impl<'a> Sender<'a> {
             return Ok(());
         }
         if self.is_streaming() {
-            return fail(code, words).context(CUT_SHORT);
+            return fail(code, words).context(CUT_SHORT_ERROR);
         }
         self.warn(None, code, &words);
         self.end_turn();
@@ -344,7 +344,7 @@ impl<'a> Sender<'a> {
 
     fn on_ended(&mut self, ended: Ended) -> anyhow::Result<()> {
         match ended {
-            Ended::Stream(arrived) => self.turn.streamed = Some(arrived.context(CUT_SHORT)?),
+            Ended::Stream(arrived) => self.turn.streamed = Some(arrived.context(CUT_SHORT_ERROR)?),
             Ended::Transfer(index, transfer, outcome)
                 if self.turn.running.get(transfer.name()) == Some(&transfer) =>
             {
@@ -387,19 +387,19 @@ impl<'a> Sender<'a> {
             while !self.turn.running.is_empty()
                 || (self.is_streaming() && self.turn.streamed.is_none())
             {
-                let ended = self.followed.next().await.context(ENDED)?;
+                let ended = self.followed.next().await.context(ENDED_ERROR)?;
                 self.on_ended(ended)?;
             }
             anyhow::Ok(())
         };
-        let _ = timeout(LAST_ANSWER, confirmed).await;
+        let _ = timeout(RECEIVER_LEAVE_TIMEOUT, confirmed).await;
         self.screen.clear();
         let Offer { list, details, .. } = self.offer;
         let size = match (list.size(details), &self.turn.streamed) {
             (Some(size), _) => size,
             (None, streamed) => {
                 self.screen.list_arrived(streamed);
-                streamed.as_ref().context(CUT_SHORT)?.size
+                streamed.as_ref().context(CUT_SHORT_ERROR)?.size
             }
         };
         let missing = details

@@ -16,20 +16,20 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::failure::fail;
 use super::list::{Details, List};
-use super::meeting::{self, RELINK};
-use super::memory::LARGEST;
+use super::meeting::{self, LINK_TIMEOUT};
+use super::memory::MAX_IN_MEMORY_BYTES;
 
 /// Time for the answer to a request.
-pub(super) const ANSWER: Duration = Duration::from_secs(20);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The pause before a request is repeated.
-const AGAIN: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// If this much arrives while a request waits, the link carries more than signs of life.
 const BUSY_BYTES: u64 = 16 << 10;
 
 /// What `list` is asked with. The first version asked with `null`, and cannot take a stream.
-const VERSION: u8 = 2;
+const PROTOCOL_VERSION: u8 = 2;
 
 enum Slot {
     Wanted(oneshot::Sender<FileOffer>),
@@ -100,8 +100,8 @@ impl<'a> Source<'a> {
     /// The first version has no details.
     pub(super) async fn list(&self) -> anyhow::Result<(List, Option<Details>)> {
         let (list, details) = tokio::join!(
-            self.ask::<_, List>("list", &VERSION, 3 * ANSWER),
-            self.ask("details", &Value::Null, 3 * ANSWER)
+            self.ask::<_, List>("list", &PROTOCOL_VERSION, 3 * REQUEST_TIMEOUT),
+            self.ask("details", &Value::Null, 3 * REQUEST_TIMEOUT)
         );
         let list = list?;
         list.check().context("the sender's list is refused")?;
@@ -130,9 +130,9 @@ impl<'a> Source<'a> {
         let offer = tokio::select! {
             biased;
             offer = &mut offered => offer?,
-            answer = self.ask::<_, Value>(request, question, ANSWER) => {
+            answer = self.ask::<_, Value>(request, question, REQUEST_TIMEOUT) => {
                 answer?;
-                timeout(RELINK, offered).await.map_err(|_| AppError::Timeout)??
+                timeout(LINK_TIMEOUT, offered).await.map_err(|_| AppError::Timeout)??
             }
         };
         if offer.size() != size {
@@ -146,14 +146,14 @@ impl<'a> Source<'a> {
 
     pub(super) async fn start_stream(&self) -> anyhow::Result<()> {
         self.is_streaming.store(true, Ordering::Relaxed);
-        self.ask("stream", &Value::Null, ANSWER).await
+        self.ask("stream", &Value::Null, REQUEST_TIMEOUT).await
     }
 
     /// Waits for a part of the stream, for as long as the sender's input takes.
     pub(super) async fn part(&self, name: &str) -> anyhow::Result<FileOffer> {
         let offer = self.expect(name).await?;
         ensure!(
-            offer.size() <= LARGEST as u64,
+            offer.size() <= MAX_IN_MEMORY_BYTES as u64,
             "a part of the stream is too large"
         );
         Ok(offer)
@@ -190,9 +190,9 @@ impl<'a> Source<'a> {
                     (start, time) = (Instant::now(), 2 * time);
                 }
                 Err(AppError::Timeout | AppError::Left | AppError::Unreachable)
-                    if start.elapsed() < RELINK =>
+                    if start.elapsed() < LINK_TIMEOUT =>
                 {
-                    sleep(AGAIN).await
+                    sleep(RETRY_INTERVAL).await
                 }
                 Err(AppError::Handler(reason)) => {
                     return fail("refused", format!("the sender reports: {reason}"));
@@ -204,7 +204,11 @@ impl<'a> Source<'a> {
 
     /// Ends the offer. Everything else is here, whether or not the sender hears of it.
     pub(super) async fn say_done(&self, missed: usize) {
-        let _ = timeout(ANSWER, self.ask::<_, Value>("done", &missed, ANSWER)).await;
+        let _ = timeout(
+            REQUEST_TIMEOUT,
+            self.ask::<_, Value>("done", &missed, REQUEST_TIMEOUT),
+        )
+        .await;
     }
 
     fn slots(&self) -> MutexGuard<'_, HashMap<String, Slot>> {

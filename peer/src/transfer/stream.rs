@@ -1,5 +1,5 @@
 //! Standard input of unknown length, sent as transfers named `part 0`, `part 1` and so on. An empty part is the end, so a stream that
-//! is cut short never looks whole. Each side holds [`AT_ONCE`] parts at most, and waits while the other is slow.
+//! is cut short never looks whole. Each side holds [`MAX_CONCURRENT_TRANSFERS`] parts at most, and waits while the other is slow.
 
 use std::io::{self, IsTerminal, Read, Write};
 use std::pin::pin;
@@ -11,19 +11,19 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 
-use super::memory::{self, AT_ONCE, LARGEST};
+use super::memory::{self, MAX_CONCURRENT_TRANSFERS, MAX_IN_MEMORY_BYTES};
 use super::screen::{Arrived, Screen};
 use super::source::Source;
 use crate::stdio;
 
 /// The name of the file, if the receiver saves it.
-pub(super) const NAME: &str = "stdin";
+pub(super) const FILE_NAME: &str = "stdin";
 
 /// Bytes of one read, which is what a pipe holds.
-const READ: usize = 64 << 10;
+const READ_BYTES: usize = 64 << 10;
 
 /// How long the offer waits to see whether the input is short.
-const SHORT: Duration = Duration::from_millis(300);
+const WAIT_FOR_END_OF_INPUT: Duration = Duration::from_millis(300);
 
 /// Standard input. A thread reads it, because a read cannot be cancelled.
 #[derive(Debug)]
@@ -37,9 +37,9 @@ pub(super) struct Input {
 
 impl Input {
     pub(super) fn start() -> anyhow::Result<Self> {
-        let (sender, pieces) = mpsc::channel(2 * LARGEST / READ);
+        let (sender, pieces) = mpsc::channel(2 * MAX_IN_MEMORY_BYTES / READ_BYTES);
         let read = move || {
-            let mut buffer = vec![0; READ];
+            let mut buffer = vec![0; READ_BYTES];
             loop {
                 let piece = match stdio::stdin().read(&mut buffer) {
                     Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
@@ -68,7 +68,7 @@ impl Input {
         if is_typed {
             screen.note("Type what you want to send, and end it with Ctrl-D.");
         }
-        let mut waited = pin!(tokio::time::sleep(SHORT));
+        let mut waited = pin!(tokio::time::sleep(WAIT_FOR_END_OF_INPUT));
         while self.has_room() {
             tokio::select! {
                 biased;
@@ -88,7 +88,7 @@ impl Input {
     }
 
     const fn has_room(&self) -> bool {
-        !self.has_ended && self.held.len() + READ <= LARGEST
+        !self.has_ended && self.held.len() + READ_BYTES <= MAX_IN_MEMORY_BYTES
     }
 
     async fn read(&mut self) -> anyhow::Result<()> {
@@ -111,7 +111,7 @@ struct Tally(blake3::Hasher);
 impl Tally {
     fn arrived(&self) -> Arrived<'static> {
         Arrived {
-            name: NAME,
+            name: FILE_NAME,
             size: self.0.count(),
             hash: self.0.finalize().to_string(),
             resumed: 0,
@@ -151,7 +151,9 @@ pub(super) async fn send(
             Ok(())
         }
     });
-    sent.try_buffered(AT_ONCE).try_collect::<()>().await?;
+    sent.try_buffered(MAX_CONCURRENT_TRANSFERS)
+        .try_collect::<()>()
+        .await?;
     Ok(tally.arrived())
 }
 
@@ -163,7 +165,11 @@ pub(super) async fn receive<W: Write + Send + 'static>(
 ) -> anyhow::Result<(W, Arrived<'static>)> {
     let mut tally = Tally::default();
     let fetch = async |number| memory::accept(source.part(&part_name(number)).await?, screen).await;
-    let mut parts = pin!(stream::iter(0..).map(fetch).buffered(AT_ONCE));
+    let mut parts = pin!(
+        stream::iter(0..)
+            .map(fetch)
+            .buffered(MAX_CONCURRENT_TRANSFERS)
+    );
     source.start_stream().await?;
     while let Some(part) = parts.try_next().await?.filter(|it| !it.is_empty()) {
         screen.count(part.len() as u64);

@@ -16,10 +16,10 @@ use super::list::{Details, Entry, List, Stamp};
 use super::screen::Screen;
 
 /// Files and folders in one offer. Their details fit into one message.
-const MOST: usize = 250_000;
+const MAX_OFFER_ENTRIES: usize = 250_000;
 
-/// Names that are shown of what a flag leaves out.
-const NAMED: usize = 5;
+/// How many of the files and folders that a flag excludes are shown by name.
+const MAX_SKIPPED_NAMES_SHOWN: usize = 5;
 
 /// What the user wants left out.
 #[derive(Debug, Clone)]
@@ -87,7 +87,7 @@ impl LeftOut {
         } else {
             &mut self.files
         }) += 1;
-        if self.first.len() < NAMED {
+        if self.first.len() < MAX_SKIPPED_NAMES_SHOWN {
             self.first.push(format!(
                 "{}{}",
                 name.display(),
@@ -105,7 +105,7 @@ impl LeftOut {
             Vec::from_iter(counts.map(|(count, noun)| {
                 format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
             }));
-        let more = if self.files + self.folders > NAMED {
+        let more = if self.files + self.folders > MAX_SKIPPED_NAMES_SHOWN {
             " and more"
         } else {
             ""
@@ -235,7 +235,7 @@ impl Walk<'_> {
                 screen.skipped(&name.to_string_lossy(), "it is neither a file nor a folder");
             } else {
                 ensure!(
-                    self.list.files.len() + self.list.folders.len() < MOST,
+                    self.list.files.len() + self.list.folders.len() < MAX_OFFER_ENTRIES,
                     "an offer has at most 250,000 files and folders. Send an archive of them: tar c FOLDER | peer send -"
                 );
                 let added = self.add(&path, &name, is_folder).and_then(|()| {
