@@ -8,8 +8,8 @@ use crate::binary::process::{Tracker, command, run};
 use crate::fallback::end::{End, exchange, paired, path};
 use crate::limits::behind_proxy;
 
-const BAD: &str = "https://bad.example";
-const GOOD: &str = "https://good.example";
+const DENIED_ORIGIN: &str = "https://bad.example";
+const ALLOWED_ORIGIN: &str = "https://good.example";
 
 fn headers<'a>(address: &'a str, origin: &'a str) -> [(&'static str, &'a str); 2] {
     [("x-forwarded-for", address), ("origin", origin)]
@@ -26,15 +26,18 @@ async fn denied_clients_are_refused_on_every_route_but_the_health_checks() {
         settings.deny_address = ["192.0.2.0/25", "2001:db8::/32"]
             .map(|it| it.parse().unwrap())
             .into();
-        settings.deny_origin = vec![BAD.parse().unwrap()];
-        settings.allow_origin = vec![BAD.parse().unwrap(), GOOD.parse().unwrap()];
+        settings.deny_origin = vec![DENIED_ORIGIN.parse().unwrap()];
+        settings.allow_origin = vec![
+            DENIED_ORIGIN.parse().unwrap(),
+            ALLOWED_ORIGIN.parse().unwrap(),
+        ];
     })
     .await;
     for (address, origin, text) in [
-        ("192.0.2.127", GOOD, "your address"),
-        ("::ffff:192.0.2.1", GOOD, "your address"),
-        ("2001:db8:5::1", GOOD, "your address"),
-        ("192.0.2.128", BAD, "your origin"),
+        ("192.0.2.127", ALLOWED_ORIGIN, "your address"),
+        ("::ffff:192.0.2.1", ALLOWED_ORIGIN, "your address"),
+        ("2001:db8:5::1", ALLOWED_ORIGIN, "your address"),
+        ("192.0.2.128", DENIED_ORIGIN, "your origin"),
     ] {
         for path in [
             "/",
@@ -70,7 +73,9 @@ async fn denied_clients_are_refused_on_every_route_but_the_health_checks() {
         let series = format!("requests_denied_total{{list=\"{list}\"}}");
         assert_eq!(server.metric(&series).await, count);
     }
-    let neighbour = server.try_client("/", &headers("192.0.2.128", GOOD)).await;
+    let neighbour = server
+        .try_client("/", &headers("192.0.2.128", ALLOWED_ORIGIN))
+        .await;
     neighbour.unwrap().fence().await;
     server.client().await.fence().await;
 }
@@ -83,9 +88,9 @@ async fn a_reload_closes_the_sockets_and_links_of_denied_clients() {
     let server = TestServer::with(|it| *it = settings.clone()).await;
     let mut clients = Vec::new();
     for (number, address, origin) in [
-        (1, "192.0.2.1", GOOD),
-        (2, "192.0.2.2", BAD),
-        (3, "192.0.2.3", GOOD),
+        (1, "192.0.2.1", ALLOWED_ORIGIN),
+        (2, "192.0.2.2", DENIED_ORIGIN),
+        (3, "192.0.2.3", ALLOWED_ORIGIN),
     ] {
         let (headers, link) = (headers(address, origin), path(number));
         let mut client = server.try_client("/", &headers).await.unwrap();
@@ -98,7 +103,7 @@ async fn a_reload_closes_the_sockets_and_links_of_denied_clients() {
         clients.push((client, topics, paired(end, partner).await));
     }
     settings.deny_address = vec!["192.0.2.1/32".parse().unwrap()];
-    settings.deny_origin = vec![BAD.parse().unwrap()];
+    settings.deny_origin = vec![DENIED_ORIGIN.parse().unwrap()];
     server.reloader().reload(&settings).unwrap();
     let (mut stays, _topics, mut link) = clients.pop().unwrap();
     for (mut client, mut topics, [end, _partner]) in clients {
@@ -135,7 +140,7 @@ async fn hup_reads_both_lists_and_a_bad_entry_keeps_the_old_ones() {
         files.write("tracker.toml", text);
         tracker.signal(Signal::HUP);
     };
-    let mut open = page(&tracker, "192.0.2.1", GOOD).await.unwrap();
+    let mut open = page(&tracker, "192.0.2.1", ALLOWED_ORIGIN).await.unwrap();
     open.fence().await;
     reload("deny-address = ['192.0.2.1']\ndeny-origin = ['HTTPS://Bad.example/']\n");
     assert_eq!(open.closed().await, 1008);
@@ -151,12 +156,12 @@ async fn hup_reads_both_lists_and_a_bad_entry_keeps_the_old_ones() {
     ] {
         reload(text);
         tracker.wait_for_log(error);
-        assert!(page(&tracker, "192.0.2.1", GOOD).await.is_err());
-        assert!(page(&tracker, "192.0.2.2", BAD).await.is_err());
-        assert!(page(&tracker, "192.0.2.9", GOOD).await.is_ok());
+        assert!(page(&tracker, "192.0.2.1", ALLOWED_ORIGIN).await.is_err());
+        assert!(page(&tracker, "192.0.2.2", DENIED_ORIGIN).await.is_err());
+        assert!(page(&tracker, "192.0.2.9", ALLOWED_ORIGIN).await.is_ok());
     }
     reload("");
-    let is_served = || async { page(&tracker, "192.0.2.1", BAD).await.is_ok() };
+    let is_served = || async { page(&tracker, "192.0.2.1", DENIED_ORIGIN).await.is_ok() };
     e2e::until("the lists are empty", is_served).await;
     assert!(!tracker.stderr().contains("only after a restart"));
 }
@@ -199,7 +204,7 @@ async fn a_refusal_is_one_line_of_the_log_and_a_flood_is_ten() {
     let flags = "--trusted-proxy 127.0.0.1 --log-addresses full --max-swarms-per-connection 1";
     let tracker = Tracker::start(&Vec::from_iter(flags.split(' ')));
     for (address, refused) in [("192.0.2.1", 100), ("192.0.2.2", 1)] {
-        let mut client = page(&tracker, address, BAD).await.unwrap();
+        let mut client = page(&tracker, address, DENIED_ORIGIN).await.unwrap();
         client
             .announce(&Announce::new(hash(0), peer(refused)))
             .await;
@@ -211,7 +216,7 @@ async fn a_refusal_is_one_line_of_the_log_and_a_flood_is_ten() {
         }
     }
     tracker.wait_for_log(&format!(
-        "WARN refused: too many swarms on one connection client=\"192.0.2.2\" origin=\"{BAD}\" infohash={} \
+        "WARN refused: too many swarms on one connection client=\"192.0.2.2\" origin=\"{DENIED_ORIGIN}\" infohash={} \
          reason=\"connection_swarm_limit\" setting=\"--max-swarms-per-connection\" unlogged=90\n",
         hash(1)
     ));
@@ -240,8 +245,16 @@ async fn a_long_list_is_reloaded_and_outlasts_a_damaged_or_oversized_one() {
         files.write("tracker.toml", text);
         tracker.signal(Signal::HUP);
         tracker.wait_for_log(logged);
-        assert!(page(&tracker, "2001:db8::c34f", GOOD).await.is_err());
-        assert!(page(&tracker, "2001:db8::c350", GOOD).await.is_ok());
+        assert!(
+            page(&tracker, "2001:db8::c34f", ALLOWED_ORIGIN)
+                .await
+                .is_err()
+        );
+        assert!(
+            page(&tracker, "2001:db8::c350", ALLOWED_ORIGIN)
+                .await
+                .is_ok()
+        );
     }
 }
 
@@ -257,7 +270,7 @@ async fn the_only_worker_serves_while_a_reload_waits_for_its_file() {
     tracker.signal(Signal::HUP);
     // This returns once the tracker has opened the other end.
     let unfinished = std::fs::File::create(&config).unwrap();
-    page(&tracker, "192.0.2.1", GOOD)
+    page(&tracker, "192.0.2.1", ALLOWED_ORIGIN)
         .await
         .unwrap()
         .fence()
@@ -279,12 +292,12 @@ async fn narrowing_the_allowed_origins_closes_the_sockets_and_links_of_other_web
         };
         (client, paired(dial().await, dial().await).await)
     };
-    let (mut client, [end, _partner]) = open(1, &[("origin", BAD)]).await;
-    let allowed = open(2, &[("origin", GOOD)]).await;
+    let (mut client, [end, _partner]) = open(1, &[("origin", DENIED_ORIGIN)]).await;
+    let allowed = open(2, &[("origin", ALLOWED_ORIGIN)]).await;
     let own_page = open(3, &[("origin", "http://localhost")]).await;
     let program = open(4, &[]).await;
     let mut settings = TestServer::settings();
-    settings.allow_origin = vec![GOOD.parse().unwrap()];
+    settings.allow_origin = vec![ALLOWED_ORIGIN.parse().unwrap()];
     server.reloader().reload(&settings).unwrap();
     assert_eq!(
         (client.closed().await, end.close_code().await),

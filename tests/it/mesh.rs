@@ -26,7 +26,7 @@ use e2e::TestServer;
 use easypeers::{Easypeers, Event, Events, IceServers, Message, Options, PeerId};
 
 /// Long enough for a machine that does other things as well.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Options that stay on loopback.
 pub(crate) fn options(server: &TestServer) -> Options {
@@ -74,10 +74,10 @@ impl Peer {
                 }
             }
         };
-        match tokio::time::timeout(PATIENCE, wait).await {
+        match tokio::time::timeout(WAIT_TIMEOUT, wait).await {
             Ok(found) => found,
             Err(_) => panic!(
-                "not in {PATIENCE:?}; heard {:#?}, {:?}, {:?}",
+                "not in {WAIT_TIMEOUT:?}; heard {:#?}, {:?}, {:?}",
                 self.heard,
                 self.handle.status(),
                 self.handle.stats()

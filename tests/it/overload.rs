@@ -73,8 +73,8 @@ fn unfinished() -> Vec<u8> {
 
 #[tokio::test]
 async fn unfinished_messages_have_one_budget() {
-    const LIMIT: usize = 1024 * 1024;
-    let server = TestServer::with(|s| s.max_buffered = LIMIT).await;
+    const MAX_BUFFERED: usize = 1024 * 1024;
+    let server = TestServer::with(|s| s.max_buffered = MAX_BUFFERED).await;
     let mut client = server.client().await;
     let mut attackers = Vec::new();
     for _ in 0..20 {
@@ -84,7 +84,7 @@ async fn unfinished_messages_have_one_budget() {
     }
     let closed = "connections_closed_total{reason=\"buffered\"}";
     e2e::until("some are closed and the rest fits", || async {
-        let fits = server.metric("buffered_bytes").await <= LIMIT as f64;
+        let fits = server.metric("buffered_bytes").await <= MAX_BUFFERED as f64;
         fits && server.metric(closed).await >= 5.0
     })
     .await;
@@ -101,8 +101,8 @@ async fn unfinished_messages_have_one_budget() {
 /// Each of their connections stays below the limit for one connection.
 #[tokio::test]
 async fn two_addresses_cannot_use_up_the_memory_for_messages() {
-    const LIMIT: usize = 4 * 1024 * 1024;
-    let server = behind_proxy(|s| s.max_buffered = LIMIT).await;
+    const MAX_BUFFERED: usize = 4 * 1024 * 1024;
+    let server = behind_proxy(|s| s.max_buffered = MAX_BUFFERED).await;
     let open = async |address: &str| {
         let header = format!("X-Forwarded-For: {address}");
         RawClient::upgrade(server.address(), &header).await.0
@@ -119,7 +119,7 @@ async fn two_addresses_cannot_use_up_the_memory_for_messages() {
     let closed = "connections_closed_total{reason=\"buffered\"}";
     let buffered = "buffered_bytes";
     e2e::until("a quarter is free", || async {
-        let fits = server.metric(buffered).await <= (LIMIT / 4 * 3) as f64;
+        let fits = server.metric(buffered).await <= (MAX_BUFFERED / 4 * 3) as f64;
         fits && server.metric(closed).await >= 20.0
     })
     .await;

@@ -145,7 +145,7 @@ async fn malformed_offers_are_skipped_and_the_others_relayed() {
 }
 
 /// Descriptions whose text a parser and printer would change.
-const ODD: [&str; 4] = [
+const UNUSUAL_SDPS: [&str; 4] = [
     "{ \"type\" : \"offer\" ,\n\t\"sdp\":\"v=0\\r\\n\\u0041\\/\\\"\" }",
     "{\"sdp\":\"grüße ☃ \u{1f600} \\ud83d\\ude00\",\"type\":\"offer\"}",
     "{\"type\":\"offer\",\"sdp\":\"a\",\"extra\":[1.0,1e3,-0,{\"b\":null}],\"sdp\":\"b\"}",
@@ -157,7 +157,7 @@ async fn descriptions_are_relayed_byte_for_byte() {
     let server = TestServer::start().await;
     let (mut one, mut two) = (server.client().await, server.client().await);
     two.announce(&Announce::new(hash(1), peer(2))).await;
-    for (number, description) in ODD.into_iter().enumerate() {
+    for (number, description) in UNUSUAL_SDPS.into_iter().enumerate() {
         let id = offer_id(number as u32);
         one.announce(&Announce::new(hash(1), peer(1)).offer(id, description))
             .await;

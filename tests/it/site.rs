@@ -13,7 +13,7 @@ use crate::binary::process::{Tracker, command, run};
 use crate::hosts::namespace::Host;
 
 const INDEX: &str = "<h1>The application</h1>";
-const SHOWS: &str = "Accept: text/html";
+const ACCEPT_HTML: &str = "Accept: text/html";
 
 /// An application in `dist`, next to a secret.
 fn application() -> TempDir {
@@ -101,7 +101,7 @@ async fn files_have_their_types_and_routes_get_the_index() {
         assert_eq!(answer.header("content-security-policy"), "");
     }
     for route in ["/users/ann.lee", "/rooms/peers"] {
-        assert_eq!(get(&server, route, SHOWS).await.body, INDEX);
+        assert_eq!(get(&server, route, ACCEPT_HTML).await.body, INDEX);
     }
     for missing in ["/missing.js", "/.well-known/missing"] {
         assert_eq!(server.get(missing).await.status, 404);
@@ -171,7 +171,10 @@ async fn nothing_hidden_or_outside_is_served() {
     ] {
         assert_eq!(server.get(path).await.status, 404, "{path}");
         assert!(
-            !get(&server, path, SHOWS).await.body.contains("secret"),
+            !get(&server, path, ACCEPT_HTML)
+                .await
+                .body
+                .contains("secret"),
             "{path}"
         );
     }

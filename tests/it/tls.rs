@@ -152,7 +152,7 @@ impl AsyncWrite for ByteByByte {
 
 #[tokio::test]
 async fn the_longest_record_may_come_first_and_byte_by_byte() {
-    const RECORD: usize = 16 * 1024;
+    const TLS_RECORD_BYTES: usize = 16 * 1024;
     let files = TempDir::new();
     let server = start(&files).await;
     let client = e2e::tls::Client::new(server.root.as_ref().unwrap(), rustls::ALL_VERSIONS);
@@ -171,9 +171,9 @@ async fn the_longest_record_may_come_first_and_byte_by_byte() {
             }
             let mut text = Announce::new(hash(1), peer(waits.into())).text();
             // A frame of this length has a head of 8 bytes.
-            text += &" ".repeat(RECORD - 8 - text.len());
+            text += &" ".repeat(TLS_RECORD_BYTES - 8 - text.len());
             let record = frame(0x81, text.as_bytes());
-            assert_eq!(record.len(), RECORD);
+            assert_eq!(record.len(), TLS_RECORD_BYTES);
             stream.write_all(&record).await?;
             stream.flush().await?;
             while !String::from_utf8_lossy(&read).contains("\"interval\"") {

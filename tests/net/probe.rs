@@ -4,7 +4,7 @@
 //! 1. The receiver prints `{"waiting":true}` when the tracker knows it. Now start the sender.
 //! 2. The sender prints `{"join_ms":...}` when the link is up.
 //! 3. The sender prints its report when it has sent everything, and stays. Now send SIGTERM to the receiver.
-//! 4. The receiver prints its report as soon as everything has arrived, or after [`PATIENCE`] without progress.
+//! 4. The receiver prints its report as soon as everything has arrived, or after [`STALL_TIMEOUT`] without progress.
 //!
 //! Every message has a number, the time of sending and a pattern, so the receiver can tell loss, repetition,
 //! damage and delay. Both ends need the same clock.
@@ -28,20 +28,20 @@ use tokio::time::{Instant, interval, sleep, sleep_until, timeout};
 
 /// How long the receiver waits without progress once the sender has finished. Progress is a message, or more bytes
 /// than an idle link has: several large messages may be under way for minutes.
-const PATIENCE: Duration = Duration::from_secs(20);
-const PROGRESS: u64 = 64 << 10;
+const STALL_TIMEOUT: Duration = Duration::from_secs(20);
+const MIN_PROGRESS_BYTES: u64 = 64 << 10;
 
 /// How long the sender waits for a link.
 const LINK_DEADLINE: Duration = Duration::from_secs(60);
 
 /// Between two messages of [`Kind::Beside`]: the rate that every author may keep up.
-const TICK: Duration = Duration::from_millis(50);
+const MESSAGE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Time until the counts of a peer show what it has done.
-const COUNTED: Duration = Duration::from_millis(300);
+const WAIT_FOR_STATS: Duration = Duration::from_millis(300);
 
 /// Direct messages that are under way at the same time.
-const AT_ONCE: usize = 4;
+const MAX_MESSAGES_IN_FLIGHT: usize = 4;
 
 const MIB: usize = 1 << 20;
 
@@ -92,12 +92,12 @@ fn now() -> u64 {
     time.tv_sec.unsigned_abs() * 1_000_000 + time.tv_nsec.unsigned_abs() / 1000
 }
 
-const HEADER: usize = 12;
+const HEADER_BYTES: usize = 12;
 
 fn message(number: u32, length: usize) -> Data {
     let mut bytes = vec![number.to_le_bytes()[0]; length];
     bytes[..4].copy_from_slice(&number.to_le_bytes());
-    bytes[4..HEADER].copy_from_slice(&now().to_le_bytes());
+    bytes[4..HEADER_BYTES].copy_from_slice(&now().to_le_bytes());
     bytes.into()
 }
 
@@ -112,7 +112,7 @@ fn parse(bytes: &[u8]) -> Option<(u32, u64)> {
 /// Counts by what became of the messages: `accepted` or `delivered`, or why not.
 type Results = BTreeMap<String, u32>;
 
-/// Sends direct messages, [`AT_ONCE`] at a time, and yields what became of each.
+/// Sends direct messages, [`MAX_MESSAGES_IN_FLIGHT`] at a time, and yields what became of each.
 fn send_direct(
     peer: &Easypeers,
     to: PeerId,
@@ -125,7 +125,9 @@ fn send_direct(
             Err(error) => error.to_string(),
         }
     };
-    stream::iter(0..count).map(send).buffer_unordered(AT_ONCE)
+    stream::iter(0..count)
+        .map(send)
+        .buffer_unordered(MAX_MESSAGES_IN_FLIGHT)
 }
 
 async fn broadcast(peer: &Easypeers, number: u32, bytes: usize) -> String {
@@ -177,7 +179,7 @@ async fn send(arguments: &Arguments, peer: Easypeers, joined: Instant) -> anyhow
             let path = arguments.file.clone().unwrap_or_default();
             let transfer = peer.send_file(to, path).await?;
             transfer.progress(0).await;
-            let mut ticks = interval(TICK);
+            let mut ticks = interval(MESSAGE_INTERVAL);
             for number in 0..count {
                 ticks.tick().await;
                 *results
@@ -189,7 +191,7 @@ async fn send(arguments: &Arguments, peer: Easypeers, joined: Instant) -> anyhow
         }
         Kind::Beside => {
             let mut sending = pin!(send_direct(&peer, to, u32::MAX, MIB));
-            let mut ticks = interval(TICK);
+            let mut ticks = interval(MESSAGE_INTERVAL);
             let mut number = 0;
             while number < count {
                 tokio::select! {
@@ -203,7 +205,7 @@ async fn send(arguments: &Arguments, peer: Easypeers, joined: Instant) -> anyhow
         }
     }
     let seconds = start.elapsed().as_secs_f64();
-    sleep(COUNTED).await;
+    sleep(WAIT_FOR_STATS).await;
     let stats = peer.stats();
     let report = json!({
         "seconds": seconds,
@@ -239,16 +241,16 @@ async fn receive(arguments: &Arguments, peer: Easypeers) -> anyhow::Result<()> {
         let event = tokio::select! {
             event = events.next() => event,
             _ = finished.recv() => {
-                patience = Some(Instant::now() + PATIENCE);
+                patience = Some(Instant::now() + STALL_TIMEOUT);
                 continue;
             }
             () = sleep_until(patience.unwrap_or_else(Instant::now)), if patience.is_some() => {
                 let received = peer.stats().bytes_received;
-                if received < bytes + PROGRESS {
+                if received < bytes + MIN_PROGRESS_BYTES {
                     break;
                 }
                 bytes = received;
-                patience = Some(Instant::now() + PATIENCE);
+                patience = Some(Instant::now() + STALL_TIMEOUT);
                 continue;
             }
         };
@@ -269,7 +271,7 @@ async fn receive(arguments: &Arguments, peer: Easypeers) -> anyhow::Result<()> {
                 first_sent = first_sent.min(sent);
                 last_arrival = arrival;
                 delays.push(arrival.saturating_sub(sent) as f64 / 1e3);
-                patience = patience.map(|_| Instant::now() + PATIENCE);
+                patience = patience.map(|_| Instant::now() + STALL_TIMEOUT);
             }
             Some(Event::File(offer)) => {
                 let transfer = offer.accept(arguments.file.clone().unwrap_or_default());

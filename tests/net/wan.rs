@@ -2,7 +2,7 @@
 //! devices are TAP devices: what the kernel sends to one of them, this program reads as Ethernet frames, and
 //! writes to the other one when it is due. It needs root, and no netem in the kernel.
 //!
-//! One thread does both directions. After some work it pauses for [`PAUSE`], and then handles what has
+//! One thread does both directions. After some work it pauses for [`POLL_INTERVAL`], and then handles what has
 //! gathered at once. That is what makes 100,000 packets a second cheap, and it makes times inexact by as much.
 
 #![expect(clippy::print_stdout, reason = "says when the devices are there")]
@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use tun_rs::{DeviceBuilder, Layer, SyncDevice};
 
 /// Sleep between two rounds while packets flow. The system adds about 50 µs.
-const PAUSE: Duration = Duration::from_micros(50);
+const POLL_INTERVAL: Duration = Duration::from_micros(50);
 
 /// An Ethernet frame, with room to spare: the devices have an MTU of 1,500 bytes.
 const MAX_FRAME: usize = 2048;
@@ -150,7 +150,7 @@ fn main() -> anyhow::Result<()> {
             any |= direction.deliver();
         }
         if any {
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(POLL_INTERVAL);
             continue;
         }
         let due = directions.iter().filter_map(Direction::next_due).min();

@@ -24,7 +24,7 @@ use crate::wait::within;
 type Socket = WebSocketStream<Box<dyn Io>>;
 
 /// Messages that may wait for a test.
-const WAITING: usize = 100_000;
+const MAX_QUEUED_EVENTS: usize = 100_000;
 
 /// What came from the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -124,7 +124,7 @@ impl Client {
             Err(error) => panic!("no upgrade: {error}"),
         };
         let (sink, stream) = socket.split();
-        let (sender, events) = mpsc::channel(WAITING);
+        let (sender, events) = mpsc::channel(MAX_QUEUED_EVENTS);
         let reader = tokio::spawn(read(stream, sender));
         Ok(Self {
             sink,

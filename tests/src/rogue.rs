@@ -32,14 +32,14 @@ use heard::Wire;
 pub use easypeers_proto::crypto::admission::Role;
 
 /// Bytes that are written at once.
-const BATCH: usize = 16 << 10;
+const WRITE_BATCH_BYTES: usize = 16 << 10;
 
 /// Between two announces of an offer.
-const ANNOUNCE: Duration = Duration::from_secs(5);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Between two tries to make the neighbour connect to nobody. It refuses while the connections that an earlier attacker
 /// has caused are still failing.
-const AGAIN: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A hostile member with one neighbour.
 pub struct Rogue {
@@ -106,7 +106,7 @@ impl Seeker {
             let announce = Announce::new(info_hash, me).with("numwant", 1);
             let announce = announce.offer(id, &description);
             self.client.send(announce.text()).await;
-            let answered = tokio::time::timeout(ANNOUNCE, self.answer_to(id)).await;
+            let answered = tokio::time::timeout(ANNOUNCE_INTERVAL, self.answer_to(id)).await;
             let Ok(sdp) = answered else { continue };
             if let Ok(link) = offer.open(&sdp).await {
                 let remote = member(&sdp);
@@ -287,7 +287,7 @@ impl Rogue {
         .await;
         let each = self.frames.each(&mut self.wire.heard);
         each.iter().for_each(|frame| self.wire.reply(frame));
-        let mut again = Instant::now() + AGAIN;
+        let mut again = Instant::now() + RETRY_INTERVAL;
         let expects_digest = self.role == Role::Answerer;
         let deadline = tokio::time::timeout(DEADLINE, async {
             while !self.wire.heard.effects.are_all(expects_digest) {
@@ -298,7 +298,7 @@ impl Rogue {
                 } else {
                     let missing = self.frames.missing(&self.wire.heard.effects);
                     missing.iter().for_each(|frame| self.wire.reply(frame));
-                    again += AGAIN;
+                    again += RETRY_INTERVAL;
                 }
             }
         });
@@ -311,7 +311,7 @@ impl Rogue {
         let mut sent = each.len() as u64;
         loop {
             let mut batch = self.wire.take_out();
-            while batch.len() < BATCH {
+            while batch.len() < WRITE_BATCH_BYTES {
                 for frame in self.frames.each(&mut self.wire.heard) {
                     write(&frame, self.wire.number(), &mut batch);
                     sent += 1;

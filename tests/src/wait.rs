@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Between two questions of [`until`].
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Waits for `future`, not for ever.
 ///
@@ -30,6 +30,6 @@ pub async fn until<F: Future<Output = bool>>(what: &str, mut question: impl FnMu
     let start = Instant::now();
     while !question().await {
         assert!(start.elapsed() < DEADLINE, "waited in vain until {what}");
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

@@ -15,26 +15,26 @@ use tokio_tungstenite::{
 use crate::connect::Target;
 
 /// Swarms of one connection: below the limit that trackers put on it.
-const SWARMS_EACH: u32 = 400;
+const SWARMS_PER_CONNECTION: u32 = 400;
 
 /// Connections that join their swarms at the same time.
-const JOINING: u32 = 16;
+const MAX_CONCURRENT_JOINS: u32 = 16;
 
 /// How many connections `swarms` take.
 pub(crate) fn connections(swarms: u32) -> u32 {
-    swarms.div_ceil(SWARMS_EACH)
+    swarms.div_ceil(SWARMS_PER_CONNECTION)
 }
 
 /// Joins `swarms` swarms. The connections stay open, and answer pings, until the process ends.
 pub(crate) async fn join(target: &Target, swarms: u32, seed: u64) -> Result<()> {
     let mut joining = JoinSet::new();
-    for first in (0..swarms).step_by(SWARMS_EACH as usize) {
-        if joining.len() >= JOINING as usize
+    for first in (0..swarms).step_by(SWARMS_PER_CONNECTION as usize) {
+        if joining.len() >= MAX_CONCURRENT_JOINS as usize
             && let Some(joined) = joining.join_next().await
         {
             joined??;
         }
-        let count = SWARMS_EACH.min(swarms - first);
+        let count = SWARMS_PER_CONNECTION.min(swarms - first);
         let target = target.clone();
         let rng = StdRng::seed_from_u64(seed ^ u64::from(first) << 32);
         joining.spawn_local(join_some(target, count, rng));

@@ -59,13 +59,13 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<Option<Frame<'_>>, &'static str> {
 /// Appends a masked frame whose payload `write` appends.
 pub(crate) fn push(out: &mut Vec<u8>, opcode: u8, write: impl FnOnce(&mut Vec<u8>)) {
     // Room for the longest header; a shorter one is moved up to the payload below.
-    const ROOM: usize = 14;
+    const MAX_HEADER_BYTES: usize = 14;
     let start = out.len();
-    out.resize(start + ROOM, 0);
+    out.resize(start + MAX_HEADER_BYTES, 0);
     write(out);
-    let length = out.len() - start - ROOM;
+    let length = out.len() - start - MAX_HEADER_BYTES;
 
-    let mut header = [0; ROOM];
+    let mut header = [0; MAX_HEADER_BYTES];
     header[0] = 0x80 | opcode;
     let size = match length {
         0..126 => {
@@ -85,9 +85,9 @@ pub(crate) fn push(out: &mut Vec<u8>, opcode: u8, write: impl FnOnce(&mut Vec<u8
     };
     let key = (mix(length as u64 ^ (start as u64) << 32) as u32).to_be_bytes();
     header[size..size + 4].copy_from_slice(&key);
-    mask(&mut out[start + ROOM..], key);
-    let unused = ROOM - size - 4;
-    out[start + unused..start + ROOM].copy_from_slice(&header[..size + 4]);
+    mask(&mut out[start + MAX_HEADER_BYTES..], key);
+    let unused = MAX_HEADER_BYTES - size - 4;
+    out[start + unused..start + MAX_HEADER_BYTES].copy_from_slice(&header[..size + 4]);
     if unused > 0 {
         out.drain(start..start + unused);
     }

@@ -19,7 +19,7 @@ use tokio::{
     task::JoinSet,
 };
 
-use crate::{args::Args, connect::Target, modes::OPENING, process::Processes};
+use crate::{args::Args, connect::Target, modes::MAX_CONCURRENT_HANDSHAKES, process::Processes};
 
 /// Asked after each handshake, because the ticket arrives with the first answer.
 const REQUEST: &[u8] = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
@@ -57,7 +57,7 @@ pub(crate) async fn run(args: &Args) -> Result<bool> {
 /// How many resumed, and averages for each.
 async fn visit_all(clients: &[Target], server: &Processes) -> Result<Value> {
     let before = server.cpu()?;
-    let limit = Arc::new(Semaphore::new(OPENING));
+    let limit = Arc::new(Semaphore::new(MAX_CONCURRENT_HANDSHAKES));
     let mut visiting = JoinSet::new();
     for client in clients {
         let permit = Arc::clone(&limit).acquire_owned().await?;

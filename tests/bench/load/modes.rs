@@ -21,15 +21,15 @@ use crate::{
 };
 
 /// Handshakes under way at once.
-pub(crate) const OPENING: usize = 128;
+pub(crate) const MAX_CONCURRENT_HANDSHAKES: usize = 128;
 
 /// Open loop: how old an announce becomes before it counts as lost while the load goes on. Clients
 /// give up their offers later than that; an overloaded tracker is seen in the latencies.
-const FORGOTTEN: Duration = Duration::from_secs(30);
+const ANNOUNCE_LOST_AFTER: Duration = Duration::from_secs(30);
 
 /// How long memory must stay the same to count as settled.
-const SETTLED: Duration = Duration::from_secs(3);
-const SETTLING: Duration = Duration::from_secs(20);
+const SETTLED_AFTER: Duration = Duration::from_secs(3);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What a measured window cost.
 #[derive(Debug)]
@@ -110,7 +110,7 @@ impl Run<'_> {
             self.shared.state.borrow_mut().deflate = None;
         }
         background::join(&targets[0], args.background_swarms, self.seed).await?;
-        let limit = Arc::new(Semaphore::new(OPENING));
+        let limit = Arc::new(Semaphore::new(MAX_CONCURRENT_HANDSHAKES));
         let failed = Rc::new(Cell::new(0_u32));
         let mut opening = JoinSet::new();
         let start = Instant::now();
@@ -149,7 +149,7 @@ impl Run<'_> {
             args.connections
         };
         let joined = || state.borrow().joined >= expected && state.borrow().outstanding == 0;
-        if !self.wait_for(args.timeout.max(SETTLED), joined).await {
+        if !self.wait_for(args.timeout.max(SETTLED_AFTER), joined).await {
             let state = state.borrow();
             bail!(
                 "{} of {expected} connections joined; failures: {:?}; faults: {:?}",
@@ -227,7 +227,7 @@ impl Run<'_> {
         let end = Instant::now() + time;
         let timeout = match self.args.mode {
             Mode::Max => self.args.timeout,
-            _ => self.args.timeout.max(FORGOTTEN),
+            _ => self.args.timeout.max(ANNOUNCE_LOST_AFTER),
         };
         let timeout = timeout.as_nanos() as u64;
         let mut sweep = Instant::now();
@@ -259,7 +259,8 @@ impl Run<'_> {
         let start = Instant::now();
         let mut last = self.server_rss()?;
         let mut since = start;
-        while since.elapsed() < SETTLED && start.elapsed() < SETTLING && last.is_some() {
+        while since.elapsed() < SETTLED_AFTER && start.elapsed() < SETTLE_TIMEOUT && last.is_some()
+        {
             sleep(Duration::from_millis(500)).await;
             let rss = self.server_rss()?;
             let (now, then) = (rss.unwrap_or_default(), last.unwrap_or_default());
@@ -326,7 +327,7 @@ impl Run<'_> {
         let state = &self.shared.state;
         let ended = || state.borrow().peers.iter().all(|peer| !peer.live);
         ensure!(
-            self.wait_for(SETTLED, ended).await,
+            self.wait_for(SETTLED_AFTER, ended).await,
             "connections do not end"
         );
         Ok(())

@@ -6,10 +6,10 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Resource, Rlimit, getpid, getrlimit, setrlimit};
 
 /// Microseconds in a tick of /proc/PID/stat: 100 Hz on all that Linux runs on here.
-const TICK: u64 = 10_000;
+const MICROS_PER_TICK: u64 = 10_000;
 
 /// Descriptors for everything but the connections.
-const OTHER_FILES: u64 = 64;
+const RESERVED_DESCRIPTORS: u64 = 64;
 
 /// Processes that are watched together.
 #[derive(Debug, Clone)]
@@ -49,7 +49,7 @@ fn cpu(pid: u32) -> Result<u64> {
     let mut fields = fields.split_ascii_whitespace().skip(11);
     let mut ticks = || fields.next()?.parse::<u64>().ok();
     let (user, system) = (ticks(), ticks());
-    Ok((user.with_context(|| path.clone())? + system.context(path)?) * TICK)
+    Ok((user.with_context(|| path.clone())? + system.context(path)?) * MICROS_PER_TICK)
 }
 
 fn rss(pid: u32) -> Result<u64> {
@@ -63,7 +63,7 @@ fn rss(pid: u32) -> Result<u64> {
 
 /// Makes room for that many connections, or says why there is none.
 pub(crate) fn reserve_files(connections: u32) -> Result<()> {
-    let needed = u64::from(connections) + OTHER_FILES;
+    let needed = u64::from(connections) + RESERVED_DESCRIPTORS;
     let limit = getrlimit(Resource::Nofile);
     if limit.current.is_none_or(|current| current >= needed) {
         return Ok(());

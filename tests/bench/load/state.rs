@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Finished announces that a peer remembers, to notice what comes twice.
-const REMEMBERED: usize = 8;
+const MAX_REMEMBERED_ANNOUNCES: usize = 8;
 
 /// One offer of an announce on its way.
 #[derive(Debug, Clone, Copy, Default)]
@@ -232,7 +232,7 @@ impl State {
     fn finished(&mut self, connection: u32) {
         self.outstanding -= 1;
         let peer = &mut self.peers[connection as usize];
-        while peer.announces.len() > REMEMBERED && peer.announces[0].finished {
+        while peer.announces.len() > MAX_REMEMBERED_ANNOUNCES && peer.announces[0].finished {
             peer.announces.pop_front();
             peer.first_seq += 1;
         }

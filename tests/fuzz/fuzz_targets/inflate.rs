@@ -12,7 +12,7 @@ use flate2::{Compress, Compression, FlushCompress};
 use libfuzzer_sys::fuzz_target;
 use tracker::ws::{CloseReason, Message, ProtocolError, Status, WebSocket};
 
-const LIMIT: usize = 64 * 1024;
+const MAX_MESSAGE_BYTES: usize = 64 * 1024;
 
 /// What a sender leaves out at the end of each payload.
 const TAIL: [u8; 4] = [0, 0, 0xff, 0xff];
@@ -89,13 +89,13 @@ fuzz_target!(|data: &[u8]| {
         0 => input.to_vec(),
         every => compress(input, usize::from(every)),
     };
-    let whole = receive(&frames(&payload, &[0]), usize::MAX, LIMIT);
+    let whole = receive(&frames(&payload, &[0]), usize::MAX, MAX_MESSAGE_BYTES);
     if kind != 0 {
         assert_eq!(whole.as_deref(), Ok(input));
     }
     let cut = frames(&payload, &[a, b, c]);
     for piece in [1, 7, usize::MAX] {
-        assert_eq!(whole, receive(&cut, piece, LIMIT));
+        assert_eq!(whole, receive(&cut, piece, MAX_MESSAGE_BYTES));
     }
     // It just fits, or it is too long by one byte. The limit holds for the payload too.
     if let Ok(message) = whole

@@ -15,7 +15,7 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, Server
 use tracker::fuzzing::Tls;
 
 /// Bytes that the tracker decrypts at a time.
-const PLAIN: usize = 64 * 1024;
+const PLAINTEXT_BUFFER_BYTES: usize = 64 * 1024;
 
 struct Configs {
     client: Arc<ClientConfig>,
@@ -89,7 +89,7 @@ struct Session {
 
 /// Decrypts as a connection's task does it.
 fn decrypt(tls: &mut Tls, stream: &[u8], sizes: &[u8]) -> io::Result<Vec<u8>> {
-    let (mut out, mut plain) = (Vec::new(), vec![0; PLAIN]);
+    let (mut out, mut plain) = (Vec::new(), vec![0; PLAINTEXT_BUFFER_BYTES]);
     let mut rest = stream;
     for size in sizes.iter().cycle() {
         let size = match usize::from(*size) {

@@ -11,10 +11,10 @@ use std::ops::ControlFlow;
 use libfuzzer_sys::fuzz_target;
 use tracker::ws::{Close, CloseCode, Message, Status, WebSocket};
 
-const LIMIT: usize = 4096;
+const MAX_MESSAGE_BYTES: usize = 4096;
 
 /// What may be kept beside the message: a control frame and a fixed size.
-const FIXED: usize = 256;
+const MAX_OVERHEAD_BYTES: usize = 256;
 
 #[derive(Debug, PartialEq)]
 enum Owned {
@@ -31,7 +31,7 @@ struct Outcome {
 }
 
 fn run(input: &[u8], sizes: &[u8], stop: u8) -> Outcome {
-    let mut ws = WebSocket::new(LIMIT);
+    let mut ws = WebSocket::new(MAX_MESSAGE_BYTES);
     if stop & 0x80 != 0 {
         ws.allow_deflate();
     }
@@ -59,7 +59,7 @@ fn run(input: &[u8], sizes: &[u8], stop: u8) -> Outcome {
             }
         });
         pong |= received.pong;
-        assert!(ws.heap_size() <= LIMIT + FIXED);
+        assert!(ws.heap_size() <= MAX_MESSAGE_BYTES + MAX_OVERHEAD_BYTES);
         if rest.is_empty() {
             break;
         }

@@ -154,9 +154,9 @@ async fn foreign_keys_are_counted_and_dropped() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn huge_values_are_not_read() {
-    const SIZE: usize = 50 << 20;
+    const HUGE_BYTES: usize = 50 << 20;
     let redis = Redis::start(&[]);
-    let huge = vec![b'x'; SIZE];
+    let huge = vec![b'x'; HUGE_BYTES];
     redis.ask(&[b"HSET", &swarm_key(hash(2))[..], b"eight!!!", &huge]);
     let (a, b) = (redis.node(&[]), redis.node(&[]));
     are_together(&[&a, &b]).await;
@@ -175,5 +175,5 @@ async fn huge_values_are_not_read() {
     are_together(&[&a, &b, &c]).await;
     meet(hash(1), &mut one, &mut two).await;
     let peak = a.peak_kib() << 10;
-    assert!(peak < SIZE as u64, "{peak} bytes");
+    assert!(peak < HUGE_BYTES as u64, "{peak} bytes");
 }

@@ -52,7 +52,7 @@ fn peer_with_clock(server: &TestServer, topic: &str, offset: &Path) -> Process {
 }
 
 /// What a peer with one neighbour says whose clock is ten minutes late.
-const BEHIND: &str = "10 min behind the other peer's clock";
+const CLOCK_BEHIND_WARNING: &str = "10 min behind the other peer's clock";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Debian's faketime"]
@@ -91,10 +91,11 @@ async fn a_peer_whose_clock_is_wrong_says_so_and_is_heard_once_it_is_set() {
     right
         .event(json!({"event": "connect", "peer": address}))
         .await;
-    late.note(BEHIND).await;
+    late.note(CLOCK_BEHIND_WARNING).await;
     until("an event says so", || {
         let lines = late.lines();
-        let says = |line: &String| line.contains("\"degraded\"") && line.contains(BEHIND);
+        let says =
+            |line: &String| line.contains("\"degraded\"") && line.contains(CLOCK_BEHIND_WARNING);
         std::future::ready(lines.iter().any(says))
     })
     .await;
@@ -114,7 +115,9 @@ async fn a_peer_whose_clock_is_wrong_says_so_and_is_heard_once_it_is_set() {
     late.event(json!({"event": "message", "data": "welcome back"}))
         .await;
     let notes = late.notes();
-    let said = notes.iter().filter(|note| note.contains(BEHIND));
+    let said = notes
+        .iter()
+        .filter(|note| note.contains(CLOCK_BEHIND_WARNING));
     assert_eq!(said.count(), 1, "{notes:#?}");
 }
 

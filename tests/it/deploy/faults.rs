@@ -19,10 +19,10 @@ use self::rooms::Rooms;
 use crate::hosts::namespace::Host;
 
 /// Set in the copy of the test program that runs inside a network namespace.
-const INSIDE: &str = "FAULTS_INSIDE";
+const IN_NAMESPACE_VARIABLE: &str = "FAULTS_INSIDE";
 
 /// A fault that lasts is held for at least so many seconds. The default is longer than a silent member stays in its room.
-const HOLD: (&str, u64) = ("FAULT_SECONDS", 16);
+const MIN_FAULT_SECONDS: (&str, u64) = ("FAULT_SECONDS", 16);
 
 /// A cluster with its users.
 struct Run {
@@ -47,21 +47,27 @@ impl Run {
 }
 
 async fn hold() {
-    let seconds = std::env::var(HOLD.0).map_or(HOLD.1, |text| text.parse().unwrap());
+    let seconds = std::env::var(MIN_FAULT_SECONDS.0)
+        .map_or(MIN_FAULT_SECONDS.1, |text| text.parse().unwrap());
     tokio::time::sleep(Duration::from_secs(seconds)).await;
 }
 
 /// Runs the test of this `name` again in a namespace of its own, where `fault` happens. Returns how many probes were refused.
 #[expect(clippy::print_stdout, reason = "the figures are for the benchmark")]
 fn run(name: &str, fault: impl AsyncFnOnce(&mut Run)) -> Option<usize> {
-    if std::env::var_os(INSIDE).is_none() {
+    if std::env::var_os(IN_NAMESPACE_VARIABLE).is_none() {
         let mut test = Command::new(std::env::current_exe().unwrap());
         let name = format!("deploy::faults::{name}");
         test.args([&name, "--exact", "--ignored", "--nocapture"]);
         let host = Host::new()?;
         let mut inside = host.enter(&test);
-        let kept = std::env::vars().filter(|(name, _)| name == "PATH" || name == HOLD.0);
-        let output = inside.envs(kept).env(INSIDE, "1").output().unwrap();
+        let kept =
+            std::env::vars().filter(|(name, _)| name == "PATH" || name == MIN_FAULT_SECONDS.0);
+        let output = inside
+            .envs(kept)
+            .env(IN_NAMESPACE_VARIABLE, "1")
+            .output()
+            .unwrap();
         let text = [output.stdout, output.stderr].concat();
         let text = String::from_utf8_lossy(&text);
         println!("{text}");
@@ -115,7 +121,7 @@ fn the_nodes_restart_in_turn() {
 
 /// These run with `--full`.
 mod full {
-    use super::cluster::{CLUSTER, STORE};
+    use super::cluster::{CLUSTER_PORT, STORE_PORT};
     use super::*;
 
     #[test]
@@ -162,7 +168,7 @@ mod full {
     #[ignore = "needs root and Debian's caddy"]
     fn a_node_loses_both_redis_servers() {
         run("full::a_node_loses_both_redis_servers", async |run| {
-            run.cluster.cut_off(0, &[CLUSTER, STORE]);
+            run.cluster.cut_off(0, &[CLUSTER_PORT, STORE_PORT]);
             run.endures().await;
             // Visitors go to the other node, and could not find a room that had stayed here.
             run.cluster.has_no_clients(0).await;
@@ -174,7 +180,7 @@ mod full {
     #[ignore = "needs root and Debian's caddy"]
     fn a_node_loses_the_store() {
         run("full::a_node_loses_the_store", async |run| {
-            run.cluster.cut_off(0, &[STORE]);
+            run.cluster.cut_off(0, &[STORE_PORT]);
             run.endures().await;
             run.cluster.pass_packets();
         });
@@ -184,10 +190,10 @@ mod full {
     #[ignore = "needs root and Debian's caddy"]
     fn the_redis_of_the_cluster_is_killed() {
         run("full::the_redis_of_the_cluster_is_killed", async |run| {
-            run.cluster.kill_redis(CLUSTER);
+            run.cluster.kill_redis(CLUSTER_PORT);
             hold().await;
             run.works().await;
-            run.cluster.start_redis(CLUSTER).await;
+            run.cluster.start_redis(CLUSTER_PORT).await;
         });
     }
 
@@ -196,7 +202,7 @@ mod full {
     fn the_redis_of_the_cluster_is_cut_off() {
         run("full::the_redis_of_the_cluster_is_cut_off", async |run| {
             for node in [0, 1] {
-                run.cluster.cut_off(node, &[CLUSTER]);
+                run.cluster.cut_off(node, &[CLUSTER_PORT]);
             }
             hold().await;
             run.works().await;
@@ -210,9 +216,9 @@ mod full {
         run(
             "full::the_redis_of_the_store_is_killed_for_5_s",
             async |run| {
-                run.cluster.kill_redis(STORE);
+                run.cluster.kill_redis(STORE_PORT);
                 tokio::time::sleep(Duration::from_secs(5)).await;
-                run.cluster.start_redis(STORE).await;
+                run.cluster.start_redis(STORE_PORT).await;
             },
         );
     }

@@ -12,7 +12,7 @@ use super::end::{End, ask, exchange, pair, paired, path};
 use crate::cluster::redis::{Redis, metric_becomes};
 use crate::tls::{make_certificate, point_to};
 
-const HOPS: &str = "fallback_hops_total{result=\"ok\"}";
+const HOPS_METRIC: &str = "fallback_hops_total{result=\"ok\"}";
 
 /// The settings of a node of the cluster with this name.
 fn node(cluster: &str) -> impl FnOnce(&mut Settings) {
@@ -42,7 +42,7 @@ async fn two_nodes(cluster: &str) -> [TestServer; 2] {
 /// Opens a link with one end at each node. Returns the owner of the link first, and its end first.
 async fn by_owner(mut nodes: [TestServer; 2]) -> ([TestServer; 2], [End; 2]) {
     let mut ends = pair(&nodes[0], &nodes[1], &path(1)).await;
-    if nodes[0].metric(HOPS).await == 1.0 {
+    if nodes[0].metric(HOPS_METRIC).await == 1.0 {
         nodes.reverse();
         ends.reverse();
     }
@@ -71,7 +71,7 @@ async fn a_link_crosses_nodes_that_need_tls_a_proxy_header_and_a_token() {
     let mut ends = pair(&nodes[0], &nodes[1], &path).await;
     exchange(&mut ends, 300).await;
     assert_eq!(
-        nodes[0].metric(HOPS).await + nodes[1].metric(HOPS).await,
+        nodes[0].metric(HOPS_METRIC).await + nodes[1].metric(HOPS_METRIC).await,
         1.0
     );
 

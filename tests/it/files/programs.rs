@@ -187,17 +187,21 @@ async fn a_file_goes_through_the_tracker_and_a_wrong_code_counts_there_too() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "it has to outlast the minute after which a silent sender is given up"]
 async fn a_file_that_trickles_through_the_tracker_for_over_a_minute_arrives() {
-    const RATE: usize = 2048;
+    const MAX_RELAY_RATE: usize = 2048;
     let server = TestServer::with(|settings| {
         settings.relay.turn = true;
         settings.relay.turn_listen = vec!["127.0.0.1:0".parse().unwrap()];
-        settings.relay.turn_max_rate_per_address = RATE;
+        settings.relay.turn_max_rate_per_address = MAX_RELAY_RATE;
     })
     .await;
-    let (from, to, bytes) = (TempDir::new(), TempDir::new(), content(110 * RATE));
+    let (from, to, bytes) = (
+        TempDir::new(),
+        TempDir::new(),
+        content(110 * MAX_RELAY_RATE),
+    );
     let (sender, code) = send(&server, &[&from.write("file", &bytes)]).await;
     let receiver = receive(&server, &code, &to, &["--transport", "websocket"]);
-    for carried in (0..bytes.len()).step_by(5 * RATE) {
+    for carried in (0..bytes.len()).step_by(5 * MAX_RELAY_RATE) {
         let forwarded = async || server.metric("fallback_forwarded_bytes_total").await;
         e2e::until("more bytes", async || forwarded().await >= carried as f64).await;
     }

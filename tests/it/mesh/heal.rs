@@ -19,10 +19,10 @@ use tokio::time::Instant;
 use super::options;
 
 /// Peers unless the environment says otherwise.
-const PEERS: usize = 24;
+const DEFAULT_PEERS: usize = 24;
 
 /// More than enough for everything that is waited for, on a machine that does other things as well.
-const PATIENCE: Duration = Duration::from_secs(120);
+const HEAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Who got which message, and how often.
 type Heard = Arc<Mutex<BTreeMap<String, BTreeMap<PeerId, usize>>>>;
@@ -70,7 +70,10 @@ fn peers_of(processes: &[Process]) -> Vec<&Easypeers> {
 async fn until(what: &str, holds: impl Fn() -> bool) -> f64 {
     let start = Instant::now();
     while !holds() {
-        assert!(start.elapsed() < PATIENCE, "waited in vain until {what}");
+        assert!(
+            start.elapsed() < HEAL_TIMEOUT,
+            "waited in vain until {what}"
+        );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     start.elapsed().as_secs_f64()
@@ -165,7 +168,7 @@ async fn a_mesh_heals_with_and_without_a_tracker() {
     let count = std::env::var("E2E_MESH_PEERS")
         .ok()
         .and_then(|text| text.parse().ok())
-        .unwrap_or(PEERS);
+        .unwrap_or(DEFAULT_PEERS);
     let mut server = TestServer::start().await;
     let address = server.address();
     let options = options(&server);

@@ -7,7 +7,7 @@ use easypeers::{Allow, Easypeers, InfoHash, Kept, SendError, SharedState};
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::{PATIENCE, options};
+use super::{WAIT_TIMEOUT, options};
 
 async fn board(server: &TestServer, password: &str) -> (Easypeers, SharedState, Kept) {
     let mut options = options(server);
@@ -27,20 +27,26 @@ async fn a_state_outlives_its_last_member_and_opens_only_with_its_password() {
     state.set("winner", &"Anna".to_owned()).unwrap();
     state.set("round", &1).unwrap();
     assert!(!kept.is_saved());
-    timeout(PATIENCE, kept.saved()).await.unwrap().unwrap();
+    timeout(WAIT_TIMEOUT, kept.saved()).await.unwrap().unwrap();
     state.delete("round").unwrap();
     first.close().await;
     assert!(kept.is_saved(), "closing waits for it");
 
     let (stranger, state, kept) = board(&server, "wrong").await;
     state.set("winner", &"Eve".to_owned()).unwrap();
-    let refusal = timeout(PATIENCE, kept.saved()).await.unwrap().unwrap_err();
+    let refusal = timeout(WAIT_TIMEOUT, kept.saved())
+        .await
+        .unwrap()
+        .unwrap_err();
     assert_eq!(refusal.code(), "wrong_secret");
     stranger.close().await;
     assert!(!kept.is_saved());
 
     let (_last, state, kept) = board(&server, "right").await;
-    timeout(PATIENCE, state.loaded()).await.unwrap().unwrap();
+    timeout(WAIT_TIMEOUT, state.loaded())
+        .await
+        .unwrap()
+        .unwrap();
     assert_eq!(state.to_json(), json!({"winner": "Anna"}));
     assert_eq!((kept.is_saved(), kept.unreadable()), (true, 0));
 }
@@ -49,10 +55,13 @@ async fn a_state_outlives_its_last_member_and_opens_only_with_its_password() {
 async fn a_tracker_without_a_store_says_so() {
     let server = TestServer::start().await;
     let (peer, state, kept) = board(&server, "any").await;
-    let refusal = timeout(PATIENCE, kept.loaded()).await.unwrap().unwrap_err();
+    let refusal = timeout(WAIT_TIMEOUT, kept.loaded())
+        .await
+        .unwrap()
+        .unwrap_err();
     assert_eq!(refusal.code(), "no_store");
     assert!(refusal.to_string().contains("--store"), "{refusal}");
-    let same = timeout(PATIENCE, state.loaded()).await.unwrap();
+    let same = timeout(WAIT_TIMEOUT, state.loaded()).await.unwrap();
     assert_eq!(same, Err(SendError::StoreRefused(Box::new(refusal))));
     let error = peer.state("other").unwrap().keep_at("example.org");
     assert_eq!(error.unwrap_err().code(), "invalid_argument");
@@ -74,7 +83,10 @@ async fn members_that_cannot_link_follow_the_store_until_one_erases_the_state() 
     server.counts_become(swarm, 0, 2).await;
     let [read, written] = [&reader, &writer].map(|peer| peer.state("board").unwrap());
     let [reading, writing] = [&read, &written].map(|state| state.keep().unwrap());
-    timeout(PATIENCE, reading.loaded()).await.unwrap().unwrap();
+    timeout(WAIT_TIMEOUT, reading.loaded())
+        .await
+        .unwrap()
+        .unwrap();
     let mut changes = read.changes();
     // Polling would need at least 15 s for each round.
     let rounds = async {
@@ -85,14 +97,17 @@ async fn members_that_cannot_link_follow_the_store_until_one_erases_the_state() 
     };
     timeout(Duration::from_secs(40), rounds).await.unwrap();
 
-    timeout(PATIENCE, writing.erase()).await.unwrap().unwrap();
+    timeout(WAIT_TIMEOUT, writing.erase())
+        .await
+        .unwrap()
+        .unwrap();
     assert_eq!(writing.erase().await.unwrap_err().code(), "deleted");
     read.set("round", &9).unwrap();
-    let refusal = timeout(PATIENCE, reading.saved()).await.unwrap();
+    let refusal = timeout(WAIT_TIMEOUT, reading.saved()).await.unwrap();
     assert_eq!(refusal.unwrap_err().code(), "deleted");
     let visitor = hermit().await.state("board").unwrap();
     visitor.keep().unwrap();
-    let refusal = timeout(PATIENCE, visitor.loaded()).await.unwrap();
+    let refusal = timeout(WAIT_TIMEOUT, visitor.loaded()).await.unwrap();
     assert!(matches!(refusal, Err(SendError::StoreRefused(it)) if it.code() == "deleted"));
     assert_eq!(visitor.to_json(), json!({}));
 }

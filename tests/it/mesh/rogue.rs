@@ -6,21 +6,21 @@ use e2e::TestServer;
 use e2e::rogue::{Rogue, Role};
 use serde_json::{Value, json};
 
-use super::PATIENCE;
+use super::WAIT_TIMEOUT;
 use super::process::Process;
 
 /// Attackers, one after the other: each comes as a new member.
 const ROGUES: usize = 3;
 
 /// Descriptors that a node with a few links may have open.
-const DESCRIPTORS: usize = 150;
+const MAX_DESCRIPTORS: usize = 150;
 
 /// WebRTC connections that it may make while it is attacked: each attacker causes few, and the others are the offers that it
 /// gives to the tracker.
-const CONNECTIONS: f64 = 60.0;
+const MAX_CONNECTIONS: f64 = 60.0;
 
 /// How much its memory may grow: what all its tables hold at most, and what waits on a link.
-const GROWTH_KIB: u64 = 64 << 10;
+const MAX_GROWTH_KIB: u64 = 64 << 10;
 
 fn descriptors(pid: u32) -> usize {
     fs::read_dir(format!("/proc/{pid}/fd")).unwrap().count()
@@ -81,9 +81,9 @@ async fn a_hostile_member_is_cut_off_and_disturbs_nobody() {
             let from_friend = json!({"event": "message", "from": friend_address, "data": line});
             node.event(from_friend).await;
             let open = descriptors(node.id());
-            assert!(open <= DESCRIPTORS, "{open} descriptors");
+            assert!(open <= MAX_DESCRIPTORS, "{open} descriptors");
         }
-        let attack = tokio::time::timeout(PATIENCE, attack).await;
+        let attack = tokio::time::timeout(WAIT_TIMEOUT, attack).await;
         attack.expect("it is cut off").unwrap();
         e2e::until("its frames are counted as rejected", || async {
             neighbor.metric("rejected_total").await > rejected
@@ -98,9 +98,9 @@ async fn a_hostile_member_is_cut_off_and_disturbs_nobody() {
         assert_eq!(count(neighbor, &address, "once"), 1);
     }
     let grown = resident_kib(node.id()).saturating_sub(before);
-    assert!(grown <= GROWTH_KIB, "{grown} KiB more");
+    assert!(grown <= MAX_GROWTH_KIB, "{grown} KiB more");
     let connections = node.metric("connections_created_total").await;
-    assert!(connections <= CONNECTIONS, "{connections} connections");
+    assert!(connections <= MAX_CONNECTIONS, "{connections} connections");
     for (round, number) in (0..ROGUES).flat_map(|round| (0..20).map(move |at| (round, at))) {
         let line = format!("{round} {number}");
         assert_eq!(count(&node, &friend_address, &line), 1, "{line}");

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::{PATIENCE, Peer, options};
+use super::{Peer, WAIT_TIMEOUT, options};
 
 /// Peers that came in one after the other. With two links each, some are no neighbours.
 async fn room(server: &TestServer, topic: &str, count: usize) -> Vec<Peer> {
@@ -17,7 +17,7 @@ async fn room(server: &TestServer, topic: &str, count: usize) -> Vec<Peer> {
         let mut options = options(server);
         options.max_peers = 2;
         let peer = Peer::join(topic, options).await;
-        timeout(PATIENCE, peer.handle.joined())
+        timeout(WAIT_TIMEOUT, peer.handle.joined())
             .await
             .unwrap()
             .unwrap();
@@ -31,7 +31,10 @@ async fn room(server: &TestServer, topic: &str, count: usize) -> Vec<Peer> {
 
 async fn loaded(peer: &Easypeers) -> SharedState {
     let state = peer.state("board").unwrap();
-    timeout(PATIENCE, state.loaded()).await.unwrap().unwrap();
+    timeout(WAIT_TIMEOUT, state.loaded())
+        .await
+        .unwrap()
+        .unwrap();
     state
 }
 
@@ -153,7 +156,10 @@ async fn a_newcomer_gets_what_was_written_alone_and_a_last_write_survives_its_cl
     first.close().await;
     assert_eq!(board.set("count", &0).unwrap_err().code(), "closed");
     loop {
-        let change = timeout(PATIENCE, changes.next()).await.unwrap().unwrap();
+        let change = timeout(WAIT_TIMEOUT, changes.next())
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!((&*change.key, change.from), ("count", first.address()));
         if change.value == Some(json!(10_000)) {
             break;

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use e2e::{TempDir, until};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::{SHOWS, built, get, serve};
+use super::{ACCEPT_HTML, built, get, serve};
 use crate::binary::process::Tracker;
 
 fn date(folder: &TempDir, name: &str, time: SystemTime) {
@@ -60,7 +60,7 @@ async fn an_export_has_a_file_for_each_page_and_its_own_fallbacks() {
     ]);
     let server = serve(&folder);
     let shown = async |path| {
-        let answer = get(&server, path, SHOWS).await;
+        let answer = get(&server, path, ACCEPT_HTML).await;
         format!(
             "{} {}{}",
             answer.status,

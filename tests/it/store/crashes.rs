@@ -20,7 +20,7 @@ use crate::cluster::redis::Redis;
 const WRITERS: u32 = 4;
 
 /// Between two attempts of a client.
-const RETRY: Duration = Duration::from_millis(2);
+const RETRY_INTERVAL: Duration = Duration::from_millis(2);
 
 #[derive(Debug)]
 struct Shared {
@@ -52,7 +52,7 @@ fn document(shared: &Mutex<Shared>) -> Document {
 async fn failed(shared: &Mutex<Shared>, code: &str) {
     assert!(["lost", "unavailable", "stale"].contains(&code), "{code}");
     shared.lock().unwrap().failures += usize::from(code != "stale");
-    sleep(RETRY).await;
+    sleep(RETRY_INTERVAL).await;
 }
 
 async fn write(shared: Arc<Mutex<Shared>>, writer: u32) {

@@ -160,7 +160,7 @@ fn s5_4_a_ping_between_fragments_is_answered_before_the_message() {
     ];
     let mut input = encode(&frames, &mut Keys::new(1));
     let (mut out, mut before) = (Vec::new(), Vec::new());
-    let mut ws = tracker::ws::WebSocket::new(LIMIT);
+    let mut ws = tracker::ws::WebSocket::new(MAX_MESSAGE_BYTES);
     let _ = ws.receive(&mut input, &mut out, |_, out| {
         before.append(out);
         std::ops::ControlFlow::Continue(())
@@ -213,7 +213,7 @@ fn s7_4_every_code() {
             _ => false,
         };
         let frames = [frame(CLOSE, code.to_be_bytes())];
-        let mut run = Run::new(LIMIT);
+        let mut run = Run::new(MAX_MESSAGE_BYTES);
         run.feed(&encode(&frames, &mut Keys::new(code.into())));
         let reason = if valid {
             CloseReason::Peer(Some(code.into()))
@@ -304,7 +304,7 @@ fn s7_1_2_while_closing() {
 #[test]
 fn s7_1_2_the_callback_closes() {
     let close = Close::new(CloseCode::Policy, "enough");
-    let stopped = || Run::new(LIMIT).stop_at(2, close.clone());
+    let stopped = || Run::new(MAX_MESSAGE_BYTES).stop_at(2, close.clone());
     let start = [
         frame(FIN | TEXT, "1"),
         frame(PING, "x"),
@@ -326,7 +326,7 @@ fn s7_1_2_the_callback_closes() {
 #[test]
 fn closing_a_closed_connection_does_nothing() {
     for input in [frame(CLOSE, ""), raw([0xff])] {
-        let mut run = Run::new(LIMIT);
+        let mut run = Run::new(MAX_MESSAGE_BYTES);
         run.feed(&encode(&[input], &mut Keys::new(0)));
         let before = run.outcome.clone();
         run.close(CloseCode::Normal, "");

@@ -15,7 +15,7 @@ const RSV1: u8 = 0x40;
 const HELLO: [u8; 7] = [0xf2, 0x48, 0xcd, 0xc9, 0xc9, 0x07, 0x00];
 
 fn agreed() -> Run {
-    Run::new(LIMIT).deflate()
+    Run::new(MAX_MESSAGE_BYTES).deflate()
 }
 
 fn inflates(name: &str, payload: &[u8], text: &str) {

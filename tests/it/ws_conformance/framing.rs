@@ -163,7 +163,7 @@ fn s5_4_order_of_fragments() {
         let frames = [frame(TEXT, "a"), frame(FIN | CONTINUE, "b"), raw([first])];
         check_refused(
             "after",
-            LIMIT,
+            MAX_MESSAGE_BYTES,
             &frames,
             open().text("ab"),
             UnexpectedContinuation,
@@ -172,7 +172,7 @@ fn s5_4_order_of_fragments() {
         let frames = [frame(FIN | TEXT, "a"), raw([first])];
         check_refused(
             "after a whole",
-            LIMIT,
+            MAX_MESSAGE_BYTES,
             &frames,
             open().text("a"),
             UnexpectedContinuation,
@@ -190,7 +190,7 @@ fn s5_4_order_of_fragments() {
         ];
         check_refused(
             "inside",
-            LIMIT,
+            MAX_MESSAGE_BYTES,
             &frames,
             open().pong(),
             ExpectedContinuation,
@@ -268,7 +268,7 @@ fn s10_4_messages_beyond_the_limit() {
         &[raw([FIN | TEXT, 0x80 | 127, 0, 0, 0, 0, 0, 1, 0, 1])],
     );
     let huge = raw([BINARY, 0x80 | 127, 0x7f, 255, 255, 255, 255, 255, 255, 255]);
-    too_big("2^63 - 1", LIMIT, &[huge]);
+    too_big("2^63 - 1", MAX_MESSAGE_BYTES, &[huge]);
     too_big("nothing fits", 0, &[raw([FIN | TEXT, 0x81])]);
     let sum = [frame(TEXT, "x".repeat(60)), raw([CONTINUE, 0x80 | 41])];
     too_big("sum", 100, &sum);
@@ -280,13 +280,13 @@ fn s10_4_messages_beyond_the_limit() {
     too_big("sum", 100, &sum);
     let header = encode(&[short(CONTINUE, "", 1 << 40)], &mut Keys::new(0));
     let sum = [frame(TEXT, "x"), raw(&header[..10])];
-    too_big("sum, 64 bits", LIMIT, &sum);
+    too_big("sum, 64 bits", MAX_MESSAGE_BYTES, &sum);
 }
 
 /// Memory grows with what has arrived, not with what is announced.
 #[test]
 fn s10_4_memory() {
-    let mut run = Run::new(LIMIT);
+    let mut run = Run::new(MAX_MESSAGE_BYTES);
     run.feed(&encode(
         &[short(FIN | BINARY, "x", 1 << 20)],
         &mut Keys::new(1),
@@ -304,7 +304,7 @@ fn s10_4_memory() {
     assert_eq!(run.ws.heap_size(), 0, "dropped by our Close");
 
     // Growing by single bytes must not copy everything every time.
-    let mut run = Run::new(LIMIT);
+    let mut run = Run::new(MAX_MESSAGE_BYTES);
     run.feed(&encode(&[frame(BINARY, "x")], &mut Keys::new(1)));
     let mut growths = 0;
     for _ in 0..10_000 {
@@ -321,7 +321,7 @@ fn s10_4_memory() {
     let frames = [frame(FIN | TEXT, "Hello"), frame(PING, "ping")];
     let input = encode(&frames, &mut Keys::new(1));
     for at in 1..input.len() {
-        let mut run = Run::new(LIMIT);
+        let mut run = Run::new(MAX_MESSAGE_BYTES);
         run.feed(&input[..at]);
         run.feed(&input[at..]);
         assert_eq!(run.ws.heap_size(), 0, "cut at {at}");

@@ -13,7 +13,7 @@ pub(super) const PING: u8 = FIN | 0x9;
 pub(super) const PONG: u8 = FIN | 0xa;
 
 /// The limit of most cases.
-pub(super) const LIMIT: usize = 1 << 20;
+pub(super) const MAX_MESSAGE_BYTES: usize = 1 << 20;
 
 /// What a case feeds.
 #[derive(Debug, Clone)]
@@ -267,7 +267,7 @@ pub(super) fn check_with(name: &str, new: impl Fn() -> Run, frames: &[Frame], ex
 }
 
 pub(super) fn check(name: &str, frames: &[Frame], expected: &Outcome) {
-    check_with(name, || Run::new(LIMIT), frames, expected);
+    check_with(name, || Run::new(MAX_MESSAGE_BYTES), frames, expected);
 }
 
 /// The last byte of the frames, and none before, must be refused with this error; `before` is
@@ -294,5 +294,5 @@ pub(super) fn check_refused(
 }
 
 pub(super) fn refused(name: &str, frames: &[Frame], error: ProtocolError, code: u16) {
-    check_refused(name, LIMIT, frames, open(), error, code);
+    check_refused(name, MAX_MESSAGE_BYTES, frames, open(), error, code);
 }

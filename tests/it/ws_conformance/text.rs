@@ -153,7 +153,7 @@ fn s8_1_invalid_text() {
             let before = open().out([0x8a, 0]);
             check_refused(
                 "ping between",
-                LIMIT,
+                MAX_MESSAGE_BYTES,
                 &frames,
                 before,
                 ProtocolError::InvalidUtf8,
@@ -163,7 +163,7 @@ fn s8_1_invalid_text() {
         let frames = [frame(FIN | TEXT, "ok"), frame(FIN | TEXT, bytes)];
         check_refused(
             "second",
-            LIMIT,
+            MAX_MESSAGE_BYTES,
             &frames,
             open().text("ok"),
             ProtocolError::InvalidUtf8,

@@ -17,11 +17,11 @@ use super::heard::{Effects, Heard};
 use super::now_ms;
 
 /// Links that a message may go along.
-const HOPS: u8 = 64;
+const HOP_LIMIT: u8 = 64;
 
 /// Messages that the neighbour is made to ask for at once, and those that are kept until it does.
-const OFFERED: usize = 8;
-const KEPT: usize = 1024;
+const MESSAGES_PER_ANNOUNCEMENT: usize = 8;
+const MAX_KEPT_MESSAGES: usize = 1024;
 
 /// Makes frames for one neighbour.
 pub(super) struct Frames {
@@ -78,7 +78,7 @@ impl Frames {
                 id: message(),
                 to: peer(),
                 hops: 0,
-                hop_limit: HOPS,
+                hop_limit: HOP_LIMIT,
             }
             .into(),
             IHave {
@@ -151,10 +151,10 @@ impl Frames {
 
     /// Announces new messages that the neighbour is to ask for at once.
     fn offer_messages(&mut self, heard: &mut Heard) -> Frame {
-        if heard.offered.len() >= KEPT {
+        if heard.offered.len() >= MAX_KEPT_MESSAGES {
             heard.offered.clear();
         }
-        let new = (0..OFFERED).map(|_| {
+        let new = (0..MESSAGES_PER_ANNOUNCEMENT).map(|_| {
             let envelope = self.broadcast();
             let id = Envelope::decode(&envelope).expect("our own").id();
             heard.offered.insert(id, envelope);
@@ -172,7 +172,7 @@ impl Frames {
     fn route(&self, sealed: Arc<Sealed>, flood: bool) -> Frame {
         Route {
             hops: 0,
-            hop_limit: HOPS,
+            hop_limit: HOP_LIMIT,
             flood,
             sealed,
         }

@@ -22,8 +22,8 @@ const NODES: [&str; 2] = ["100.96.0.2", "100.96.1.2"];
 const REDIS: &str = "10.87.0.2";
 
 /// The ports of the two Redis servers.
-pub(super) const CLUSTER: u16 = 6379;
-pub(super) const STORE: u16 = 6380;
+pub(super) const CLUSTER_PORT: u16 = 6379;
+pub(super) const STORE_PORT: u16 = 6380;
 
 /// The programs come before their hosts and files, so that they are dropped first.
 pub(super) struct Cluster {
@@ -49,7 +49,7 @@ impl Cluster {
             files: TempDir::new(),
         };
         cluster.wire();
-        for port in [CLUSTER, STORE] {
+        for port in [CLUSTER_PORT, STORE_PORT] {
             cluster.start_redis(port).await;
         }
         for node in [0, 1] {
@@ -82,17 +82,17 @@ impl Cluster {
         let mut redis = Command::new("redis-server");
         redis.args(["--port", &port.to_string(), "--requirepass", "secret"]);
         redis.args(["--save", "", "--dir"]).arg(self.files.root());
-        if port == STORE {
+        if port == STORE_PORT {
             redis.args(["--appendonly", "yes", "--appendfsync", "always"]);
         }
         let redis = Tracker::spawn(self.redis_host.enter(&redis));
-        self.redis[usize::from(port - CLUSTER)] = Some(redis);
+        self.redis[usize::from(port - CLUSTER_PORT)] = Some(redis);
         let listens = || async { TcpStream::connect((REDIS, port)).await.is_ok() };
         until("Redis listens", listens).await;
     }
 
     pub(super) fn kill_redis(&mut self, port: u16) {
-        self.redis[usize::from(port - CLUSTER)] = None;
+        self.redis[usize::from(port - CLUSTER_PORT)] = None;
     }
 
     pub(super) fn signal(&self, node: usize, signal: Signal) {
@@ -105,8 +105,8 @@ impl Cluster {
             tokio::task::spawn_blocking(|| old.end()).await.unwrap();
         }
         let tracker = command(&[
-            &format!("--cluster-url=redis://:secret@{REDIS}:{CLUSTER}"),
-            &format!("--store=redis://:secret@{REDIS}:{STORE}"),
+            &format!("--cluster-url=redis://:secret@{REDIS}:{CLUSTER_PORT}"),
+            &format!("--store=redis://:secret@{REDIS}:{STORE_PORT}"),
             "--trusted-proxy=100.96.0.1,100.96.1.1",
             "--no-stun",
         ]);

@@ -10,13 +10,13 @@ use tokio::time::{Instant, sleep};
 
 use super::cluster::{BALANCER, get};
 
-const PAUSE: Duration = Duration::from_millis(250);
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// In the figures, a request that takes longer has failed.
-const PATIENCE: Duration = Duration::from_secs(4);
+const MAX_PROBE_LATENCY: Duration = Duration::from_secs(4);
 
 /// So many requests in a row show that the balancer avoids a broken node.
-const STREAK: usize = 16;
+const MIN_SUCCESS_STREAK: usize = 16;
 
 struct Probe {
     is_websocket: bool,
@@ -40,7 +40,7 @@ impl Probes {
                 for is_websocket in [false, true] {
                     in_flight.spawn(probe(Arc::clone(&shared), is_websocket));
                 }
-                sleep(PAUSE).await;
+                sleep(PROBE_INTERVAL).await;
             }
         });
         Self { all, _task: task }
@@ -53,7 +53,7 @@ impl Probes {
         until("requests succeed", || async {
             let all = self.all.lock().unwrap();
             all[first..]
-                .windows(STREAK)
+                .windows(MIN_SUCCESS_STREAK)
                 .any(|it| it.iter().all(is_good))
         })
         .await;
@@ -63,8 +63,8 @@ impl Probes {
     pub(super) fn end(self, began: Instant) -> (usize, String) {
         let all = self.all.lock().unwrap();
         let has_failed = |probe: &&Probe| match probe.outcome {
-            Some((is_good, took)) => !is_good || took > PATIENCE,
-            None => probe.sent.elapsed() > PATIENCE,
+            Some((is_good, took)) => !is_good || took > MAX_PROBE_LATENCY,
+            None => probe.sent.elapsed() > MAX_PROBE_LATENCY,
         };
         let failed: Vec<_> = all.iter().filter(has_failed).collect();
         let sockets = failed.iter().filter(|it| it.is_websocket).count();

@@ -14,12 +14,12 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::BALANCER;
 
-const SIZES: [usize; 4] = [1, 2, 3, 3];
-const MESSAGE_PAUSE: Duration = Duration::from_millis(500);
-const VISITOR_PAUSE: Duration = Duration::from_secs(4);
+const ROOM_SIZES: [usize; 4] = [1, 2, 3, 3];
+const MESSAGE_INTERVAL: Duration = Duration::from_millis(500);
+const VISITOR_INTERVAL: Duration = Duration::from_secs(4);
 
 /// In the figures, a visitor that has not met the members by then has not found its room.
-const VISIT: Duration = Duration::from_secs(30);
+const VISITOR_JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What has happened in all rooms.
 #[derive(Default)]
@@ -29,7 +29,7 @@ struct Record {
     /// For each receiver and sender, which messages have arrived, and when the last one did.
     received: HashMap<(PeerId, PeerId), (HashSet<u32>, Instant)>,
     /// For each room, how many writes are saved.
-    saved: [u32; SIZES.len()],
+    saved: [u32; ROOM_SIZES.len()],
     /// Whatever must never happen.
     faults: Vec<String>,
     longest_pause: Duration,
@@ -92,7 +92,7 @@ impl Rooms {
         let shared = Arc::<Shared>::default();
         let (mut senders, mut listeners) = (JoinSet::new(), JoinSet::new());
         let mut members = Vec::new();
-        for (room, size) in SIZES.into_iter().enumerate() {
+        for (room, size) in ROOM_SIZES.into_iter().enumerate() {
             let mut peers = Vec::new();
             for _ in 0..size {
                 peers.push(join(room, options()).await);
@@ -177,7 +177,7 @@ impl Rooms {
         }
         self.deliver().await;
         self.listeners.shutdown().await;
-        for room in 0..SIZES.len() {
+        for room in 0..ROOM_SIZES.len() {
             // Without links, it has only what the store has.
             let mut options = options();
             options.allow = Some(Allow::new(|_| false));
@@ -249,7 +249,7 @@ async fn talk(shared: Arc<Shared>, peer: Easypeers) {
             shared.record().faults.push(fault);
         }
         shared.record().sent.insert(peer.address(), number + 1);
-        sleep(MESSAGE_PAUSE).await;
+        sleep(MESSAGE_INTERVAL).await;
     }
 }
 
@@ -291,14 +291,14 @@ async fn send_visitors(shared: Arc<Shared>, rooms: Vec<Vec<PeerId>>) {
         let shared = Arc::clone(&shared);
         visits.spawn(async move {
             let visitor = join(room, options()).await;
-            let meeting = timeout(VISIT, meets(&visitor, &residents));
+            let meeting = timeout(VISITOR_JOIN_TIMEOUT, meets(&visitor, &residents));
             let (met, ()) = tokio::join!(meeting, load(&shared, room, &visitor));
             visitor.close().await;
             let mut record = shared.record();
             record.visitors += 1;
             record.lost_visitors += usize::from(met.is_err());
         });
-        sleep(VISITOR_PAUSE).await;
+        sleep(VISITOR_INTERVAL).await;
     }
     visits.join_all().await;
 }
