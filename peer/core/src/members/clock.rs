@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::list::REFUTE;
+use super::list::REFUTE_TIMEOUT;
 use crate::time::{Mono, ms};
 
 /// The clock runs at most this many times slower than real time, so a member that has crashed is gone within
@@ -51,7 +51,10 @@ impl Clock {
         let slowdown_for = |round_trip, limit| {
             let needed =
                 ms(round_trip).saturating_mul(ROUND_TRIPS_PER_HOP.saturating_mul(hops.into()));
-            needed.checked_div(ms(REFUTE)).unwrap_or(0).min(limit)
+            needed
+                .checked_div(ms(REFUTE_TIMEOUT))
+                .unwrap_or(0)
+                .min(limit)
         };
         let slowdown = slowdown_for(round_trip, MAX_SLOWDOWN)
             .max(slowdown_for(timer_lateness, MAX_SLOWDOWN_BY_LATE_TIMERS));

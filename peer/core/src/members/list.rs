@@ -14,7 +14,7 @@ use super::{Output, Outputs};
 use crate::time::Mono;
 
 /// How long a suspect has to refute a report before it is removed.
-pub(crate) const REFUTE: Duration = Duration::from_secs(5);
+pub(crate) const REFUTE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the tombstone of a [`Status::Gone`] member is kept. Meanwhile, we correct neighbours that still
 /// send its record.
@@ -166,9 +166,9 @@ impl List {
         let Some(entry) = entry.filter(is_reported) else {
             return false;
         };
-        (entry.status, entry.expires_at) = (Status::Suspect, now + REFUTE);
+        (entry.status, entry.expires_at) = (Status::Suspect, now + REFUTE_TIMEOUT);
         self.has_suspects = true;
-        self.schedule_sweep(now + REFUTE);
+        self.schedule_sweep(now + REFUTE_TIMEOUT);
         true
     }
 

@@ -79,7 +79,7 @@ pub use entering::Census;
 use entering::Entering;
 use exodus::Exodus;
 use link::{Link, send_members};
-pub(crate) use list::REFUTE;
+pub(crate) use list::REFUTE_TIMEOUT;
 use list::{Entry, List, Status};
 use roll_call::{DUPLICATE_ANSWER_WINDOW, RollCall};
 

@@ -221,7 +221,7 @@ fn a_refutation_is_forwarded_even_if_it_arrives_in_the_reply_to_an_index() {
     let mut graph = Graph::chain(4);
     graph.isolate(3);
     // This leaves no time for a comparison of the lists.
-    graph.run(REFUTE - SECOND);
+    graph.run(REFUTE_TIMEOUT - SECOND);
     let reported = graph.nodes[3].own.incarnation();
     graph.nodes[3].sign(reported, true);
     let refutation = [Arc::clone(&graph.nodes[3].own)];

@@ -19,11 +19,11 @@
 use std::time::Duration;
 
 use super::sleep::{HIDDEN_SLEEP, SLEEP};
-use crate::members::REFUTE;
+use crate::members::REFUTE_TIMEOUT;
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now, ms};
 
-/// A host without links steps down after this time. The others replace it after [`REFUTE`] at the earliest.
+/// A host without links steps down after this time. The others replace it after [`REFUTE_TIMEOUT`] at the earliest.
 const CUT_OFF: Duration = Duration::from_secs(2);
 
 /// How long a member waits for a link while a tracker counts others, who may be asleep or have another password. It then waits as
@@ -46,7 +46,7 @@ const HEAD_START: Duration = Duration::from_millis(200);
 const TURN: Duration = Duration::from_millis(450);
 
 // A host steps down or notices its sleep before it is replaced, and a lone one before a newcomer goes on without it.
-const _: () = assert!(ms(CUT_OFF) < ms(REFUTE) && ms(SLEEP) < ms(REFUTE));
+const _: () = assert!(ms(CUT_OFF) < ms(REFUTE_TIMEOUT) && ms(SLEEP) < ms(REFUTE_TIMEOUT));
 const _: () = assert!(ms(HIDDEN_SLEEP.0) < ms(WAIT) && ms(NO_TRACKER) < ms(WAIT));
 
 /// What [`Life`] needs to know about links, members and trackers.
@@ -121,7 +121,7 @@ enum Wait {
 enum Loss {
     /// After [`CUT_OFF`], this member begins a round, unless the tracker says that it is the only one left.
     Fresh,
-    /// After [`REFUTE`], it gives up its links.
+    /// After [`REFUTE_TIMEOUT`], it gives up its links.
     Old,
     /// Then it forgets the others, which in a large room waits a while longer.
     Final,
@@ -244,12 +244,12 @@ impl Life {
                 return Some(Need::CatchUp);
             }
         }
-        if self.loss == Some(Loss::Old) && self.has_passed(now, since + REFUTE) {
+        if self.loss == Some(Loss::Old) && self.has_passed(now, since + REFUTE_TIMEOUT) {
             self.loss = Some(Loss::Final);
             return Some(Need::GiveUpLinks);
         }
         if self.loss == Some(Loss::Final)
-            && self.has_passed(now, since + REFUTE + facts.stretch.relinking())
+            && self.has_passed(now, since + REFUTE_TIMEOUT + facts.stretch.relinking())
         {
             self.loss = None;
             return Some(Need::Forget);

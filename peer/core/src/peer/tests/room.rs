@@ -15,7 +15,7 @@ use rand::RngExt;
 use super::parts::Meeting;
 use super::successor::Successor;
 use super::tally::Tally;
-use crate::members::REFUTE;
+use crate::members::REFUTE_TIMEOUT;
 use crate::members::rank::Rank;
 use crate::mesh::LinkId;
 use crate::peer::world::{Backend, SECOND, STEP, TOPIC, Tracker, World, document_keys, key};
@@ -335,7 +335,7 @@ impl Room {
             );
         }
         member.tenure.take_if(|it| Some(it.0) != rank);
-        let has_slept = now > std::mem::replace(&mut member.awake, now) + REFUTE + SECOND;
+        let has_slept = now > std::mem::replace(&mut member.awake, now) + REFUTE_TIMEOUT + SECOND;
         match &mut member.tenure {
             Some((_, since)) if has_slept => *since = None,
             None if standing.is_host => member.tenure = rank.map(|it| (it, Some(now))),
@@ -441,7 +441,7 @@ impl Room {
     pub(super) fn has_met_another_part(&self, host: usize) -> bool {
         let (now, member) = (self.world.now, &self.members[host]);
         let since = member.tenure.and_then(|it| it.1);
-        let Some(since) = since.filter(|_| now <= member.awake + REFUTE + SECOND) else {
+        let Some(since) = since.filter(|_| now <= member.awake + REFUTE_TIMEOUT + SECOND) else {
             return false;
         };
         member.meetings.iter().any(|it| it.excuses(since, now))
