@@ -12,7 +12,7 @@ use crate::map::Map;
 pub(super) type LatestKey = (PeerId, u32, String);
 
 /// Messages of one key that may be on their way at once: 60 a second at a round trip of 130 ms.
-const IN_FLIGHT: usize = 8;
+const MAX_IN_FLIGHT_PER_KEY: usize = 8;
 
 /// The messages of one key.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ struct Flush {
     /// It waits for all messages up to this one.
     last: Ticket,
     /// Messages with a key were waiting behind those, and have no ticket yet.
-    has_more: bool,
+    has_unsent: bool,
     caller: Call,
 }
 
@@ -90,7 +90,9 @@ impl Callers {
     }
 
     fn advance_latest(&mut self, key: LatestKey, mut latest: Latest) -> Option<(Encoded, Waiter)> {
-        let next = latest.waiting.take_if(|_| latest.in_flight < IN_FLIGHT);
+        let next = latest
+            .waiting
+            .take_if(|_| latest.in_flight < MAX_IN_FLIGHT_PER_KEY);
         latest.in_flight = latest.in_flight.saturating_add(next.is_some().into());
         if latest.in_flight > 0 {
             self.latest.insert(key.clone(), latest);
@@ -100,17 +102,17 @@ impl Callers {
 
     /// Answers once every message so far has its receipt.
     pub(super) fn flush(&mut self, caller: Call, out: &mut VecDeque<Output>) {
-        let has_more = self.latest.values().any(|it| it.waiting.is_some());
-        self.wait_for_all(has_more, caller, out);
+        let has_unsent = self.latest.values().any(|it| it.waiting.is_some());
+        self.wait_for_all(has_unsent, caller, out);
     }
 
-    fn wait_for_all(&mut self, has_more: bool, caller: Call, out: &mut VecDeque<Output>) {
+    fn wait_for_all(&mut self, has_unsent: bool, caller: Call, out: &mut VecDeque<Output>) {
         let Some(&(last, _)) = self.waiters.back() else {
             return out.push_back(Output::Answer(caller, Ok(Answer::Flushed)));
         };
         self.flushes.push_back(Flush {
             last,
-            has_more,
+            has_unsent,
             caller,
         });
     }
@@ -121,7 +123,7 @@ impl Callers {
         let is_done = |flush: &Flush| oldest.is_none_or(|oldest| flush.last < oldest);
         let done = self.flushes.partition_point(is_done);
         for flush in self.flushes.drain(..done).collect::<Vec<_>>() {
-            if flush.has_more {
+            if flush.has_unsent {
                 self.wait_for_all(false, flush.caller, out);
             } else {
                 out.push_back(Output::Answer(flush.caller, Ok(Answer::Flushed)));

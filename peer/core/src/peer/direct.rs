@@ -64,18 +64,18 @@ impl Peer {
         };
         match (added, to) {
             (Ok(()), Some(to)) => self.send_request(to, id, message),
-            (Ok(()), None) => self.ask_host(),
+            (Ok(()), None) => self.send_host_requests(),
             (Err(failure), _) => self.out.push_back(Output::Answer(call, Err(failure))),
         }
     }
 
     fn send_request(&mut self, to: PeerId, id: u64, message: Encoded) {
-        let message = self.after_writes(to, message);
+        let message = self.prepend_recent_writes(to, message);
         self.send_item(to, message, Waiter::Request(id));
     }
 
     /// Sends the requests that wait for a host, if there is one.
-    pub(super) fn ask_host(&mut self) {
+    pub(super) fn send_host_requests(&mut self) {
         let host =
             (self.host()).filter(|it| *it == self.me || (self.is_shown(*it) && self.is_linked()));
         for (to, id, message) in self.requests.take_for_host(self.now.mono, host) {
@@ -97,7 +97,7 @@ impl Peer {
         if self.requests.on_handled(to, id)
             && let Some(answer) = answer
         {
-            let answer = self.after_writes(to, answer);
+            let answer = self.prepend_recent_writes(to, answer);
             self.send_item(to, answer, Waiter::Nobody);
         }
     }
@@ -179,13 +179,13 @@ impl Peer {
                     _ => {
                         // The caller of a request waits for the answer, not for the receipt.
                         let hold = match &frame {
-                            Addition::Receipt(it) if self.requests.is_busy(it.stream) => {
+                            Addition::Receipt(it) if self.requests.is_stream_active(it.stream) => {
                                 Hold::Answer
                             }
                             _ => Hold::Listeners,
                         };
                         if !self.mesh.up_links().any(|(link, _)| around.is_held(link)) {
-                            self.pacer.forget();
+                            self.pacer.clear_receipts();
                         }
                         match self.pacer.hold(self.now.mono, link, hold, around) {
                             true => Turn::Held,

@@ -65,11 +65,11 @@ pub struct Documents {
     swarm: InfoHash,
     /// Counts the changes of swarm. Memberships of earlier ones go on with the tables that they left.
     generation: u64,
-    left: Vec<(u64, Tables)>,
+    former_tables: Vec<(u64, Tables)>,
     keepers: Vec<Keeper>,
     /// The trackers at which documents have been kept, and those that send hints on their current connections.
     pub stores: Vec<TrackerId>,
-    hinting: Vec<TrackerId>,
+    hinting_trackers: Vec<TrackerId>,
 }
 
 impl Documents {
@@ -157,29 +157,29 @@ impl Documents {
             self.tables.clear();
             for keeper in &mut self.keepers {
                 match swarm == self.home {
-                    true => keeper.come_back(&mut self.tables),
-                    false => keeper.go_away(&left),
+                    true => keeper.return_home(&mut self.tables),
+                    false => keeper.leave_home(&left),
                 }
             }
-            self.left.push((self.generation, left));
+            self.former_tables.push((self.generation, left));
             self.generation = self.generation.saturating_add(1);
         }
-        self.forget_standing();
+        self.reset_standing();
         self.generation
     }
 
     /// A membership of this generation begins.
     pub(super) fn join(&mut self, generation: u64) {
-        self.left.retain(|(other, _)| *other >= generation);
-        self.hinting.clear();
+        self.former_tables.retain(|(other, _)| *other >= generation);
+        self.hinting_trackers.clear();
         self.choose_polling();
         if generation == self.generation {
-            self.forget_standing();
+            self.reset_standing();
         }
     }
 
-    fn forget_standing(&mut self) {
-        self.catch_up();
+    fn reset_standing(&mut self) {
+        self.begin_round();
         self.standing = Standing {
             round: self.standing.round,
             serial: self.standing.serial,
@@ -189,7 +189,7 @@ impl Documents {
         self.keepers.iter_mut().for_each(|it| it.has_loaded = false);
     }
 
-    pub(super) fn catch_up(&mut self) {
+    pub(super) fn begin_round(&mut self) {
         self.standing.round = self.standing.round.saturating_add(1);
         (self.standing.is_in, self.standing.is_current) = (false, false);
         self.keepers.iter_mut().for_each(Keeper::reload);
@@ -201,7 +201,10 @@ impl Documents {
     }
 
     pub(super) fn tables_of(&mut self, generation: u64) -> &mut Tables {
-        let left = self.left.iter_mut().find(|(other, _)| *other == generation);
+        let left = self
+            .former_tables
+            .iter_mut()
+            .find(|(other, _)| *other == generation);
         left.map_or(&mut self.tables, |(_, tables)| tables)
     }
 
@@ -253,8 +256,8 @@ impl Documents {
 
     /// A tracker says that these documents have changed. An empty list stands for all.
     pub fn on_hint(&mut self, tracker: TrackerId, documents: &[Prefix]) {
-        if !self.hinting.contains(&tracker) {
-            self.hinting.push(tracker);
+        if !self.hinting_trackers.contains(&tracker) {
+            self.hinting_trackers.push(tracker);
             self.choose_polling();
         }
         for keeper in self.keepers().filter(|it| it.tracker == Some(tracker)) {
@@ -264,14 +267,16 @@ impl Documents {
 
     /// The connection to a tracker has ended or is new, so no hints come from there for now.
     pub fn on_hints_lost(&mut self, tracker: TrackerId) {
-        self.hinting.retain(|it| *it != tracker);
+        self.hinting_trackers.retain(|it| *it != tracker);
         self.choose_polling();
     }
 
     fn choose_polling(&mut self) {
         let documents = self.keepers.len();
         for keeper in &mut self.keepers {
-            let has_hints = keeper.tracker.is_some_and(|it| self.hinting.contains(&it));
+            let has_hints = keeper
+                .tracker
+                .is_some_and(|it| self.hinting_trackers.contains(&it));
             keeper.follow(has_hints, documents);
         }
     }
@@ -350,10 +355,10 @@ impl SharedDocuments {
             home,
             swarm,
             generation: 0,
-            left: Vec::new(),
+            former_tables: Vec::new(),
             keepers: Vec::new(),
             stores: Vec::new(),
-            hinting: Vec::new(),
+            hinting_trackers: Vec::new(),
         })))
     }
 

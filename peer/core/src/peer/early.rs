@@ -11,20 +11,21 @@ use crate::direct::MAX_MESSAGE;
 use crate::time::Mono;
 
 /// Time for a record to arrive. It never does from an author in the history, or across peers without a member list.
-const PATIENCE: Duration = Duration::from_secs(3);
+const RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The same for a member that has left. Most likely these are its last words, but it may be back.
-const GONE_PATIENCE: Duration = Duration::from_millis(500);
+const DEPARTED_RECORD_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Messages that wait, with [`MAX_MESSAGE`] bytes in all. Further ones are delivered at once.
-const MESSAGES: usize = 1024;
+const MAX_HELD_MESSAGES: usize = 1024;
 
 /// The time and the number of messages in a room with passes. They are larger because what exceeds them is dropped there, and in a
 /// crowd a record takes seconds.
-const STRICT: (Duration, usize) = (Duration::from_secs(30), 4096);
+const RECORD_TIMEOUT_WITH_PASSES: Duration = Duration::from_secs(30);
+const MAX_HELD_MESSAGES_WITH_PASSES: usize = 4096;
 
 /// Senders for which the wait was in vain. The oldest is forgotten.
-const STRANGERS: usize = 256;
+const MAX_TIMED_OUT_SENDERS: usize = 256;
 
 #[derive(Debug)]
 pub(super) struct Held {
@@ -37,15 +38,15 @@ pub(super) struct Held {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Early {
+pub(super) struct EarlyMessages {
     /// The room has passes.
-    pub(super) is_strict: bool,
+    pub(super) has_passes: bool,
     held: Vec<Held>,
     /// Their items no longer wait.
-    strangers: Vec<PeerId>,
+    timed_out_senders: Vec<PeerId>,
 }
 
-impl Early {
+impl EarlyMessages {
     /// Returns whether it has taken them.
     pub(super) fn hold(&mut self, now: Mono, origin: Origin, items: &[u8], is_gone: bool) -> bool {
         let held = self.add(now, origin, items.len(), is_gone);
@@ -64,15 +65,15 @@ impl Early {
     }
 
     fn add(&mut self, now: Mono, origin: Origin, size: usize, is_gone: bool) -> Option<&mut Held> {
-        let (patience, most) = if self.is_strict {
-            STRICT
+        let (timeout, max_messages) = if self.has_passes {
+            (RECORD_TIMEOUT_WITH_PASSES, MAX_HELD_MESSAGES_WITH_PASSES)
         } else {
-            (PATIENCE, MESSAGES)
+            (RECORD_TIMEOUT, MAX_HELD_MESSAGES)
         };
         let bytes: usize = self.held.iter().map(|it| it.size).sum();
-        if self.held.len() >= most
+        if self.held.len() >= max_messages
             || bytes.saturating_add(size) > MAX_MESSAGE
-            || (!self.is_strict && self.strangers.contains(&origin.from))
+            || (!self.has_passes && self.timed_out_senders.contains(&origin.from))
         {
             return None;
         }
@@ -81,7 +82,12 @@ impl Early {
             items: Vec::new(),
             plain: None,
             size,
-            until: now + if is_gone { GONE_PATIENCE } else { patience },
+            until: now
+                + if is_gone {
+                    DEPARTED_RECORD_TIMEOUT
+                } else {
+                    timeout
+                },
         });
         self.held.last_mut()
     }
@@ -94,16 +100,16 @@ impl Early {
     }
 
     pub(super) fn on_listed(&mut self, address: PeerId) {
-        self.strangers.retain(|it| *it != address);
+        self.timed_out_senders.retain(|it| *it != address);
     }
 
     /// A sender whose items have waited long enough. The caller has to [take](Self::take) them.
     pub(super) fn overdue(&mut self, now: Mono) -> Option<PeerId> {
         let from = self.held.iter().find(|it| it.until <= now)?.origin.from;
-        if self.strangers.len() == STRANGERS {
-            self.strangers.remove(0);
+        if self.timed_out_senders.len() == MAX_TIMED_OUT_SENDERS {
+            self.timed_out_senders.remove(0);
         }
-        self.strangers.push(from);
+        self.timed_out_senders.push(from);
         Some(from)
     }
 
@@ -131,7 +137,7 @@ mod tests {
 
     #[test]
     fn items_wait_in_order_and_only_once_for_a_sender_that_is_never_listed() {
-        let (mut early, from) = (Early::default(), origin(1).from);
+        let (mut early, from) = (EarlyMessages::default(), origin(1).from);
         for (sender, item) in [(1, 1), (2, 2), (1, 3)] {
             assert!(early.hold(
                 Mono::from_millis(item.into()),
@@ -141,12 +147,12 @@ mod tests {
             ));
         }
         assert!(!early.hold(Mono::ZERO, origin(3), &vec![0; MAX_MESSAGE], false));
-        assert_eq!(early.overdue(PATIENCE), None);
+        assert_eq!(early.overdue(RECORD_TIMEOUT), None);
         assert_eq!(early.overdue(early.deadline().unwrap()), Some(from));
         let taken = std::iter::from_fn(|| early.take(from, None));
         assert_eq!(taken.map(|it| it.items).collect::<Vec<_>>(), [[1], [3]]);
-        assert!(!early.hold(PATIENCE, origin(1), &[4], false));
+        assert!(!early.hold(RECORD_TIMEOUT, origin(1), &[4], false));
         early.on_listed(from);
-        assert!(early.hold(PATIENCE, origin(1), &[5], false));
+        assert!(early.hold(RECORD_TIMEOUT, origin(1), &[5], false));
     }
 }

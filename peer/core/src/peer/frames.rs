@@ -134,7 +134,7 @@ fn read_gossip(
     };
     if mesh.may_defer_check(now.mono, &arrival) {
         signatures.defer(&arrival.message, link);
-    } else if !signatures.fits(&envelope) {
+    } else if !signatures.verify(&envelope) {
         return Read::Wrong("signature that does not fit");
     }
     Read::Input(Input::Gossip(arrival))

@@ -27,7 +27,7 @@ impl Peer {
     }
 
     /// Whether this room needs passes, and this peer knows of no valid one for the user who wrote this message.
-    pub(super) fn lacks_author(&self, origin: Origin) -> bool {
+    pub(super) fn lacks_author_pass(&self, origin: Origin) -> bool {
         self.has_passes() && (self.members.user(origin.from)).is_none_or(|it| !origin.user.fits(it))
     }
 
@@ -39,7 +39,7 @@ impl Peer {
 
     /// Whether this message may be delivered now.
     pub(super) fn admits(&mut self, origin: Origin, around: &dyn Surroundings) -> bool {
-        if self.lacks_author(origin) {
+        if self.lacks_author_pass(origin) {
             self.out.push_back(Output::Rejected);
             return false;
         }
@@ -48,7 +48,7 @@ impl Peer {
 
     /// Delivers a plain message of this size. In a room with passes, it first waits for its author's record.
     pub(super) fn deliver_plain(&mut self, origin: Origin, message: Output, size: usize) {
-        if !self.lacks_author(origin) {
+        if !self.lacks_author_pass(origin) {
             self.out.push_back(message);
         } else if !self.early.hold_plain(self.now.mono, origin, message, size) {
             self.out.push_back(Output::Rejected);
@@ -110,7 +110,7 @@ impl Peer {
     }
 
     /// Sends the new removals along all links, and our own pass unless that is empty.
-    pub(super) fn tell_neighbors(&mut self, own: String) {
+    pub(super) fn share_passes(&mut self, own: String) {
         if let Some(passes) = &mut self.members.passes {
             passes.links.retain(|link, _| self.mesh.has_link(*link));
             let links: Vec<_> = passes.links.keys().copied().collect();
@@ -179,7 +179,7 @@ impl Peer {
             return;
         }
         // A removed neighbour gets the news too, so that it knows why its link ends.
-        self.tell_neighbors(String::new());
+        self.share_passes(String::new());
         for link in void {
             self.refuse(link);
         }

@@ -10,14 +10,14 @@ use easypeers_proto::{MessageId, PeerId};
 
 use super::callers::Waiter;
 use super::requests::is_for_host;
-use super::room::MARK;
+use super::room::ROOM_MARK_NUMBER;
 use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::members;
 use crate::message::Class;
 use crate::time::{Mono, Now};
 
 /// What answers to an INDEX take turns as. They can be large, and must not hold up control frames.
-const LIST_SOURCE: [u8; 20] = *b"the list of members.";
+const MEMBER_LIST_SOURCE: [u8; 20] = *b"the list of members.";
 
 impl Peer {
     pub fn set_profile(&mut self, name: &str, profile: &str) {
@@ -27,7 +27,7 @@ impl Peer {
     /// [`Surroundings::allows`] has other answers.
     pub fn check_members(&mut self, now: Now, around: &dyn Surroundings) {
         self.set_time(now);
-        self.room.look_again();
+        self.room.on_allowed_changed();
         for record in self.members.list().cloned().collect::<Vec<_>>() {
             self.show(record, around);
         }
@@ -40,7 +40,7 @@ impl Peer {
 
     /// [`Surroundings::allows`] may refuse a member that it has allowed so far. Nothing happens if it does not.
     pub fn recheck_members(&mut self, now: Now, around: &dyn Surroundings) {
-        let is_banned = |address| !self.hidden.contains(&address) && !around.allows(address);
+        let is_banned = |address| !self.blocked.contains(&address) && !around.allows(address);
         if self.members.list().any(|it| is_banned(it.address()))
             || self.mesh.up_links().any(|(_, peer)| !around.allows(peer))
         {
@@ -50,7 +50,7 @@ impl Peer {
 
     /// Whether a member is on the application's list.
     pub(super) fn is_shown(&self, member: PeerId) -> bool {
-        self.members.get(member).is_some() && !self.hidden.contains(&member)
+        self.members.get(member).is_some() && !self.blocked.contains(&member)
     }
 
     /// Items arrived in a broadcast or a direct message.
@@ -58,7 +58,7 @@ impl Peer {
         if !around.allows(origin.from) {
             return;
         }
-        let is_unproven = self.lacks_author(origin);
+        let is_unproven = self.lacks_author_pass(origin);
         if is_unproven || self.awaits_join(origin.from) {
             // The application never sees such a question, and in a crowd the viewer's record takes seconds to get here.
             if origin.is_direct && !is_unproven && self.room.is_viewers_question(body.as_bytes()) {
@@ -72,7 +72,7 @@ impl Peer {
                 return self.out.push_back(Output::Rejected);
             }
         }
-        self.release(origin.from, around);
+        self.release_held(origin.from, around);
         self.deliver_items(origin, body);
     }
 
@@ -82,13 +82,13 @@ impl Peer {
     }
 
     /// Delivers the items that have waited for the `join` of this member.
-    pub(super) fn release(&mut self, from: PeerId, around: &dyn Surroundings) {
+    pub(super) fn release_held(&mut self, from: PeerId, around: &dyn Surroundings) {
         let user = self.members.user(from).cloned();
-        self.release_of(from, user.as_ref(), around);
+        self.release_held_of(from, user.as_ref(), around);
     }
 
     /// With a `user`, the items of other users at this address go on waiting.
-    fn release_of(&mut self, from: PeerId, user: Option<&User>, around: &dyn Surroundings) {
+    fn release_held_of(&mut self, from: PeerId, user: Option<&User>, around: &dyn Surroundings) {
         while let Some(held) = self.early.take(from, user) {
             match (self.admits(held.origin, around), held.plain) {
                 (false, _) => {}
@@ -101,7 +101,7 @@ impl Peer {
     /// Delivers the items whose wait is over at this time.
     pub(super) fn release_early(&mut self, now: Mono, around: &dyn Surroundings) {
         while let Some(from) = self.early.overdue(now) {
-            self.release_of(from, None, around);
+            self.release_held_of(from, None, around);
         }
     }
 
@@ -124,7 +124,7 @@ impl Peer {
                 Ok(item) if item.kind == ItemKind::Message => is_for_application = true,
                 Ok(item)
                     if item.kind == ItemKind::State
-                        && item.number == MARK
+                        && item.number == ROOM_MARK_NUMBER
                         && !self.room.mark.is_empty() =>
                 {
                     is_for_room = item.encode() == self.room.mark;
@@ -147,7 +147,9 @@ impl Peer {
                 _ => self.out.push_back(Output::Rejected),
             }
         }
-        if is_for_application && let Some(body) = self.without_old(origin.from, body, false) {
+        if is_for_application
+            && let Some(body) = self.without_stale_values(origin.from, body, false)
+        {
             self.out.push_back(Output::Items(origin, body));
         }
     }
@@ -156,7 +158,7 @@ impl Peer {
         match output {
             members::Output::Send(link, frame) => {
                 let turn = match &frame {
-                    Addition::Members(it) if !it.is_news => Turn::Source(LIST_SOURCE),
+                    Addition::Members(it) if !it.is_news => Turn::Source(MEMBER_LIST_SOURCE),
                     _ => Turn::First,
                 };
                 self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
@@ -172,9 +174,9 @@ impl Peer {
             members::Output::Leave(record) => {
                 // Without a link, it was given up and has said nothing.
                 let is_linked = self.mesh.neighbors().next().is_some();
-                let is_hidden = |it: &Arc<Record>| self.hidden.contains(&it.address());
-                self.has_last_member_left = is_linked && self.members.list().all(is_hidden);
-                self.hidden.retain(|it| *it != record.address());
+                let is_blocked = |it: &Arc<Record>| self.blocked.contains(&it.address());
+                self.has_last_member_left = is_linked && self.members.list().all(is_blocked);
+                self.blocked.retain(|it| *it != record.address());
                 if self.members.is_lost(record.address()) {
                     self.room.on_vanished();
                 }
@@ -185,7 +187,7 @@ impl Peer {
                 self.on_member_goodbye(address);
                 if self.has_passes() {
                     // The goodbye may be the only record that arrives of a short visit.
-                    self.release(address, around);
+                    self.release_held(address, around);
                 }
             }
             members::Output::VoidPass => self.out.push_back(Output::Rejected),
@@ -196,14 +198,14 @@ impl Peer {
     /// Puts a member on the application's list, if it is allowed.
     fn show(&mut self, record: Arc<Record>, around: &dyn Surroundings) {
         let address = record.address();
-        self.hidden.retain(|it| *it != address);
+        self.blocked.retain(|it| *it != address);
         if !around.allows(address) {
-            self.hidden.push(address);
+            self.blocked.push(address);
             return self.hide(address);
         }
         self.out.push_back(Output::Listed(record));
         self.early.on_listed(address);
-        self.release(address, around);
+        self.release_held(address, around);
     }
 
     fn hide(&mut self, address: PeerId) {

@@ -15,7 +15,7 @@ use crate::latest::{self, Around, Value};
 use crate::mesh::Neighbor;
 
 /// Unread bytes above which values for this peer alone are not taken from datagrams. Their copies wait until it has room.
-const UNREAD: usize = QUEUE_BYTES / 2;
+const MAX_UNREAD_BYTES: usize = QUEUE_BYTES / 2;
 
 /// Channels show no ids.
 const NO_ID: MessageId = MessageId::new([0; 20]);
@@ -36,23 +36,23 @@ impl Peer {
         };
         self.values.is_slowed = self.mesh.is_paused();
         self.values.send(self.now.mono, value, call, around);
-        self.carry_out_latest();
+        self.handle_latest_outputs();
     }
 
     pub(super) fn advance_latest(&mut self) {
         if (self.values.poll_timeout()).is_some_and(|due| due <= self.now.mono) {
             self.values.advance(self.now.mono, &self.mesh.near());
-            self.carry_out_latest();
+            self.handle_latest_outputs();
         }
     }
 
     /// The last value of each key joins the messages that a flush or a goodbye waits for.
     pub(super) fn flush_latest(&mut self) {
         self.values.flush();
-        self.carry_out_latest();
+        self.handle_latest_outputs();
     }
 
-    fn carry_out_latest(&mut self) {
+    fn handle_latest_outputs(&mut self) {
         while let Some(output) = self.values.poll_output() {
             let (call, answer) = match output {
                 latest::Output::Datagram(link, frame) => {
@@ -97,10 +97,10 @@ impl Peer {
     pub(super) fn on_datagram(&mut self, from: Neighbor, frame: Latest, around: &dyn Surroundings) {
         let (items, is_direct) = match frame {
             Latest::ToAll(items) => (items, false),
-            Latest::ToOne(items) if around.unread() < UNREAD => (items, true),
+            Latest::ToOne(items) if around.unread() < MAX_UNREAD_BYTES => (items, true),
             Latest::Receipt(numbers) => {
                 self.values.on_receipt(self.now.mono, from.peer, &numbers);
-                return self.carry_out_latest();
+                return self.handle_latest_outputs();
             }
             _ => return,
         };
@@ -112,11 +112,15 @@ impl Peer {
             is_late: false,
         };
         // Values that overtake the `join` of their sender would be old after the wait. A newer one follows, or a reliable copy.
-        if !around.allows(from.peer) || self.awaits_join(from.peer) || self.lacks_author(origin) {
+        if !around.allows(from.peer)
+            || self.awaits_join(from.peer)
+            || self.lacks_author_pass(origin)
+        {
             return;
         }
-        self.release(from.peer, around);
-        if let Some(body) = self.without_old(from.peer, Body::Bytes(items.to_vec()), true) {
+        self.release_held(from.peer, around);
+        if let Some(body) = self.without_stale_values(from.peer, Body::Bytes(items.to_vec()), true)
+        {
             self.out.push_back(Output::Items(origin, body));
         }
         if is_direct {
@@ -127,7 +131,7 @@ impl Peer {
     }
 
     /// These items without the values that the application has had, or has a newer one of. `None` if nothing is left.
-    pub(super) fn without_old(
+    pub(super) fn without_stale_values(
         &mut self,
         from: PeerId,
         body: Body,

@@ -13,41 +13,45 @@
 //! Each return to WAITING begins a new *round*, in which the member gives up its rank and so its claim to be the host. From
 //! COMPARING on it is *in*, which means that it has a rank again.
 //!
-//! A member without a link may assume that it is alone after [`WAIT`] at a tracker. It skips that wait only if the tracker counts
+//! A member without a link may assume that it is alone after [`RESYNC_TIMEOUT`] at a tracker. It skips that wait only if the tracker counts
 //! nobody else and no member has vanished lately. Time offline never counts.
 
 use std::time::Duration;
 
-use super::sleep::{HIDDEN_SLEEP, SLEEP};
+use super::sleep::{MIN_HIDDEN_SLEEP_THRESHOLD, SLEEP_THRESHOLD};
 use crate::members::REFUTE_TIMEOUT;
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now, ms};
 
 /// A host without links steps down after this time. The others replace it after [`REFUTE_TIMEOUT`] at the earliest.
-const CUT_OFF: Duration = Duration::from_secs(2);
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a member waits for a link while a tracker counts others, who may be asleep or have another password. It then waits as
 /// long for its stores.
-const WAIT: Duration = Duration::from_secs(12);
+const RESYNC_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// For this long after a member has vanished without a goodbye, a count of zero may be wrong, or about to change.
-const MISSED: Duration = Duration::from_secs(60);
+const ZERO_COUNT_DISTRUST_PERIOD: Duration = Duration::from_secs(60);
 
 /// How long a member without links stays current while no tracker answers. A tracker restarts in less.
-const NO_TRACKER: Duration = Duration::from_secs(10);
+const TRACKER_OUTAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a member waits for the states of another member before it goes on without them.
-const ANSWERS: Duration = Duration::from_secs(60);
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time for the application to fill an empty room before newcomers get its states.
-const HEAD_START: Duration = Duration::from_millis(200);
+const SERVING_DELAY: Duration = Duration::from_millis(200);
 
 /// When all members resynchronise together, they come in this far apart: the previous host, those that stayed awake, those that slept.
-const TURN: Duration = Duration::from_millis(450);
+const ENTRY_STAGGER: Duration = Duration::from_millis(450);
 
 // A host steps down or notices its sleep before it is replaced, and a lone one before a newcomer goes on without it.
-const _: () = assert!(ms(CUT_OFF) < ms(REFUTE_TIMEOUT) && ms(SLEEP) < ms(REFUTE_TIMEOUT));
-const _: () = assert!(ms(HIDDEN_SLEEP.0) < ms(WAIT) && ms(NO_TRACKER) < ms(WAIT));
+const _: () =
+    assert!(ms(STEP_DOWN_TIMEOUT) < ms(REFUTE_TIMEOUT) && ms(SLEEP_THRESHOLD) < ms(REFUTE_TIMEOUT));
+const _: () = assert!(
+    ms(MIN_HIDDEN_SLEEP_THRESHOLD) < ms(RESYNC_TIMEOUT)
+        && ms(TRACKER_OUTAGE_TIMEOUT) < ms(RESYNC_TIMEOUT)
+);
 
 /// What [`Life`] needs to know about links, members and trackers.
 #[derive(Debug, Clone, Copy)]
@@ -67,17 +71,17 @@ pub(super) struct Facts {
 
 /// What [`Life`] asks the peer to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Need {
+pub(super) enum Action {
     /// Ask the trackers for a fresh count.
-    Count,
+    AskTrackers,
     /// Begin a round.
-    CatchUp,
+    Resynchronize,
     /// Close the silent links, which makes room for new ones.
-    GiveUpLinks,
+    CloseSilentLinks,
     /// Take the members off the list, since no link leads to them.
-    Forget,
+    ForgetMembers,
     /// The wait is over: come in alone.
-    GoOnAlone,
+    EnterAlone,
 }
 
 /// How far a round has come.
@@ -96,7 +100,7 @@ pub(super) struct Progress {
 #[derive(Debug, Clone, Copy)]
 enum Stage {
     /// With the wait at a tracker, if the member has no link.
-    Waiting(Option<Wait>),
+    Waiting(Option<LinkWait>),
     /// It may be the host already if nobody uses states, or if it has been current in this round.
     Comparing { may_host: bool },
     /// Other members get our states from this time on, which is set once the application has listened.
@@ -110,7 +114,7 @@ impl Default for Stage {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Wait {
+enum LinkWait {
     Until(Mono),
     /// The time is up, but only a fresh count proves that the connection to the tracker has lasted.
     Confirming,
@@ -118,20 +122,20 @@ enum Wait {
 
 /// What follows when the last link breaks while other members are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Loss {
-    /// After [`CUT_OFF`], this member begins a round, unless the tracker says that it is the only one left.
-    Fresh,
+enum LinkLoss {
+    /// After [`STEP_DOWN_TIMEOUT`], this member begins a round, unless the tracker says that it is the only one left.
+    BeforeStepDown,
     /// After [`REFUTE_TIMEOUT`], it gives up its links.
-    Old,
+    BeforeClosingLinks,
     /// Then it forgets the others, which in a large room waits a while longer.
-    Final,
+    BeforeForgetting,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Life {
     stage: Stage,
     /// When this round began.
-    began: Mono,
+    round_began: Mono,
     /// Since when it has waited for a store, and for the states of another member.
     reading_since: Option<Mono>,
     comparing_since: Option<Mono>,
@@ -140,12 +144,12 @@ pub(super) struct Life {
     /// It is in, and has met nobody since its list became empty.
     has_met_nobody: bool,
     /// Since when it has had no link, and since when it has had no count either.
-    unlinked: Option<Mono>,
-    uncounted: Option<Mono>,
-    loss: Option<Loss>,
+    unlinked_since: Option<Mono>,
+    uncounted_since: Option<Mono>,
+    loss: Option<LinkLoss>,
     /// When it last had a link, and until when it misses a member. These use the wall clock, which runs on during a sleep.
-    linked_ms: u64,
-    misses_until_ms: u64,
+    last_linked_ms: u64,
+    distrusts_zero_until_ms: u64,
     /// The end of the earliest wait.
     due: Option<Mono>,
 }
@@ -168,7 +172,8 @@ impl Life {
 
     /// Whether it has had no link for a while, so that a store is all there is to go by.
     pub(super) fn is_stranded(&self, now: Mono) -> bool {
-        (self.unlinked).is_some_and(|since| now >= since.max(self.began) + CUT_OFF)
+        (self.unlinked_since)
+            .is_some_and(|since| now >= since.max(self.round_began) + STEP_DOWN_TIMEOUT)
     }
 
     /// Whether this member may believe that the room has no other. It then comes in at once, and its messages need no receiver.
@@ -176,30 +181,36 @@ impl Life {
     pub(super) const fn is_alone(&self, now: Now, facts: Facts) -> bool {
         facts.is_empty
             && !facts.knows_others
-            && (facts.is_in || now.wall_ms >= self.misses_until_ms)
+            && (facts.is_in || now.wall_ms >= self.distrusts_zero_until_ms)
     }
 
     /// A member is off the list without a goodbye. It vanished no later than our last link did.
     pub(super) const fn on_vanished(&mut self) {
-        self.misses_until_ms = self.linked_ms.saturating_add(ms(MISSED));
+        self.distrusts_zero_until_ms = self
+            .last_linked_ms
+            .saturating_add(ms(ZERO_COUNT_DISTRUST_PERIOD));
     }
 
     /// The other members may have been kept away by the same outage as this one, and be about to return.
     pub(super) const fn expect_others(&mut self, now: Now) {
-        self.misses_until_ms = now.wall_ms.saturating_add(ms(MISSED));
+        self.distrusts_zero_until_ms = now.wall_ms.saturating_add(ms(ZERO_COUNT_DISTRUST_PERIOD));
     }
 
     /// A round begins. Returns how long to wait for another member to come in first, if all are resynchronising.
-    pub(super) fn catch_up(&mut self, now: Mono, is_host: bool, has_slept: bool) -> Duration {
+    pub(super) fn begin_round(&mut self, now: Mono, is_host: bool, has_slept: bool) -> Duration {
         self.was_host = is_host || (self.was_host && !self.may_host());
-        (self.stage, self.began) = (Stage::default(), now);
+        (self.stage, self.round_began) = (Stage::default(), now);
         (self.reading_since, self.comparing_since) = (None, None);
         self.has_met_nobody = false;
         if has_slept {
-            (self.unlinked, self.uncounted) = (None, None);
-            return TURN * 3;
+            (self.unlinked_since, self.uncounted_since) = (None, None);
+            return ENTRY_STAGGER * 3;
         }
-        if self.was_host { TURN } else { TURN * 2 }
+        if self.was_host {
+            ENTRY_STAGGER
+        } else {
+            ENTRY_STAGGER * 2
+        }
     }
 
     /// The states of a current member have to be compared once more, but it stays in.
@@ -208,7 +219,7 @@ impl Life {
     }
 
     /// A neighbour has said whether it is in and has company. Returns whether they went on while this member was alone.
-    pub(super) fn meet(&mut self, has_company: bool) -> bool {
+    pub(super) fn on_neighbor_met(&mut self, has_company: bool) -> bool {
         std::mem::take(&mut self.has_met_nobody) && has_company
     }
 
@@ -221,63 +232,68 @@ impl Life {
     }
 
     /// Looks at the links and the trackers. Call it in every turn, until it needs nothing.
-    pub(super) fn watch(&mut self, clocks: Now, facts: Facts) -> Option<Need> {
+    pub(super) fn poll_action(&mut self, clocks: Now, facts: Facts) -> Option<Action> {
         let now = clocks.mono;
         self.due = None;
         if let Stage::Waiting(wait) = &mut self.stage {
             wait.take_if(|_| facts.is_linked || facts.is_offline);
         }
         if facts.is_linked {
-            (self.unlinked, self.uncounted, self.loss) = (None, None, None);
-            self.linked_ms = clocks.wall_ms;
+            (self.unlinked_since, self.uncounted_since, self.loss) = (None, None, None);
+            self.last_linked_ms = clocks.wall_ms;
             return None;
         }
-        if self.unlinked.is_none() && facts.knows_others {
-            (self.unlinked, self.loss) = (Some(now), Some(Loss::Fresh));
-            return Some(Need::Count);
+        if self.unlinked_since.is_none() && facts.knows_others {
+            (self.unlinked_since, self.loss) = (Some(now), Some(LinkLoss::BeforeStepDown));
+            return Some(Action::AskTrackers);
         }
-        let since = *self.unlinked.get_or_insert(now);
+        let since = *self.unlinked_since.get_or_insert(now);
         self.has_met_nobody |= facts.is_in && !facts.knows_others;
-        if self.loss == Some(Loss::Fresh) && self.has_passed(now, since + CUT_OFF) {
-            self.loss = Some(Loss::Old);
+        if self.loss == Some(LinkLoss::BeforeStepDown)
+            && self.has_passed(now, since + STEP_DOWN_TIMEOUT)
+        {
+            self.loss = Some(LinkLoss::BeforeClosingLinks);
             if facts.is_in && !facts.is_empty {
-                return Some(Need::CatchUp);
+                return Some(Action::Resynchronize);
             }
         }
-        if self.loss == Some(Loss::Old) && self.has_passed(now, since + REFUTE_TIMEOUT) {
-            self.loss = Some(Loss::Final);
-            return Some(Need::GiveUpLinks);
+        if self.loss == Some(LinkLoss::BeforeClosingLinks)
+            && self.has_passed(now, since + REFUTE_TIMEOUT)
+        {
+            self.loss = Some(LinkLoss::BeforeForgetting);
+            return Some(Action::CloseSilentLinks);
         }
-        if self.loss == Some(Loss::Final)
+        if self.loss == Some(LinkLoss::BeforeForgetting)
             && self.has_passed(now, since + REFUTE_TIMEOUT + facts.stretch.relinking())
         {
             self.loss = None;
-            return Some(Need::Forget);
+            return Some(Action::ForgetMembers);
         }
         // The application has to hear when `is_stranded` changes.
-        self.has_passed(now, since.max(self.began) + CUT_OFF);
-        self.uncounted = (facts.others.is_none()).then(|| self.uncounted.unwrap_or(now));
+        self.has_passed(now, since.max(self.round_began) + STEP_DOWN_TIMEOUT);
+        self.uncounted_since =
+            (facts.others.is_none()).then(|| self.uncounted_since.unwrap_or(now));
         if !facts.is_in {
             return self.wait_at_tracker(now, facts);
         }
-        let end = self.uncounted? + NO_TRACKER;
-        self.has_passed(now, end).then_some(Need::CatchUp)
+        let end = self.uncounted_since? + TRACKER_OUTAGE_TIMEOUT;
+        self.has_passed(now, end).then_some(Action::Resynchronize)
     }
 
-    fn wait_at_tracker(&mut self, now: Mono, facts: Facts) -> Option<Need> {
+    fn wait_at_tracker(&mut self, now: Mono, facts: Facts) -> Option<Action> {
         let Stage::Waiting(Some(wait)) = self.stage else {
             facts.others?;
-            let end = now + WAIT + facts.stretch.relinking();
-            self.stage = Stage::Waiting(Some(Wait::Until(end)));
+            let end = now + RESYNC_TIMEOUT + facts.stretch.relinking();
+            self.stage = Stage::Waiting(Some(LinkWait::Until(end)));
             self.has_passed(now, end);
             return None;
         };
         match wait {
-            Wait::Until(end) => self.has_passed(now, end).then(|| {
-                self.stage = Stage::Waiting(Some(Wait::Confirming));
-                Need::Count
+            LinkWait::Until(end) => self.has_passed(now, end).then(|| {
+                self.stage = Stage::Waiting(Some(LinkWait::Confirming));
+                Action::AskTrackers
             }),
-            Wait::Confirming => facts.others.map(|_| Need::GoOnAlone),
+            LinkWait::Confirming => facts.others.map(|_| Action::EnterAlone),
         }
     }
 
@@ -285,7 +301,7 @@ impl Life {
     pub(super) fn awaits_stores(&mut self, now: Mono, is_reading: bool) -> bool {
         let is_reading = is_reading && !self.is_current();
         self.reading_since = is_reading.then(|| self.reading_since.unwrap_or(now));
-        (self.reading_since).is_some_and(|since| !self.has_passed(now, since + WAIT))
+        (self.reading_since).is_some_and(|since| !self.has_passed(now, since + RESYNC_TIMEOUT))
     }
 
     /// Ends the round if everything is there. Returns whether to stop waiting for the states of other members.
@@ -295,7 +311,7 @@ impl Life {
         }
         if let Stage::Current { serves_at } = &mut self.stage {
             if progress.has_listened {
-                let at = *serves_at.get_or_insert(now + HEAD_START);
+                let at = *serves_at.get_or_insert(now + SERVING_DELAY);
                 self.has_passed(now, at);
             }
         } else if !progress.is_reading && progress.is_compared == Some(true) {
@@ -308,7 +324,7 @@ impl Life {
         }
         let is_comparing = progress.is_compared == Some(false);
         self.comparing_since = is_comparing.then(|| self.comparing_since.unwrap_or(now));
-        (self.comparing_since).is_some_and(|since| self.has_passed(now, since + ANSWERS))
+        (self.comparing_since).is_some_and(|since| self.has_passed(now, since + COMPARISON_TIMEOUT))
     }
 
     pub(super) const fn poll_timeout(&self) -> Option<Mono> {

@@ -53,7 +53,7 @@ use easypeers_proto::{InfoHash, MessageId, PeerId};
 use self::callers::Callers;
 use self::departure::Departure;
 pub use self::documents::{Documents, SharedDocuments, Standing};
-use self::early::Early;
+use self::early::EarlyMessages;
 pub use self::interface::{
     Answer, Body, Call, Count, Data, Encoded, Failure, Origin, Outgoing, Output, Settings,
     Surroundings, Turn,
@@ -103,7 +103,7 @@ pub struct Peer {
     values: Values<Call>,
     seen: Seen,
     requests: Requests,
-    early: Early,
+    early: EarlyMessages,
     renewal: Renewal,
     room: Room,
     pacer: Pacer,
@@ -113,7 +113,7 @@ pub struct Peer {
     /// As of the end of the last turn.
     stretch: Stretch,
     /// Listed members that the application does not allow.
-    hidden: Vec<PeerId>,
+    blocked: Vec<PeerId>,
     /// The sender has its turn before the next step.
     is_sending: bool,
     step: Step,
@@ -164,14 +164,14 @@ impl Peer {
             values: Values::new(seed ^ epoch),
             seen: Seen::default(),
             requests: Requests::default(),
-            early: Early::default(),
+            early: EarlyMessages::default(),
             renewal: Renewal::default(),
             room,
             pacer: Pacer::default(),
             departure: Departure::default(),
             has_last_member_left: false,
             stretch: Stretch::default(),
-            hidden: Vec::new(),
+            blocked: Vec::new(),
             is_sending: false,
             step: Step::Done,
             out: VecDeque::new(),
@@ -481,7 +481,7 @@ impl Peer {
                     out.extend(is_held.then_some(Output::Release(link)));
                     is_held
                 });
-                self.rest(around);
+                self.end_turn(around);
                 Step::Done
             }
         }
@@ -505,9 +505,9 @@ impl Peer {
                 self.out.push_back(Output::Sent);
                 self.tell_mesh(Input::Publish { message, chunks });
             }
-            Event::Hurry => self.mesh.hurry(self.now),
+            Event::RequestConfirmation => self.mesh.hurry(self.now),
             Event::Cut(data) => self.out.push_back(Output::Cut(data)),
-            Event::Answer(room::WRITES, _) => self.room.on_writes_sent(),
+            Event::Answer(room::STATE_WRITES_CALL, _) => self.room.on_writes_sent(),
             Event::Answer(call, result) => {
                 if let Err(Failure::NotReceived(ids)) = &result {
                     self.mesh.on_reported(ids);
@@ -521,11 +521,11 @@ impl Peer {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Mono> {
         let room = self.room.deadline();
-        self.others_deadline().into_iter().chain(room).min()
+        self.deadline_without_room().into_iter().chain(room).min()
     }
 
     /// The deadline of all parts but the room.
-    fn others_deadline(&self) -> Option<Mono> {
+    fn deadline_without_room(&self) -> Option<Mono> {
         let deadlines = [
             self.mesh.poll_timeout(),
             self.signal.poll_timeout(),

@@ -11,10 +11,10 @@ use crate::mesh::{LinkId, Pace};
 use crate::time::Mono;
 
 /// How long a receipt waits for the answer to its request, or for the next request.
-const ANSWER: Duration = Duration::from_millis(25);
+const RESPONSE_WAIT: Duration = Duration::from_millis(25);
 
 /// How long one waits for the listeners in a conversation. A timer that is cleared costs less than waiting for the end of the task.
-const REPLY: Duration = Duration::from_millis(2);
+const LISTENER_REPLY_WAIT: Duration = Duration::from_millis(2);
 
 /// What a frame waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub(super) enum Hold {
 
 /// Frames that leave together.
 #[derive(Debug, Default)]
-struct Held {
+struct Batch {
     links: Vec<LinkId>,
     due: Option<Mono>,
     /// When the last ones left.
@@ -39,14 +39,14 @@ struct Held {
 #[derive(Debug, Default)]
 pub(super) struct Pacer {
     /// Broadcasts away from the root, those towards it, and receipts.
-    held: [Held; 3],
+    batches: [Batch; 3],
     /// Frames wait until the browser's task has ended.
     awaits_task: bool,
     /// The last receipt has left with a reply.
     is_conversation: bool,
 }
 
-const RECEIPTS: usize = 2;
+const RECEIPT_BATCH: usize = 2;
 
 impl Pacer {
     /// Returns whether a frame for this link is to be held.
@@ -57,59 +57,59 @@ impl Pacer {
         hold: Hold,
         around: &dyn Surroundings,
     ) -> bool {
-        let [downward, upward, receipts] = &mut self.held;
-        let (due, held) = match hold {
+        let [downward, upward, receipts] = &mut self.batches;
+        let (due, batch) = match hold {
             Hold::Listeners if around.shares_task() => {
                 self.awaits_task |= !self.is_conversation;
-                (now + REPLY, receipts)
+                (now + LISTENER_REPLY_WAIT, receipts)
             }
             Hold::Listeners => return false,
-            Hold::Answer => (now + ANSWER, receipts),
+            Hold::Answer => (now + RESPONSE_WAIT, receipts),
             Hold::Pace(Pace { gap, is_upward }) => {
-                let held = if is_upward { upward } else { downward };
-                (held.released + gap, held)
+                let batch = if is_upward { upward } else { downward };
+                (batch.released + gap, batch)
             }
         };
-        self.awaits_task |= held.due.is_none() && around.is_throttled();
-        held.due = Some(held.due.map_or(due, |other| other.min(due)));
-        if !held.links.contains(&link) {
-            held.links.push(link);
+        self.awaits_task |= batch.due.is_none() && around.is_throttled();
+        batch.due = Some(batch.due.map_or(due, |other| other.min(due)));
+        if !batch.links.contains(&link) {
+            batch.links.push(link);
         }
         true
     }
 
     /// A wait of no time ends with the browser's task.
     pub(super) fn deadline(&self) -> Option<Mono> {
-        let due = self.held.iter().filter_map(|held| held.due).min()?;
+        let due = self.batches.iter().filter_map(|batch| batch.due).min()?;
         Some(if self.awaits_task { Mono::ZERO } else { due })
     }
 
     /// All held frames have left with urgent ones, so their time must not cut the next receipt's short.
-    pub(super) fn forget(&mut self) {
-        self.held[RECEIPTS] = Held::default();
+    pub(super) fn clear_receipts(&mut self) {
+        self.batches[RECEIPT_BATCH] = Batch::default();
     }
 
     /// The loop has waited for its deadline.
     pub(super) fn on_timer(&mut self) {
         if std::mem::take(&mut self.awaits_task) {
-            for held in &mut self.held {
-                held.due = held.due.map(|_| Mono::ZERO);
+            for batch in &mut self.batches {
+                batch.due = batch.due.map(|_| Mono::ZERO);
             }
         }
     }
 
     /// Names the links whose held frames go out now. `release` returns whether they had not left yet.
     pub(super) fn release(&mut self, now: Mono, mut release: impl FnMut(LinkId) -> bool) {
-        for (at, held) in self.held.iter_mut().enumerate() {
-            if held.due.take_if(|due| *due <= now).is_some() {
-                held.released = now;
-                let waited = held.links.drain(..).filter(|link| release(*link)).count();
-                if at == RECEIPTS {
+        for (at, batch) in self.batches.iter_mut().enumerate() {
+            if batch.due.take_if(|due| *due <= now).is_some() {
+                batch.released = now;
+                let waited = batch.links.drain(..).filter(|link| release(*link)).count();
+                if at == RECEIPT_BATCH {
                     self.is_conversation = waited == 0;
                 }
             }
         }
-        self.awaits_task &= self.held.iter().any(|held| held.due.is_some());
+        self.awaits_task &= self.batches.iter().any(|batch| batch.due.is_some());
     }
 }
 
@@ -120,7 +120,7 @@ mod tests {
     struct Plain;
     impl Surroundings for Plain {}
 
-    const GAP: Duration = Duration::from_millis(20);
+    const PACKET_GAP: Duration = Duration::from_millis(20);
     const NOW: Mono = Duration::from_secs(1);
 
     /// Holds a frame for a link, and returns the links that are released then.
@@ -142,13 +142,13 @@ mod tests {
     #[test]
     fn the_first_frame_after_a_pause_goes_at_once_and_the_next_ones_together() {
         let mut pacer = Pacer::default();
-        assert_eq!(send(&mut pacer, NOW, 1, GAP, false), [1]);
+        assert_eq!(send(&mut pacer, NOW, 1, PACKET_GAP, false), [1]);
         for part in 1..4 {
-            let now = NOW + GAP / 4 * part;
-            assert!(send(&mut pacer, now, (part % 2).into(), GAP, false).is_empty());
+            let now = NOW + PACKET_GAP / 4 * part;
+            assert!(send(&mut pacer, now, (part % 2).into(), PACKET_GAP, false).is_empty());
         }
-        assert_eq!(pacer.deadline(), Some(NOW + GAP));
-        assert_eq!(released(&mut pacer, NOW + GAP), [1, 0]);
+        assert_eq!(pacer.deadline(), Some(NOW + PACKET_GAP));
+        assert_eq!(released(&mut pacer, NOW + PACKET_GAP), [1, 0]);
         assert_eq!(pacer.deadline(), None);
     }
 
@@ -156,11 +156,14 @@ mod tests {
     fn a_frame_with_a_shorter_gap_takes_along_those_of_its_direction() {
         let mut pacer = Pacer::default();
         for is_upward in [false, true] {
-            assert_eq!(send(&mut pacer, NOW, 1, GAP, is_upward), [1]);
+            assert_eq!(send(&mut pacer, NOW, 1, PACKET_GAP, is_upward), [1]);
         }
-        assert!(send(&mut pacer, NOW, 1, 3 * GAP, true).is_empty());
-        assert!(send(&mut pacer, NOW, 2, 3 * GAP, false).is_empty());
-        assert_eq!(send(&mut pacer, NOW + GAP, 3, GAP, false), [2, 3]);
-        assert_eq!(pacer.deadline(), Some(NOW + 3 * GAP));
+        assert!(send(&mut pacer, NOW, 1, 3 * PACKET_GAP, true).is_empty());
+        assert!(send(&mut pacer, NOW, 2, 3 * PACKET_GAP, false).is_empty());
+        assert_eq!(
+            send(&mut pacer, NOW + PACKET_GAP, 3, PACKET_GAP, false),
+            [2, 3]
+        );
+        assert_eq!(pacer.deadline(), Some(NOW + 3 * PACKET_GAP));
     }
 }

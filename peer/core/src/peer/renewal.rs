@@ -12,21 +12,21 @@ use crate::passes::Passes;
 use crate::time::{Mono, Now};
 
 /// The pause after the first failure. It doubles with each further one.
-const FIRST_PAUSE_MS: u64 = 500;
-const LONGEST_PAUSE_MS: u64 = 30_000;
+const FIRST_RETRY_DELAY_MS: u64 = 500;
+const MAX_RETRY_DELAY_MS: u64 = 30_000;
 
 /// The longest pause once the pass has expired. When the backend is back, all members then return within the time for which the
 /// first of them waits for the others.
-const OFFLINE_PAUSE_MS: u64 = 8_000;
+const MAX_OFFLINE_RETRY_DELAY_MS: u64 = 8_000;
 
 /// A member gives up its pass this long before it expires, so that a host has stepped down when the others replace it. Their ideas
 /// of the backend's time differ, because passes take a while to arrive and may be dated in whole seconds.
-const EARLY_MS: u64 = 1_500;
+const EXPIRY_MARGIN_MS: u64 = 1_500;
 
 /// When this peer stops using its own pass.
-fn end_of(pass: &Pass) -> u64 {
+fn usable_until_ms(pass: &Pass) -> u64 {
     let lifetime_ms = pass.expires_ms.saturating_sub(pass.issued_ms);
-    (pass.expires_ms).saturating_sub(EARLY_MS.min(lifetime_ms / 4))
+    (pass.expires_ms).saturating_sub(EXPIRY_MARGIN_MS.min(lifetime_ms / 4))
 }
 
 #[derive(Debug, Default)]
@@ -35,17 +35,17 @@ pub(super) struct Renewal {
     pub(super) pass: Option<Arc<Pass>>,
     /// When to ask, by the backend's time. `None` while an answer is awaited.
     ask_at_ms: Option<u64>,
-    pause_ms: u64,
+    retry_delay_ms: u64,
     is_removed: bool,
     /// Other members were listed when the last pass expired.
-    had_company: bool,
+    had_other_members: bool,
 }
 
 impl Peer {
     /// Makes this a room with passes. Call it before anything else.
     pub fn require_passes(&mut self) {
         self.members.passes = Some(Box::new(Passes::new(self.now, self.topic)));
-        self.early.is_strict = true;
+        self.early.has_passes = true;
         self.renewal.ask_at_ms = Some(0);
     }
 
@@ -64,12 +64,16 @@ impl Peer {
         self.set_time(now);
         let renewal = &mut self.renewal;
         let longest = match renewal.pass.is_some() || renewal.is_removed {
-            true => LONGEST_PAUSE_MS,
-            false => OFFLINE_PAUSE_MS,
+            true => MAX_RETRY_DELAY_MS,
+            false => MAX_OFFLINE_RETRY_DELAY_MS,
         };
-        renewal.pause_ms = (renewal.pause_ms.saturating_mul(2).max(FIRST_PAUSE_MS)).min(longest);
-        renewal.ask_at_ms =
-            (self.members.passes.as_ref()).map(|it| it.now_ms().saturating_add(renewal.pause_ms));
+        renewal.retry_delay_ms = (renewal
+            .retry_delay_ms
+            .saturating_mul(2)
+            .max(FIRST_RETRY_DELAY_MS))
+        .min(longest);
+        renewal.ask_at_ms = (self.members.passes.as_ref())
+            .map(|it| it.now_ms().saturating_add(renewal.retry_delay_ms));
     }
 
     /// [`Output::AskPass`] has brought a [new](Self::is_new_pass) pass.
@@ -93,7 +97,7 @@ impl Peer {
             ..Renewal::default()
         };
         let old = std::mem::replace(&mut self.renewal, new);
-        self.tell_neighbors(pass.jwt.clone());
+        self.share_passes(pass.jwt.clone());
         self.set_role(pass.can_write);
         self.members.set_pass(pass, key);
         let listed = self.members.list().count();
@@ -102,7 +106,7 @@ impl Peer {
             // They are about to return with new passes, and one of them may still be the host.
             self.come_online(true);
         } else if old.pass.is_none() && !is_first {
-            self.come_online(old.had_company);
+            self.come_online(old.had_other_members);
         }
     }
 
@@ -115,7 +119,7 @@ impl Peer {
     pub fn lose_pass(&mut self, is_removed: bool) {
         if self.renewal.pass.take().is_some() {
             self.renewal.is_removed = is_removed;
-            self.renewal.had_company = !is_removed && self.members.list().next().is_some();
+            self.renewal.had_other_members = !is_removed && self.members.list().next().is_some();
             self.sender.is_deserted = false;
             self.out.push_back(Output::PassLost { is_removed });
             self.renew_pass();
@@ -127,7 +131,8 @@ impl Peer {
     pub(super) fn check_own_pass(&mut self) {
         if let Some(passes) = &mut self.members.passes {
             passes.set_time(self.now);
-            if (self.renewal.pass.as_ref()).is_some_and(|it| end_of(it) <= passes.now_ms()) {
+            if (self.renewal.pass.as_ref()).is_some_and(|it| usable_until_ms(it) <= passes.now_ms())
+            {
                 self.lose_pass(false);
             }
         }
@@ -146,7 +151,12 @@ impl Peer {
     pub(super) fn passes_deadline(&self) -> Option<Mono> {
         let passes = self.members.passes.as_ref()?;
         let due = (self.renewal.ask_at_ms.unwrap_or(u64::MAX)).min(passes.next_expiry_ms);
-        let due = due.min(self.renewal.pass.as_deref().map_or(u64::MAX, end_of));
+        let due = due.min(
+            self.renewal
+                .pass
+                .as_deref()
+                .map_or(u64::MAX, usable_until_ms),
+        );
         (due < u64::MAX).then(|| passes.mono_of(self.now.mono, due))
     }
 }

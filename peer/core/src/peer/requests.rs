@@ -19,16 +19,17 @@ use crate::time::{Mono, ms};
 pub const MAX_REQUESTS: usize = 1024;
 
 /// The `meta` of a request that only the host may run. Older releases ignore it.
-const FOR_HOST: &str = "\"host\"";
+const HOST_ONLY_META: &str = "\"host\"";
 
 /// Whether only the host may run this request.
 #[must_use]
 pub fn is_for_host(request: &Item<'_>) -> bool {
-    request.meta == FOR_HOST
+    request.meta == HOST_ONLY_META
 }
 
 /// The first and the longest pause before a member that has refused such a request is asked again.
-const RETRY: (Duration, Duration) = (Duration::from_millis(25), Duration::from_millis(400));
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(25);
+const MAX_RETRY_DELAY: Duration = Duration::from_millis(400);
 
 /// The reasons of a failure on the wire. Any other counts as the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +65,7 @@ impl Refusal {
 type Outputs = VecDeque<Output>;
 
 #[derive(Debug)]
-struct Waiting {
+struct PendingRequest {
     /// `None` while the request waits for a host.
     to: Option<PeerId>,
     stream: u32,
@@ -76,7 +77,7 @@ struct Waiting {
 
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    waiting: Map<u64, Waiting>,
+    waiting: Map<u64, PendingRequest>,
     /// No request times out before this.
     due: Option<Mono>,
     /// Whether any request waits for a host.
@@ -86,7 +87,7 @@ pub(super) struct Requests {
     /// Requests that handlers work on, and whether each was meant for the host.
     running: Map<(PeerId, u64), bool>,
     /// Streams on which a request or an answer has arrived in this turn.
-    busy: Vec<u32>,
+    active_streams: Vec<u32>,
 }
 
 impl Requests {
@@ -102,12 +103,14 @@ impl Requests {
             return Err(Failure::TooManyRequests);
         }
         self.due = Some(self.due.map_or(deadline, |due| due.min(deadline)));
-        let waiting = Waiting {
+        let waiting = PendingRequest {
             to,
             stream: message.stream,
             deadline,
             call,
-            for_host: to.is_none().then(|| (Arc::clone(&message.item), RETRY.0)),
+            for_host: to
+                .is_none()
+                .then(|| (Arc::clone(&message.item), FIRST_RETRY_DELAY)),
         };
         self.has_unsent |= to.is_none();
         self.waiting.insert(id, waiting);
@@ -130,7 +133,8 @@ impl Requests {
             if let (None, Some((bytes, _))) = (waiting.to, &waiting.for_host)
                 && let Some(Ok(mut item)) = Item::decode_all(bytes).next()
             {
-                (item.meta, item.number) = (FOR_HOST, ms(waiting.deadline.saturating_sub(now)));
+                (item.meta, item.number) =
+                    (HOST_ONLY_META, ms(waiting.deadline.saturating_sub(now)));
                 requests.push((host, *id, Encoded::new(&item)));
                 waiting.to = Some(host);
             }
@@ -161,9 +165,14 @@ impl Requests {
         self.finish(id, Err(failure), out);
     }
 
-    fn fail_those(&mut self, these: &dyn Fn(&Waiting) -> bool, why: &Failure, out: &mut Outputs) {
+    fn fail_matching(
+        &mut self,
+        matches: &dyn Fn(&PendingRequest) -> bool,
+        why: &Failure,
+        out: &mut Outputs,
+    ) {
         self.waiting.retain(|_, it| {
-            let fails = these(it);
+            let fails = matches(it);
             out.extend(fails.then(|| Output::Answer(it.call, Err(why.clone()))));
             !fails
         });
@@ -171,7 +180,7 @@ impl Requests {
 
     /// The caller no longer waits. Returns whom to tell, and what.
     pub(super) fn cancel(&mut self, id: u64, out: &mut Outputs) -> Option<(PeerId, Encoded)> {
-        let Waiting { to, stream, .. } = *self.waiting.get(&id)?;
+        let PendingRequest { to, stream, .. } = *self.waiting.get(&id)?;
         self.finish(id, Err(Failure::Cancelled), out);
         let mut item = Item::new(ItemKind::Cancel, "");
         item.id = id;
@@ -187,21 +196,21 @@ impl Requests {
 
     pub(super) fn expire(&mut self, now: Mono, out: &mut Outputs) {
         if self.due.is_some_and(|due| due <= now) {
-            let is_unsent = |it: &Waiting| it.deadline <= now && it.to.is_none();
-            self.fail_those(&is_unsent, &Failure::NoHost, out);
-            self.fail_those(&|it| it.deadline <= now, &Failure::Timeout, out);
+            let is_unsent = |it: &PendingRequest| it.deadline <= now && it.to.is_none();
+            self.fail_matching(&is_unsent, &Failure::NoHost, out);
+            self.fail_matching(&|it| it.deadline <= now, &Failure::Timeout, out);
             self.due = self.waiting.values().map(|it| it.deadline).min();
         }
     }
 
     /// This peer leaves, so requests that wait for a host will never run.
     pub(super) fn give_up(&mut self, out: &mut Outputs) {
-        self.fail_those(&|it| it.to.is_none(), &Failure::NoHost, out);
+        self.fail_matching(&|it| it.to.is_none(), &Failure::NoHost, out);
     }
 
     /// A member has left, or is blocked.
     pub(super) fn on_left(&mut self, member: PeerId, out: &mut Outputs) {
-        self.fail_those(&|it| it.to == Some(member), &Failure::Left, out);
+        self.fail_matching(&|it| it.to == Some(member), &Failure::Left, out);
         self.running.retain(|(from, id), _| {
             out.extend((*from == member).then_some(Output::StopHandler(member, *id)));
             *from != member
@@ -249,7 +258,7 @@ impl Requests {
             Some((_, pause)) if is_refused => {
                 (waiting.to, self.has_unsent) = (None, true);
                 self.refused = Some((from, now + *pause));
-                *pause = pause.saturating_mul(2).min(RETRY.1);
+                *pause = pause.saturating_mul(2).min(MAX_RETRY_DELAY);
             }
             _ => self.finish(item.id, Ok(Answer::Response(from, item.encode())), out),
         }
@@ -263,15 +272,15 @@ impl Requests {
     pub(super) fn note_arrival(&mut self, stream: u32, items: &[u8]) {
         let kinds = [ItemKind::Request, ItemKind::Response].map(|kind| kind as u8);
         if items.first().is_some_and(|kind| kinds.contains(kind)) {
-            self.busy.push(stream);
+            self.active_streams.push(stream);
         }
     }
 
-    pub(super) fn is_busy(&self, stream: u32) -> bool {
-        self.busy.contains(&stream)
+    pub(super) fn is_stream_active(&self, stream: u32) -> bool {
+        self.active_streams.contains(&stream)
     }
 
     pub(super) fn end_turn(&mut self) {
-        self.busy.clear();
+        self.active_streams.clear();
     }
 }

@@ -16,8 +16,8 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use self::headcount::Headcount;
 use self::host::Resignation;
-use super::life::{Facts, Life, Need};
-use super::sleep::{Rest, Sleep};
+use super::life::{Action, Facts, Life};
+use super::sleep::{SleepDetector, TurnEnd};
 use super::{Call, Count, Output, Peer, SharedDocuments, Surroundings};
 use crate::direct::Ticket;
 use crate::members::{Census, rank};
@@ -28,13 +28,13 @@ use crate::time::{Mono, Now};
 
 /// A link that is silent for this long leads nowhere, as far as the host is concerned. The mesh keeps it for up to minutes if the
 /// neighbour's timers have run late.
-const SILENCE: Duration = Duration::from_secs(9);
+const LINK_SILENCE_TIMEOUT: Duration = Duration::from_secs(9);
 
 /// The call of every broadcast of writes.
-pub(super) const WRITES: Call = Call(u64::MAX);
+pub(super) const STATE_WRITES_CALL: Call = Call(u64::MAX);
 
 /// The `number` of the item that [`Room::mark`] is.
-pub(super) const MARK: u64 = 4;
+pub(super) const ROOM_MARK_NUMBER: u64 = 4;
 
 #[derive(Debug)]
 pub(super) struct Room {
@@ -45,7 +45,7 @@ pub(super) struct Room {
     pub(super) mark: Vec<u8>,
     is_viewer: bool,
     life: Life,
-    sleep: Sleep,
+    sleep: SleepDetector,
     pub(super) count: Count,
     headcount: Headcount,
     /// Every tracker has failed since the last count.
@@ -54,23 +54,23 @@ pub(super) struct Room {
     exchange: Exchange,
     host: Option<PeerId>,
     /// At most one writer is before this peer in the line of hosts.
-    is_early: bool,
+    is_host_or_successor: bool,
     /// This peer is next in line, and compares its states before it becomes the host.
     is_taking_over: bool,
     resignation: Option<Resignation>,
     /// What the host was last worked out from: see [`Peer::check_host`].
-    host_for: Option<(Roster, [bool; 4])>,
+    host_inputs: Option<(Roster, [bool; 4])>,
     /// Direct messages of the exchange. `close` does not wait for them.
-    tickets: Vec<(Ticket, PeerId)>,
+    exchange_tickets: Vec<(Ticket, PeerId)>,
     /// Broadcasts of writes that are not sent yet. Meanwhile, newer writes to a key replace older ones.
-    broadcasts: usize,
+    queued_broadcasts: usize,
     next_broadcast: Mono,
     has_writes: bool,
     has_documents: bool,
     /// Own writes after the first version may be under way. The second takes its place at that time.
-    under_way: (u64, u64, Mono),
+    recent_writes: (u64, u64, Mono),
     /// Receivers and streams that have had the writes up to a later version.
-    ahead: Vec<((PeerId, u32), u64)>,
+    prepended_versions: Vec<((PeerId, u32), u64)>,
 }
 
 impl Room {
@@ -84,30 +84,30 @@ impl Room {
             mark: Vec::new(),
             is_viewer: false,
             life: Life::default(),
-            sleep: Sleep::default(),
+            sleep: SleepDetector::default(),
             count: Count::default(),
             headcount: Headcount::default(),
             has_lost_trackers: false,
             has_been_in: false,
             exchange,
             host: None,
-            is_early: false,
+            is_host_or_successor: false,
             is_taking_over: false,
             resignation: None,
-            host_for: None,
-            tickets: Vec::new(),
-            broadcasts: 0,
+            host_inputs: None,
+            exchange_tickets: Vec::new(),
+            queued_broadcasts: 0,
             next_broadcast: Mono::ZERO,
             has_writes: false,
             has_documents: false,
-            under_way: (0, 0, Mono::ZERO),
-            ahead: Vec::new(),
+            recent_writes: (0, 0, Mono::ZERO),
+            prepended_versions: Vec::new(),
         }
     }
 
     pub(super) fn set_key(&mut self, key: &Key, topic: &InfoHash) {
         let (mut item, room) = (Item::new(ItemKind::State, ""), key.room(topic));
-        (item.number, item.body) = (MARK, &room);
+        (item.number, item.body) = (ROOM_MARK_NUMBER, &room);
         (self.mark, self.is_viewer) = (item.encode(), !key.can_write());
     }
 
@@ -122,7 +122,8 @@ impl Room {
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        let writes = (self.has_writes && self.broadcasts == 0).then_some(self.next_broadcast);
+        let writes =
+            (self.has_writes && self.queued_broadcasts == 0).then_some(self.next_broadcast);
         let deadlines = [
             writes,
             self.exchange.poll_timeout(),
@@ -140,22 +141,22 @@ impl Room {
     }
 
     /// Somebody was blocked or unblocked.
-    pub(super) const fn look_again(&mut self) {
-        self.host_for = None;
+    pub(super) const fn on_allowed_changed(&mut self) {
+        self.host_inputs = None;
         self.exchange.choose_again();
     }
 
     /// A direct message has ended, which may be one of the exchange.
     pub(super) fn on_receipt(&mut self, now: Mono, ticket: Ticket, is_delivered: bool) {
-        if let Some(at) = self.tickets.iter().position(|it| it.0 == ticket) {
-            let (_, to) = self.tickets.swap_remove(at);
+        if let Some(at) = self.exchange_tickets.iter().position(|it| it.0 == ticket) {
+            let (_, to) = self.exchange_tickets.swap_remove(at);
             self.exchange.on_receipt(now, to, is_delivered);
         }
     }
 
     /// A broadcast of writes has gone out or failed. The exchange repairs a failure.
     pub(super) const fn on_writes_sent(&mut self) {
-        self.broadcasts = self.broadcasts.saturating_sub(1);
+        self.queued_broadcasts = self.queued_broadcasts.saturating_sub(1);
     }
 }
 
@@ -164,7 +165,7 @@ impl Peer {
     /// the task of the host, and of its successor in case the host has crashed.
     #[must_use]
     pub const fn speaks_for_room(&self) -> bool {
-        self.room.has_documents && (self.room.host.is_none() || self.room.is_early)
+        self.room.has_documents && (self.room.host.is_none() || self.room.is_host_or_successor)
     }
 
     /// What all trackers together say now.
@@ -188,7 +189,7 @@ impl Peer {
     /// Every input brings the time, which may show that this peer has slept.
     pub(super) fn set_time(&mut self, now: Now) {
         self.now = now;
-        if let Some(is_long) = self.room.sleep.wake(now) {
+        if let Some(is_long) = self.room.sleep.detect(now) {
             self.on_wake(now, is_long);
         }
         self.check_own_pass();
@@ -201,7 +202,7 @@ impl Peer {
             (self.signal).handle(now.mono, signal::Input::OffersOutdated, |_| false);
         }
         self.ask_trackers(is_long);
-        self.catch_up(true);
+        self.resynchronize(true);
     }
 
     fn forget_room(&mut self) {
@@ -214,7 +215,7 @@ impl Peer {
     pub(super) fn go_offline(&mut self) {
         self.forget_room();
         self.ask_trackers(true);
-        self.catch_up(false);
+        self.resynchronize(false);
     }
 
     /// This peer has a pass again.
@@ -223,7 +224,7 @@ impl Peer {
             self.room.life.expect_others(self.now);
         }
         self.ask_trackers(false);
-        self.catch_up(false);
+        self.resynchronize(false);
     }
 
     /// A new pass may make a writer a viewer, or a viewer a writer. The member then enters the room anew.
@@ -231,7 +232,7 @@ impl Peer {
         if std::mem::replace(&mut self.room.is_viewer, !can_write) == can_write {
             self.room.exchange = Exchange::default();
             self.ask_trackers(false);
-            self.catch_up(false);
+            self.resynchronize(false);
         }
     }
 
@@ -250,14 +251,15 @@ impl Peer {
         self.out.push_back(Output::AskTrackers { reconnects });
     }
 
-    fn catch_up(&mut self, has_slept: bool) {
+    fn resynchronize(&mut self, has_slept: bool) {
         let room = &mut self.room;
-        let patience = (room.life).catch_up(self.now.mono, room.host == Some(self.me), has_slept);
-        self.members.go_out(room.has_been_in.then_some(patience));
+        let entry_delay =
+            (room.life).begin_round(self.now.mono, room.host == Some(self.me), has_slept);
+        self.members.go_out(room.has_been_in.then_some(entry_delay));
         room.exchange.catch_up();
         let mut documents = room.documents.lock();
         if documents.is_for(room.generation) {
-            documents.catch_up();
+            documents.begin_round();
             documents.standing.is_host = false;
         }
         drop(documents);
@@ -270,8 +272,8 @@ impl Peer {
         let is_in = (self.members.get(from)).is_some_and(|it| rank::of(it).is_some());
         // A newcomer may have come in through us, over a link that was replaced before we read anything from it.
         let lists_only_us = roster == self.members.digest() && roster.count == 2;
-        if (self.room.life).meet(is_in && roster.count > 1 && !lists_only_us) {
-            self.catch_up(false);
+        if (self.room.life).on_neighbor_met(is_in && roster.count > 1 && !lists_only_us) {
+            self.resynchronize(false);
         }
     }
 
@@ -286,7 +288,7 @@ impl Peer {
 
     /// Whether a link has brought something lately.
     pub(super) fn is_linked(&self) -> bool {
-        self.mesh.last_heard() >= Some(self.now.mono.saturating_sub(SILENCE))
+        self.mesh.last_heard() >= Some(self.now.mono.saturating_sub(LINK_SILENCE_TIMEOUT))
     }
 
     /// Whether the room has no other member. With the trackers switched off, nobody can tell.
@@ -315,22 +317,22 @@ impl Peer {
     /// Does what the [`Life`] needs, and lets the member list decide whether this peer is in.
     pub(super) fn enter(&mut self) {
         let now = self.now.mono;
-        if let Some(woke) = self.room.sleep.take_check(now) {
+        if let Some(woke) = self.room.sleep.take_link_check(now) {
             self.close_links(woke);
         }
-        self.count_heads();
+        self.advance_headcount();
         let mut facts = self.facts();
         let knew_others = facts.knows_others;
-        while let Some(need) = self.room.life.watch(self.now, facts) {
-            match need {
-                Need::Count => self.ask_trackers(false),
-                Need::CatchUp => self.catch_up(false),
-                Need::GiveUpLinks => {
-                    self.close_links(now.saturating_sub(SILENCE));
+        while let Some(action) = self.room.life.poll_action(self.now, facts) {
+            match action {
+                Action::AskTrackers => self.ask_trackers(false),
+                Action::Resynchronize => self.resynchronize(false),
+                Action::CloseSilentLinks => {
+                    self.close_links(now.saturating_sub(LINK_SILENCE_TIMEOUT));
                     self.members.advance(now, &self.mesh.member_neighbors());
                 }
-                Need::Forget => self.members.forget_others(now),
-                Need::GoOnAlone => {
+                Action::ForgetMembers => self.members.forget_others(now),
+                Action::EnterAlone => {
                     self.members.rank_last(self.now);
                     (self.out).extend((!facts.is_empty).then_some(Output::Unreached));
                     self.on_entered(facts);
@@ -349,7 +351,7 @@ impl Peer {
         // With the trackers switched off, there is nobody to wait for.
         let is_alone = self.seems_alone() || (count.is_off && facts.is_empty);
         let census = Census {
-            others: match self.doubts_company() {
+            others: match self.has_met_only_newcomers() {
                 true => Some(usize::MAX),
                 false => facts.others.filter(|it| *it > 0 || is_alone),
             },
@@ -377,11 +379,11 @@ impl Peer {
         self.advance_exchange();
         self.check_host();
         self.advance_resignation();
-        self.show_standing();
-        self.ask_host();
+        self.update_standing();
+        self.send_host_requests();
     }
 
-    fn show_standing(&mut self) {
+    fn update_standing(&mut self) {
         let (now, room) = (self.now.mono, &self.room);
         let mut documents = room.documents.lock();
         if !documents.is_for(room.generation) || documents.is_store_empty {
@@ -404,22 +406,22 @@ impl Peer {
     }
 
     /// A turn ends.
-    pub(super) fn rest(&mut self, around: &dyn Surroundings) {
+    pub(super) fn end_turn(&mut self, around: &dyn Surroundings) {
         let room = &self.room;
-        let rest = Rest {
+        let turn_end = TurnEnd {
             due: (self
-                .others_deadline()
+                .deadline_without_room()
                 .into_iter()
                 .chain(room.life.poll_timeout()))
             .min(),
             has_documents: room.has_documents,
-            hidden: (around.is_throttled()).then(|| self.mesh.lateness(self.now.mono)),
+            hidden_tab_lateness: (around.is_throttled()).then(|| self.mesh.lateness(self.now.mono)),
             is_linked: self.is_linked(),
             is_host: room.host == Some(self.me),
             stretch: self.stretch,
         };
         let room = &mut self.room;
-        room.sleep.rest(self.now, rest);
+        room.sleep.on_turn_end(self.now, turn_end);
         room.documents.lock().awake_until_ms = room.sleep.awake_until_ms();
     }
 }

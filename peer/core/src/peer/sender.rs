@@ -16,24 +16,24 @@ use easypeers_proto::crypto::place::Lane;
 
 use super::interface::{Answer, Call, Data, Failure};
 use super::signer::Signer;
-use crate::broadcast::publisher::{LOOK_AGAIN, PENDING_AGE as NO_LINK};
+use crate::broadcast::publisher::{LOOK_AGAIN, PENDING_AGE as LINK_WAIT_TIMEOUT};
 use crate::mesh::Mesh;
 use crate::message::Signed;
 use crate::time::{Mono, Now};
-use queue::{Queue, Queued, WHOLE, Waiting};
+use queue::{MAX_UNCHUNKED_BYTES, Queue, Queued, Waiting};
 
 /// The kind of the extension that carries the items of channels.
 pub const CHANNEL: u8 = 7;
 
 /// A broadcast that has waited this long is held up. Small ones with a key or of another lane take turns with it.
-const HELD_UP: Duration = Duration::from_millis(250);
+const OVERTAKE_DELAY: Duration = Duration::from_millis(250);
 
 /// Time without progress after which messages count as lost.
 pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Bytes that a broadcast of this size sends to neighbours unasked: itself, or the hashes of its pieces.
-const fn unasked(size: usize) -> usize {
-    if size <= WHOLE {
+const fn pushed_bytes(size: usize) -> usize {
+    if size <= MAX_UNCHUNKED_BYTES {
         size
     } else {
         size.div_ceil(CHUNK).saturating_mul(HASH_LEN)
@@ -65,7 +65,7 @@ pub(super) enum Event {
     /// A message for the mesh, with its pieces.
     Publish(Arc<Signed>, Vec<Arc<[u8]>>),
     /// The application waits until a neighbour has its broadcasts.
-    Hurry,
+    RequestConfirmation,
     Cut(Data),
     Answer(Call, Result<Answer, Failure>),
 }
@@ -93,16 +93,16 @@ pub(super) struct Sender {
     /// Messages that are to arrive at a neighbour, and who wants to know.
     flushes: Vec<(Vec<MessageId>, Call)>,
     /// The last broadcast passed others, so it is their turn.
-    has_passed: bool,
+    has_overtaken: bool,
     /// When there was a link last.
-    linked: Mono,
+    last_linked: Mono,
     /// The copy of a datagram has found no link since. It has no caller, so the next flush says so.
     has_lost_copy: bool,
     /// The last other member has said goodbye. A channel needs no receiver, so no flush waits for its values any more.
     pub(super) is_deserted: bool,
     uses_channels: bool,
     /// When there was a neighbour last that takes channels.
-    had_channels: Mono,
+    last_had_channels: Mono,
     /// When [`next`](Self::next) may have something to do without anything else happening.
     due: Option<Mono>,
     out: VecDeque<Event>,
@@ -175,13 +175,13 @@ impl Sender {
         let is_linked = has_room(0).is_some();
         if is_linked {
             self.has_lost_copy = false;
-            self.linked = now;
+            self.last_linked = now;
         }
         if !self.lacks_channels(mesh) {
             self.queue.unpark();
         }
         if mesh.carries_extensions() {
-            self.had_channels = now;
+            self.last_had_channels = now;
         }
         self.expire_parked(now);
         let is_sent = self.next_in_line(clocks, mesh, has_room, is_alone, signer);
@@ -192,7 +192,7 @@ impl Sender {
     }
 
     fn expire_parked(&mut self, now: Mono) -> Option<Mono> {
-        let end = |item: &Queued| self.had_channels.max(item.since) + NO_LINK;
+        let end = |item: &Queued| self.last_had_channels.max(item.since) + LINK_WAIT_TIMEOUT;
         let fail = |calls| answer(&mut self.out, calls, &Err(Failure::NoChannels));
         self.queue.expire_parked(now, end, fail)
     }
@@ -206,7 +206,9 @@ impl Sender {
         signer: &mut Signer,
     ) -> bool {
         let (now, is_linked) = (clocks.mono, has_room(0).is_some());
-        let lacks_room = |first: &Queued| first.size() > WHOLE && !mesh.has_room(now, first.size());
+        let lacks_room = |first: &Queued| {
+            first.size() > MAX_UNCHUNKED_BYTES && !mesh.has_room(now, first.size())
+        };
         // The first person in a room is no error. Plain broadcasts wait for a link all the same, as they were released.
         let is_deserted = self.is_deserted;
         let is_for_nobody = |first: &Queued| {
@@ -216,14 +218,15 @@ impl Sender {
             if let Some(first) = self.queue.front()
                 && has_room(0) == Some(true)
             {
-                let is_held_up = !self.has_passed && now >= first.since + HELD_UP;
-                self.has_passed = (is_held_up || lacks_room(first)) && self.queue.let_one_pass();
+                let is_held_up = !self.has_overtaken && now >= first.since + OVERTAKE_DELAY;
+                self.has_overtaken =
+                    (is_held_up || lacks_room(first)) && self.queue.let_one_overtake();
             }
             if self.lacks_channels(mesh) {
                 self.queue.park();
             }
             if let Some(first) = self.queue.front() {
-                match has_room(unasked(first.size())) {
+                match has_room(pushed_bytes(first.size())) {
                     Some(true) if lacks_room(first) => {
                         self.due = Some(now + LOOK_AGAIN);
                         break;
@@ -234,7 +237,7 @@ impl Sender {
                     None if is_for_nobody(first) => {}
                     None => {
                         // It may have waited for others while there were links.
-                        let end = self.linked.max(first.since) + NO_LINK;
+                        let end = self.last_linked.max(first.since) + LINK_WAIT_TIMEOUT;
                         if now < end {
                             self.due = Some(end);
                             break;
@@ -250,7 +253,7 @@ impl Sender {
                 Some(Waiting::Flush(call)) => {
                     let ids = mesh.unconfirmed().map(|(id, _)| id);
                     self.flushes.push((ids.collect(), call));
-                    self.out.push_back(Event::Hurry);
+                    self.out.push_back(Event::RequestConfirmation);
                     return true;
                 }
                 Some(Waiting::Message(first)) if !is_linked && is_for_nobody(&first) => {
@@ -262,7 +265,7 @@ impl Sender {
                     answer(&mut self.out, first.callers, &Err(Failure::NoLink));
                 }
                 Some(Waiting::Message(mut first)) => {
-                    self.queue.fill(&mut first);
+                    self.queue.fill_envelope(&mut first);
                     let data = first.data;
                     self.current = Some(Current {
                         id: None,
@@ -270,7 +273,7 @@ impl Sender {
                         latest: first.latest,
                         callers: first.callers,
                     });
-                    if data.1.len() > WHOLE {
+                    if data.1.len() > MAX_UNCHUNKED_BYTES {
                         self.out.push_back(Event::Cut(data));
                         break;
                     }

@@ -12,7 +12,7 @@ use easypeers_proto::crypto::RecentKeys;
 use easypeers_proto::crypto::envelope::Envelope;
 
 /// Entries from which on those of dropped messages are swept out.
-const SWEEP: usize = 256;
+const MIN_ENTRIES_TO_SWEEP: usize = 256;
 
 /// The signatures of broadcasts, checked now or when they are needed.
 #[derive(Debug, Default)]
@@ -22,20 +22,21 @@ pub struct Signatures {
     /// address from being used again. The mesh's own limits bound the messages that are alive.
     unchecked: HashMap<usize, (Weak<Signed>, LinkId)>,
     /// Entries that were left by the last sweep.
-    alive: usize,
+    len_after_sweep: usize,
 }
 
 impl Signatures {
     /// Whether the signature of an envelope fits.
-    pub(super) fn fits(&mut self, envelope: &Envelope<'_>) -> bool {
+    pub(super) fn verify(&mut self, envelope: &Envelope<'_>) -> bool {
         envelope.verify_with(&mut self.recent).is_ok()
     }
 
     /// Notes a message that came along its author's link and was not checked.
     pub(super) fn defer(&mut self, message: &Arc<Signed>, link: LinkId) {
-        if self.unchecked.len() >= SWEEP.max(self.alive.saturating_mul(2)) {
+        if self.unchecked.len() >= MIN_ENTRIES_TO_SWEEP.max(self.len_after_sweep.saturating_mul(2))
+        {
             (self.unchecked).retain(|_, (message, _)| message.strong_count() > 0);
-            self.alive = self.unchecked.len();
+            self.len_after_sweep = self.unchecked.len();
         }
         let entry = (Arc::downgrade(message), link);
         self.unchecked.insert(Arc::as_ptr(message).addr(), entry);
@@ -50,7 +51,7 @@ impl Signatures {
         let Some(&(_, link)) = self.unchecked.get(&address) else {
             return Ok(());
         };
-        if !Envelope::decode_any(&message.bytes).is_ok_and(|envelope| self.fits(&envelope)) {
+        if !Envelope::decode_any(&message.bytes).is_ok_and(|envelope| self.verify(&envelope)) {
             return Err(link);
         }
         self.unchecked.remove(&address);
@@ -83,10 +84,10 @@ mod tests {
         let mut signatures = Signatures::default();
         signatures.defer(&good, LinkId(1));
         signatures.defer(&bad, LinkId(2));
-        for _ in 0..10 * SWEEP {
+        for _ in 0..10 * MIN_ENTRIES_TO_SWEEP {
             signatures.defer(&copy(&good.bytes), LinkId(1));
         }
-        assert!(signatures.unchecked.len() <= SWEEP);
+        assert!(signatures.unchecked.len() <= MIN_ENTRIES_TO_SWEEP);
         for _ in 0..2 {
             assert_eq!(signatures.check(&good), Ok(()));
             assert_eq!(signatures.check(&bad), Err(LinkId(2)));

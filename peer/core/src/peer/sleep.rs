@@ -9,42 +9,42 @@ use crate::stretch::Stretch;
 use crate::time::{Mono, Now, ms};
 
 /// If a timer fires this late, we assume that the device was asleep.
-pub(super) const SLEEP: Duration = Duration::from_secs(4);
+pub(super) const SLEEP_THRESHOLD: Duration = Duration::from_secs(4);
 
 /// The lowest and highest such limit for a hidden browser tab. Chromium fires its timers once a second, or once a minute if it has
 /// no link. WebKit spaces them ever further apart.
-pub(super) const HIDDEN_SLEEP: (Duration, Duration) =
-    (Duration::from_secs(10), Duration::from_secs(65));
+pub(super) const MIN_HIDDEN_SLEEP_THRESHOLD: Duration = Duration::from_secs(10);
+const MAX_HIDDEN_SLEEP_THRESHOLD: Duration = Duration::from_secs(65);
 
 /// After a sleep this long, the neighbours have closed their links.
-const LONG_SLEEP: Duration = Duration::from_secs(20);
+const LONG_SLEEP_THRESHOLD: Duration = Duration::from_secs(20);
 
 /// After a shorter sleep, each link has this long to deliver something before we close it.
-const SIGN_OF_LIFE: Duration = Duration::from_millis(1500);
+const LINK_CHECK_DELAY: Duration = Duration::from_millis(1500);
 
 /// A member with documents sets a timer this often, only to notice a sleep.
-const HEARTBEAT: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What decides how late the next turn may come.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Rest {
+pub(super) struct TurnEnd {
     /// When the other parts want the next turn.
     pub(super) due: Option<Mono>,
     pub(super) has_documents: bool,
     /// In a hidden browser tab: how late its timers have fired lately.
-    pub(super) hidden: Option<Duration>,
+    pub(super) hidden_tab_lateness: Option<Duration>,
     pub(super) is_linked: bool,
     pub(super) is_host: bool,
     pub(super) stretch: Stretch,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Sleep {
+pub(super) struct SleepDetector {
     /// When the next turn is due, and how much later it may come.
     due: Option<Now>,
     tolerance: Duration,
     /// What overload adds to the limits at present.
-    slack: Duration,
+    overload_slack: Duration,
     heartbeat: Option<Mono>,
     /// When the last sleep ended, and when the links are checked.
     woke: Option<(Mono, Mono)>,
@@ -57,27 +57,31 @@ const fn after(now: Now, wait: Duration) -> Now {
     }
 }
 
-impl Sleep {
+impl SleepDetector {
     /// A turn ends.
-    pub(super) fn rest(&mut self, now: Now, rest: Rest) {
-        self.heartbeat = rest.has_documents.then(|| now.mono + HEARTBEAT);
-        self.slack = rest.stretch.oversleeping();
-        self.tolerance = match rest.hidden {
+    pub(super) fn on_turn_end(&mut self, now: Now, turn_end: TurnEnd) {
+        self.heartbeat = turn_end
+            .has_documents
+            .then(|| now.mono + HEARTBEAT_INTERVAL);
+        self.overload_slack = turn_end.stretch.oversleeping();
+        self.tolerance = match turn_end.hidden_tab_lateness {
             // The others may not be overloaded, and then they replace the host as soon as ever.
-            None if rest.is_host => SLEEP,
-            None => SLEEP + self.slack,
-            Some(lateness) if rest.is_linked => {
-                (lateness * 2).clamp(HIDDEN_SLEEP.0, HIDDEN_SLEEP.1)
+            None if turn_end.is_host => SLEEP_THRESHOLD,
+            None => SLEEP_THRESHOLD + self.overload_slack,
+            Some(lateness) if turn_end.is_linked => {
+                (lateness * 2).clamp(MIN_HIDDEN_SLEEP_THRESHOLD, MAX_HIDDEN_SLEEP_THRESHOLD)
             }
-            Some(_) => HIDDEN_SLEEP.1,
+            Some(_) => MAX_HIDDEN_SLEEP_THRESHOLD,
         };
-        let due = rest.due.into_iter().chain(self.poll_timeout()).min();
+        let due = turn_end.due.into_iter().chain(self.poll_timeout()).min();
         self.due = due.map(|due| after(now, due.saturating_sub(now.mono)));
     }
 
     /// The browser tab was frozen or hidden until now. It may have missed a newcomer, so slow timers are no excuse for a late turn.
     pub(super) fn on_resume(&mut self) {
-        self.tolerance = self.tolerance.min(HIDDEN_SLEEP.0 + self.slack);
+        self.tolerance = self
+            .tolerance
+            .min(MIN_HIDDEN_SLEEP_THRESHOLD + self.overload_slack);
     }
 
     /// A turn after this time of the wall clock follows a sleep.
@@ -86,7 +90,7 @@ impl Sleep {
     }
 
     /// Whether this member has slept since its last turn, and if so whether for long.
-    pub(super) fn wake(&mut self, now: Now) -> Option<bool> {
+    pub(super) fn detect(&mut self, now: Now) -> Option<bool> {
         let until = after(self.due?, self.tolerance);
         let by_wall = Duration::from_millis(now.wall_ms.saturating_sub(until.wall_ms));
         let late = by_wall.max(now.mono.saturating_sub(until.mono));
@@ -94,12 +98,12 @@ impl Sleep {
             return None;
         }
         self.due = None;
-        self.woke = Some((now.mono, now.mono + SIGN_OF_LIFE + self.slack));
-        Some(late + SLEEP >= LONG_SLEEP + self.slack)
+        self.woke = Some((now.mono, now.mono + LINK_CHECK_DELAY + self.overload_slack));
+        Some(late + SLEEP_THRESHOLD >= LONG_SLEEP_THRESHOLD + self.overload_slack)
     }
 
     /// A little after a sleep, this returns the time at which it ended. Links that have been silent since then are dead.
-    pub(super) fn take_check(&mut self, now: Mono) -> Option<Mono> {
+    pub(super) fn take_link_check(&mut self, now: Mono) -> Option<Mono> {
         let woke = self.woke.take_if(|(_, check)| now >= *check);
         woke.map(|(woke, _)| woke)
     }

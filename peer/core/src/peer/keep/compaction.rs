@@ -5,15 +5,15 @@ use crate::count::add;
 use crate::time::Mono;
 
 /// The store keeps the records that its last snapshot replaced, so it takes two snapshots in a row to be rid of them.
-const IN_A_ROW: u8 = 2;
+const SNAPSHOTS_TO_PURGE: u8 = 2;
 
 /// Snapshots that one call of the application tries. One fails if another member's arrives first.
-const MAX_TRIES: u8 = 8;
+const MAX_SNAPSHOT_TRIES: u8 = 8;
 
 impl Keeper {
     /// A snapshot is made only right after the document has had the whole log, so it cannot lack a record.
     pub(super) fn compact(&mut self, now: Mono, goal: Goal) {
-        let is_fresh = self.is_whole && (goal == Goal::Tidy || goal == self.goal);
+        let is_fresh = self.is_whole && (goal == Goal::CompactForTracker || goal == self.goal);
         self.goal = goal;
         let Some(log) = &mut self.log else {
             return;
@@ -21,7 +21,7 @@ impl Keeper {
         if !is_fresh {
             log.rewind();
             self.load(now);
-        } else if log.count > 0 && (log.wants_snapshot || self.goal != Goal::Tidy) {
+        } else if log.count > 0 && (log.wants_snapshot || self.goal != Goal::CompactForTracker) {
             self.start(Step::Snapshot, Some(Job::Ask(Question::Snapshot)));
         } else {
             self.on_compacted(now, true);
@@ -29,25 +29,25 @@ impl Keeper {
     }
 
     /// The store has taken the snapshot or needs none, or else it has taken another member's first.
-    pub(super) fn on_compacted(&mut self, now: Mono, is_taken: bool) {
+    pub(super) fn on_compacted(&mut self, now: Mono, is_accepted: bool) {
         match self.goal.clone() {
             Goal::MakeRoom(trouble) => {
                 self.goal = Goal::Verify(trouble);
                 self.load(now);
             }
-            Goal::Compact { tries, in_a_row } => {
+            Goal::Purge { tries, in_a_row } => {
                 let tries = tries.saturating_add(1);
-                let in_a_row = if is_taken {
+                let in_a_row = if is_accepted {
                     in_a_row.saturating_add(1)
                 } else {
                     0
                 };
-                if in_a_row < IN_A_ROW && tries < MAX_TRIES {
-                    return self.compact(now, Goal::Compact { tries, in_a_row });
+                if in_a_row < SNAPSHOTS_TO_PURGE && tries < MAX_SNAPSHOT_TRIES {
+                    return self.compact(now, Goal::Purge { tries, in_a_row });
                 }
                 add(
                     &mut self.progress.compactions,
-                    (in_a_row == IN_A_ROW).into(),
+                    (in_a_row == SNAPSHOTS_TO_PURGE).into(),
                 );
                 self.end(now, None);
             }

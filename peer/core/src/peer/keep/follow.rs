@@ -1,18 +1,18 @@
 //! Decides when a keeper loads what other members have saved: after a hint of the tracker, or by polling if the tracker sends none.
 //!
-//! Invariant: after every hint, a load begins within [`CHECK`]. It begins at once unless links are bringing the changes anyway.
+//! Invariant: after every hint, a load begins within [`STORE_CHECK_INTERVAL`]. It begins at once unless links are bringing the changes anyway.
 
 use std::time::Duration;
 
 use rand::RngExt;
 
-use super::CHECK;
+use super::STORE_CHECK_INTERVAL;
 use crate::random::Random;
 use crate::time::Mono;
 
 /// A change that came over a link explains the hints of this time. Its author gathers changes for a second, the tracker gathers
 /// hints for a second, and JavaScript reports changes once a second.
-const EXPLAINS_HINTS: Duration = Duration::from_secs(4);
+const REDUNDANT_HINT_WINDOW: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Default)]
 pub(super) struct Follower {
@@ -23,27 +23,27 @@ pub(super) struct Follower {
     /// A load has to begin by then.
     pub(super) load_at: Option<Mono>,
     /// How many changes have come over links, and until when the last one explains hints.
-    linked: (u64, Mono),
+    link_changes: (u64, Mono),
 }
 
 impl Follower {
     /// With many documents the period grows, so that a peer polls once a second at most, on average.
-    pub(super) fn poll_among(&mut self, documents: usize) {
-        self.period = Some(CHECK.max(Duration::from_secs(documents as u64)));
+    pub(super) fn start_polling(&mut self, documents: usize) {
+        self.period = Some(STORE_CHECK_INTERVAL.max(Duration::from_secs(documents as u64)));
     }
 
     pub(super) const fn rely_on_hints(&mut self) {
         self.period = None;
     }
 
-    /// `linked` counts the changes that have come over links.
-    pub(super) fn advance(&mut self, now: Mono, linked: u64, random: &mut Random) {
-        if self.linked.0 != linked {
-            self.linked = (linked, now + EXPLAINS_HINTS);
+    /// `link_changes` counts the changes that have come over links.
+    pub(super) fn advance(&mut self, now: Mono, link_changes: u64, random: &mut Random) {
+        if self.link_changes.0 != link_changes {
+            self.link_changes = (link_changes, now + REDUNDANT_HINT_WINDOW);
         }
         let wait = match (std::mem::take(&mut self.has_hint), self.period) {
-            (true, _) if now >= self.linked.1 => Duration::ZERO,
-            (true, _) => CHECK,
+            (true, _) if now >= self.link_changes.1 => Duration::ZERO,
+            (true, _) => STORE_CHECK_INTERVAL,
             (false, Some(period)) if self.load_at.is_none() => {
                 period.mul_f64(random.random_range(0.5..1.5))
             }

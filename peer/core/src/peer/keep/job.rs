@@ -72,7 +72,7 @@ impl Trouble {
     }
 
     /// Whether a later attempt may succeed, if only with a new access token. This peer could then overwrite what it has not read.
-    pub(super) fn may_end(&self) -> bool {
+    pub(super) fn is_recoverable(&self) -> bool {
         self.is_passing() || matches!(&*self.code, "bad_token" | "forbidden")
     }
 }

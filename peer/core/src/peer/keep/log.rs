@@ -12,18 +12,18 @@ use easypeers_proto::tracker::hints::{self, Prefix};
 use super::job::{Job, Question};
 
 /// A load fails when no byte has arrived for this long. One that makes progress may take any time.
-const LOAD: Duration = Duration::from_secs(30);
+const LOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time for a write, and bytes for which it gets a second more.
-const WRITE: Duration = Duration::from_secs(15);
-const SLOW_LINE: usize = 20_000;
+const BASE_WRITE_TIMEOUT: Duration = Duration::from_secs(15);
+const MIN_UPLOAD_BYTES_PER_SECOND: usize = 20_000;
 
 /// The first bytes of a record, which have its nonce. No other record has the same.
-const HEAD: usize = 13;
+const RECORD_HEAD_LEN: usize = 13;
 
 /// A load whose contents the document is taking.
 #[derive(Debug, Default)]
-struct Loaded {
+struct PendingLoad {
     is_whole: bool,
     count: usize,
     last: Option<Mark>,
@@ -42,7 +42,7 @@ pub(super) struct Log {
     /// The heads of the records that were appended since, and of the one that is being appended.
     appended: Vec<Vec<u8>>,
     appending: Vec<u8>,
-    loaded: Loaded,
+    loaded: PendingLoad,
     /// Records up to the mark, and those of them that cannot be read.
     pub(super) count: usize,
     pub(super) unreadable: Vec<Vec<u8>>,
@@ -58,7 +58,7 @@ impl Log {
             mark: START,
             appended: Vec::new(),
             appending: Vec::new(),
-            loaded: Loaded::default(),
+            loaded: PendingLoad::default(),
             count: 0,
             unreadable: Vec::new(),
             wants_snapshot: false,
@@ -96,12 +96,12 @@ impl Log {
             self.rewind();
             return None;
         }
-        self.loaded = Loaded {
+        self.loaded = PendingLoad {
             is_whole,
             count: answer.records.len(),
             last: answer.records.last().map(|(mark, _)| *mark),
             wants_snapshot: answer.wants_snapshot,
-            ..Loaded::default()
+            ..PendingLoad::default()
         };
         let mut contents = Vec::new();
         for part in answer.records.iter().flat_map(|(_, it)| unbundle(it)) {
@@ -136,7 +136,7 @@ impl Log {
 
     pub(super) fn append(&mut self, content: &[u8], nonce: [u8; 12]) -> Job {
         let record = self.keys.seal(content, nonce);
-        self.appending = record.iter().take(HEAD).copied().collect();
+        self.appending = record.iter().take(RECORD_HEAD_LEN).copied().collect();
         self.post(Action::Append { record: &record })
     }
 
@@ -160,8 +160,11 @@ impl Log {
     fn post(&self, action: Action<'_>) -> Job {
         let request = self.keys.request(self.info_hash, action);
         let time = match action {
-            Action::Load { .. } => LOAD,
-            _ => WRITE + Duration::from_secs((request.len() / SLOW_LINE) as u64),
+            Action::Load { .. } => LOAD_IDLE_TIMEOUT,
+            _ => {
+                BASE_WRITE_TIMEOUT
+                    + Duration::from_secs((request.len() / MIN_UPLOAD_BYTES_PER_SECOND) as u64)
+            }
         };
         Job::Post(request, time)
     }

@@ -34,13 +34,13 @@ use crate::time::{Mono, Now};
 use crate::tracker::TrackerId;
 
 /// Changes are gathered for this long.
-const GATHER: Duration = Duration::from_secs(1);
+const SAVE_DELAY: Duration = Duration::from_secs(1);
 
 /// From a change of another member until the log is checked for it, at most. Its author has saved it by then, if it can.
-const CHECK: Duration = Duration::from_secs(30);
+const STORE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A record that was refused is not sent again for a second for so many of its bytes, unless it has become smaller.
-const REFUSED_BYTES: usize = 100_000;
+const RETRY_BYTES_PER_SECOND: usize = 100_000;
 
 /// The job that is under way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,9 +64,9 @@ enum Goal {
     MakeRoom(Trouble),
     Verify(Trouble),
     /// The changes are saved, and the tracker has asked for a snapshot.
-    Tidy,
+    CompactForTracker,
     /// The changes are saved, and the application has asked for a snapshot. So many were tried, and the last ones were taken.
-    Compact {
+    Purge {
         tries: u8,
         in_a_row: u8,
     },
@@ -119,7 +119,7 @@ pub struct Keeper {
     /// The peer is in another swarm, whose members must neither get this document nor write to it.
     is_away: bool,
     /// A state was written there.
-    has_strayed: bool,
+    was_written_away: bool,
     /// The application was told that its last writes are not saved, because the user has become a viewer.
     has_refused_writes: bool,
     step: Option<Step>,
@@ -128,7 +128,7 @@ pub struct Keeper {
     /// What the attempt will have saved, whether it has read the whole log, and the size of its record.
     saving: Changes,
     is_whole: bool,
-    tried: usize,
+    last_record_size: usize,
     /// The size of the last record that was refused, and until when that counts.
     refused: Option<(usize, Mono)>,
     /// An attempt is wanted after the usual pause, or at once in place of the one under way, or at once after it.
@@ -162,14 +162,14 @@ impl Keeper {
             log: None,
             state: (kind == Kind::State).then(KeptState::new),
             is_away: false,
-            has_strayed: false,
+            was_written_away: false,
             has_refused_writes: false,
             step: None,
             job: None,
             goal: Goal::Save,
             saving: Changes::default(),
             is_whole: false,
-            tried: 0,
+            last_record_size: 0,
             refused: None,
             is_due: false,
             restart: Some(Goal::Save),
@@ -221,13 +221,24 @@ impl Keeper {
     /// Whether the store has not been read in this round, although it may yet be, and no link makes up for that.
     fn lacks_store(&self, is_linked: bool) -> bool {
         let has_document = self.is_read || (self.is_loaded && is_linked);
-        !has_document && self.progress.trouble.as_ref().is_none_or(Trouble::may_end)
+        !has_document
+            && self
+                .progress
+                .trouble
+                .as_ref()
+                .is_none_or(Trouble::is_recoverable)
     }
 
     /// A tracker has answered, after an outage if it `was_lost`. A read that has failed must not pass for an empty document, so
     /// the round waits for a new one. After an outage, the store may also have been restored from a backup.
     pub(super) fn on_tracker_reached(&mut self, was_lost: bool) {
-        if was_lost || self.progress.trouble.as_ref().is_some_and(Trouble::may_end) {
+        if was_lost
+            || self
+                .progress
+                .trouble
+                .as_ref()
+                .is_some_and(Trouble::is_recoverable)
+        {
             match self.is_read {
                 true => self.attempt(true),
                 false => self.reload(),
@@ -238,13 +249,15 @@ impl Keeper {
     /// Whether every local change is on the tracker's disk.
     #[must_use]
     pub const fn is_saved(&self) -> bool {
-        self.is_loaded && !self.has_strayed && self.progress.saved.own >= self.progress.changes.own
+        self.is_loaded
+            && !self.was_written_away
+            && self.progress.saved.own >= self.progress.changes.own
     }
 
     /// The document has a local change.
     pub fn changed(&mut self) {
         if self.is_away && self.state.is_some() {
-            let is_news = !std::mem::replace(&mut self.has_strayed, true);
+            let is_news = !std::mem::replace(&mut self.was_written_away, true);
             self.is_hurried |= is_news;
             return (self.news).extend(is_news.then(|| Some(Trouble::other_swarm())));
         }
@@ -300,7 +313,7 @@ impl Keeper {
     pub(super) fn follow(&mut self, has_hints: bool, documents: usize) {
         match has_hints {
             true => self.follower.rely_on_hints(),
-            false => self.follower.poll_among(documents),
+            false => self.follower.start_polling(documents),
         }
     }
 
@@ -309,8 +322,8 @@ impl Keeper {
         if self.progress.saved == self.progress.changes || (self.is_away && self.state.is_none()) {
             return self.attempt(true);
         }
-        let is_well = self.is_read && self.progress.trouble.is_none();
-        self.restart = Some(Goal::Rescue(is_well));
+        let is_log_known = self.is_read && self.progress.trouble.is_none();
+        self.restart = Some(Goal::Rescue(is_log_known));
     }
 
     /// A round begins. The answer to a request from before a sleep may never come.
@@ -323,19 +336,19 @@ impl Keeper {
     }
 
     /// The peer leaves the swarm of the topic, whose tables these were. What was written there is still saved.
-    pub(super) fn go_away(&mut self, tables: &Tables) {
+    pub(super) fn leave_home(&mut self, tables: &Tables) {
         if let Some(state) = &mut self.state {
-            state.left.get_or_insert_with(|| tables.clone());
+            state.home_tables.get_or_insert_with(|| tables.clone());
         } else if self.progress.saved != self.progress.changes {
             self.rescue();
         }
         self.is_away = true;
     }
 
-    pub(super) fn come_back(&mut self, tables: &mut Tables) {
-        (self.is_away, self.has_strayed) = (false, false);
-        if let Some(left) = self.state.as_mut().and_then(|it| it.left.take()) {
-            let _ = tables.merge(&self.name, &left.encode(&self.name, 0), u64::MAX);
+    pub(super) fn return_home(&mut self, tables: &mut Tables) {
+        (self.is_away, self.was_written_away) = (false, false);
+        if let Some(home_tables) = self.state.as_mut().and_then(|it| it.home_tables.take()) {
+            let _ = tables.merge(&self.name, &home_tables.encode(&self.name, 0), u64::MAX);
         }
     }
 
@@ -379,13 +392,13 @@ impl Keeper {
         (self.follower).advance(now, self.progress.changes.others, &mut self.random);
         if self.step.is_none() {
             if self.is_due {
-                self.due.get_or_insert(now + GATHER);
+                self.due.get_or_insert(now + SAVE_DELAY);
             }
             if self.progress.saved.others < self.progress.changes.others {
                 // The readers of a room do not all append at once.
                 let part = self.random.random_range(0.7..1.0);
                 self.check_at
-                    .get_or_insert_with(|| now + CHECK.mul_f64(part));
+                    .get_or_insert_with(|| now + STORE_CHECK_INTERVAL.mul_f64(part));
             }
             if self.is_hurried || self.save_at().is_some_and(|due| due <= now) {
                 self.restart.get_or_insert(Goal::Save);
@@ -398,7 +411,7 @@ impl Keeper {
         };
         add(&mut self.progress.begun, 1);
         // An attempt that is given up passes its compaction on.
-        self.wants_compaction |= self.step.is_some() && matches!(self.goal, Goal::Compact { .. });
+        self.wants_compaction |= self.step.is_some() && matches!(self.goal, Goal::Purge { .. });
         if goal != Goal::Follow {
             (self.due, self.check_at, self.is_due) = (None, None, false);
         }
@@ -447,7 +460,7 @@ impl Keeper {
         };
         match trouble {
             // The tracker will ask again.
-            Some(trouble) if self.goal == Goal::Tidy => {
+            Some(trouble) if self.goal == Goal::CompactForTracker => {
                 self.news.push(Some(trouble));
                 self.end(now, None);
             }
@@ -462,8 +475,8 @@ impl Keeper {
     }
 
     fn note_refused(&mut self, now: Mono) {
-        let wait = Duration::from_secs((self.tried / REFUSED_BYTES) as u64);
-        self.refused = Some((self.tried, now + wait));
+        let wait = Duration::from_secs((self.last_record_size / RETRY_BYTES_PER_SECOND) as u64);
+        self.refused = Some((self.last_record_size, now + wait));
     }
 
     fn on_bytes(&mut self, now: Mono, step: Step, bytes: &[u8]) -> Result<(), Trouble> {
@@ -481,7 +494,7 @@ impl Keeper {
                 let unreadable = log.unreadable.len();
                 self.on_read(unreadable);
                 match self.goal.clone() {
-                    goal @ (Goal::MakeRoom(_) | Goal::Tidy | Goal::Compact { .. }) => {
+                    goal @ (Goal::MakeRoom(_) | Goal::CompactForTracker | Goal::Purge { .. }) => {
                         self.compact(now, goal)
                     }
                     Goal::Follow => self.end(now, None),
@@ -506,7 +519,7 @@ impl Keeper {
                     self.end(now, self.progress.trouble.clone());
                     return Ok(());
                 }
-                self.tried = bytes.len();
+                self.last_record_size = bytes.len();
                 let job = log.append(bytes, nonce);
                 self.start(Step::Append, Some(job));
             }
@@ -550,7 +563,7 @@ impl Keeper {
         }
         if std::mem::take(&mut self.wants_compaction) {
             let (tries, in_a_row) = (0, 0);
-            return self.compact(now, Goal::Compact { tries, in_a_row });
+            return self.compact(now, Goal::Purge { tries, in_a_row });
         }
         match self
             .log
@@ -558,7 +571,7 @@ impl Keeper {
             .is_some_and(|it| it.wants_snapshot && it.can_write())
             && !self.is_away
         {
-            true => self.compact(now, Goal::Tidy),
+            true => self.compact(now, Goal::CompactForTracker),
             false => self.end(now, None),
         }
     }

@@ -10,7 +10,7 @@ pub(super) struct KeptState {
     /// The last answer to `Unsaved`.
     sent: Vec<u8>,
     /// While the peer is in another swarm: the state as it was in that of the topic.
-    pub(super) left: Option<Tables>,
+    pub(super) home_tables: Option<Tables>,
 }
 
 impl KeptState {
@@ -18,7 +18,7 @@ impl KeptState {
         Self {
             stored: Tables::new(|_| true),
             sent: Vec::new(),
-            left: None,
+            home_tables: None,
         }
     }
 
@@ -29,7 +29,7 @@ impl KeptState {
         tables: &mut Tables,
         wall_ms: u64,
     ) -> Vec<u8> {
-        let tables = self.left.as_mut().unwrap_or(tables);
+        let tables = self.home_tables.as_mut().unwrap_or(tables);
         match question {
             Question::Merge { contents, is_whole } => {
                 if is_whole {

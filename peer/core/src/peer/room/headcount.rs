@@ -41,14 +41,14 @@ impl Peer {
     }
 
     /// Whether this peer has met only newcomers, and must not take them for the whole room yet. A tracker that hangs is no reason.
-    pub(super) fn doubts_company(&self) -> bool {
+    pub(super) fn has_met_only_newcomers(&self) -> bool {
         self.misses_members()
             && (self.room.headcount.has_heard_all || self.room.count.is_starting)
             && self.members.list().next().is_some()
             && !self.members.is_anybody_in()
     }
 
-    pub(super) fn count_heads(&mut self) {
+    pub(super) fn advance_headcount(&mut self) {
         let (now, count, headcount) = (self.now.mono, self.room.count, &mut self.room.headcount);
         headcount.has_ended |= now >= MEETING_TIMEOUT;
         if count.others.is_some() {

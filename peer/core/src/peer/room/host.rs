@@ -18,10 +18,10 @@ use crate::time::{Mono, Now};
 
 /// How long a host that resigns waits for its handlers. Slower ones still answer, because a handler may itself be waiting for
 /// `resign`.
-const HANDLERS: Duration = Duration::from_secs(2);
+const HANDLER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long it then waits for the successor's receipt. Both waits together are half of a request's default timeout.
-const RECEIPT: Duration = Duration::from_secs(3);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A call of `resign` that is under way.
 #[derive(Debug, Clone, Copy)]
@@ -65,7 +65,7 @@ impl Peer {
         self.room.resignation = Some(Resignation {
             call,
             has_stepped_down: false,
-            deadline: now.mono + HANDLERS,
+            deadline: now.mono + HANDLER_TIMEOUT,
         });
     }
 
@@ -97,7 +97,7 @@ impl Peer {
         if is_due || !self.requests.is_running_for_host() {
             self.room.resignation = Some(Resignation {
                 has_stepped_down: true,
-                deadline: self.now.mono + RECEIPT,
+                deadline: self.now.mono + HANDOVER_TIMEOUT,
                 ..resignation
             });
             self.find_host();
@@ -108,7 +108,7 @@ impl Peer {
     fn hand_over(&mut self, successor: PeerId) {
         self.broadcast_writes();
         let (stream, item) = (Exchange::STREAM, [].into());
-        let writes = self.after_writes(successor, Encoded { stream, item });
+        let writes = self.prepend_recent_writes(successor, Encoded { stream, item });
         match writes.item.is_empty() {
             true => self.on_handed_over(),
             false => self.send_item(successor, writes, Waiter::HandOver),
@@ -133,7 +133,7 @@ impl Peer {
             room.is_taking_over && room.exchange.is_loaded(),
         ];
         let facts = Some((self.members.digest(), flags));
-        if std::mem::replace(&mut room.host_for, facts) != facts {
+        if std::mem::replace(&mut room.host_inputs, facts) != facts {
             self.find_host();
         }
     }
@@ -141,7 +141,7 @@ impl Peer {
     /// The ranks of the other writers that are in and allowed.
     fn ranks(&self) -> impl Iterator<Item = Rank> {
         let ranks = self.members.writers().filter_map(|it| rank::of(it));
-        ranks.filter(|it| !self.hidden.contains(&it.1))
+        ranks.filter(|it| !self.blocked.contains(&it.1))
     }
 
     pub(in crate::peer) fn find_host(&mut self) {
@@ -149,8 +149,8 @@ impl Peer {
         let own = (self.members.rank()).filter(|_| !self.room.is_viewer && !has_stepped_down);
         let earlier = || self.ranks().filter(|it| own.is_none_or(|own| *it < own));
         let (first, old) = (earlier().min(), self.room.host);
-        let is_early = own.is_some() && earlier().nth(1).is_none();
-        self.room.is_early = is_early;
+        let is_host_or_successor = own.is_some() && earlier().nth(1).is_none();
+        self.room.is_host_or_successor = is_host_or_successor;
         // A member that has lost its links cannot tell who has taken over. The next in line may be the one that is asleep.
         let knows_room = self.members.is_in() || self.is_linked();
         let was_taking_over = std::mem::take(&mut self.room.is_taking_over);
@@ -163,7 +163,7 @@ impl Peer {
             None => {
                 if !was_taking_over {
                     self.room.exchange.catch_up();
-                    self.room.host_for = None;
+                    self.room.host_inputs = None;
                 }
                 self.room.is_taking_over = self.room.exchange.progress() == Some(false);
                 old.filter(|_| self.room.is_taking_over).or(Some(self.me))
@@ -184,7 +184,7 @@ impl Peer {
         if self.room.has_documents && documents.is_for(self.room.generation) {
             let listed = (self.members.writers()).filter(|it| own.is_none() || rank::of(it) < own);
             let listed = listed.map(|it| it.address());
-            let earlier: Vec<_> = listed.filter(|it| !self.hidden.contains(it)).collect();
+            let earlier: Vec<_> = listed.filter(|it| !self.blocked.contains(it)).collect();
             if documents.earlier != earlier {
                 documents.earlier = earlier;
                 self.out.push_back(Output::Documents);

@@ -7,17 +7,17 @@ use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::item::Item;
 
-use super::WRITES;
+use super::STATE_WRITES_CALL;
 use crate::direct::MAX_MESSAGE;
 use crate::peer::life::Progress;
 use crate::peer::{CHANNEL, Encoded, Origin, Output, Peer};
 use crate::state::{Around, Exchange};
 
 /// Shortest time between two broadcasts of writes. It leaves more than half of a peer's rate to the application.
-const PACE: Duration = Duration::from_millis(33);
+const MIN_BROADCAST_INTERVAL: Duration = Duration::from_millis(33);
 
 /// For this long at least, and twice that at most, a broadcast of writes counts as under way.
-const UNDER_WAY: Duration = Duration::from_secs(1);
+const RECENT_WRITE_WINDOW: Duration = Duration::from_secs(1);
 
 impl Peer {
     pub(super) fn advance_exchange(&mut self) {
@@ -29,7 +29,7 @@ impl Peer {
             room.exchange.activate();
         }
         if std::mem::replace(&mut room.has_documents, documents.is_used) != documents.is_used {
-            room.host_for = None;
+            room.host_inputs = None;
         }
         let is_ours = documents.is_for(room.generation);
         let is_store_empty = is_ours && std::mem::take(&mut documents.is_store_empty);
@@ -54,7 +54,7 @@ impl Peer {
             let around = Around {
                 members: &self.members,
                 neighbors: &self.mesh.member_neighbors(),
-                allows: &|it| !self.hidden.contains(&it),
+                allows: &|it| !self.blocked.contains(&it),
             };
             if room.is_viewer {
                 (room.exchange).follow(now, tables, around, room.host, progress.is_reading);
@@ -70,26 +70,26 @@ impl Peer {
             room.exchange.give_up();
         }
         room.has_writes = room.exchange.has_writes(tables);
-        if now >= room.under_way.2 {
-            let old = room.under_way.1;
-            room.under_way = (old, tables.version(), now + UNDER_WAY);
-            room.ahead.retain(|(_, had)| *had > old);
+        if now >= room.recent_writes.2 {
+            let old = room.recent_writes.1;
+            room.recent_writes = (old, tables.version(), now + RECENT_WRITE_WINDOW);
+            room.prepended_versions.retain(|(_, had)| *had > old);
         }
         drop(documents);
         while let Some(to) = room.exchange.poll_dropped() {
-            let is_for = |ticket| room.tickets.contains(&(ticket, to));
+            let is_for = |ticket| room.exchange_tickets.contains(&(ticket, to));
             self.directs.withdraw((to, Exchange::STREAM), &is_for);
-            room.tickets.retain(|it| it.1 != to);
+            room.exchange_tickets.retain(|it| it.1 != to);
         }
         while let Some(message) = room.exchange.poll_output() {
             let (to, items) = (message.to, room.marked(message.items).into());
             match self.directs.send_items(now, to, Exchange::STREAM, items) {
-                Ok(ticket) => room.tickets.push((ticket, to)),
+                Ok(ticket) => room.exchange_tickets.push((ticket, to)),
                 Err(_) => room.exchange.on_receipt(now, to, false),
             }
         }
         if !digest.is_empty()
-            || (room.has_writes && room.broadcasts == 0 && now >= room.next_broadcast)
+            || (room.has_writes && room.queued_broadcasts == 0 && now >= room.next_broadcast)
         {
             self.broadcast_writes_and(&digest);
         }
@@ -113,23 +113,34 @@ impl Peer {
         if items.is_empty() {
             return;
         }
-        (room.broadcasts, room.next_broadcast) = (room.broadcasts.saturating_add(1), now + PACE);
+        (room.queued_broadcasts, room.next_broadcast) = (
+            room.queued_broadcasts.saturating_add(1),
+            now + MIN_BROADCAST_INTERVAL,
+        );
         let (data, lane) = (
             (Content::Binary, room.marked(items).into()),
             Lane::new(CHANNEL, Exchange::STREAM),
         );
-        self.sender.broadcast(now, data, lane, None, vec![WRITES]);
+        self.sender
+            .broadcast(now, data, lane, None, vec![STATE_WRITES_CALL]);
         self.is_sending = true;
     }
 
     /// Puts this peer's writes that may still be under way before a request or its answer, so the receiver reads them first.
-    pub(in crate::peer) fn after_writes(&mut self, to: PeerId, message: Encoded) -> Encoded {
+    pub(in crate::peer) fn prepend_recent_writes(
+        &mut self,
+        to: PeerId,
+        message: Encoded,
+    ) -> Encoded {
         let (room, key) = (&mut self.room, (to, message.stream));
         if !room.has_documents || to == self.me {
             return message;
         }
-        let had = room.ahead.iter().find(|(other, _)| *other == key);
-        let after = had.map_or(room.under_way.0, |(_, version)| *version);
+        let had = room
+            .prepended_versions
+            .iter()
+            .find(|(other, _)| *other == key);
+        let after = had.map_or(room.recent_writes.0, |(_, version)| *version);
         let mut documents = room.documents.lock();
         let tables = documents.tables_of(room.generation);
         let mut items = room.marked(Exchange::writes_after(tables, after));
@@ -138,8 +149,8 @@ impl Peer {
         {
             return message;
         }
-        room.ahead.retain(|(other, _)| *other != key);
-        room.ahead.push((key, tables.version()));
+        room.prepended_versions.retain(|(other, _)| *other != key);
+        room.prepended_versions.push((key, tables.version()));
         items.extend_from_slice(&message.item);
         Encoded {
             stream: message.stream,

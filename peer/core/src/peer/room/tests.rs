@@ -15,7 +15,7 @@ use crate::peer::world::{Arrival, SECOND, STEP, TOPIC, World, document_keys, key
 use crate::peer::{Count, Encoded, Outgoing, Output};
 
 /// A viewer may listen for two seconds before it asks the writer.
-const SLOWEST_VIEWER: Duration = Duration::from_millis(2500);
+const MAX_VIEWER_LOAD_TIME: Duration = Duration::from_millis(2500);
 
 const QUESTION: &str = "\"2 + 2?\"";
 
@@ -422,7 +422,7 @@ fn a_writer_answers_a_distant_viewer_without_searching_the_room() {
 #[test]
 fn a_writer_sends_a_kept_state_to_few_of_its_viewers() {
     let (copies, longest) = audience(60, 1);
-    assert!(copies < 5.0 && longest <= SLOWEST_VIEWER);
+    assert!(copies < 5.0 && longest <= MAX_VIEWER_LOAD_TIME);
 }
 
 /// The slowest viewer asks the writer along the broadcast tree, whose depth differs from seed to seed.

@@ -13,13 +13,13 @@ use crate::peer::interface::{Call, Data, Failure};
 use crate::time::Mono;
 
 /// Largest broadcast that travels in one message; the size of a piece of a larger one.
-pub(super) const WHOLE: usize = easypeers_proto::crypto::manifest::CHUNK;
+pub(super) const MAX_UNCHUNKED_BYTES: usize = easypeers_proto::crypto::manifest::CHUNK;
 
 /// Bytes that wait: four of the largest messages.
-const BYTES: usize = QUEUE_BYTES;
+const MAX_QUEUED_BYTES: usize = QUEUE_BYTES;
 
 /// Callers that wait for one broadcast with a key. The next one gets a place of its own.
-const CALLERS: usize = 1024;
+const MAX_CALLERS_PER_MESSAGE: usize = 1024;
 
 /// A broadcast, or an item of a channel.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ impl Queued {
     }
 
     /// Whether it is outside the order of plain broadcasts.
-    fn is_apart(&self) -> bool {
+    fn has_own_order(&self) -> bool {
         self.latest.is_some() || self.lane != Lane::PLAIN
     }
 }
@@ -71,8 +71,8 @@ pub(super) struct Queue {
     /// Items of channels that no neighbour can take, and the flushes behind them. They are older than the others of their lanes.
     parked: VecDeque<Waiting>,
     pub(super) bytes: usize,
-    /// Messages that are [apart](Queued::is_apart). Without any, the queue is never searched.
-    apart: usize,
+    /// Messages that are [apart](Queued::has_own_order). Without any, the queue is never searched.
+    with_own_order: usize,
     /// Messages with a key.
     pub(super) keyed: usize,
 }
@@ -88,12 +88,13 @@ impl Queue {
                 Waiting::Flush(_) => None,
             })
             .find(|old| {
-                (old.lane, &old.latest) == (new.lane, &new.latest) && old.callers.len() < CALLERS
+                (old.lane, &old.latest) == (new.lane, &new.latest)
+                    && old.callers.len() < MAX_CALLERS_PER_MESSAGE
             });
         let replaced = older.as_ref().map_or(0, |old| old.weight());
         let bytes = (self.bytes.saturating_sub(replaced)).saturating_add(new.weight());
         // One without callers is the copy of a datagram. It is small, there are few, and nobody could be told of a refusal.
-        if bytes > BYTES && !new.callers.is_empty() {
+        if bytes > MAX_QUEUED_BYTES && !new.callers.is_empty() {
             return Err(match new.size() > LEAST_BYTES {
                 true => Failure::Busy,
                 false => Failure::TooFast,
@@ -104,7 +105,9 @@ impl Queue {
             old.data = new.data;
             old.callers.extend(new.callers);
         } else {
-            self.apart = self.apart.saturating_add(new.is_apart().into());
+            self.with_own_order = self
+                .with_own_order
+                .saturating_add(new.has_own_order().into());
             self.keyed = self.keyed.saturating_add(new.latest.is_some().into());
             self.waiting.push_back(Waiting::Message(new));
         }
@@ -120,37 +123,40 @@ impl Queue {
         self.waiting.front()?.message()
     }
 
-    fn forget(&mut self, message: &Queued) {
+    fn subtract_from_totals(&mut self, message: &Queued) {
         self.keyed = self.keyed.saturating_sub(message.latest.is_some().into());
         self.bytes = self.bytes.saturating_sub(message.weight());
-        self.apart = self.apart.saturating_sub(message.is_apart().into());
+        self.with_own_order = self
+            .with_own_order
+            .saturating_sub(message.has_own_order().into());
     }
 
     pub(super) fn pop(&mut self) -> Option<Waiting> {
         let first = self.waiting.pop_front()?;
         if let Some(message) = first.message() {
-            self.forget(message);
+            self.subtract_from_totals(message);
         }
         Some(first)
     }
 
     /// Appends the next items of its channel to one that was just popped, as far as they fit into one envelope.
-    pub(super) fn fill(&mut self, first: &mut Queued) {
-        if first.lane == Lane::PLAIN || first.latest.is_some() || first.size() > WHOLE {
+    pub(super) fn fill_envelope(&mut self, first: &mut Queued) {
+        if first.lane == Lane::PLAIN || first.latest.is_some() || first.size() > MAX_UNCHUNKED_BYTES
+        {
             return;
         }
         let mut bytes = first.data.1.to_vec();
         let mut passed = Vec::new();
-        while self.apart > 0
+        while self.with_own_order > 0
             && let Some(waiting) = self.waiting.pop_front()
         {
             match waiting {
                 Waiting::Message(next) if next.lane == first.lane && next.latest.is_none() => {
-                    if bytes.len().saturating_add(next.size()) > WHOLE {
+                    if bytes.len().saturating_add(next.size()) > MAX_UNCHUNKED_BYTES {
                         passed.push(Waiting::Message(next));
                         break;
                     }
-                    self.forget(&next);
+                    self.subtract_from_totals(&next);
                     bytes.extend_from_slice(&next.data.1);
                     first.callers.extend(next.callers);
                 }
@@ -164,15 +170,17 @@ impl Queue {
     }
 
     /// Moves a small message to the front that follows none of those before it. Returns whether there was one.
-    pub(super) fn let_one_pass(&mut self) -> bool {
+    pub(super) fn let_one_overtake(&mut self) -> bool {
         let mut orders = HashSet::new();
         let waiting = self.waiting.iter().enumerate();
         let mut messages = waiting.filter_map(|(at, waiting)| Some((at, waiting.message()?)));
-        let may_pass = |(at, message): &(usize, &Queued)| {
+        let may_overtake = |(at, message): &(usize, &Queued)| {
             let is_first = orders.insert((message.lane, message.latest.clone()));
-            is_first && *at > 0 && message.size() <= WHOLE
+            is_first && *at > 0 && message.size() <= MAX_UNCHUNKED_BYTES
         };
-        let found = (self.apart > 0).then(|| messages.find(may_pass)).flatten();
+        let found = (self.with_own_order > 0)
+            .then(|| messages.find(may_overtake))
+            .flatten();
         let passing = found
             .map(|(at, _)| at)
             .and_then(|at| self.waiting.remove(at));
@@ -212,7 +220,7 @@ impl Queue {
                     return Some(end);
                 }
                 Waiting::Message(message) => {
-                    self.forget(&message);
+                    self.subtract_from_totals(&message);
                     fail(message.callers);
                 }
                 // What was before it has left, so its place among the others does not matter.

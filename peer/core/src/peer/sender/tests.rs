@@ -76,7 +76,7 @@ impl Test {
                 Event::Publish(message, chunks) => published = Some((message, chunks.len())),
                 Event::Answer(call, result) => assert!(self.answers.insert(call, result).is_none()),
                 Event::Cut(data) => self.cut = Some(data),
-                Event::Hurry => {}
+                Event::RequestConfirmation => {}
             }
         }
         published
@@ -145,7 +145,16 @@ fn a_caller_is_answered_when_its_broadcast_is_sent() {
 #[test]
 fn broadcasts_go_out_in_the_order_of_their_calls() {
     let mut test = Test::new();
-    let sizes = [10, 2 * WHOLE + 1, 20, 16 << 20, 30, WHOLE + 1, 40, 50];
+    let sizes = [
+        10,
+        2 * MAX_UNCHUNKED_BYTES + 1,
+        20,
+        16 << 20,
+        30,
+        MAX_UNCHUNKED_BYTES + 1,
+        40,
+        50,
+    ];
     let answers = sizes.map(|size| test.send(vec![7; size], None));
     let mut sent = Vec::new();
     for answer in answers {
@@ -169,10 +178,16 @@ fn broadcasts_go_out_in_the_order_of_their_calls() {
 /// Its pieces go out when neighbours ask for them.
 #[test]
 fn the_largest_broadcast_needs_room_only_for_its_manifest() {
-    for size in [1, WHOLE, WHOLE + 1, 5 << 20, MAX_MESSAGE] {
+    for size in [
+        1,
+        MAX_UNCHUNKED_BYTES,
+        MAX_UNCHUNKED_BYTES + 1,
+        5 << 20,
+        MAX_MESSAGE,
+    ] {
         let mut test = Test::new();
         let _answer = test.send(vec![7; size], None);
-        let has_room = |size| Some(size <= 2 * WHOLE);
+        let has_room = |size| Some(size <= 2 * MAX_UNCHUNKED_BYTES);
         (test.sender).next(
             clocks(test.now),
             &test.mesh,
@@ -211,7 +226,7 @@ fn the_latest_takes_the_place_of_those_that_wait() {
 fn the_latest_takes_turns_with_a_long_queue() {
     let mut test = Test::new();
     let _answers = ["a", "b", "c"].map(|text| test.send(text, None));
-    test.now += HELD_UP;
+    test.now += OVERTAKE_DELAY;
     let mut sent = Vec::new();
     for _ in 0..6 {
         let _answer = test.send("-", Some("cursor"));
@@ -232,7 +247,7 @@ fn thousands_of_broadcasts_wait_and_another_lane_passes_them_in_its_own_order() 
         test.publish(stream, item);
     }
     assert!(answers.iter().all(|call| test.answer(*call).is_none()));
-    test.now += HELD_UP;
+    test.now += OVERTAKE_DELAY;
     for expected in ["12", "plain", "a", "plain", "plain"] {
         let (message, _) = test.next().unwrap();
         test.sender.on_published(message.id, Ok(()));
@@ -262,13 +277,13 @@ fn items_wait_for_a_neighbour_that_takes_them_and_plain_broadcasts_go_on() {
     let _plain = test.send("plain", None);
     assert_eq!(test.texts(), ["plain"]);
     assert!(test.sender.lacks_channels(&test.mesh));
-    test.now = NO_LINK / 2;
+    test.now = LINK_WAIT_TIMEOUT / 2;
     let _late = test.publish(1, "late");
     let flushed = test.call();
     test.sender.flush(flushed);
     assert_eq!(test.texts(), [""; 0]);
     test.now = test.sender.deadline().unwrap();
-    assert_eq!((test.now, test.texts()), (NO_LINK, Vec::new()));
+    assert_eq!((test.now, test.texts()), (LINK_WAIT_TIMEOUT, Vec::new()));
     let error = Failure::NoChannels;
     assert_eq!(test.answer(early).unwrap(), Err(error));
     assert!(test.answer(flushed).is_none(), "one item still waits");
@@ -283,11 +298,11 @@ fn a_broadcast_waits_for_a_link_but_not_for_ever() {
     let mut test = Test::new();
     test.has_room = None;
     let early = test.send("early", None);
-    test.now = NO_LINK / 2;
+    test.now = LINK_WAIT_TIMEOUT / 2;
     let late = test.send("late", None);
     assert!(test.next().is_none());
     test.now = test.sender.deadline().unwrap();
-    assert_eq!(test.now, NO_LINK);
+    assert_eq!(test.now, LINK_WAIT_TIMEOUT);
     assert!(test.next().is_none());
     let error = Failure::NoLink;
     assert_eq!(test.answer(early).unwrap(), Err(error));
@@ -315,12 +330,12 @@ fn a_broadcast_that_waited_for_others_outlives_a_short_loss_of_all_links() {
     let mut test = Test::new();
     test.has_room = Some(false);
     let waiting = test.send("after a long queue", None);
-    test.now = NO_LINK * 2;
+    test.now = LINK_WAIT_TIMEOUT * 2;
     assert!(test.next().is_none());
     test.has_room = None;
     assert!(test.next().is_none());
-    assert_eq!(test.sender.deadline(), Some(NO_LINK * 3));
-    test.now += NO_LINK / 2;
+    assert_eq!(test.sender.deadline(), Some(LINK_WAIT_TIMEOUT * 3));
+    test.now += LINK_WAIT_TIMEOUT / 2;
     assert!(test.next().is_none());
     assert!(test.answer(waiting).is_none(), "it still waits");
     test.has_room = Some(true);
@@ -359,7 +374,7 @@ fn the_place_of_a_small_message_has_room_for_a_large_one_only_if_there_is_any() 
 #[test]
 fn callers_that_still_wait_learn_that_the_peer_left() {
     let mut test = Test::new();
-    let answers = [10, WHOLE + 1, 10].map(|size| test.send(vec![7; size], None));
+    let answers = [10, MAX_UNCHUNKED_BYTES + 1, 10].map(|size| test.send(vec![7; size], None));
     test.next();
     test.sender.give_up();
     for answer in answers {

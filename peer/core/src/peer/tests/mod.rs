@@ -26,7 +26,7 @@ use self::room::Room;
 use super::world::{SECOND, Tracker};
 
 /// The share of the seeds in which a host may lag behind because two parts of a room have just met.
-const EXCUSED_PERCENT: usize = 9;
+const MAX_EXCUSED_PERCENT: usize = 9;
 
 #[test]
 fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
@@ -83,7 +83,7 @@ fn try_seeds(variable: &str, default: &str, has_passes: bool) {
     assert_eq!(seeds_with(None), [0; 0], "these seeds fail");
     // Other short runs can exceed the share by chance, as the replay of a single excused seed would.
     if is_default || results.len() >= 1000 {
-        assert!(100 * excused <= results.len() * EXCUSED_PERCENT);
+        assert!(100 * excused <= results.len() * MAX_EXCUSED_PERCENT);
     }
 }
 
@@ -106,9 +106,9 @@ fn live(seed: u64, has_passes: bool) -> bool {
     (0..6).for_each(|_| room.mishap());
     room.is_counting = false;
     // Links may take a while to return. After that, the store is checked for the writes of others within 30 s.
-    let patience = room.tracker().count_delay * 2 + room.tracker().link_delay;
+    let relink_time = room.tracker().count_delay * 2 + room.tracker().link_delay;
     // A removed user asks for a pass only every 30 s.
-    room.run(SECOND * if has_passes { 90 } else { 60 } + patience);
+    room.run(SECOND * if has_passes { 90 } else { 60 } + relink_time);
 
     let (world, mut writers, stored) = (&room.world, room.world.awake(), room.stored());
     let viewers: Vec<_> = (writers.extract_if(.., |at| room.members[*at].is_viewer)).collect();

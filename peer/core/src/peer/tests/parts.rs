@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use super::room::{GREETING, Room};
+use super::room::{LINK_SETUP_TIME, Room};
 use crate::peer::world::SECOND;
 use crate::time::Mono;
 
 /// The time that two parts of a room get to agree on one host and one count after they have met.
-const REUNION: Duration = Duration::from_secs(10);
+const MAX_MERGE_TIME: Duration = Duration::from_secs(10);
 
 /// A moment at which a member's part met another one.
 #[derive(Clone, Copy)]
@@ -24,7 +24,7 @@ pub(super) struct Meeting {
 impl Meeting {
     /// Whether a member that has been the host `since` then may still lag behind.
     pub(super) fn excuses(self, since: Mono, now: Mono) -> bool {
-        since <= self.at + self.delay && now < self.at + REUNION
+        since <= self.at + self.delay && now < self.at + MAX_MERGE_TIME
     }
 }
 
@@ -48,7 +48,7 @@ impl Room {
                     is_news || self.world.is_host(*other)
                 };
                 if others.iter().any(has_gone_on) {
-                    self.note_meeting(at, if at == near { GREETING } else { SECOND });
+                    self.note_meeting(at, if at == near { LINK_SETUP_TIME } else { SECOND });
                 }
             }
         }
@@ -59,7 +59,7 @@ impl Room {
         let (part, (count, author)) = (self.part_of(keeper), self.count_and_author(keeper));
         if !part.contains(&author) && self.was_written_apart((count, author), keeper) {
             for at in part {
-                self.note_meeting(at, GREETING);
+                self.note_meeting(at, LINK_SETUP_TIME);
             }
         }
     }
@@ -81,7 +81,7 @@ impl Room {
 fn a_newcomer_and_its_links_are_no_excuse_for_a_host_that_lags_behind() {
     let mut room = Room::new(1, 3, false);
     let line = room.line();
-    room.run(REUNION);
+    room.run(MAX_MERGE_TIME);
     let newcomer = room.add(false);
     room.until(|it| it.world.degree(newcomer) == 3);
     // The host loses its count, as a fault in the peer might make it.
@@ -100,6 +100,6 @@ fn a_host_is_excused_for_a_while_after_its_part_has_met_another() {
     room.world.link(0, other);
     room.run(SECOND);
     assert!(room.has_met_another_part(0));
-    room.run(REUNION);
+    room.run(MAX_MERGE_TIME);
     assert!(room.world.is_host(0) && !room.has_met_another_part(0));
 }

@@ -25,15 +25,15 @@ use crate::testing::clocks;
 use crate::time::{Mono, ms};
 
 /// How long a member without a link waits at a tracker before it goes on alone.
-const WAIT: Duration = Duration::from_secs(12);
+const RESYNC_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// For a minute after it has lost its links, a member does not believe a count of zero. Its turns are up to a second apart.
-const DISTRUST: Duration = Duration::from_secs(58);
+const ZERO_COUNT_DISTRUST_PERIOD: Duration = Duration::from_secs(58);
 
 /// The time that the first frames of a link take. A member that becomes the host later than that must have compared.
-pub(super) const GREETING: Duration = Duration::from_millis(250);
+pub(super) const LINK_SETUP_TIME: Duration = Duration::from_millis(250);
 
-static HOME: LazyLock<InfoHash> = LazyLock::new(|| InfoHash::of_topic(TOPIC));
+static HOME_SWARM: LazyLock<InfoHash> = LazyLock::new(|| InfoHash::of_topic(TOPIC));
 
 /// With `LIFE_TRACE=1`, every change of a member's links, host and count is printed.
 static IS_TRACED: LazyLock<bool> = LazyLock::new(|| std::env::var_os("LIFE_TRACE").is_some());
@@ -178,7 +178,7 @@ impl Room {
     }
 
     pub(super) fn is_home(&self, at: usize) -> bool {
-        self.world.nodes[at].topic == *HOME
+        self.world.nodes[at].topic == *HOME_SWARM
     }
 
     pub(super) fn count(&self, at: usize) -> u64 {
@@ -349,10 +349,12 @@ impl Room {
         if has_entered && !is_linked && !was_linked {
             let waited = node.client.since.map(|it| now - it);
             let is_empty = told == Some(0) || told_before == Some(0);
-            let misses_somebody = member.linked.is_some_and(|it| now < it + DISTRUST);
+            let misses_somebody = member
+                .linked
+                .is_some_and(|it| now < it + ZERO_COUNT_DISTRUST_PERIOD);
             // A limit: a member that knows nobody has to believe a tracker that counts nobody.
             assert!(
-                waited >= Some(WAIT) || (is_empty && !misses_somebody),
+                waited >= Some(RESYNC_TIMEOUT) || (is_empty && !misses_somebody),
                 "{now:?}: {at} went on alone with a count of {told:?}, after {waited:?} at the tracker"
             );
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::room::GREETING;
+use super::room::LINK_SETUP_TIME;
 use crate::members::rank;
 use crate::mesh::LinkId;
 use crate::peer::world::World;
@@ -33,7 +33,7 @@ impl Successor {
             let links = world.nodes[at].links().into_iter().filter_map(|link| {
                 let since = working
                     .get(&link)
-                    .filter(|it| world.now >= **it + GREETING)?;
+                    .filter(|it| world.now >= **it + LINK_SETUP_TIME)?;
                 let other = world.ends.get(&link)?.iter().find(|it| **it != at)?;
                 (members.can_write(world.nodes[*other].me)).then(|| (link, *since, time_at(*other)))
             });

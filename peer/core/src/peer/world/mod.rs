@@ -253,7 +253,7 @@ impl World {
     pub(crate) fn overlook_sleep(&mut self) {
         for node in &mut self.nodes {
             node.peer.now = node.clocks(self.now);
-            node.peer.rest(&Plain);
+            node.peer.end_turn(&Plain);
             node.plan();
         }
     }

@@ -26,8 +26,8 @@ use crate::testing::clocks;
 use crate::time::{Mono, Now};
 
 /// Bytes of an envelope before and after its payload.
-const HEADER: usize = 87;
-const SIGNATURE: usize = 64;
+const HEADER_LEN: usize = 87;
+const SIGNATURE_LEN: usize = 64;
 
 /// Signatures that are blank and always fit.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ struct Blank(Random);
 
 impl Crypto for Blank {
     fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed> {
-        let mut bytes = [&[0; HEADER], draft.payload, &[0; SIGNATURE]].concat();
+        let mut bytes = [&[0; HEADER_LEN], draft.payload, &[0; SIGNATURE_LEN]].concat();
         bytes[KIND_AT] = extension;
         bytes[NONCE_AT..][..draft.nonce.len()].copy_from_slice(&draft.nonce);
         Some(Signed {
@@ -48,7 +48,7 @@ impl Crypto for Blank {
             sequence: draft.sequence,
             time_ms: draft.time_ms,
             bytes: bytes.into(),
-            payload: HEADER..HEADER + draft.payload.len(),
+            payload: HEADER_LEN..HEADER_LEN + draft.payload.len(),
         })
     }
 

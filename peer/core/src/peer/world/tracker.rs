@@ -12,10 +12,10 @@ use crate::peer::Count;
 use crate::time::Mono;
 
 /// Time between two regular announces.
-const INTERVAL: Duration = Duration::from_secs(5);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The longest delay on a good network.
-pub(crate) const QUICK: Duration = Duration::from_millis(300);
+pub(crate) const MAX_GOOD_NETWORK_DELAY: Duration = Duration::from_millis(300);
 
 #[derive(Debug)]
 pub(crate) struct Tracker {
@@ -37,8 +37,8 @@ impl Default for Tracker {
     fn default() -> Self {
         Self {
             started: Some(Mono::ZERO),
-            count_delay: QUICK,
-            link_delay: QUICK,
+            count_delay: MAX_GOOD_NETWORK_DELAY,
+            link_delay: MAX_GOOD_NETWORK_DELAY,
             wrong_counts: 0.0,
             is_sparse: false,
             handshakes: BTreeMap::new(),
@@ -63,14 +63,21 @@ pub(crate) struct Client {
 
 impl World {
     fn delay(&mut self, longest: Duration) -> Mono {
-        let longest = if self.rng.random() { longest } else { QUICK };
+        let longest = if self.rng.random() {
+            longest
+        } else {
+            MAX_GOOD_NETWORK_DELAY
+        };
         self.now + self.rng.random_range(STEP..=longest)
     }
 
     /// The member's connection to the tracker breaks.
     pub(crate) fn lose_tracker(&mut self, at: usize) {
         if self.nodes[at].client.since.take().is_some() {
-            let longest = self.tracker.as_ref().map_or(QUICK, |it| it.count_delay);
+            let longest = self
+                .tracker
+                .as_ref()
+                .map_or(MAX_GOOD_NETWORK_DELAY, |it| it.count_delay);
             let (fails_at, counted_until) = (self.delay(longest), self.delay(longest));
             let client = &mut self.nodes[at].client;
             (client.fails_at, client.counted_until) = (Some(fails_at), counted_until);
@@ -143,7 +150,7 @@ impl World {
 
     fn tell_count(&mut self, at: usize, others: Option<usize>, is_starting: bool) {
         let client = &mut self.nodes[at].client;
-        (client.told, client.announces_at) = (others, self.now + INTERVAL);
+        (client.told, client.announces_at) = (others, self.now + ANNOUNCE_INTERVAL);
         let count = Count {
             others,
             is_complete: true,
