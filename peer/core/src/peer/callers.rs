@@ -1,4 +1,8 @@
-//! Who waits for the receipts of direct messages.
+//! Remembers who waits for the receipt of each direct message, and answers a flush when all earlier messages have
+//! ended.
+//!
+//! It also applies backpressure to messages with a `latest` key. A few per key may be in flight, and of the rest
+//! only the newest is kept.
 
 use std::collections::VecDeque;
 
@@ -8,17 +12,17 @@ use super::interface::{Answer, Call, Encoded, Output};
 use crate::direct::Ticket;
 use crate::map::Map;
 
-/// A receiver, a stream, and a key of which only the newest message counts.
+/// The receiver, the stream and the `latest` key. Messages that agree in all three may replace each other.
 pub(super) type LatestKey = (PeerId, u32, String);
 
-/// Messages of one key that may be on their way at once: 60 a second at a round trip of 130 ms.
+/// This allows 60 messages a second at a round-trip time of 130 ms.
 const MAX_IN_FLIGHT_PER_KEY: usize = 8;
 
 /// The messages of one key.
 #[derive(Debug, Default)]
 struct Latest {
     in_flight: usize,
-    /// The newest one that waits for its turn, with its caller and those of the messages that it replaced.
+    /// The newest unsent message, with its caller and the callers of the messages that it replaced.
     waiting: Option<(Encoded, Vec<Call>)>,
 }
 
@@ -27,26 +31,26 @@ struct Latest {
 pub(super) enum Waiter {
     Nobody,
     Caller(Call),
-    /// The callers of a message with a key, and of those that it replaced.
+    /// The caller of a message with a `latest` key, and the callers of the messages that it replaced.
     Latest(LatestKey, Vec<Call>),
     /// The request with this id.
     Request(u64),
-    /// The resignation whose last writes it carries.
+    /// The resigning host, which sends its last writes to its successor in this message.
     HandOver,
 }
 
 #[derive(Debug)]
 struct Flush {
-    /// It waits for all messages up to this one.
+    /// The flush waits for all messages up to this ticket.
     last: Ticket,
-    /// Messages with a key were waiting behind those, and have no ticket yet.
+    /// Messages with a `latest` key had no ticket yet when the flush began, so it must wait a second time.
     has_unsent: bool,
     caller: Call,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Callers {
-    /// Both in the order of their tickets.
+    /// This queue and `flushes` are sorted by ticket.
     waiters: VecDeque<(Ticket, Waiter)>,
     flushes: VecDeque<Flush>,
     /// Keys that have a message in flight.
@@ -63,7 +67,7 @@ impl Callers {
         self.waiters.remove(at.ok()?).map(|(_, waiter)| waiter)
     }
 
-    /// Takes a message with a key. Returns it if it can be sent now. Otherwise it replaces the one that waits.
+    /// Returns the message if it can be sent now. Otherwise it replaces the unsent message of its key.
     pub(super) fn add_latest(
         &mut self,
         key: LatestKey,
@@ -77,12 +81,12 @@ impl Callers {
         self.advance_latest(key, latest)
     }
 
-    /// Keys that have a message in flight.
+    /// The number of keys that have a message in flight.
     pub(super) const fn keyed(&self) -> usize {
         self.latest.len()
     }
 
-    /// A message with this key has ended. Returns the one that has waited for it.
+    /// Notes that a message with this key is no longer in flight. Returns the next one to send.
     pub(super) fn next_latest(&mut self, key: LatestKey) -> Option<(Encoded, Waiter)> {
         let mut latest = self.latest.remove(&key)?;
         latest.in_flight = latest.in_flight.saturating_sub(1);

@@ -1,4 +1,5 @@
-//! Direct messages and requests: what the application sends goes to their core, and what that core wants is carried out.
+//! Connects the application's direct messages and requests to [`crate::direct`], which delivers them reliably and
+//! in order. Its frames go to the driver, and its receipts to the callers that wait for them.
 
 use std::time::Duration;
 
@@ -25,8 +26,7 @@ impl Peer {
         self.wait_for(accepted, Waiter::Caller(call));
     }
 
-    /// Sends an item of a channel or a file to one member. If one with the same key for `latest` still waits, the new one takes
-    /// its place.
+    /// Sends an item of a channel or a file to one member. It replaces a queued item with the same `latest` key.
     pub fn send_item_to(
         &mut self,
         now: Now,
@@ -83,7 +83,7 @@ impl Peer {
         }
     }
 
-    /// Nobody waits for the answer to our request any more.
+    /// Cancels one of our requests, and tells its receiver to stop the handler.
     pub fn cancel(&mut self, now: Now, id: u64) {
         self.set_time(now);
         if let Some((to, cancel)) = self.requests.cancel(id, &mut self.out) {
@@ -91,7 +91,7 @@ impl Peer {
         }
     }
 
-    /// The handler of an [`Output::Request`] has ended, with an answer unless its time was up.
+    /// Sends the result of the handler for an [`Output::Request`]. `answer` is `None` if the handler timed out.
     pub fn respond(&mut self, now: Now, (to, id): (PeerId, u64), answer: Option<Encoded>) {
         self.set_time(now);
         if self.requests.on_handled(to, id)
@@ -148,13 +148,14 @@ impl Peer {
         }
     }
 
-    /// Acknowledges, and sends what there is room for. Returns whether there was anything.
+    /// Sends the receipts that are due, and as many messages as the links have room for. Returns whether there was
+    /// any output.
     pub(super) fn advance_directs(&mut self, around: &dyn Surroundings) -> bool {
         let (mesh, me) = (&self.mesh, self.me);
         let outlet = |peer, stream| {
             let (link, _) = mesh.up_links().find(|(_, other)| *other == peer)?;
             let neighbor = mesh.direct_neighbor(peer);
-            // Sealed messages do not show their stream.
+            // An end-to-end encrypted message hides its stream, so all of those share one queue.
             let source = own_source(me, if neighbor.is_some() { stream } else { 0 });
             let mut outlet = Outlet::new(neighbor, around.queued(link, source));
             outlet.is_paused = mesh.is_link_paused(link);
@@ -177,7 +178,8 @@ impl Peer {
                 let turn = match &frame {
                     Addition::Direct(direct) => Turn::Source(own_source(self.me, direct.stream)),
                     _ => {
-                        // The caller of a request waits for the answer, not for the receipt.
+                        // The caller of a request waits for the response, so the receipt can be delayed to share
+                        // its packet.
                         let hold = match &frame {
                             Addition::Receipt(it) if self.requests.is_stream_active(it.stream) => {
                                 Hold::Answer
@@ -228,8 +230,8 @@ impl Peer {
     }
 }
 
-/// What our direct messages to a neighbour take turns as. Those of one stream share a queue whatever their size, and so keep
-/// their order.
+/// The queue for our direct messages of one stream (see [`Turn::Source`]). They share it whatever their size, which
+/// keeps them in order.
 fn own_source(me: PeerId, stream: u32) -> [u8; 20] {
     let mut source = direct_source(me, true);
     for (byte, bits) in source[16..].iter_mut().zip(stream.to_be_bytes()) {

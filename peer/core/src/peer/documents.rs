@@ -1,5 +1,9 @@
-//! The shared states of a peer, and the keepers of its documents. The application reads and writes them between the peer's turns,
-//! and they outlast memberships.
+//! The data that the application and the peer both access: the shared states, and the keepers that persist
+//! documents.
+//!
+//! A *document* is a shared state or other synchronised data, such as a Yjs document. The application reads and
+//! writes between the peer's turns, and the data outlasts a membership. The application can also move from the
+//! topic's own swarm (*home*) to another one. Each move starts a new *generation* with its own tables.
 //!
 //! Invariant: a write belongs to the swarm that the application had chosen when it made the write.
 
@@ -17,17 +21,17 @@ use crate::state::{Full, Tables};
 use crate::time::{Mono, Now};
 use crate::tracker::TrackerId;
 
-/// What the application sees of the life of the membership.
+/// The membership's state of synchronisation, as the application sees it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Standing {
-    /// Counts the times that the peer began to catch up.
+    /// How often the peer has begun to resynchronise.
     pub round: u64,
     pub is_in: bool,
-    /// The states have what the other members have.
+    /// The states are up to date with those of the other members.
     pub is_current: bool,
-    /// They have had that once in this membership.
+    /// The states have been current at least once in this membership.
     pub has_loaded: bool,
-    /// Counts the times that they became current.
+    /// How often the states have become current.
     pub serial: u64,
     pub is_linked: bool,
     /// There has been no link for a while.
@@ -40,40 +44,46 @@ pub struct Standing {
 #[derive(Debug)]
 pub struct Documents {
     pub tables: Tables,
-    /// In a topic with a key. It must be set before the first membership.
+    /// The edit key or the view key, if the room has keys. It must be set before the first membership.
     pub key: Option<Arc<Key>>,
     /// In a room with passes: the user of the last pass. Its id never changes.
     pub user: Option<User>,
-    /// The application has opened a state, or any document.
+    /// The application has opened a shared state.
     pub is_open: bool,
+    /// The application has opened a document of any kind.
     pub is_used: bool,
     /// The peer has ended, so a write would reach nobody.
     pub is_closed: bool,
-    /// The peer will have a turn soon. One is enough for a burst of writes.
+    /// A turn of the peer has already been requested, so further writes need not request another.
     pub is_peer_called: bool,
-    /// The last [serial](Standing::serial) that the application's listeners have had, if it reports that.
+    /// The last [serial](Standing::serial) for which the application's listeners have run, or `None` if it does not
+    /// report that.
     pub listened: Option<u64>,
     /// The writers that came in before this peer, or may be doing that right now. For a viewer these are all writers.
     pub earlier: Vec<PeerId>,
     pub(super) standing: Standing,
-    /// The peer has slept if the wall clock is beyond this. It learns that only with its next turn.
+    /// If the wall clock is past this time, the peer has slept. The application may read before the peer's next
+    /// turn detects that.
     pub(super) awake_until_ms: u64,
     /// A store has just turned out to be empty. Another member may have found that too, and be filling the document.
     pub(super) is_store_empty: bool,
-    /// The swarm of the topic, and the one that the application has chosen.
+    /// The swarm that is derived from the topic.
     home: InfoHash,
+    /// The swarm that the application has chosen.
     swarm: InfoHash,
-    /// Counts the changes of swarm. Memberships of earlier ones go on with the tables that they left.
+    /// How often the application has changed the swarm.
     generation: u64,
+    /// The tables of earlier generations, which their memberships use until they have ended.
     former_tables: Vec<(u64, Tables)>,
     keepers: Vec<Keeper>,
-    /// The trackers at which documents have been kept, and those that send hints on their current connections.
+    /// The trackers at which documents have been kept.
     pub stores: Vec<TrackerId>,
+    /// The trackers that report changed documents on their current connections, which makes polling unnecessary.
     hinting_trackers: Vec<TrackerId>,
 }
 
 impl Documents {
-    /// Whether the peer has had its turns until this time of the wall clock.
+    /// Whether the peer can be assumed not to have slept between its last turn and this time of the wall clock.
     #[must_use]
     pub const fn is_awake(&self, wall_ms: u64) -> bool {
         wall_ms <= self.awake_until_ms
@@ -89,7 +99,7 @@ impl Documents {
         standing
     }
 
-    /// Whether a state has what the other members have, and what its store has.
+    /// Whether a state is up to date with the other members and with its store.
     #[must_use]
     pub fn is_current(&self, name: &str, wall_ms: u64) -> bool {
         let standing = self.standing(wall_ms);
@@ -105,7 +115,7 @@ impl Documents {
         (standing.is_current || !self.is_open) && kept.all(|it| it.is_current(standing.is_linked))
     }
 
-    /// Whether a state has been current, or has all that is in reach.
+    /// Whether a state has been current, or has been read from its store while no member was reachable.
     #[must_use]
     pub fn is_loaded(&self, name: &str) -> bool {
         (self.keeper_of(name)).map_or(self.standing.has_loaded, |it| it.has_loaded)
@@ -150,7 +160,8 @@ impl Documents {
         }
     }
 
-    /// The application chooses a swarm. Returns the generation of the membership that will join it.
+    /// Switches to the swarm that the application has chosen. Returns the generation of the membership that will
+    /// join it.
     pub fn move_to(&mut self, swarm: InfoHash) -> u64 {
         if std::mem::replace(&mut self.swarm, swarm) != swarm {
             let left = self.tables.clone();
@@ -168,7 +179,7 @@ impl Documents {
         self.generation
     }
 
-    /// A membership of this generation begins.
+    /// Prepares for a new membership of this generation, and drops the tables of earlier generations.
     pub(super) fn join(&mut self, generation: u64) {
         self.former_tables.retain(|(other, _)| *other >= generation);
         self.hinting_trackers.clear();
@@ -214,7 +225,8 @@ impl Documents {
         self.swarm == self.home
     }
 
-    /// Why this peer cannot go on with this pass. Its documents and waiting messages belong to one room and one user.
+    /// Returns the reason if this peer cannot use the pass. Its documents and queued messages belong to one room
+    /// and one user.
     #[must_use]
     pub fn conflict_with(&self, login: &Login) -> Option<&'static str> {
         let pass = &login.pass;
@@ -254,7 +266,7 @@ impl Documents {
         self.choose_polling();
     }
 
-    /// A tracker says that these documents have changed. An empty list stands for all.
+    /// Handles a tracker's hint that these documents have changed. An empty list means all documents.
     pub fn on_hint(&mut self, tracker: TrackerId, documents: &[Prefix]) {
         if !self.hinting_trackers.contains(&tracker) {
             self.hinting_trackers.push(tracker);
@@ -265,7 +277,7 @@ impl Documents {
         }
     }
 
-    /// The connection to a tracker has ended or is new, so no hints come from there for now.
+    /// Falls back to polling, because the connection to this tracker has ended or is new.
     pub fn on_hints_lost(&mut self, tracker: TrackerId) {
         self.hinting_trackers.retain(|it| *it != tracker);
         self.choose_polling();
@@ -297,7 +309,8 @@ impl Documents {
         self.keepers.iter_mut()
     }
 
-    /// The next job of a keeper. It replaces one that is under way. `now` is by any clock that stays the same for this keeper.
+    /// Returns a keeper's next job, which supersedes any job in progress. `now` may come from any clock, but always
+    /// from the same one for one keeper.
     pub fn poll_job(&mut self, id: u64, now: Now) -> Option<Job> {
         let keeper = self.keepers.iter_mut().find(|it| it.id == id)?;
         let was_loaded = keeper.is_loaded;
@@ -310,13 +323,15 @@ impl Documents {
         job
     }
 
-    /// The last job of a keeper has ended.
+    /// Passes the result of its latest job to a keeper.
     pub fn on_job(&mut self, id: u64, now: Mono, result: Result<Vec<u8>, Trouble>) {
         if let Some(keeper) = self.keeper(id) {
             keeper.on_job(now, result);
         }
     }
 
+    /// Marks the documents that were read from their stores as loaded, if this peer is current or stranded. A
+    /// stranded peer trusts an empty store only if no tracker could introduce a member that has the data.
     pub(super) fn note_loaded(&mut self) {
         let Standing {
             is_current,
@@ -336,7 +351,8 @@ impl Documents {
 pub struct SharedDocuments(Arc<Mutex<Documents>>);
 
 impl SharedDocuments {
-    /// `home` is the swarm of the topic. `is_json` checks the values of others.
+    /// Starts without documents. `home` is the swarm of the topic, and `is_json` validates the values that other
+    /// members write.
     #[must_use]
     pub fn new(home: InfoHash, swarm: InfoHash, is_json: fn(&str) -> bool) -> Self {
         Self(Arc::new(Mutex::new(Documents {
@@ -362,7 +378,8 @@ impl SharedDocuments {
         })))
     }
 
-    /// No code of the application may run while it is held.
+    /// Locks the documents. Never run the application's code while holding the guard, because that code may lock
+    /// them too.
     pub fn lock(&self) -> MutexGuard<'_, Documents> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

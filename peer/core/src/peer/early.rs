@@ -1,5 +1,5 @@
-//! Items that arrive before the record of their sender. They wait for it, so a member's `join` comes first. In a room with
-//! passes, plain messages wait too, because the record says who their user is.
+//! Holds items that arrive before their sender's record, so that the application sees the member's `join` first. In
+//! a room with passes, plain messages are held too, because the record proves which user sent them.
 
 use std::time::Duration;
 
@@ -10,21 +10,23 @@ use super::interface::{Origin, Output};
 use crate::direct::MAX_MESSAGE;
 use crate::time::Mono;
 
-/// Time for a record to arrive. It never does from an author in the history, or across peers without a member list.
+/// How long a message waits for its sender's record. The record never arrives if the message is history from a
+/// former member, or came across peers that keep no member list.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The same for a member that has left. Most likely these are its last words, but it may be back.
+/// The shorter wait for a sender that has left. The message was probably sent before it left, but it may have
+/// rejoined.
 const DEPARTED_RECORD_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Messages that wait, with [`MAX_MESSAGE`] bytes in all. Further ones are delivered at once.
+/// The held messages are also limited to [`MAX_MESSAGE`] bytes in total. Further messages are delivered at once.
 const MAX_HELD_MESSAGES: usize = 1024;
 
-/// The time and the number of messages in a room with passes. They are larger because what exceeds them is dropped there, and in a
-/// crowd a record takes seconds.
+/// A room with passes has higher limits, because it drops the messages that exceed them. In a large room, a record
+/// takes seconds to arrive.
 const RECORD_TIMEOUT_WITH_PASSES: Duration = Duration::from_secs(30);
 const MAX_HELD_MESSAGES_WITH_PASSES: usize = 4096;
 
-/// Senders for which the wait was in vain. The oldest is forgotten.
+/// Beyond this number, the sender that timed out first is forgotten.
 const MAX_TIMED_OUT_SENDERS: usize = 256;
 
 #[derive(Debug)]
@@ -39,15 +41,16 @@ pub(super) struct Held {
 
 #[derive(Debug, Default)]
 pub(super) struct EarlyMessages {
-    /// The room has passes.
+    /// Whether the room requires passes.
     pub(super) has_passes: bool,
     held: Vec<Held>,
-    /// Their items no longer wait.
+    /// Senders whose record did not arrive in time. Without passes, their later items are not held.
     timed_out_senders: Vec<PeerId>,
 }
 
 impl EarlyMessages {
-    /// Returns whether it has taken them.
+    /// Holds these items, or returns `false` if they may not wait. `is_gone` says that the sender has
+    /// left.
     pub(super) fn hold(&mut self, now: Mono, origin: Origin, items: &[u8], is_gone: bool) -> bool {
         let held = self.add(now, origin, items.len(), is_gone);
         held.map(|it| it.items = items.to_vec()).is_some()
@@ -92,7 +95,7 @@ impl EarlyMessages {
         self.held.last_mut()
     }
 
-    /// The oldest items of this sender, and of this user if one is given.
+    /// Removes and returns the oldest held message of this sender, and of this user if one is given.
     pub(super) fn take(&mut self, from: PeerId, user: Option<&User>) -> Option<Held> {
         let is_meant = |it: Origin| it.from == from && user.is_none_or(|user| it.user.fits(user));
         let at = self.held.iter().position(|it| is_meant(it.origin))?;
@@ -103,7 +106,7 @@ impl EarlyMessages {
         self.timed_out_senders.retain(|it| *it != address);
     }
 
-    /// A sender whose items have waited long enough. The caller has to [take](Self::take) them.
+    /// Returns a sender whose wait has timed out. The caller must [take](Self::take) its messages.
     pub(super) fn overdue(&mut self, now: Mono) -> Option<PeerId> {
         let from = self.held.iter().find(|it| it.until <= now)?.origin.from;
         if self.timed_out_senders.len() == MAX_TIMED_OUT_SENDERS {

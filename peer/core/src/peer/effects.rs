@@ -1,4 +1,5 @@
-//! What the mesh wants: frames to be sent, messages to be delivered, neighbours to be told of.
+//! Handles the outputs of the mesh. Frames go to the driver with their priority, and incoming messages go to the
+//! part of the peer that they are for. Offers and answers pass between the mesh and signalling in both directions.
 
 use std::sync::Arc;
 
@@ -54,7 +55,7 @@ impl Peer {
                 class,
             } => {
                 let source = match frame {
-                    // It is not to overtake the broadcasts that it asks about.
+                    // This PING asks the neighbour to confirm our broadcasts, so it must queue behind them.
                     Frame::Ping(_) if class == Class::OwnBulk => Some(*self.me.as_bytes()),
                     _ => source(&frame),
                 };
@@ -127,7 +128,7 @@ impl Peer {
             }
             Mesh::ClockOff(ahead_ms) => {
                 if ahead_ms.is_some() {
-                    // A new pass tells the right time.
+                    // A new pass carries the backend's current time.
                     self.renew_pass();
                 }
                 self.out.push_back(Output::ClockOff(ahead_ms));
@@ -155,7 +156,7 @@ impl Peer {
         });
     }
 
-    /// Sends a small broadcast, or else a summary. In a busy room it waits for others.
+    /// Sends a small broadcast or a SUMMARY frame. In a busy room, the frame is held so that it can share a packet.
     fn send_paced(
         &mut self,
         mut links: Vec<LinkId>,
@@ -192,11 +193,11 @@ impl Peer {
         self.tell_mesh(Input::LinkClosed(link));
     }
 
-    /// A session description arrived over the mesh.
+    /// Passes an offer or an answer that arrived over the mesh to signalling.
     fn on_description(&mut self, description: &frame::Signal, around: &dyn Surroundings) {
         let offer_id = OfferId::new(*description.id.as_bytes());
         let peer = description.from;
-        // Descriptions are ASCII. Any other fails its check where it is used.
+        // A valid description is ASCII. The lossy conversion is safe, because any other is rejected later.
         let sdp = String::from_utf8_lossy(&description.sdp).into_owned();
         let input = match description.kind {
             SignalKind::Offer => signal::Input::Offer {
@@ -215,7 +216,8 @@ impl Peer {
         self.handle_signal(self.now, input, around);
     }
 
-    /// Descriptions for members travel over the mesh. Everything else needs a connection or a tracker.
+    /// Sends offers and answers over the mesh where that is their route. All other outputs of signalling need a
+    /// connection or a tracker, and go to the driver.
     pub(super) fn on_signal_output(&mut self, output: signal::Output) {
         use signal::Output as Signal;
         let exchange = |offer_id: OfferId| MessageId::new(*offer_id.as_bytes());
@@ -275,7 +277,7 @@ impl Peer {
     }
 }
 
-/// What a frame takes turns with others as. `None` for those that go first.
+/// The queue that a frame joins (see [`Turn::Source`]), or `None` if the frame has priority.
 fn source(frame: &Frame) -> Option<[u8; 20]> {
     match frame {
         Frame::Chunk(chunk) => Some(*chunk.message.as_bytes()),
@@ -287,7 +289,8 @@ fn source(frame: &Frame) -> Option<[u8; 20]> {
     }
 }
 
-/// What a member's direct messages take turns as. A line of chat does not wait for a file of the same sender.
+/// The queue for a member's direct messages. Large ones have their own, so that a chat message does not wait behind
+/// a file from the same sender.
 pub(super) const fn direct_source(from: PeerId, is_large: bool) -> [u8; 20] {
     let mut source = *from.as_bytes();
     source[0] ^= is_large as u8;

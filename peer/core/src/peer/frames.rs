@@ -1,5 +1,5 @@
-//! Turns the bytes of a neighbour's frame into an input for the [`Peer`](super::Peer). The mesh cannot check signatures, the hashes
-//! of pieces or those of sealed messages, so they are checked here.
+//! Decodes and validates a neighbour's frame before the driver passes it to the [`Peer`](super::Peer). The mesh
+//! does no cryptography, so signatures, the hashes of chunks and the ids of encrypted messages are checked here.
 
 use std::sync::Arc;
 
@@ -18,24 +18,24 @@ use crate::mesh::{Headline, Input, LinkId, Mesh};
 use crate::message::Signed;
 use crate::time::Now;
 
-/// What a frame of a neighbour is.
+/// The result of decoding and validating a frame.
 #[derive(Debug)]
 pub enum Read {
     /// An input for the mesh.
     Input(Input),
-    /// A frame that not every peer knows, for the mesh.
+    /// A frame for [`Peer::handle_addition`](super::Peer::handle_addition).
     Addition(Addition),
-    /// Nothing to do: the frame may be skipped, or is of no use any more.
+    /// The frame is unknown but optional, or is no longer needed.
     Skip,
     /// The neighbour closes the link, and names members to connect to instead.
     Goodbye(Goodbye),
     /// The neighbour closes the link, because it has another one to this peer.
     Replaced,
-    /// Not a frame: the link is to be closed.
+    /// The bytes cannot be decoded. The driver must close the link.
     Malformed(FrameError),
-    /// A frame that only a peer that is not admitted yet may send: the link is to be closed.
+    /// A handshake frame has arrived after the handshake. The driver must close the link.
     OutOfPlace,
-    /// Something that the neighbour should have refused itself.
+    /// The content is invalid for this reason, and an honest neighbour would not have forwarded it.
     Wrong(&'static str),
 }
 
@@ -62,7 +62,7 @@ pub fn read(
         Frame::Auth(_) => Read::OutOfPlace,
         Frame::Unknown(_) => match Addition::decode(bytes) {
             Ok(Some(addition)) => Read::Addition(addition),
-            // Of a newer version, which says that it may be skipped.
+            // The frame is from a newer release, and its type marks it as optional.
             Ok(None) => Read::Skip,
             Err(error) => Read::Malformed(error),
         },
@@ -146,7 +146,7 @@ fn read_chunk(link: LinkId, chunk: Chunk, mesh: &Mesh) -> Read {
         index,
         data,
     } = chunk;
-    // A piece may arrive twice, or after the message was completed or given up.
+    // A chunk may arrive twice, or after its message was completed or abandoned.
     let Some(signed) = mesh.manifest(&message) else {
         return Read::Skip;
     };
@@ -240,7 +240,7 @@ mod tests {
         assert!(matches!(altered, Read::Wrong(_)), "{altered:?}");
     }
 
-    /// A check costs more than all else. Whoever repeats old messages must not cause any.
+    /// Verifying a signature is the most expensive step, so replayed messages must not trigger it.
     #[test]
     fn the_signature_of_an_old_message_is_not_checked() {
         let mesh = mesh();

@@ -1,9 +1,11 @@
-//! Decides whose links count and whose messages are delivered. The application's `allow` and `block` always have a say, and a room
-//! with passes also fails closed:
+//! Enforces access control on links and messages.
 //!
-//! - A link comes up only after its other end has shown a valid pass, and ends with that pass.
-//! - Nothing is delivered from an author whose record, and so whose pass, is unknown or is that of another user.
-//! - A removal goes to the neighbours before anything that this peer writes afterwards.
+//! The application's `allow` and `block` apply in every room. A room with passes also has these rules:
+//!
+//! - A link comes up only after the other end has shown a valid pass, and closes when that pass ends.
+//! - A message is delivered only if we have its author's record, with a pass for the user who wrote the message.
+//! - A *removal*, with which the backend revokes a user's passes, goes to the neighbours before anything that this
+//!   peer writes afterwards.
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::pass::{Pass, UserMark};
@@ -31,7 +33,7 @@ impl Peer {
         self.has_passes() && (self.members.user(origin.from)).is_none_or(|it| !origin.user.fits(it))
     }
 
-    /// The mark of the user at the other end of a link.
+    /// Identifies the user whose pass the other end of this link has shown.
     pub(super) fn user_at(&self, link: LinkId) -> Option<UserMark> {
         let link = self.members.passes.as_ref()?.links.get(&link)?;
         Some(link.pass.as_ref()?.user.mark())
@@ -55,8 +57,8 @@ impl Peer {
         }
     }
 
-    /// Returns whether the mesh may have this input. A link comes up with the NEIGHBOR of its other end, so that is where the pass
-    /// is demanded.
+    /// Returns whether this input may go on to the mesh. We send our pass as soon as a link is admitted. The other
+    /// end's pass must arrive before its NEIGHBOR frame, which would bring the link up.
     pub(super) fn guard_link(&mut self, input: &Input) -> bool {
         let Some(passes) = &mut self.members.passes else {
             return true;
@@ -92,6 +94,7 @@ impl Peer {
         false
     }
 
+    /// Sends our own pass and these removals, in as many frames as they need.
     fn send_passes(&mut self, links: &[LinkId], own: String, mut removals: &[String]) {
         let mut frame = frame::Passes {
             own,
@@ -109,7 +112,7 @@ impl Peer {
         }
     }
 
-    /// Sends the new removals along all links, and our own pass unless that is empty.
+    /// Sends the new removals to all neighbours, together with our pass unless `own` is empty.
     pub(super) fn share_passes(&mut self, own: String) {
         if let Some(passes) = &mut self.members.passes {
             passes.links.retain(|link, _| self.mesh.has_link(*link));
@@ -138,7 +141,7 @@ impl Peer {
         self.on_removals(self.now, Some(link), &frame.removals);
     }
 
-    /// Takes removals, which are separated by spaces, from a neighbour or from a tracker.
+    /// Handles a space-separated list of removals. `from` is `None` if they come from a tracker.
     pub fn on_removals(&mut self, now: Now, from: Option<LinkId>, removals: &str) {
         self.set_time(now);
         for jwt in removals.split(' ').filter(|it| !it.is_empty()) {
@@ -152,7 +155,7 @@ impl Peer {
         self.check_passes();
     }
 
-    /// Ends the memberships and the links whose passes no longer count.
+    /// Evicts the members and closes the links whose passes are no longer valid, and forwards new removals.
     pub(super) fn check_passes(&mut self) {
         let Some(passes) = &mut self.members.passes else {
             return;
@@ -160,7 +163,7 @@ impl Peer {
         let (mut void, mut is_removed) = (Vec::new(), false);
         if passes.next_expiry_ms <= passes.now_ms() {
             passes.next_expiry_ms = u64::MAX;
-            // The expiry of our own pass was noticed when the time was set.
+            // `set_time` has already handled the expiry of our own pass, so an invalid one was revoked.
             is_removed = (self.renewal.pass.as_ref()).is_some_and(|it| !passes.is_in_force(it));
             let links = std::mem::take(&mut passes.links);
             for (link, Link { pass, .. }) in links.iter() {
@@ -178,7 +181,7 @@ impl Peer {
         } else if passes.news.is_empty() {
             return;
         }
-        // A removed neighbour gets the news too, so that it knows why its link ends.
+        // A removed neighbour gets the removal too, so that it knows why its link closes.
         self.share_passes(String::new());
         for link in void {
             self.refuse(link);

@@ -1,4 +1,4 @@
-//! What goes into a [`Peer`](super::Peer) and what comes out of it.
+//! The types that a [`Peer`](super::Peer) and its driver exchange.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::mesh::{self, Goodbye, LinkId};
 use crate::message::{Class, Signed};
 use crate::signal;
 
-/// What a peer is made from.
+/// The configuration of one membership.
 #[derive(Debug)]
 pub struct Settings<'a> {
     pub mesh: mesh::Settings,
@@ -30,19 +30,21 @@ pub struct Settings<'a> {
     /// What [`Documents::move_to`](super::Documents::move_to) has returned for this swarm, or 0 for the first.
     pub generation: u64,
     pub crypto: Box<dyn Crypto>,
-    /// Secret and random: it gives the keys of sealed messages.
+    /// The seed for the keys of end-to-end encrypted messages. It must be secret and random.
     pub seed: [u8; 32],
 }
 
-/// What a peer may ask about its links and its application. Asking changes nothing. The defaults describe links whose queues are
-/// always empty, and an application that allows everybody and reads at once.
+/// Read-only queries that the driver answers about the links and the application. The defaults describe links whose
+/// queues are always empty, and an application that allows everybody and reads at once.
+///
+/// A `source` identifies one of a link's queues, as in [`Turn::Source`].
 pub trait Surroundings {
-    /// Whether a link takes a broadcast of this size without delay.
+    /// Whether a link can accept a broadcast of this size without delay.
     fn has_room(&self, _link: LinkId, _size: usize) -> bool {
         true
     }
 
-    /// Bytes of direct messages of this source that wait for a link.
+    /// How many bytes of direct messages from this source are queued for a link.
     fn queued(&self, _link: LinkId, _source: [u8; 20]) -> usize {
         0
     }
@@ -52,8 +54,8 @@ pub trait Surroundings {
         false
     }
 
-    /// Whether direct messages of this source are still on their way along a link. A driver that says so must
-    /// close links that stand still.
+    /// Whether direct messages from this source are still in flight on a link. A driver that returns `true` must
+    /// close stalled links itself.
     #[doc(hidden)]
     fn is_carrying(&self, _link: LinkId, _source: [u8; 20]) -> bool {
         false
@@ -74,47 +76,49 @@ pub trait Surroundings {
         0
     }
 
-    /// Whether the application runs in the same task as the peer, and so has had its turn after a wait of no time.
+    /// Whether the application shares the peer's event loop, as in a browser. Its listeners have then run by the
+    /// time a timer of zero length fires.
     fn shares_task(&self) -> bool {
         false
     }
 
-    /// Whether timers may fire much too late, as in a hidden page.
+    /// Whether timers may fire much too late, as in a hidden browser tab.
     fn is_throttled(&self) -> bool {
         false
     }
 }
 
-/// What the trackers say, all together.
+/// The combined reports of all trackers on the size of the swarm.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Count {
-    /// The most other members that any of them has counted since the last [`Output::AskTrackers`].
+    /// The highest number of other members that a tracker has reported since the last [`Output::AskTrackers`].
     pub others: Option<usize>,
-    /// Each has answered or failed since then.
+    /// Every tracker has answered or failed since that request.
     pub is_complete: bool,
-    /// One of them has just started.
+    /// A tracker has just started, so its count may lack members that are still reconnecting.
     pub is_starting: bool,
-    /// The application has switched them off.
+    /// The application has switched the trackers off.
     pub is_off: bool,
 }
 
 impl Count {
+    /// Whether every tracker has failed.
     pub(super) const fn is_lost(self) -> bool {
         self.is_complete && self.others.is_none()
     }
 }
 
-/// Names one call of the application. The driver chooses it, and gets one [`Output::Answer`] for it.
+/// Identifies one call of the application. The driver chooses the number, and gets one [`Output::Answer`] for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Call(pub u64);
 
-/// The content of a message.
+/// The content type and the payload of a message.
 pub type Data = (Content, Arc<[u8]>);
 
 /// An item that is ready to be sent.
 #[derive(Debug)]
 pub struct Encoded {
-    /// The stream whose order it keeps.
+    /// The stream within which the item is delivered in order.
     pub stream: u32,
     pub item: Arc<[u8]>,
 }
@@ -129,7 +133,7 @@ impl Encoded {
     }
 }
 
-/// How a call has ended.
+/// The result of a successful call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     /// The broadcast is on its way.
@@ -137,7 +141,7 @@ pub enum Answer {
     /// A flush or a resignation is complete.
     Flushed,
     Receipt(Outcome),
-    /// Who has answered a request, and the item, which may be a failure.
+    /// The member that answered a request, and its encoded item, which is a response or a failure.
     Response(PeerId, Vec<u8>),
 }
 
@@ -146,27 +150,30 @@ pub enum Answer {
 pub enum Failure {
     /// No link came up in time.
     NoLink,
-    /// No neighbour takes channels.
+    /// No neighbour supports channels.
     NoChannels,
     /// This peer has left.
     Ended,
+    /// The application sends messages faster than they can go out.
     TooFast,
+    /// The send queue has no room for the message.
     Busy,
     TooLong(usize),
     /// These broadcasts have made no progress for too long.
     NotReceived(Vec<MessageId>),
-    /// A request has got no answer in time.
+    /// A request was not answered in time.
     Timeout,
-    /// No host has taken a request in time, so it has not run.
+    /// No host accepted the request in time, so it has not run.
     NoHost,
-    /// The member that a request asks has left.
+    /// The receiver of the request has left.
     Left,
     Unreachable,
     TooManyRequests,
-    /// The application has given the request up.
+    /// The application has cancelled the request.
     Cancelled,
-    /// Only the host can resign, and only if another writer can follow it.
+    /// This peer cannot resign, because it is not the host or is already resigning.
     NotHost,
+    /// The host cannot resign, because no other writer could succeed it.
     Alone,
 }
 
@@ -175,8 +182,8 @@ pub enum Failure {
 pub enum Outgoing {
     Frame(Frame),
     Addition(Addition),
-    /// A driver that has put the check of its signature off makes it now, and calls [`Peer::discard`](super::Peer::discard) if that
-    /// fails.
+    /// A broadcast. A driver that has deferred the signature check must make it before sending, and call
+    /// [`Peer::discard`](super::Peer::discard) if it fails.
     Gossip {
         hops: u8,
         pushed: Pushed,
@@ -185,23 +192,23 @@ pub enum Outgoing {
     },
 }
 
-/// How a frame waits in the queue of a link.
+/// How a frame is scheduled in a link's send queue. This is unrelated to the turns of the driver's loop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Turn {
-    /// It goes first.
+    /// The frame has priority over those that are queued by source.
     First,
-    /// It takes turns with the frames of other sources.
+    /// The frame joins the queue of this source. Sources are served round-robin, so none can starve the others.
     Source([u8; 20]),
-    /// It is one of the direct messages that this link brings for others, from this source.
+    /// The frame is a direct message that we forward. It is queued by its incoming link and its source.
     Relayed(LinkId, [u8; 20]),
-    /// It waits for the next frame that is not held, or for [`Output::Release`].
+    /// The frame waits for the next frame that is not held, or for [`Output::Release`].
     Held,
 }
 
-/// How items arrived.
+/// Who sent a message, and how it arrived.
 #[derive(Debug, Clone, Copy)]
 pub struct Origin {
-    /// The broadcast or the direct message that carried them.
+    /// The id of the broadcast or the direct message.
     pub id: MessageId,
     pub from: PeerId,
     pub(super) user: UserMark,
@@ -226,7 +233,7 @@ impl Body {
     }
 }
 
-/// What a peer wants done or known.
+/// An action for the driver to carry out, or an event for the application.
 #[derive(Debug)]
 pub enum Output {
     Send {
@@ -235,14 +242,15 @@ pub enum Output {
         class: Class,
         turn: Turn,
     },
-    /// Send this past the queue of the link, or lose it. The other end takes it as any other addition.
+    /// Send this frame unreliably, bypassing the link's queue. The receiver handles it like any other [`Addition`].
     Datagram(LinkId, Latest),
-    /// The held frames of a link go out.
+    /// Send the frames that this link has queued as [`Turn::Held`].
     Release(LinkId),
-    /// The peer has let go of a link.
+    /// Close this link, after sending the goodbye if there is one.
     Close(LinkId, Option<Goodbye>),
     Signal(signal::Output),
-    /// What the trackers have said is out of date: announce at once. After a long sleep their connections are dead too.
+    /// Announce at once, because the trackers' counts are out of date. With `reconnects`, open new connections
+    /// first, as is necessary after a long sleep.
     AskTrackers {
         reconnects: bool,
     },
@@ -252,7 +260,8 @@ pub enum Output {
     PassLost {
         is_removed: bool,
     },
-    /// Make [`Pieces`](super::Pieces) of this, which takes long, and hand them to [`Peer::on_pieces`](super::Peer::on_pieces).
+    /// Split this large broadcast into [`Pieces`](super::Pieces), and pass them to
+    /// [`Peer::on_pieces`](super::Peer::on_pieces). This is left to the driver because hashing is slow.
     Cut(Data),
 
     Answer(Call, Result<Answer, Failure>),
@@ -265,18 +274,18 @@ pub enum Output {
     },
     /// A plain direct message.
     Direct(Delivery),
-    /// Items, of which the application takes those of channels and files.
+    /// Items have arrived. The driver delivers those of channels and files, and ignores the rest.
     Items(Origin, Body),
-    /// A member's item of the kind `Request`. The driver ends it with [`Peer::respond`](super::Peer::respond).
+    /// Run the handler for this encoded request, and then call [`Peer::respond`](super::Peer::respond).
     Request(PeerId, Vec<u8>),
     /// Nobody waits for the answer to this request any more.
     StopHandler(PeerId, u64),
 
     Connect(PeerId),
     Disconnect(PeerId),
-    /// A member that is allowed is on the list with this record. That may be no news.
+    /// An allowed member is on the list with this record. The same record may be reported again.
     Listed(Arc<Record>),
-    /// A member is not on the list, or not allowed. That may be no news.
+    /// A member has left the list, or is not allowed. It may never have been reported as listed.
     Unlisted(PeerId),
     /// [`Peer::host`](super::Peer::host) has changed.
     Host,
@@ -284,15 +293,16 @@ pub enum Output {
     Unreached,
     /// Something has changed in the [`Documents`](super::Documents).
     Documents,
-    /// The wall clock is this many milliseconds ahead of the neighbours' clocks. `None`: it is right again.
+    /// Our wall clock is this many milliseconds ahead of the neighbours' clocks. `None` means that it is right
+    /// again.
     ClockOff(Option<i64>),
-    /// A message of this peer was signed or accepted.
+    /// Count one message as sent by this peer.
     Sent,
-    /// Something that a member sent was refused.
+    /// Count one frame, message or item of another member as rejected.
     Rejected,
 
     /// One of our broadcasts has gone out. A bridge to Easypeers 1 passes it on.
     Published(Arc<Signed>),
-    /// The search for a member's keys has ended.
+    /// The lookup of a member's public keys has ended, with `None` if it failed.
     Keys(PeerId, Option<PublicKeys>),
 }

@@ -1,4 +1,8 @@
-//! The members as the application sees them, and the items that they send.
+//! Reports changes of the member list to the application, and dispatches incoming items to channels, requests and
+//! shared states.
+//!
+//! The two belong together because the application should see a member's `join` before its items, and nothing from
+//! a blocked member.
 
 use std::sync::Arc;
 
@@ -16,7 +20,8 @@ use crate::members;
 use crate::message::Class;
 use crate::time::{Mono, Now};
 
-/// What answers to an INDEX take turns as. They can be large, and must not hold up control frames.
+/// The queue for replies to an INDEX frame, which carry parts of the member list. They can be large, and must not
+/// delay control frames.
 const MEMBER_LIST_SOURCE: [u8; 20] = *b"the list of members.";
 
 impl Peer {
@@ -24,7 +29,7 @@ impl Peer {
         self.members.set_profile(name, profile);
     }
 
-    /// [`Surroundings::allows`] has other answers.
+    /// Applies [`Surroundings::allows`] to all members and links again. Call it when its answers have changed.
     pub fn check_members(&mut self, now: Now, around: &dyn Surroundings) {
         self.set_time(now);
         self.room.on_allowed_changed();
@@ -38,7 +43,8 @@ impl Peer {
         }
     }
 
-    /// [`Surroundings::allows`] may refuse a member that it has allowed so far. Nothing happens if it does not.
+    /// Calls [`check_members`](Self::check_members), but only if a member or neighbour that was allowed is now
+    /// refused.
     pub fn recheck_members(&mut self, now: Now, around: &dyn Surroundings) {
         let is_banned = |address| !self.blocked.contains(&address) && !around.allows(address);
         if self.members.list().any(|it| is_banned(it.address()))
@@ -53,14 +59,15 @@ impl Peer {
         self.members.get(member).is_some() && !self.blocked.contains(&member)
     }
 
-    /// Items arrived in a broadcast or a direct message.
+    /// Delivers the items of a broadcast or a direct message, or holds them until their sender's record arrives.
     pub(super) fn on_items(&mut self, origin: Origin, body: Body, around: &dyn Surroundings) {
         if !around.allows(origin.from) {
             return;
         }
         let is_unproven = self.lacks_author_pass(origin);
         if is_unproven || self.awaits_join(origin.from) {
-            // The application never sees such a question, and in a crowd the viewer's record takes seconds to get here.
+            // A viewer's request for the states need not wait, because the application never sees it. In a large
+            // room, the viewer's record takes seconds to arrive.
             if origin.is_direct && !is_unproven && self.room.is_viewers_question(body.as_bytes()) {
                 return self.deliver_items(origin, body);
             }
@@ -76,7 +83,7 @@ impl Peer {
         self.deliver_items(origin, body);
     }
 
-    /// Whether the application may yet hear of this member's `join`.
+    /// Whether this member's `join` has not been reported yet, and can still be expected.
     pub(super) fn awaits_join(&self, member: PeerId) -> bool {
         !self.is_shown(member) && (!self.members.is_partial() || self.has_passes())
     }
@@ -87,7 +94,7 @@ impl Peer {
         self.release_held_of(from, user.as_ref(), around);
     }
 
-    /// With a `user`, the items of other users at this address go on waiting.
+    /// Delivers the held messages from this address. If a `user` is given, those of other users stay held.
     fn release_held_of(&mut self, from: PeerId, user: Option<&User>, around: &dyn Surroundings) {
         while let Some(held) = self.early.take(from, user) {
             match (self.admits(held.origin, around), held.plain) {
@@ -98,14 +105,15 @@ impl Peer {
         }
     }
 
-    /// Delivers the items whose wait is over at this time.
+    /// Releases the messages whose wait for a record has timed out by `now`.
     pub(super) fn release_early(&mut self, now: Mono, around: &dyn Surroundings) {
         while let Some(from) = self.early.overdue(now) {
             self.release_held_of(from, None, around);
         }
     }
 
-    /// This peer is the host and asks itself, or answers or cancels such a request.
+    /// Delivers an item that this peer has addressed to itself. That happens when the host makes a request to the
+    /// host.
     pub(super) fn on_own_request(&mut self, item: &[u8]) {
         let origin = Origin {
             id: MessageId::new([0; 20]),
@@ -172,7 +180,7 @@ impl Peer {
                 self.show(record, around);
             }
             members::Output::Leave(record) => {
-                // Without a link, it was given up and has said nothing.
+                // Without a link, the member cannot have said goodbye. We have merely lost contact with it.
                 let is_linked = self.mesh.neighbors().next().is_some();
                 let is_blocked = |it: &Arc<Record>| self.blocked.contains(&it.address());
                 self.has_last_member_left = is_linked && self.members.list().all(is_blocked);
@@ -186,7 +194,7 @@ impl Peer {
                 self.signal.on_goodbye(self.now.mono, address);
                 self.on_member_goodbye(address);
                 if self.has_passes() {
-                    // The goodbye may be the only record that arrives of a short visit.
+                    // After a short visit, the goodbye may be the only record of the member that reaches us.
                     self.release_held(address, around);
                 }
             }
@@ -211,7 +219,7 @@ impl Peer {
     fn hide(&mut self, address: PeerId) {
         self.requests.on_left(address, &mut self.out);
         match self.host() == Some(address) {
-            // It reports the leave together with the new host.
+            // `find_host` reports the leave together with the new host.
             true => self.find_host(),
             false => self.out.push_back(Output::Unlisted(address)),
         }

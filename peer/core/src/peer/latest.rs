@@ -1,4 +1,8 @@
-//! Values of channels with `latest`: their core decides which way each takes, and what it wants is carried out.
+//! Sends and receives channel values with a `latest` key.
+//!
+//! [`crate::latest`] decides whether a value travels as a datagram, as a reliable message, or as a datagram
+//! followed by a *reliable copy*. This file carries those decisions out, and drops incoming values that are
+//! outdated.
 
 #[cfg(test)]
 mod tests;
@@ -14,16 +18,18 @@ use crate::direct::{Outcome, QUEUE_BYTES};
 use crate::latest::{self, Around, Value};
 use crate::mesh::Neighbor;
 
-/// Unread bytes above which values for this peer alone are not taken from datagrams. Their copies wait until it has room.
+/// Datagrams that are addressed only to us are dropped while the application has this many unread bytes. Their
+/// reliable copies arrive once it has read more.
 const MAX_UNREAD_BYTES: usize = QUEUE_BYTES / 2;
 
-/// Channels show no ids.
+/// A placeholder, because the API of channels exposes no message ids.
 const NO_ID: MessageId = MessageId::new([0; 20]);
 
 impl Peer {
     pub(super) fn send_latest(&mut self, value: Value, call: Call) {
         let near = self.mesh.near();
-        // Neighbours of the first release are on no list, and neither are the members behind them.
+        // `far` estimates the members that datagrams do not reach. The list alone is not enough, because it lacks
+        // neighbours of the first release and the members behind them.
         let neighbors = self.mesh.neighbors().filter(|it| !it.compat).count();
         let listed = near.iter().filter(|it| self.members.get(it.peer).is_some());
         let far = (self.members.list().count().saturating_sub(listed.count()))
@@ -46,7 +52,7 @@ impl Peer {
         }
     }
 
-    /// The last value of each key joins the messages that a flush or a goodbye waits for.
+    /// Queues the reliable copy of each key's last value now, so that a flush or a goodbye waits for it.
     pub(super) fn flush_latest(&mut self) {
         self.values.flush();
         self.handle_latest_outputs();
@@ -80,7 +86,8 @@ impl Peer {
             item,
         } = value;
         let Some(to) = to else {
-            // All have left since its datagram. The copy would wait for a link, and a flush with it.
+            // If everybody has left since the datagram was sent, the copy would wait for a link and delay any
+            // flush.
             let is_alone = self.members.list().next().is_none();
             if calls.is_empty() && is_alone && self.mesh.neighbors().next().is_none() {
                 return;
@@ -111,7 +118,8 @@ impl Peer {
             is_direct,
             is_late: false,
         };
-        // Values that overtake the `join` of their sender would be old after the wait. A newer one follows, or a reliable copy.
+        // A value that overtakes its sender's `join` is dropped, because it would be stale after waiting. A newer
+        // value or the reliable copy follows.
         if !around.allows(from.peer)
             || self.awaits_join(from.peer)
             || self.lacks_author_pass(origin)
@@ -130,7 +138,8 @@ impl Peer {
         }
     }
 
-    /// These items without the values that the application has had, or has a newer one of. `None` if nothing is left.
+    /// Removes the values that are duplicates, or older than one already delivered. Returns `None` if no item is
+    /// left.
     pub(super) fn without_stale_values(
         &mut self,
         from: PeerId,

@@ -1,5 +1,7 @@
-//! Decides whether a member is *current* or has to resynchronise. The host, shared states, Yjs and `keep` all follow this one
-//! decision.
+//! Decides whether this member is *current* or has to resynchronise.
+//!
+//! A member that was asleep or cut off may have stale data, and must not act on it as the host. The choice of the
+//! host, shared states, Yjs and persistence all follow this one state machine:
 //!
 //! ```text
 //!               has the member list, or                 has compared its states
@@ -10,11 +12,12 @@
 //!               slept, lost its last link or all trackers, or met members that went on without it
 //! ```
 //!
-//! Each return to WAITING begins a new *round*, in which the member gives up its rank and so its claim to be the host. From
-//! COMPARING on it is *in*, which means that it has a rank again.
+//! Each return to WAITING begins a new *round*, in which the member gives up its rank and so its claim to be the
+//! host. From COMPARING on it is *in*, which means that it has a rank again.
 //!
-//! A member without a link may assume that it is alone after [`RESYNC_TIMEOUT`] at a tracker. It skips that wait only if the tracker counts
-//! nobody else and no member has vanished lately. Time offline never counts.
+//! A member without a link may assume that it is alone once it has been connected to a tracker for
+//! [`RESYNC_TIMEOUT`]. It skips that wait only if the tracker counts nobody else and no member has recently
+//! *vanished*, that is, left without a goodbye. Time offline never counts.
 
 use std::time::Duration;
 
@@ -26,14 +29,14 @@ use crate::time::{Mono, Now, ms};
 /// A host without links steps down after this time. The others replace it after [`REFUTE_TIMEOUT`] at the earliest.
 const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a member waits for a link while a tracker counts others, who may be asleep or have another password. It then waits as
-/// long for its stores.
+/// How long a member waits for a link while a tracker counts other members, who may be asleep or have another
+/// password. The same limit then applies to the wait for its stores.
 const RESYNC_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// For this long after a member has vanished without a goodbye, a count of zero may be wrong, or about to change.
 const ZERO_COUNT_DISTRUST_PERIOD: Duration = Duration::from_secs(60);
 
-/// How long a member without links stays current while no tracker answers. A tracker restarts in less.
+/// How long a member without links stays current while no tracker answers. It is enough for a tracker to restart.
 const TRACKER_OUTAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a member waits for the states of another member before it goes on without them.
@@ -42,10 +45,12 @@ const COMPARISON_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for the application to fill an empty room before newcomers get its states.
 const SERVING_DELAY: Duration = Duration::from_millis(200);
 
-/// When all members resynchronise together, they come in this far apart: the previous host, those that stayed awake, those that slept.
+/// When all members resynchronise together, they enter in three groups, this far apart: the previous host, the
+/// members that stayed awake, and the members that slept.
 const ENTRY_STAGGER: Duration = Duration::from_millis(450);
 
-// A host steps down or notices its sleep before it is replaced, and a lone one before a newcomer goes on without it.
+// A host must step down or notice its sleep before the other members replace it. A host that is alone must do so
+// before a newcomer stops waiting for it.
 const _: () =
     assert!(ms(STEP_DOWN_TIMEOUT) < ms(REFUTE_TIMEOUT) && ms(SLEEP_THRESHOLD) < ms(REFUTE_TIMEOUT));
 const _: () = assert!(
@@ -60,7 +65,7 @@ pub(super) struct Facts {
     pub(super) is_in: bool,
     /// There are other members on the list.
     pub(super) knows_others: bool,
-    /// The other members as the trackers count them, or `None` without a fresh count.
+    /// The number of other members according to the trackers, or `None` without a fresh count.
     pub(super) others: Option<usize>,
     /// The count is zero, and does not come from a tracker whose members are still reconnecting after its restart.
     pub(super) is_empty: bool,
@@ -80,7 +85,7 @@ pub(super) enum Action {
     CloseSilentLinks,
     /// Take the members off the list, since no link leads to them.
     ForgetMembers,
-    /// The wait is over: come in alone.
+    /// Stop waiting for a link, and take a rank without one.
     EnterAlone,
 }
 
@@ -88,22 +93,23 @@ pub(super) enum Action {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Progress {
     pub(super) is_in: bool,
-    /// `None` if nobody uses states.
+    /// Whether our states have been compared with those of other members, or `None` if nobody uses states.
     pub(super) is_compared: Option<bool>,
-    /// What [`Life::awaits_stores`] has said in this turn.
+    /// A store has yet to answer, according to [`Life::awaits_stores`].
     pub(super) is_reading: bool,
     /// The application's listeners have run since the states became current.
     pub(super) has_listened: bool,
 }
 
-/// The states of the diagram above.
+/// The states in the diagram at the top of this file.
 #[derive(Debug, Clone, Copy)]
 enum Stage {
-    /// With the wait at a tracker, if the member has no link.
+    /// The member has no rank. The [`LinkWait`] runs while it has a tracker but no link.
     Waiting(Option<LinkWait>),
-    /// It may be the host already if nobody uses states, or if it has been current in this round.
+    /// `may_host` is set if nobody uses states, or if the member has already been current in this round.
     Comparing { may_host: bool },
-    /// Other members get our states from this time on, which is set once the application has listened.
+    /// We serve our states to other members from `serves_at`, which is set once the application's listeners have
+    /// run.
     Current { serves_at: Option<Mono> },
 }
 
@@ -113,6 +119,7 @@ impl Default for Stage {
     }
 }
 
+/// The wait for a link, after which the member enters alone.
 #[derive(Debug, Clone, Copy)]
 enum LinkWait {
     Until(Mono),
@@ -120,14 +127,14 @@ enum LinkWait {
     Confirming,
 }
 
-/// What follows when the last link breaks while other members are listed.
+/// The steps that follow when the last link breaks while other members are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum LinkLoss {
     /// After [`STEP_DOWN_TIMEOUT`], this member begins a round, unless the tracker says that it is the only one left.
     BeforeStepDown,
-    /// After [`REFUTE_TIMEOUT`], it gives up its links.
+    /// After [`REFUTE_TIMEOUT`], this member closes its silent links.
     BeforeClosingLinks,
-    /// Then it forgets the others, which in a large room waits a while longer.
+    /// Finally it removes the other members from its list. In a large room, it waits longer before this step.
     BeforeForgetting,
 }
 
@@ -136,18 +143,21 @@ pub(super) struct Life {
     stage: Stage,
     /// When this round began.
     round_began: Mono,
-    /// Since when it has waited for a store, and for the states of another member.
+    /// When the wait for a store began.
     reading_since: Option<Mono>,
+    /// When the wait for another member's states began.
     comparing_since: Option<Mono>,
     /// This member was the host until this round began.
     was_host: bool,
-    /// It is in, and has met nobody since its list became empty.
+    /// This member is in, and has met nobody since its list became empty.
     has_met_nobody: bool,
-    /// Since when it has had no link, and since when it has had no count either.
+    /// Since when this member has had no link.
     unlinked_since: Option<Mono>,
+    /// Since when it has had neither a link nor a tracker's count.
     uncounted_since: Option<Mono>,
     loss: Option<LinkLoss>,
-    /// When it last had a link, and until when it misses a member. These use the wall clock, which runs on during a sleep.
+    /// When this member last had a link. This field and the next use the wall clock, which keeps running during a
+    /// sleep.
     last_linked_ms: u64,
     distrusts_zero_until_ms: u64,
     /// The end of the earliest wait.
@@ -170,33 +180,34 @@ impl Life {
         matches!(self.stage, Stage::Current { serves_at: Some(at) } if at <= now)
     }
 
-    /// Whether it has had no link for a while, so that a store is all there is to go by.
+    /// Whether this member has had no link for a while, so that a store is its only source of data.
     pub(super) fn is_stranded(&self, now: Mono) -> bool {
         (self.unlinked_since)
             .is_some_and(|since| now >= since.max(self.round_began) + STEP_DOWN_TIMEOUT)
     }
 
-    /// Whether this member may believe that the room has no other. It then comes in at once, and its messages need no receiver.
-    /// One that misses a member believes that only after its wait.
+    /// Whether this member may assume that the room has no other member. It then enters at once, and its channel
+    /// messages need no receiver. Shortly after a member has vanished, this holds only once we are in.
     pub(super) const fn is_alone(&self, now: Now, facts: Facts) -> bool {
         facts.is_empty
             && !facts.knows_others
             && (facts.is_in || now.wall_ms >= self.distrusts_zero_until_ms)
     }
 
-    /// A member is off the list without a goodbye. It vanished no later than our last link did.
+    /// Notes that a member has left the list without a goodbye. It vanished no later than our last link did.
     pub(super) const fn on_vanished(&mut self) {
         self.distrusts_zero_until_ms = self
             .last_linked_ms
             .saturating_add(ms(ZERO_COUNT_DISTRUST_PERIOD));
     }
 
-    /// The other members may have been kept away by the same outage as this one, and be about to return.
+    /// Distrusts a count of zero for a while, because the other members may be returning from the same outage as we
+    /// are.
     pub(super) const fn expect_others(&mut self, now: Now) {
         self.distrusts_zero_until_ms = now.wall_ms.saturating_add(ms(ZERO_COUNT_DISTRUST_PERIOD));
     }
 
-    /// A round begins. Returns how long to wait for another member to come in first, if all are resynchronising.
+    /// Returns to WAITING. The result is how long to let other members enter first if all are resynchronising.
     pub(super) fn begin_round(&mut self, now: Mono, is_host: bool, has_slept: bool) -> Duration {
         self.was_host = is_host || (self.was_host && !self.may_host());
         (self.stage, self.round_began) = (Stage::default(), now);
@@ -213,17 +224,18 @@ impl Life {
         }
     }
 
-    /// The states of a current member have to be compared once more, but it stays in.
+    /// Returns a current member to COMPARING. It keeps its rank, and may remain the host.
     pub(super) const fn compare_again(&mut self) {
         (self.stage, self.comparing_since) = (Stage::Comparing { may_host: true }, None);
     }
 
-    /// A neighbour has said whether it is in and has company. Returns whether they went on while this member was alone.
+    /// Returns whether this member must resynchronise, because the room went on while it believed itself alone.
+    /// `has_company` says that the neighbour is in and lists further members.
     pub(super) fn on_neighbor_met(&mut self, has_company: bool) -> bool {
         std::mem::take(&mut self.has_met_nobody) && has_company
     }
 
-    /// Whether a wait has ended. If not, its end is noted as due.
+    /// Whether `end` has passed. If it has not, a timer is set for it.
     fn has_passed(&mut self, now: Mono, end: Mono) -> bool {
         if now < end {
             self.due = Some(self.due.map_or(end, |due| due.min(end)));
@@ -231,7 +243,8 @@ impl Life {
         now >= end
     }
 
-    /// Looks at the links and the trackers. Call it in every turn, until it needs nothing.
+    /// Returns the next action that the state of the links and trackers calls for. Call it in every turn until it
+    /// returns `None`.
     pub(super) fn poll_action(&mut self, clocks: Now, facts: Facts) -> Option<Action> {
         let now = clocks.mono;
         self.due = None;
@@ -269,7 +282,7 @@ impl Life {
             self.loss = None;
             return Some(Action::ForgetMembers);
         }
-        // The application has to hear when `is_stranded` changes.
+        // Set a timer, so that the application learns when `is_stranded` changes.
         self.has_passed(now, since.max(self.round_began) + STEP_DOWN_TIMEOUT);
         self.uncounted_since =
             (facts.others.is_none()).then(|| self.uncounted_since.unwrap_or(now));
@@ -297,14 +310,16 @@ impl Life {
         }
     }
 
-    /// Whether to go on waiting for stores. `is_reading`: this member is in, and a store has neither answered nor failed yet.
+    /// Whether to keep waiting for stores. `is_reading` says that this member is in, and that a store has neither
+    /// answered nor failed yet.
     pub(super) fn awaits_stores(&mut self, now: Mono, is_reading: bool) -> bool {
         let is_reading = is_reading && !self.is_current();
         self.reading_since = is_reading.then(|| self.reading_since.unwrap_or(now));
         (self.reading_since).is_some_and(|since| !self.has_passed(now, since + RESYNC_TIMEOUT))
     }
 
-    /// Ends the round if everything is there. Returns whether to stop waiting for the states of other members.
+    /// Moves on to COMPARING or CURRENT as `progress` allows. Returns whether the comparison of states has timed
+    /// out.
     pub(super) fn advance(&mut self, now: Mono, progress: Progress) -> bool {
         if !progress.is_in {
             return false;
@@ -315,7 +330,7 @@ impl Life {
                 self.has_passed(now, at);
             }
         } else if !progress.is_reading && progress.is_compared == Some(true) {
-            // The next turn sees whether the application has listened.
+            // Request another turn at once, to check whether the application's listeners have run.
             (self.stage, self.due) = (Stage::Current { serves_at: None }, Some(now));
         } else {
             let has_nothing_to_compare = !progress.is_reading && progress.is_compared.is_none();

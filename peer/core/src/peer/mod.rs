@@ -1,18 +1,53 @@
-//! One membership of one swarm, without I/O. The library and the simulator both run it. It is no part of this crate's API, and
-//! changes without notice.
+//! Combines the state machines of this crate into a whole peer, without I/O.
 //!
-//! A driver hands over what has happened, and then takes outputs until there are none. It ends each turn with [`Peer::advance`],
-//! and begins one at [`Peer::poll_timeout`] at the latest. The peer works only while its outputs are taken, so what it asks its
-//! [`Surroundings`] includes the effects of all earlier outputs.
+//! The mesh, signalling, direct messages, the member list and shared states each solve one problem, and the output
+//! of one is often the input of another. [`Peer`] connects them, so that the library and the simulator run the same
+//! logic. This module is not part of the crate's API, and changes without notice.
 //!
-//! - `frames`, `bridged`: checks of what arrives on a link, which a driver makes first. `signatures`: checks that can wait.
-//! - `effects`: what the mesh wants. `pacer`: when frames go out that may share a packet.
-//! - `sender`, `signer`: our broadcasts. `direct`, `callers`: our direct messages, and who waits for their receipts.
-//! - `latest`: values of channels of which only the newest counts.
-//! - `items`, `early`, `requests`: members, and what arrives for channels and handlers.
-//! - `departure`: how the last messages and the goodbye reach a member that stays.
-//! - `gate`: whose links and messages count. `renewal`: this peer's own pass.
-//! - `life`, `sleep`: resynchronising and being current. `room`, `documents`: the host and the shared states. `keep`: documents in a store.
+//! # Terms
+//!
+//! - A *membership* lasts from joining a swarm until leaving it. Each has its own [`Peer`].
+//! - The *driver* owns the sockets and timers. It feeds inputs to the peer and carries out each [`Output`].
+//! - A *turn* is one iteration of the driver's loop. It ends with [`Peer::advance`], and the next one must begin no
+//!   later than [`Peer::poll_timeout`].
+//! - A *call* is an operation of the application that gets exactly one [`Output::Answer`].
+//! - An *item* is a unit of a channel, request, file or shared state. One message can carry several items, and the
+//!   items of one *stream* stay in order. A *plain* message carries only the application's bytes.
+//! - A message with a *`latest` key* may be replaced by a newer one with the same key, as suits cursor positions.
+//! - A *record* is a member's signed entry in the member list. (`keep` has log records, which are unrelated.)
+//! - A *pass* is a statement, signed by the application's backend, that a peer belongs to a user.
+//! - A member is *in* once it has a *rank*, which says when it entered the room. The *host* is the writer with the
+//!   earliest rank. A member is *current* when its shared states are up to date.
+//!
+//! # Example: a turn that sends a broadcast
+//!
+//! ```text
+//! driver                           Peer
+//!   | -- broadcast(data, call) ---> |   `sender` queues the message.
+//!   | -- poll_output() -----------> |   `signer` signs it, and the mesh chooses the links.
+//!   | <------------- Output::Send - |   The driver writes the frame to those links.
+//!   | -- poll_output() -----------> |
+//!   | <----------- Output::Answer - |   The application learns the message's id.
+//!   | -- advance() ---------------> |   The turn ends.
+//!   | -- poll_timeout() ----------> |   The driver waits until then, or for the next input.
+//! ```
+//!
+//! The diagram omits some outputs. After its inputs, and again after `advance`, the driver calls
+//! [`Peer::poll_output`] until that returns `None`. The peer does most of its work inside these calls, so the
+//! [`Surroundings`] that it queries already reflect all earlier outputs.
+//!
+//! # Files
+//!
+//! - Types for the driver: `interface`.
+//! - Validating incoming frames: `frames`, `signatures`, `bridged`.
+//! - Sending frames: `effects`, `pacer`.
+//! - Sending broadcasts: `sender`, `signer`.
+//! - Direct messages, requests and `latest` values: `direct`, `callers`, `requests`, `latest`.
+//! - Delivering to the application: `items`, `early`.
+//! - Access control with passes: `gate`, `renewal`.
+//! - Resynchronising, the host and shared states: `life`, `sleep`, `room`, `documents`.
+//! - Persistence: `keep`.
+//! - Leaving without losing messages: `departure`.
 
 pub mod bridged;
 mod callers;
@@ -75,7 +110,7 @@ use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 use crate::tracker::TrackerId;
 
-/// The steps that end a turn, in their order.
+/// The steps that end a turn, in order. All outputs of one step are taken before the next step runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
     Members,
@@ -90,7 +125,7 @@ enum Step {
 pub struct Peer {
     /// The time of the last input.
     now: Now,
-    /// In compatibility mode, this may be another address than that of the identity.
+    /// Our peer address. In compatibility mode, it may differ from the address of our identity.
     me: PeerId,
     topic: InfoHash,
     mesh: Mesh,
@@ -108,20 +143,21 @@ pub struct Peer {
     room: Room,
     pacer: Pacer,
     departure: Departure,
-    /// The member list has become empty while this peer had a link.
+    /// The last allowed member left the list while this peer still had a link.
     has_last_member_left: bool,
-    /// As of the end of the last turn.
+    /// How much the room's size and our load lengthen timeouts. It is updated once per turn.
     stretch: Stretch,
     /// Listed members that the application does not allow.
     blocked: Vec<PeerId>,
-    /// The sender has its turn before the next step.
+    /// The sender may have work, and must run before the next [`Step`].
     is_sending: bool,
     step: Step,
     out: VecDeque<Output>,
 }
 
 impl Peer {
-    /// `delivered` is what the application got in an earlier membership of this swarm.
+    /// Starts a membership. `delivered` names the broadcasts that the application received in an earlier membership
+    /// of this swarm, so that they are not delivered twice.
     #[must_use]
     pub fn new(now: Now, settings: Settings<'_>, delivered: &Delivered) -> Self {
         let Settings {
@@ -188,18 +224,18 @@ impl Peer {
         &self.members
     }
 
-    /// For a simulated peer that breaks the rules.
+    /// Lets the simulator sign messages that break the protocol's rules.
     pub const fn signer(&mut self) -> &mut Signer {
         &mut self.signer
     }
 
-    /// For a simulation that weighs them.
+    /// Takes the peer apart, so that the simulator can measure the memory of these two parts.
     #[must_use]
     pub fn into_mesh_and_signal(self) -> (Mesh, Signal) {
         (self.mesh, self.signal)
     }
 
-    /// Takes a checked frame, news of a link, or a setting.
+    /// Handles a validated frame, a link event or a changed setting.
     pub fn handle(&mut self, now: Now, input: Input) {
         self.set_time(now);
         if !self.guard_link(&input) {
@@ -216,6 +252,7 @@ impl Peer {
         self.mesh.handle(now, input);
     }
 
+    /// Handles an *addition*, which is a frame of a type that older releases skip.
     pub fn handle_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
         self.set_time(now);
         match frame {
@@ -224,31 +261,31 @@ impl Peer {
         }
     }
 
-    /// The neighbour has said goodbye, so the end of this link says nothing about it.
+    /// Notes that the neighbour closes this link on purpose, so that it is not suspected of having crashed.
     pub fn on_goodbye(&mut self, link: LinkId) {
         self.members.on_goodbye(link);
     }
 
-    /// The driver can replace the link that it reports next as admitted. Of two links to one peer,
-    /// the one with the higher rank stays. Even ranks go through a tracker.
+    /// Marks the next admitted link as one that the driver can replace. Of two links to one peer, the one with the
+    /// higher link rank stays. Links through a tracker have even ranks. This is unrelated to a member's rank.
     pub const fn set_next_rank(&mut self, rank: u32) {
         self.mesh.set_next_rank(rank);
     }
 
-    /// Whether such a link seems to have failed, so that the driver should make its successor.
+    /// Whether a replaceable link seems to have failed, so that the driver should open its replacement.
     #[must_use]
     pub fn is_in_doubt(&self, link: LinkId) -> bool {
         self.mesh.is_in_doubt(link)
     }
 
-    /// What the broadcasts that wait count towards [`QUEUE_BYTES`](crate::direct::QUEUE_BYTES).
+    /// How many bytes the queued broadcasts count towards [`QUEUE_BYTES`](crate::direct::QUEUE_BYTES).
     #[doc(hidden)]
     #[must_use]
     pub const fn queued_bytes(&self) -> usize {
         self.sender.queued_bytes()
     }
 
-    /// The neighbour is alive, although no whole frame has arrived on this link.
+    /// Notes that the neighbour is alive, although no complete frame has arrived on this link.
     pub fn on_progress(&mut self, now: Now, link: LinkId) {
         self.mesh.note_progress(now.mono, link);
         if let Some(from) = self.mesh.up_peer(link) {
@@ -256,7 +293,7 @@ impl Peer {
         }
     }
 
-    /// The tracker that carries this link holds bytes of it back, so its silence means nothing for a while.
+    /// Notes that the tracker that carries this link is throttling it. For a while, silence is no sign of failure.
     #[doc(hidden)]
     pub fn on_throttled(&mut self, now: Now, link: LinkId) {
         self.mesh.note_throttled(now.mono, link);
@@ -268,13 +305,13 @@ impl Peer {
         self.mesh.set_paused(link, is_paused);
     }
 
-    /// The connection of this link has had a heartbeat since this time, and everything that was sent along it is acknowledged.
+    /// Notes that the link's transport has received a heartbeat after `since`, and has no unacknowledged data.
     #[doc(hidden)]
     pub fn on_heartbeat(&mut self, since: Mono, link: LinkId) {
         self.mesh.note_heartbeat(since, link);
     }
 
-    /// The signature of a broadcast that came along its author's link does not fit.
+    /// Drops a broadcast whose deferred signature check has failed, and penalises the link of its author.
     pub fn discard(&mut self, id: &MessageId, author: LinkId) {
         self.mesh.discard(id);
         self.broken_rule(author);
@@ -289,18 +326,19 @@ impl Peer {
         self.mesh.handle(self.now, input);
     }
 
-    /// Takes news of an offer, an answer or an attempt to connect.
+    /// Handles a signalling event: an offer, an answer or the result of a connection attempt.
     pub fn handle_signal(&mut self, now: Now, input: signal::Input, around: &dyn Surroundings) {
         self.set_time(now);
-        // A link to a peer of Easypeers 1 is reason enough to refuse it another one. It is no reason to
-        // refuse the member whose address that peer may claim.
+        // A peer of Easypeers 1 can claim any address. A link to such a peer therefore rules out a second v1 link
+        // for that address, but not a link to the member that really owns it.
         let is_from_v1 = match &input {
             signal::Input::Offer { sdp, .. } | signal::Input::Answer { sdp, .. } => {
                 !is_from_member(sdp)
             }
             _ => false,
         };
-        // A goodbye can overtake what its member has sent over the mesh. One that returns comes through a tracker.
+        // An offer over the mesh can arrive after its sender's goodbye, and is then stale. A member that really
+        // returns sends its offer through a tracker.
         let is_from_mesh = matches!(
             input,
             signal::Input::Offer {
@@ -322,7 +360,7 @@ impl Peer {
         });
     }
 
-    /// A tracker may be sent an announce.
+    /// Tells signalling that the schedule allows an announce to this tracker.
     pub fn on_announce_due(&mut self, now: Now, tracker: TrackerId, around: &dyn Surroundings) {
         let due = signal::Input::Due {
             tracker,
@@ -332,7 +370,7 @@ impl Peer {
         self.handle_signal(now, due, around);
     }
 
-    /// A tracker counts this many members.
+    /// Handles the swarm size that a tracker has reported.
     pub fn on_swarm_size(
         &mut self,
         now: Now,
@@ -344,8 +382,8 @@ impl Peer {
         self.handle_signal(now, signal::Input::SwarmSize { tracker, size }, around);
     }
 
-    /// Queues a broadcast: a plain one, or with a stream an item of a channel. If one with the same key for `latest` still waits,
-    /// the new one takes its place.
+    /// Queues a broadcast. With a `stream`, `data` is an item of a channel, and otherwise a plain message. It
+    /// replaces a queued broadcast with the same `latest` key.
     pub fn broadcast(
         &mut self,
         now: Now,
@@ -369,11 +407,12 @@ impl Peer {
         };
         let lane = stream.map_or(Lane::PLAIN, |stream| Lane::new(CHANNEL, stream));
         (self.sender).broadcast(now.mono, data, lane, latest, vec![call]);
-        // Items wait for the end of the turn, because they share envelopes.
+        // Items wait for the end of the turn, so that several can share one signed envelope.
         self.is_sending |= stream.is_none();
     }
 
-    /// Answers once a neighbour has all broadcasts and writes so far, or none of them makes progress.
+    /// Answers `call` once a neighbour has confirmed all earlier broadcasts and state writes. The call fails if
+    /// they stop making progress.
     pub fn flush(&mut self, now: Now, call: Call) {
         self.set_time(now);
         self.broadcast_writes();
@@ -382,13 +421,13 @@ impl Peer {
         self.is_sending = true;
     }
 
-    /// Takes what [`Output::Cut`] has asked for.
+    /// Continues a large broadcast with the chunks that [`Output::Cut`] requested.
     pub fn on_pieces(&mut self, now: Now, pieces: Pieces) {
         self.set_time(now);
         self.sender.on_pieces(now, pieces, &mut self.signer);
     }
 
-    /// Signs and sends a message that is not the application's.
+    /// Signs and broadcasts a protocol message, such as a beacon. It bypasses the application's queue.
     pub fn publish(&mut self, now: Now, kind: Kind, payload: &[u8]) {
         if let Some(signed) = (self.signer).sign(now.wall_ms, kind, Content::Binary, payload) {
             let (message, chunks) = (Arc::new(signed), Vec::new());
@@ -396,19 +435,19 @@ impl Peer {
         }
     }
 
-    /// Whether the application uses channels, and no neighbour takes them.
+    /// Whether the application uses channels although none of our neighbours supports them.
     #[must_use]
     pub fn lacks_channels(&self) -> bool {
         self.sender.lacks_channels(&self.mesh)
     }
 
-    /// The time of [`poll_timeout`](Self::poll_timeout) has come.
+    /// Begins a turn because the deadline of [`poll_timeout`](Self::poll_timeout) has passed.
     pub fn on_timeout(&mut self, now: Now) {
         self.pacer.on_timer();
         self.handle(now, Input::Timeout);
     }
 
-    /// Ends a turn: runs the timers, and sends what has gathered.
+    /// Ends a turn: runs the timers that are due, and sends what was queued during the turn.
     pub fn advance(&mut self, now: Now, around: &dyn Surroundings) {
         self.set_time(now);
         if (self.signal.poll_timeout()).is_some_and(|due| due <= now.mono) {
@@ -419,7 +458,7 @@ impl Peer {
         (self.is_sending, self.step) = (true, Step::Members);
     }
 
-    /// The next thing to be done or known.
+    /// Runs the peer's parts until one has an output for the driver. Returns `None` when all are idle.
     pub fn poll_output(&mut self, around: &dyn Surroundings) -> Option<Output> {
         loop {
             if let Some(output) = self.out.pop_front() {
@@ -444,7 +483,7 @@ impl Peer {
         }
     }
 
-    /// Returns the next step.
+    /// Runs the current step, and returns the next one.
     fn take_step(&mut self, around: &dyn Surroundings) -> Step {
         match self.step {
             Step::Members => {
@@ -487,7 +526,7 @@ impl Peer {
         }
     }
 
-    /// Gives the mesh the next broadcast of the application. Returns whether there was one.
+    /// Hands the application's next broadcast to the mesh. Returns whether the sender should run again.
     fn send_next(&mut self, around: &dyn Surroundings) -> bool {
         let mesh = &self.mesh;
         let has_room = |size| {
@@ -542,7 +581,8 @@ impl Peer {
         deadlines.into_iter().flatten().min()
     }
 
-    /// The first step of leaving: the last writes go out, and items that wait are delivered. Turns may follow.
+    /// The first step of leaving: sends the last writes, and delivers the items that wait for their sender's
+    /// record. More turns may follow.
     pub fn finish(&mut self, now: Now, around: &dyn Surroundings) {
         self.set_time(now);
         self.broadcast_writes();
@@ -551,7 +591,8 @@ impl Peer {
         (self.is_sending, self.step) = (true, Step::Directs);
     }
 
-    /// The second step: delivers what has waited for its order, and acknowledges it. Returns what the application has had.
+    /// The second step of leaving: delivers and acknowledges the messages that were held back to keep their order.
+    /// Pass the result to [`new`](Self::new) when joining this swarm again.
     pub fn deliver_rest(&mut self, now: Now) -> Delivered {
         self.set_time(now);
         self.directs.leave();
@@ -559,7 +600,8 @@ impl Peer {
         self.mesh.delivered()
     }
 
-    /// The last step: says goodbye to the members, and fails what is not sent. The driver then closes the links.
+    /// The last step of leaving: says goodbye, and fails the calls whose messages are unsent. The driver then
+    /// closes the links.
     pub fn leave(&mut self) {
         self.members.leave();
         self.sender.give_up();
@@ -567,7 +609,8 @@ impl Peer {
     }
 }
 
-/// Whether a description says that it is a member's. It proves nothing: AUTH on the link does.
+/// Whether a session description claims to come from a member, as opposed to a peer of Easypeers 1. Only the link's
+/// AUTH frame proves the claim.
 #[must_use]
 pub fn is_from_member(sdp: &str) -> bool {
     matches!(Hello::read(sdp), Ok(Some(_)))

@@ -1,8 +1,10 @@
-//! When frames go out that may wait for others. A packet wakes several threads at both ends, and one more frame in it costs next to
-//! nothing.
+//! Holds back frames that are not urgent, so that several share one packet. Each packet wakes several threads at
+//! both ends, while another frame in the same packet costs almost nothing.
 //!
-//! Invariants: a held frame leaves with the next urgent one along its link. A page whose timers are throttled holds nothing beyond
-//! the end of the browser's task.
+//! The frames stay in the driver's queues, and this module only decides when they are released.
+//!
+//! Invariants: a held frame leaves no later than the next urgent frame on its link. A browser tab with throttled
+//! timers holds nothing beyond the current task of its event loop.
 
 use std::time::Duration;
 
@@ -13,13 +15,14 @@ use crate::time::Mono;
 /// How long a receipt waits for the answer to its request, or for the next request.
 const RESPONSE_WAIT: Duration = Duration::from_millis(25);
 
-/// How long one waits for the listeners in a conversation. A timer that is cleared costs less than waiting for the end of the task.
+/// How long a receipt waits for a reply from the application's listeners. While replies keep coming, setting and
+/// clearing this timer is cheaper than waiting for the end of the browser's task.
 const LISTENER_REPLY_WAIT: Duration = Duration::from_millis(2);
 
 /// What a frame waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hold {
-    /// What a page's listeners send at once.
+    /// A reply that the application's listeners may send at once.
     Listeners,
     /// The answer to a request.
     Answer,
@@ -27,25 +30,26 @@ pub(super) enum Hold {
     Pace(Pace),
 }
 
-/// Frames that leave together.
+/// The links whose held frames are released together.
 #[derive(Debug, Default)]
 struct Batch {
     links: Vec<LinkId>,
     due: Option<Mono>,
-    /// When the last ones left.
+    /// When this batch was last released.
     released: Mono,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Pacer {
-    /// Broadcasts away from the root, those towards it, and receipts.
+    /// One batch each for broadcasts away from the root of the broadcast tree, broadcasts towards it, and receipts.
     batches: [Batch; 3],
     /// Frames wait until the browser's task has ended.
     awaits_task: bool,
-    /// The last receipt has left with a reply.
+    /// The last receipt left together with a reply, so the next one probably will too.
     is_conversation: bool,
 }
 
+/// The index of the receipts in [`Pacer::batches`].
 const RECEIPT_BATCH: usize = 2;
 
 impl Pacer {
@@ -78,18 +82,19 @@ impl Pacer {
         true
     }
 
-    /// A wait of no time ends with the browser's task.
+    /// When the next batch is due. [`Mono::ZERO`] asks for a turn as soon as the browser's current task has ended.
     pub(super) fn deadline(&self) -> Option<Mono> {
         let due = self.batches.iter().filter_map(|batch| batch.due).min()?;
         Some(if self.awaits_task { Mono::ZERO } else { due })
     }
 
-    /// All held frames have left with urgent ones, so their time must not cut the next receipt's short.
+    /// Call it when all held frames have already left with urgent ones. Otherwise their deadline would release the
+    /// next receipt too early.
     pub(super) fn clear_receipts(&mut self) {
         self.batches[RECEIPT_BATCH] = Batch::default();
     }
 
-    /// The loop has waited for its deadline.
+    /// A timer has fired, so the browser's task has ended. Frames that waited for that become due.
     pub(super) fn on_timer(&mut self) {
         if std::mem::take(&mut self.awaits_task) {
             for batch in &mut self.batches {
@@ -98,7 +103,8 @@ impl Pacer {
         }
     }
 
-    /// Names the links whose held frames go out now. `release` returns whether they had not left yet.
+    /// Calls `release` for each link of the batches that are due. `release` returns whether the link still held any
+    /// frames.
     pub(super) fn release(&mut self, now: Mono, mut release: impl FnMut(LinkId) -> bool) {
         for (at, batch) in self.batches.iter_mut().enumerate() {
             if batch.due.take_if(|due| *due <= now).is_some() {

@@ -1,7 +1,7 @@
-//! This peer's own pass: when to ask for a new one, and what happens without one.
+//! Renews this peer's own pass halfway through its lifetime, and retries with exponential backoff.
 //!
-//! A member without a valid pass is offline. It has no links and believes no tracker's count, so it never concludes that it is
-//! alone. With the next pass it resynchronises, as it does after any outage.
+//! A member without a valid pass is offline. It has no links and ignores the trackers' counts, so it never
+//! concludes that it is alone. With the next pass it resynchronises, as it does after any outage.
 
 use std::sync::Arc;
 
@@ -11,16 +11,17 @@ use super::{Output, Peer};
 use crate::passes::Passes;
 use crate::time::{Mono, Now};
 
-/// The pause after the first failure. It doubles with each further one.
+/// The delay after the first failed renewal. It doubles with each further failure.
 const FIRST_RETRY_DELAY_MS: u64 = 500;
 const MAX_RETRY_DELAY_MS: u64 = 30_000;
 
-/// The longest pause once the pass has expired. When the backend is back, all members then return within the time for which the
-/// first of them waits for the others.
+/// The longest retry delay once the pass has expired. It is shorter than `life::RESYNC_TIMEOUT`, so after an outage
+/// of the backend, all members return while the first is still waiting for them.
 const MAX_OFFLINE_RETRY_DELAY_MS: u64 = 8_000;
 
-/// A member gives up its pass this long before it expires, so that a host has stepped down when the others replace it. Their ideas
-/// of the backend's time differ, because passes take a while to arrive and may be dated in whole seconds.
+/// A member stops using its pass this long before it expires, so that a host steps down before it is replaced.
+/// Members estimate the backend's time differently, because passes take a while to arrive and may be dated in whole
+/// seconds.
 const EXPIRY_MARGIN_MS: u64 = 1_500;
 
 /// When this peer stops using its own pass.
@@ -33,7 +34,7 @@ fn usable_until_ms(pass: &Pass) -> u64 {
 pub(super) struct Renewal {
     /// Our pass, while it is valid.
     pub(super) pass: Option<Arc<Pass>>,
-    /// When to ask, by the backend's time. `None` while an answer is awaited.
+    /// When to request the next pass, by the backend's clock. It is `None` while a request is in flight.
     ask_at_ms: Option<u64>,
     retry_delay_ms: u64,
     is_removed: bool,
@@ -53,13 +54,14 @@ impl Peer {
         self.has_passes() && self.renewal.pass.is_none()
     }
 
-    /// Whether a pass is of use. It is not if it was removed, or is the last one again, which would tell a wrong time.
+    /// Whether a pass is neither revoked nor a repeat of the previous one. We estimate the backend's clock from the
+    /// time of issue, so a repeat would set that estimate back.
     pub fn is_new_pass(&self, login: &mut Login) -> bool {
         self.members.last_issued_ms() != Some(login.pass.issued_ms)
             && (self.members.passes.as_ref()).is_some_and(|it| !it.voids(login))
     }
 
-    /// [`Output::AskPass`] has brought no new pass.
+    /// Schedules a retry, because [`Output::AskPass`] has produced no new pass.
     pub fn on_no_pass(&mut self, now: Now) {
         self.set_time(now);
         let renewal = &mut self.renewal;
@@ -76,7 +78,8 @@ impl Peer {
             .map(|it| it.now_ms().saturating_add(renewal.retry_delay_ms));
     }
 
-    /// [`Output::AskPass`] has brought a [new](Self::is_new_pass) pass.
+    /// Adopts the [new](Self::is_new_pass) pass that [`Output::AskPass`] has produced, and shows it to the
+    /// neighbours.
     pub fn on_pass(&mut self, now: Now, login: Login) {
         self.set_time(now);
         let is_first = self.members.last_issued_ms().is_none();
@@ -103,7 +106,8 @@ impl Peer {
         let listed = self.members.list().count();
         self.check_passes();
         if has_dropped_key && self.members.list().count() < listed {
-            // They are about to return with new passes, and one of them may still be the host.
+            // The backend has retired a signing key. The members that we evicted for it will return with new
+            // passes, and one of them may still be the host.
             self.come_online(true);
         } else if old.pass.is_none() && !is_first {
             self.come_online(old.had_other_members);
@@ -115,7 +119,7 @@ impl Peer {
         self.renewal.ask_at_ms = self.renewal.ask_at_ms.map(|_| 0);
     }
 
-    /// Our pass has expired, or our user was removed.
+    /// Goes offline, because our pass has expired or our user was removed.
     pub fn lose_pass(&mut self, is_removed: bool) {
         if self.renewal.pass.take().is_some() {
             self.renewal.is_removed = is_removed;
@@ -127,7 +131,7 @@ impl Peer {
         }
     }
 
-    /// Call it whenever the time is set.
+    /// Goes offline if our pass is about to expire. Call it whenever the time is set.
     pub(super) fn check_own_pass(&mut self) {
         if let Some(passes) = &mut self.members.passes {
             passes.set_time(self.now);

@@ -1,8 +1,8 @@
-//! Requests that wait for their answers, and requests that handlers work on.
+//! Tracks our requests until they are answered, and incoming requests while their handlers run.
 //!
-//! A request is a direct message, which is delivered once, so its handler runs at most once. A request for the host says so in
-//! its `meta`. A member that is not the host refuses it without running it, and the sender tries again until its timeout. It also
-//! waits while there is no host.
+//! A request is a direct message, which is delivered once, so its handler runs at most once. A request for the host
+//! is marked in its `meta`. A member that is not the host refuses such a request without running it, and the sender
+//! retries until its timeout. While the room has no host, the request stays with the sender.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::interface::{Answer, Call, Encoded, Failure, Output};
 use crate::map::Map;
 use crate::time::{Mono, ms};
 
-/// Requests that wait for their answers at once, and requests that handlers work on at once.
+/// The limit on our unanswered requests, and separately on the handlers that run at once.
 pub const MAX_REQUESTS: usize = 1024;
 
 /// The `meta` of a request that only the host may run. Older releases ignore it.
@@ -27,11 +27,11 @@ pub fn is_for_host(request: &Item<'_>) -> bool {
     request.meta == HOST_ONLY_META
 }
 
-/// The first and the longest pause before a member that has refused such a request is asked again.
+/// The delay before we retry a member that answered [`Refusal::NotHost`]. It doubles with each refusal.
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(25);
 const MAX_RETRY_DELAY: Duration = Duration::from_millis(400);
 
-/// The reasons of a failure on the wire. Any other counts as the first.
+/// Why a request failed, as encoded in the `number` of a failure item. An unknown number means `Failed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
     Failed,
@@ -71,7 +71,7 @@ struct PendingRequest {
     stream: u32,
     deadline: Mono,
     call: Call,
-    /// The item of a request for the host, and the pause after its next refusal.
+    /// For a request to the host: its encoded item, which a retry needs, and the next retry delay.
     for_host: Option<(Arc<[u8]>, Duration)>,
 }
 
@@ -82,16 +82,16 @@ pub(super) struct Requests {
     due: Option<Mono>,
     /// Whether any request waits for a host.
     has_unsent: bool,
-    /// The member that has last refused to be the host, and when it is asked again.
+    /// The member that last answered [`Refusal::NotHost`], and when we may retry it.
     refused: Option<(PeerId, Mono)>,
-    /// Requests that handlers work on, and whether each was meant for the host.
+    /// The running handlers by sender and request id. The value says whether the request was meant for the host.
     running: Map<(PeerId, u64), bool>,
     /// Streams on which a request or an answer has arrived in this turn.
     active_streams: Vec<u32>,
 }
 
 impl Requests {
-    /// Waits for the answer to a request.
+    /// Registers an outgoing request. `to` is `None` for a request to the host.
     pub(super) fn add(
         &mut self,
         (to, id): (Option<PeerId>, u64),
@@ -151,7 +151,7 @@ impl Requests {
         out.extend(waiting.map(|it| Output::Answer(it.call, result)));
     }
 
-    /// A request did not arrive. It may have gone into a link that came up while its receiver left.
+    /// Fails a request that could not be delivered. Its receiver may have left just as the link to it came up.
     pub(super) fn on_unreachable(
         &mut self,
         id: u64,
@@ -178,13 +178,14 @@ impl Requests {
         });
     }
 
-    /// The caller no longer waits. Returns whom to tell, and what.
+    /// Fails a request as cancelled. If it was already sent, this returns its receiver and the item that cancels it
+    /// there.
     pub(super) fn cancel(&mut self, id: u64, out: &mut Outputs) -> Option<(PeerId, Encoded)> {
         let PendingRequest { to, stream, .. } = *self.waiting.get(&id)?;
         self.finish(id, Err(Failure::Cancelled), out);
         let mut item = Item::new(ItemKind::Cancel, "");
         item.id = id;
-        // In the stream of its request, it cannot overtake that.
+        // The cancellation uses the request's stream, so it cannot overtake the request.
         let item = item.encode().into();
         Some((to?, Encoded { stream, item }))
     }
@@ -203,12 +204,12 @@ impl Requests {
         }
     }
 
-    /// This peer leaves, so requests that wait for a host will never run.
+    /// Fails the requests that still wait for a host, because this peer is leaving.
     pub(super) fn give_up(&mut self, out: &mut Outputs) {
         self.fail_matching(&|it| it.to.is_none(), &Failure::NoHost, out);
     }
 
-    /// A member has left, or is blocked.
+    /// Fails our requests to a member that has left or is blocked, and stops the handlers of its requests.
     pub(super) fn on_left(&mut self, member: PeerId, out: &mut Outputs) {
         self.fail_matching(&|it| it.to == Some(member), &Failure::Left, out);
         self.running.retain(|(from, id), _| {
@@ -217,7 +218,7 @@ impl Requests {
         });
     }
 
-    /// Takes an item that belongs to a request. Returns what to send back at once.
+    /// Handles a request, response, failure or cancellation. Returns the refusal to send back, if there is one.
     pub(super) fn on_item(
         &mut self,
         now: Mono,
@@ -264,7 +265,7 @@ impl Requests {
         }
     }
 
-    /// A handler has ended. Returns whether its answer is still wanted.
+    /// Notes that a handler has ended. Returns whether its answer is still wanted.
     pub(super) fn on_handled(&mut self, from: PeerId, id: u64) -> bool {
         self.running.remove(&(from, id)).is_some()
     }

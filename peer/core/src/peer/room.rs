@@ -1,5 +1,11 @@
-//! Being in, the host and the shared states: runs their cores as the [`Life`] of the membership says, and shows the results to the
-//! application.
+//! Enters the room, and resynchronises after a sleep or an outage.
+//!
+//! [`Life`] makes the decisions. This module gathers the facts for it from the links, the trackers and the member
+//! list, carries out its actions, and publishes the result as the application's [`Standing`](super::Standing).
+//!
+//! - `headcount` keeps a group of newcomers from mistaking itself for the whole room.
+//! - `host` determines the host, and hands the role over.
+//! - `states` carries the messages of the [`Exchange`], which synchronises shared states.
 
 mod headcount;
 mod host;
@@ -26,22 +32,23 @@ use crate::signal;
 use crate::state::Exchange;
 use crate::time::{Mono, Now};
 
-/// A link that is silent for this long leads nowhere, as far as the host is concerned. The mesh keeps it for up to minutes if the
-/// neighbour's timers have run late.
+/// If all links are silent for this long, this peer considers itself cut off. The mesh may keep a silent link for
+/// minutes if the neighbour's timers have run late, which is too long for a host.
 const LINK_SILENCE_TIMEOUT: Duration = Duration::from_secs(9);
 
-/// The call of every broadcast of writes.
+/// A reserved call for broadcasts of state writes. Its answers do not go to the driver.
 pub(super) const STATE_WRITES_CALL: Call = Call(u64::MAX);
 
-/// The `number` of the item that [`Room::mark`] is.
+/// The `number` that identifies a state item as a [`Room::mark`].
 pub(super) const ROOM_MARK_NUMBER: u64 = 4;
 
 #[derive(Debug)]
 pub(super) struct Room {
     documents: SharedDocuments,
     generation: u64,
-    /// With a key, state items count only after this one, which names the room. Otherwise a viewer could bring what a writer has
-    /// signed in another topic. Empty without a key.
+    /// An encoded item that names this room, or empty if the room has no edit key. State items are accepted only if
+    /// they follow the mark in the same message. Otherwise a viewer could replay what a writer has signed for
+    /// another topic.
     pub(super) mark: Vec<u8>,
     is_viewer: bool,
     life: Life,
@@ -53,23 +60,26 @@ pub(super) struct Room {
     has_been_in: bool,
     exchange: Exchange,
     host: Option<PeerId>,
-    /// At most one writer is before this peer in the line of hosts.
+    /// This peer is a writer that is in, and at most one other writer has an earlier rank.
     is_host_or_successor: bool,
     /// This peer is next in line, and compares its states before it becomes the host.
     is_taking_over: bool,
     resignation: Option<Resignation>,
-    /// What the host was last worked out from: see [`Peer::check_host`].
+    /// The inputs from which [`Peer::check_host`] last determined the host. `None` forces it to do so again.
     host_inputs: Option<(Roster, [bool; 4])>,
-    /// Direct messages of the exchange. `close` does not wait for them.
+    /// The exchange's direct messages in flight, with their receivers. `close` does not wait for them.
     exchange_tickets: Vec<(Ticket, PeerId)>,
-    /// Broadcasts of writes that are not sent yet. Meanwhile, newer writes to a key replace older ones.
+    /// The number of unsent broadcasts of writes. Further writes wait for them, and only the newest per map key is
+    /// sent.
     queued_broadcasts: usize,
     next_broadcast: Mono,
     has_writes: bool,
     has_documents: bool,
-    /// Own writes after the first version may be under way. The second takes its place at that time.
+    /// Two versions of the tables and a time. Our writes after the first version may still be in flight. At the
+    /// given time, the second version becomes the first.
     recent_writes: (u64, u64, Mono),
-    /// Receivers and streams that have had the writes up to a later version.
+    /// For each receiver and stream, the version up to which [`Peer::prepend_recent_writes`] has already sent our
+    /// writes.
     prepended_versions: Vec<((PeerId, u32), u64)>,
 }
 
@@ -111,11 +121,13 @@ impl Room {
         (self.mark, self.is_viewer) = (item.encode(), !key.can_write());
     }
 
+    /// Prepends the room's mark to these state items.
     fn marked(&self, mut items: Vec<u8>) -> Vec<u8> {
         items.splice(..0, self.mark.iter().copied());
         items
     }
 
+    /// Whether these items are only a viewer's request for the states.
     pub(super) fn is_viewers_question(&self, items: &[u8]) -> bool {
         let rest = items.strip_prefix(&*self.mark);
         !self.mark.is_empty() && rest.is_some_and(Exchange::is_viewers_question)
@@ -135,18 +147,18 @@ impl Room {
         deadlines.into_iter().flatten().min()
     }
 
-    /// A member is off the list without a goodbye.
+    /// Notes that a member has left the list without a goodbye.
     pub(super) const fn on_vanished(&mut self) {
         self.life.on_vanished();
     }
 
-    /// Somebody was blocked or unblocked.
+    /// Makes the peer choose the host and the exchange's partners again, because a member was blocked or unblocked.
     pub(super) const fn on_allowed_changed(&mut self) {
         self.host_inputs = None;
         self.exchange.choose_again();
     }
 
-    /// A direct message has ended, which may be one of the exchange.
+    /// Reports the outcome of a direct message to the exchange, if the exchange sent it.
     pub(super) fn on_receipt(&mut self, now: Mono, ticket: Ticket, is_delivered: bool) {
         if let Some(at) = self.exchange_tickets.iter().position(|it| it.0 == ticket) {
             let (_, to) = self.exchange_tickets.swap_remove(at);
@@ -154,21 +166,22 @@ impl Room {
         }
     }
 
-    /// A broadcast of writes has gone out or failed. The exchange repairs a failure.
+    /// Notes that a broadcast of writes was sent or has failed. After a failure, the exchange's next comparison
+    /// delivers the writes.
     pub(super) const fn on_writes_sent(&mut self) {
         self.queued_broadcasts = self.queued_broadcasts.saturating_sub(1);
     }
 }
 
 impl Peer {
-    /// Whether a tracker that restarts should hear of this peer soon, or it would tell newcomers that the room is empty. That is
-    /// the task of the host, and of its successor in case the host has crashed.
+    /// Whether this peer should reconnect quickly to a restarted tracker, which would otherwise tell newcomers that
+    /// the room is empty. The host does so, and also its successor in case the host has crashed.
     #[must_use]
     pub const fn speaks_for_room(&self) -> bool {
         self.room.has_documents && (self.room.host.is_none() || self.room.is_host_or_successor)
     }
 
-    /// What all trackers together say now.
+    /// Updates the trackers' count. When a fresh count arrives, the keepers retry the stores that have failed.
     pub fn set_count(&mut self, count: Count) {
         let room = &mut self.room;
         let old = std::mem::replace(&mut room.count, count);
@@ -180,13 +193,13 @@ impl Peer {
         }
     }
 
-    /// The browser tab runs again after it was frozen, or is shown after it was hidden.
+    /// Call it when the browser tab runs again after it was frozen, or is shown after it was hidden.
     pub fn on_resume(&mut self, now: Now) {
         self.room.sleep.on_resume();
         self.set_time(now);
     }
 
-    /// Every input brings the time, which may show that this peer has slept.
+    /// Updates the clocks before an input is handled, and reacts if this peer has slept or its pass has expired.
     pub(super) fn set_time(&mut self, now: Now) {
         self.now = now;
         if let Some(is_long) = self.room.sleep.detect(now) {
@@ -211,14 +224,14 @@ impl Peer {
         self.members.forget_others(self.now.mono);
     }
 
-    /// This peer has lost its pass.
+    /// Drops all links and members, because this peer has lost its pass.
     pub(super) fn go_offline(&mut self) {
         self.forget_room();
         self.ask_trackers(true);
         self.resynchronize(false);
     }
 
-    /// This peer has a pass again.
+    /// Resynchronises with a new pass. `expects_others` says that other members are probably about to return too.
     pub(super) fn come_online(&mut self, expects_others: bool) {
         if expects_others {
             self.room.life.expect_others(self.now);
@@ -251,6 +264,7 @@ impl Peer {
         self.out.push_back(Output::AskTrackers { reconnects });
     }
 
+    /// Begins a new round: gives up our rank, and marks all documents as not current.
     fn resynchronize(&mut self, has_slept: bool) {
         let room = &mut self.room;
         let entry_delay =
@@ -267,17 +281,19 @@ impl Peer {
         self.out.push_back(Output::Documents);
     }
 
-    /// A neighbour has sent the digest of its list.
+    /// Handles the digest of a neighbour's member list, which may show that the room went on without us.
     pub(super) fn on_roster(&mut self, from: PeerId, roster: Roster) {
         let is_in = (self.members.get(from)).is_some_and(|it| rank::of(it).is_some());
-        // A newcomer may have come in through us, over a link that was replaced before we read anything from it.
+        // A neighbour that lists only us and itself proves nothing. It may have entered through us, over a link
+        // that was replaced before we read from it.
         let lists_only_us = roster == self.members.digest() && roster.count == 2;
         if (self.room.life).on_neighbor_met(is_in && roster.count > 1 && !lists_only_us) {
             self.resynchronize(false);
         }
     }
 
-    /// The other members, as far as the trackers tell. With trackers switched off, only the list does.
+    /// The number of other members according to the trackers. With trackers switched off, it is 1 if any member is
+    /// listed, and otherwise 0.
     fn others(&self) -> Option<usize> {
         match self.room.count.is_off && self.room.has_been_in {
             _ if self.lacks_pass() => None,
@@ -286,17 +302,17 @@ impl Peer {
         }
     }
 
-    /// Whether a link has brought something lately.
+    /// Whether any link has received data within [`LINK_SILENCE_TIMEOUT`].
     pub(super) fn is_linked(&self) -> bool {
         self.mesh.last_heard() >= Some(self.now.mono.saturating_sub(LINK_SILENCE_TIMEOUT))
     }
 
-    /// Whether the room has no other member. With the trackers switched off, nobody can tell.
+    /// Whether the room is known to have no other member. That takes a tracker's count of zero.
     pub(super) fn is_alone(&self) -> bool {
         self.seems_alone() && (self.room.count.is_complete || self.members.is_in())
     }
 
-    /// The same, but a tracker that has not answered yet may know better.
+    /// Like [`is_alone`](Self::is_alone), but without waiting for the trackers that have not answered yet.
     fn seems_alone(&self) -> bool {
         self.room.count.others == Some(0) && self.room.life.is_alone(self.now, self.facts())
     }
@@ -314,7 +330,8 @@ impl Peer {
         }
     }
 
-    /// Does what the [`Life`] needs, and lets the member list decide whether this peer is in.
+    /// Carries out the actions of [`Life`]. If this peer is not in yet, the member list then decides whether it may
+    /// enter.
     pub(super) fn enter(&mut self) {
         let now = self.now.mono;
         if let Some(woke) = self.room.sleep.take_link_check(now) {
@@ -344,7 +361,8 @@ impl Peer {
             return;
         }
         if knew_others && !facts.knows_others {
-            // The list reports them only after this step.
+            // The member list reports the forgotten members only after this step, which is too late for the check
+            // below.
             self.room.life.on_vanished();
         }
         let count = self.room.count;
@@ -372,7 +390,7 @@ impl Peer {
         }
     }
 
-    /// Call it after the member list has had its turn.
+    /// Updates the host, the shared states and the standing. Call it after the member list has advanced.
     pub(super) fn advance_room(&mut self, around: &dyn Surroundings) {
         self.release_early(self.now.mono, around);
         self.check_host();
@@ -405,7 +423,7 @@ impl Peer {
         }
     }
 
-    /// A turn ends.
+    /// Tells the sleep detector and the documents when the next turn is expected.
     pub(super) fn end_turn(&mut self, around: &dyn Surroundings) {
         let room = &self.room;
         let turn_end = TurnEnd {

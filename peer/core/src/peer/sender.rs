@@ -1,7 +1,8 @@
-//! Broadcasts of this peer: in the order of their calls, signed, in one message or as a manifest with its
-//! pieces. The mesh gets one at a time, when a neighbour takes more. The others wait here, where a newer one can take
-//! the place of an older one with its key, and can pass others that are held up. The items of a channel that wait share one
-//! envelope.
+//! Queues the application's broadcasts, and hands them to the mesh one at a time, whenever a link has room.
+//!
+//! A broadcast is signed only when it leaves the queue. Until then, a newer one with the same `latest` key can
+//! replace it, a small one from another lane can overtake it, and the items of one channel can be merged into one
+//! envelope. A large broadcast is split into chunks, and only a *manifest* of their hashes is signed.
 
 mod queue;
 
@@ -25,13 +26,15 @@ use queue::{MAX_UNCHUNKED_BYTES, Queue, Queued, Waiting};
 /// The kind of the extension that carries the items of channels.
 pub const CHANNEL: u8 = 7;
 
-/// A broadcast that has waited this long is held up. Small ones with a key or of another lane take turns with it.
+/// Once the first broadcast in the queue has waited this long, small ones with another lane or `latest` key may
+/// overtake it.
 const OVERTAKE_DELAY: Duration = Duration::from_millis(250);
 
-/// Time without progress after which messages count as lost.
+/// A flush fails when none of its messages has made progress for this long.
 pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Bytes that a broadcast of this size sends to neighbours unasked: itself, or the hashes of its pieces.
+/// How many bytes a broadcast of this size pushes to a neighbour. For a large broadcast that is only the manifest,
+/// because neighbours request the chunks.
 const fn pushed_bytes(size: usize) -> usize {
     if size <= MAX_UNCHUNKED_BYTES {
         size
@@ -40,7 +43,7 @@ const fn pushed_bytes(size: usize) -> usize {
     }
 }
 
-/// A large broadcast, cut and hashed.
+/// The chunks of a large broadcast, and the manifest with their hashes.
 #[derive(Debug)]
 pub struct Pieces {
     content: Content,
@@ -59,21 +62,22 @@ impl Pieces {
     }
 }
 
-/// What the sender wants done or known.
+/// An output of the [`Sender`].
 #[derive(Debug)]
 pub(super) enum Event {
-    /// A message for the mesh, with its pieces.
+    /// A signed message for the mesh, with its chunks if it is a manifest.
     Publish(Arc<Signed>, Vec<Arc<[u8]>>),
-    /// The application waits until a neighbour has its broadcasts.
+    /// A flush is waiting, so the mesh should ask the neighbours soon to confirm our broadcasts.
     RequestConfirmation,
     Cut(Data),
     Answer(Call, Result<Answer, Failure>),
 }
 
-/// The broadcast that the mesh has not sent yet.
+/// The broadcast that has left the queue, but that the mesh has not sent yet.
 #[derive(Debug)]
 struct Current {
-    /// `None` while it is being cut. Hashing 16 MiB takes long, so that is done elsewhere.
+    /// `None` while the driver splits the broadcast into chunks. Hashing up to 16 MiB would block the peer for too
+    /// long.
     id: Option<MessageId>,
     lane: Lane,
     latest: Option<String>,
@@ -90,20 +94,22 @@ fn answer(out: &mut VecDeque<Event>, calls: Vec<Call>, result: &Result<MessageId
 pub(super) struct Sender {
     queue: Queue,
     current: Option<Current>,
-    /// Messages that are to arrive at a neighbour, and who wants to know.
+    /// The pending flushes, each with the messages that no neighbour has confirmed yet.
     flushes: Vec<(Vec<MessageId>, Call)>,
-    /// The last broadcast passed others, so it is their turn.
+    /// The last broadcast overtook others. The next one may not overtake a merely slow queue, which would starve
+    /// it.
     has_overtaken: bool,
-    /// When there was a link last.
+    /// When this peer last had a link.
     last_linked: Mono,
-    /// The copy of a datagram has found no link since. It has no caller, so the next flush says so.
+    /// The reliable copy of a datagram was dropped for lack of a link. It has no caller, so the next flush reports
+    /// the failure.
     has_lost_copy: bool,
     /// The last other member has said goodbye. A channel needs no receiver, so no flush waits for its values any more.
     pub(super) is_deserted: bool,
     uses_channels: bool,
-    /// When there was a neighbour last that takes channels.
+    /// When this peer last had a neighbour that supports channels.
     last_had_channels: Mono,
-    /// When [`next`](Self::next) may have something to do without anything else happening.
+    /// When [`next`](Self::next) must run again, even without new input.
     due: Option<Mono>,
     out: VecDeque<Event>,
 }
@@ -144,24 +150,25 @@ impl Sender {
         self.queue.bytes
     }
 
-    /// Broadcasts with a key that wait.
+    /// The number of queued broadcasts that have a `latest` key.
     pub(super) const fn keyed(&self) -> usize {
         self.queue.keyed
     }
 
-    /// Whether the application uses channels, and no neighbour takes them.
+    /// Whether the application uses channels although none of our neighbours supports them.
     pub(super) fn lacks_channels(&self, mesh: &Mesh) -> bool {
         self.uses_channels && mesh.neighbors().next().is_some() && !mesh.carries_extensions()
     }
 
-    /// Answers once a neighbour has all broadcasts so far, or none of them makes progress.
+    /// Answers `call` once a neighbour has confirmed all earlier broadcasts, or fails it after [`FLUSH_TIMEOUT`].
     pub(super) fn flush(&mut self, call: Call) {
         self.queue.push_flush(call);
     }
 
-    /// Gives the mesh the next broadcast, if it has sent the one before, and returns whether more may follow. `has_room` says
-    /// whether a neighbour would take this many bytes now, and is `None` if this peer has no neighbour. `is_alone`: the room has
-    /// no other member.
+    /// Hands the next broadcast to the mesh, if the previous one has been sent. Returns whether to call it again.
+    ///
+    /// `has_room` says whether any link can accept this many bytes now, and returns `None` if there is no link.
+    /// `is_alone` says that the room has no other member.
     pub(super) fn next(
         &mut self,
         clocks: Now,
@@ -185,7 +192,7 @@ impl Sender {
         }
         self.expire_parked(now);
         let is_sent = self.next_in_line(clocks, mesh, has_room, is_alone, signer);
-        // More may have been set aside since.
+        // `next_in_line` may have parked more items.
         let parked = self.expire_parked(now);
         self.due = self.due.into_iter().chain(parked).min();
         is_sent
@@ -209,7 +216,8 @@ impl Sender {
         let lacks_room = |first: &Queued| {
             first.size() > MAX_UNCHUNKED_BYTES && !mesh.has_room(now, first.size())
         };
-        // The first person in a room is no error. Plain broadcasts wait for a link all the same, as they were released.
+        // Sending on a channel succeeds in an empty room. A plain broadcast still waits for a link, because
+        // released programs rely on that.
         let is_deserted = self.is_deserted;
         let is_for_nobody = |first: &Queued| {
             (is_alone && first.lane != Lane::PLAIN) || (is_deserted && first.callers.is_empty())
@@ -232,11 +240,11 @@ impl Sender {
                         break;
                     }
                     Some(true) => {}
-                    // The outboxes say when there is room.
+                    // No timer is needed, because the driver starts a turn when a link has room again.
                     Some(false) => break,
                     None if is_for_nobody(first) => {}
                     None => {
-                        // It may have waited for others while there were links.
+                        // Time spent in the queue while there were links does not count.
                         let end = self.last_linked.max(first.since) + LINK_WAIT_TIMEOUT;
                         if now < end {
                             self.due = Some(end);
@@ -257,7 +265,7 @@ impl Sender {
                     return true;
                 }
                 Some(Waiting::Message(first)) if !is_linked && is_for_nobody(&first) => {
-                    // Channels show no ids.
+                    // The API of channels exposes no message ids, so a placeholder is enough.
                     answer(&mut self.out, first.callers, &Ok(MessageId::new([0; 20])));
                 }
                 Some(Waiting::Message(first)) if !is_linked => {
@@ -287,7 +295,7 @@ impl Sender {
         false
     }
 
-    /// The current broadcast is cut.
+    /// Publishes the manifest of the current broadcast, which the driver has split into chunks.
     pub(super) fn on_pieces(&mut self, now: Now, pieces: Pieces, signer: &mut Signer) {
         let manifest = (Kind::Manifest, pieces.content, &*pieces.manifest);
         self.publish(now, manifest, pieces.chunks, signer);
@@ -314,7 +322,8 @@ impl Sender {
         }
     }
 
-    /// The mesh has sent a broadcast, or given up on it. It may have been a bridge's.
+    /// Answers the callers of a broadcast that the mesh has sent or given up. Other ids, such as those of bridged
+    /// messages, are ignored.
     pub(super) fn on_published(&mut self, id: MessageId, result: Result<(), Failure>) {
         let is_ours = |current: &Current| current.id == Some(id);
         if self.current.as_ref().is_some_and(is_ours) {
@@ -349,7 +358,7 @@ impl Sender {
         }
     }
 
-    /// This peer leaves: nothing more is sent.
+    /// Fails all pending broadcasts and flushes, because this peer is leaving.
     pub(super) fn give_up(&mut self) {
         let mut calls: Vec<_> = self.flushes.drain(..).map(|(_, call)| call).collect();
         calls.extend(self.current.take().into_iter().flat_map(|it| it.callers));

@@ -1,7 +1,9 @@
-//! Broadcasts that were accepted without a check of their signature, because they came along their author's own link.
-//! Admission has proven who is at the other end, so they are the author's words. Other members have only the signature to go by.
+//! Verifies the signatures of broadcasts, and defers that work where it may be unnecessary.
 //!
-//! Invariant: every such message is in this table for as long as the mesh holds it, and none is sent before it has passed.
+//! A broadcast that arrives on its author's own link is authentic, because the handshake has proven who is at the
+//! other end. Other members can rely only on the signature, so we must verify it before we forward the message.
+//!
+//! Invariant: an unverified message stays in this table for as long as the mesh holds it, and is never sent.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -11,22 +13,24 @@ use crate::message::Signed;
 use easypeers_proto::crypto::RecentKeys;
 use easypeers_proto::crypto::envelope::Envelope;
 
-/// Entries from which on those of dropped messages are swept out.
+/// The entries of dropped messages are removed when the table has at least this size, and has doubled since the
+/// last sweep.
 const MIN_ENTRIES_TO_SWEEP: usize = 256;
 
-/// The signatures of broadcasts, checked now or when they are needed.
+/// Verifies signatures, and remembers the broadcasts that are still unverified.
 #[derive(Debug, Default)]
 pub struct Signatures {
     recent: RecentKeys,
-    /// By the address of the message in memory, because its id does not cover the signature. The weak pointer keeps that
-    /// address from being used again. The mesh's own limits bound the messages that are alive.
+    /// The unverified messages and their authors' links. The map key is the message's memory address, because its
+    /// id does not cover the signature. The weak pointer prevents the reuse of that address. The mesh's limits
+    /// bound the number of live messages.
     unchecked: HashMap<usize, (Weak<Signed>, LinkId)>,
-    /// Entries that were left by the last sweep.
+    /// The size of `unchecked` after the last sweep.
     len_after_sweep: usize,
 }
 
 impl Signatures {
-    /// Whether the signature of an envelope fits.
+    /// Whether the signature of an envelope is valid.
     pub(super) fn verify(&mut self, envelope: &Envelope<'_>) -> bool {
         envelope.verify_with(&mut self.recent).is_ok()
     }
@@ -42,10 +46,10 @@ impl Signatures {
         self.unchecked.insert(Arc::as_ptr(message).addr(), entry);
     }
 
-    /// Checks a message that is about to be sent, unless that was done before.
+    /// Verifies a message that is about to be sent, if its check was deferred.
     ///
     /// # Errors
-    /// The link of its author, if its signature does not fit.
+    /// Returns the link of the author if the signature is invalid.
     pub fn check(&mut self, message: &Arc<Signed>) -> Result<(), LinkId> {
         let address = Arc::as_ptr(message).addr();
         let Some(&(_, link)) = self.unchecked.get(&address) else {

@@ -1,5 +1,8 @@
-//! Signs the broadcasts of this peer. All kinds share one sequence of numbers. The application's broadcasts also get their
-//! place in its order.
+//! Numbers and signs this peer's broadcasts.
+//!
+//! All kinds of broadcast share one sequence of numbers. A broadcast of the application also names its predecessor
+//! in its *lane*, so that receivers can restore the order. Each channel is a lane, and plain broadcasts form
+//! another.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -12,12 +15,13 @@ use easypeers_proto::crypto::record::Record;
 
 use crate::message::Signed;
 
-/// The signatures that a peer makes and checks most. A simulation leaves the arithmetic out.
+/// The most frequent signature operations. A simulation replaces them with stubs to save CPU time.
 pub trait Crypto: Debug + Send {
-    /// Signs a draft, as an extension of this kind unless that is 0. `None` if it is above a limit.
+    /// Signs a draft. An `extension` other than 0 is the kind of extension to sign it as. Returns `None` if the
+    /// draft exceeds a limit.
     fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed>;
 
-    /// Whether a record's signature fits.
+    /// Whether a record's signature is valid.
     fn verify(&self, record: &Record, topic: &InfoHash) -> bool;
 }
 
@@ -38,7 +42,7 @@ impl Crypto for Ed25519 {
     }
 }
 
-/// The keys of this peer, and the number of its last message.
+/// Holds this peer's identity and the sequence number of its last broadcast.
 #[derive(Debug)]
 pub struct Signer {
     identity: Arc<Identity>,
@@ -70,7 +74,7 @@ impl Signer {
         &*self.crypto
     }
 
-    /// Signs a message under the next number.
+    /// Signs a message in the plain lane, with the next sequence number.
     pub fn sign(
         &mut self,
         time_ms: u64,
@@ -81,7 +85,7 @@ impl Signer {
         self.sign_in(time_ms, (Lane::PLAIN, None), kind, content, payload)
     }
 
-    /// The same in any lane. A broadcast with a key for `latest` stays out of the order of the others.
+    /// Signs a message in the given lane. A broadcast with a `latest` key is not ordered with the rest of its lane.
     pub(super) fn sign_in(
         &mut self,
         time_ms: u64,
@@ -94,7 +98,7 @@ impl Signer {
         let sequence = self.sequence;
         let nonce = match kind {
             Kind::Broadcast | Kind::Manifest => self.places.next(lane, sequence, time_ms, latest),
-            // The epoch and the number already make it unique.
+            // The epoch and the sequence number already make the message unique.
             _ => [0; 8],
         };
         let draft = Draft {

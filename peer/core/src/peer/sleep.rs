@@ -1,7 +1,7 @@
-//! Notices that the device has slept or the process was stopped, from a turn that comes much later than it was due.
+//! Detects that the device has slept or the process was stopped, by noticing a turn that is long overdue.
 //!
-//! Both clocks count, because the monotonic one stands still on a suspended machine. So a wall clock that is set ahead looks like
-//! a sleep too.
+//! Both clocks are checked, because the monotonic clock stands still on a suspended machine. Setting the wall clock
+//! ahead therefore looks like a sleep too.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use crate::time::{Mono, Now, ms};
 /// If a timer fires this late, we assume that the device was asleep.
 pub(super) const SLEEP_THRESHOLD: Duration = Duration::from_secs(4);
 
-/// The lowest and highest such limit for a hidden browser tab. Chromium fires its timers once a second, or once a minute if it has
-/// no link. WebKit spaces them ever further apart.
+/// In a hidden browser tab, the threshold varies between this value and the next. Chromium fires the timers of such
+/// a tab once a second, or once a minute if it has no link. WebKit spaces them ever further apart.
 pub(super) const MIN_HIDDEN_SLEEP_THRESHOLD: Duration = Duration::from_secs(10);
 const MAX_HIDDEN_SLEEP_THRESHOLD: Duration = Duration::from_secs(65);
 
@@ -25,13 +25,13 @@ const LINK_CHECK_DELAY: Duration = Duration::from_millis(1500);
 /// A member with documents sets a timer this often, only to notice a sleep.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What decides how late the next turn may come.
+/// The peer's situation at the end of a turn, which decides how late the next turn may be.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct TurnEnd {
-    /// When the other parts want the next turn.
+    /// The earliest deadline of the peer's other parts.
     pub(super) due: Option<Mono>,
     pub(super) has_documents: bool,
-    /// In a hidden browser tab: how late its timers have fired lately.
+    /// How late timers have recently fired, or `None` unless the peer runs in a hidden browser tab.
     pub(super) hidden_tab_lateness: Option<Duration>,
     pub(super) is_linked: bool,
     pub(super) is_host: bool,
@@ -40,10 +40,10 @@ pub(super) struct TurnEnd {
 
 #[derive(Debug, Default)]
 pub(super) struct SleepDetector {
-    /// When the next turn is due, and how much later it may come.
+    /// When the next turn is due. A turn that is more than `tolerance` later means that we slept.
     due: Option<Now>,
     tolerance: Duration,
-    /// What overload adds to the limits at present.
+    /// Extra time that keeps an overloaded peer from mistaking its late timers for a sleep.
     overload_slack: Duration,
     heartbeat: Option<Mono>,
     /// When the last sleep ended, and when the links are checked.
@@ -58,14 +58,14 @@ const fn after(now: Now, wait: Duration) -> Now {
 }
 
 impl SleepDetector {
-    /// A turn ends.
+    /// Records when the next turn is expected, and how late it may be.
     pub(super) fn on_turn_end(&mut self, now: Now, turn_end: TurnEnd) {
         self.heartbeat = turn_end
             .has_documents
             .then(|| now.mono + HEARTBEAT_INTERVAL);
         self.overload_slack = turn_end.stretch.oversleeping();
         self.tolerance = match turn_end.hidden_tab_lateness {
-            // The others may not be overloaded, and then they replace the host as soon as ever.
+            // The host gets no slack, because members that are not overloaded replace it after the usual time.
             None if turn_end.is_host => SLEEP_THRESHOLD,
             None => SLEEP_THRESHOLD + self.overload_slack,
             Some(lateness) if turn_end.is_linked => {
@@ -77,19 +77,21 @@ impl SleepDetector {
         self.due = due.map(|due| after(now, due.saturating_sub(now.mono)));
     }
 
-    /// The browser tab was frozen or hidden until now. It may have missed a newcomer, so slow timers are no excuse for a late turn.
+    /// Lowers the tolerance when a frozen or hidden browser tab resumes. The tab may have missed a newcomer, so a
+    /// long gap counts as a sleep even if throttled timers explain it.
     pub(super) fn on_resume(&mut self) {
         self.tolerance = self
             .tolerance
             .min(MIN_HIDDEN_SLEEP_THRESHOLD + self.overload_slack);
     }
 
-    /// A turn after this time of the wall clock follows a sleep.
+    /// If the wall clock passes this time before the next turn, the peer has slept.
     pub(super) fn awake_until_ms(&self) -> u64 {
         (self.due).map_or(u64::MAX, |due| after(due, self.tolerance).wall_ms)
     }
 
-    /// Whether this member has slept since its last turn, and if so whether for long.
+    /// Returns `None` unless this peer has slept since its last turn, and otherwise whether the sleep reached
+    /// [`LONG_SLEEP_THRESHOLD`].
     pub(super) fn detect(&mut self, now: Now) -> Option<bool> {
         let until = after(self.due?, self.tolerance);
         let by_wall = Duration::from_millis(now.wall_ms.saturating_sub(until.wall_ms));
@@ -102,7 +104,8 @@ impl SleepDetector {
         Some(late + SLEEP_THRESHOLD >= LONG_SLEEP_THRESHOLD + self.overload_slack)
     }
 
-    /// A little after a sleep, this returns the time at which it ended. Links that have been silent since then are dead.
+    /// Returns the time of waking once, when the links are due to be checked. Links that have been silent since
+    /// that time are dead.
     pub(super) fn take_link_check(&mut self, now: Mono) -> Option<Mono> {
         let woke = self.woke.take_if(|(_, check)| now >= *check);
         woke.map(|(woke, _)| woke)

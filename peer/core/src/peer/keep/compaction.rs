@@ -1,17 +1,23 @@
-//! The part of an attempt that replaces the log by a snapshot.
+//! Replaces the records of a log with one snapshot of the document.
+//!
+//! A keeper compacts when the tracker asks for it, when the log is full, or when the application wants the history
+//! removed. If several members compact at once, the store accepts the first snapshot and refuses the rest as stale.
 
 use super::{Goal, Job, Keeper, Question, Step};
 use crate::count::add;
 use crate::time::Mono;
 
-/// The store keeps the records that its last snapshot replaced, so it takes two snapshots in a row to be rid of them.
+/// The store retains the records that its latest snapshot replaced, so removing them takes two consecutive
+/// snapshots.
 const SNAPSHOTS_TO_PURGE: u8 = 2;
 
-/// Snapshots that one call of the application tries. One fails if another member's arrives first.
+/// How many snapshots one call of the application may send. A snapshot is refused if another member's arrives
+/// first.
 const MAX_SNAPSHOT_TRIES: u8 = 8;
 
 impl Keeper {
-    /// A snapshot is made only right after the document has had the whole log, so it cannot lack a record.
+    /// Starts or continues a compaction. The whole log is loaded and merged first, so that the snapshot cannot miss
+    /// a record.
     pub(super) fn compact(&mut self, now: Mono, goal: Goal) {
         let is_fresh = self.is_whole && (goal == Goal::CompactForTracker || goal == self.goal);
         self.goal = goal;
@@ -28,7 +34,8 @@ impl Keeper {
         }
     }
 
-    /// The store has taken the snapshot or needs none, or else it has taken another member's first.
+    /// Continues the attempt after a compaction. `is_accepted` is true if the store accepted our snapshot or none
+    /// was needed, and false if another member's snapshot arrived first.
     pub(super) fn on_compacted(&mut self, now: Mono, is_accepted: bool) {
         match self.goal.clone() {
             Goal::MakeRoom(trouble) => {

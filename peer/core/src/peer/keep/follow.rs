@@ -1,6 +1,8 @@
-//! Decides when a keeper loads what other members have saved: after a hint of the tracker, or by polling if the tracker sends none.
+//! Decides when a keeper loads what other members have saved: after a hint of the tracker, or by polling if the
+//! tracker sends none.
 //!
-//! Invariant: after every hint, a load begins within [`STORE_CHECK_INTERVAL`]. It begins at once unless links are bringing the changes anyway.
+//! Invariant: after every hint, a load begins within [`STORE_CHECK_INTERVAL`]. It begins at once unless links are
+//! bringing the changes anyway.
 
 use std::time::Duration;
 
@@ -10,8 +12,8 @@ use super::STORE_CHECK_INTERVAL;
 use crate::random::Random;
 use crate::time::Mono;
 
-/// A change that came over a link explains the hints of this time. Its author gathers changes for a second, the tracker gathers
-/// hints for a second, and JavaScript reports changes once a second.
+/// A hint that arrives this soon after a change over a link is probably about that same change. The author, the
+/// tracker and the JavaScript package each batch their part for a second.
 const REDUNDANT_HINT_WINDOW: Duration = Duration::from_secs(4);
 
 #[derive(Debug, Default)]
@@ -20,9 +22,9 @@ pub(super) struct Follower {
     period: Option<Duration>,
     /// A hint has arrived that [`advance`](Self::advance) has not seen yet.
     pub(super) has_hint: bool,
-    /// A load has to begin by then.
+    /// The deadline for beginning the next load.
     pub(super) load_at: Option<Mono>,
-    /// How many changes have come over links, and until when the last one explains hints.
+    /// How many changes have arrived over links, and the end of the last one's [`REDUNDANT_HINT_WINDOW`].
     link_changes: (u64, Mono),
 }
 
@@ -36,7 +38,7 @@ impl Follower {
         self.period = None;
     }
 
-    /// `link_changes` counts the changes that have come over links.
+    /// Schedules the next load. `link_changes` is the total number of changes that have arrived over links.
     pub(super) fn advance(&mut self, now: Mono, link_changes: u64, random: &mut Random) {
         if self.link_changes.0 != link_changes {
             self.link_changes = (link_changes, now + REDUNDANT_HINT_WINDOW);

@@ -1,29 +1,31 @@
-//! What a keeper wants done, and how that can fail.
+//! The jobs that a driver runs for a keeper, and their errors.
 
 use std::time::Duration;
 
-/// What a keeper wants from its document. Each says what the answer is.
+/// A keeper's request to its document, which answers with bytes.
 #[derive(Debug)]
 pub enum Question {
-    /// Take these contents of records. If `is_whole`, the log has no others. A byte for each: 1 if it was taken.
+    /// Apply these decrypted records. With `is_whole`, they are the entire log. The answer has one byte per record,
+    /// which is 1 if the record was applied.
     Merge {
         contents: Vec<Vec<u8>>,
         is_whole: bool,
     },
-    /// What the log lacks, as the content of a record. Empty if that is nothing. After a refusal it should be as small as can be.
+    /// Return the changes that the log lacks as the content of one record, or nothing if there are none. With
+    /// `was_refused`, the store refused the last record, so this one should be as small as possible.
     Unsaved { was_refused: bool },
-    /// The last answer to `Unsaved` is in the log now. No answer.
+    /// Note that the last answer to `Unsaved` is now in the log. The answer is empty.
     Appended,
-    /// Everything, as the content of a record.
+    /// Return the whole document as the content of one record.
     Snapshot,
 }
 
-/// A job ends with bytes or with a [`Trouble`].
+/// One step of an attempt, which the driver runs. Its result is bytes or a [`Trouble`].
 #[derive(Debug)]
 pub enum Job {
-    /// Post this to the store, and give up when nothing of the answer has arrived for this long.
+    /// POST this body to the store. Fail if no byte of the response arrives for this long.
     Post(Vec<u8>, Duration),
-    /// Ask a document that is no state.
+    /// Put this question to the document. The driver never gets this job for a shared state.
     Ask(Question),
 }
 
@@ -31,6 +33,7 @@ pub enum Job {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trouble {
     pub code: String,
+    /// The error message for people to read.
     pub words: String,
 }
 
@@ -62,7 +65,7 @@ impl Trouble {
         self.code == "deleted"
     }
 
-    /// Whether it may pass without anybody doing something.
+    /// Whether the error is transient, so that a plain retry may succeed.
     #[must_use]
     pub fn is_passing(&self) -> bool {
         matches!(
@@ -71,7 +74,8 @@ impl Trouble {
         )
     }
 
-    /// Whether a later attempt may succeed, if only with a new access token. This peer could then overwrite what it has not read.
+    /// Whether a later attempt may succeed, possibly with a new access token. An unread document must then not
+    /// count as current, or this peer could overwrite data that it has never seen.
     pub(super) fn is_recoverable(&self) -> bool {
         self.is_passing() || matches!(&*self.code, "bad_token" | "forbidden")
     }

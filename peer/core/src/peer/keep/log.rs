@@ -1,6 +1,8 @@
-//! One document's log at a tracker: contents go in and come out, and only sealed records travel.
+//! The client's side of one document's log. It builds the requests to the store, encrypts and decrypts records, and
+//! tracks how far the log has been read.
 //!
-//! Invariant: a compaction keeps every record that was not read, by carrying it along unchanged.
+//! Invariant: a compaction never loses a record that this peer cannot read. Such records are bundled unchanged with
+//! the snapshot.
 
 use std::time::Duration;
 
@@ -14,21 +16,22 @@ use super::job::{Job, Question};
 /// A load fails when no byte has arrived for this long. One that makes progress may take any time.
 const LOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time for a write, and bytes for which it gets a second more.
+/// The timeout of a write, to which the time for uploading it at [`MIN_UPLOAD_BYTES_PER_SECOND`] is added.
 const BASE_WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 const MIN_UPLOAD_BYTES_PER_SECOND: usize = 20_000;
 
-/// The first bytes of a record, which have its nonce. No other record has the same.
+/// The first bytes of a record, its *head*, include the nonce and therefore identify the record.
 const RECORD_HEAD_LEN: usize = 13;
 
-/// A load whose contents the document is taking.
+/// The result of a load, kept until the document has merged it.
 #[derive(Debug, Default)]
 struct PendingLoad {
     is_whole: bool,
     count: usize,
     last: Option<Mark>,
     wants_snapshot: bool,
-    /// The records that could be opened, and the others.
+    /// The records that could be decrypted, in their encrypted form. They become unreadable if the document rejects
+    /// them.
     sealed: Vec<Vec<u8>>,
     unreadable: Vec<Vec<u8>>,
 }
@@ -37,16 +40,18 @@ struct PendingLoad {
 pub(super) struct Log {
     info_hash: InfoHash,
     pub(super) keys: DocumentKeys,
-    /// The last record that was read.
+    /// The position of the last record that was read. The next load continues after it.
     mark: Mark,
-    /// The heads of the records that were appended since, and of the one that is being appended.
+    /// The heads of the records that we have appended since the last load. The next load must contain them.
     appended: Vec<Vec<u8>>,
+    /// The head of the record whose append is in flight.
     appending: Vec<u8>,
     loaded: PendingLoad,
-    /// Records up to the mark, and those of them that cannot be read.
+    /// The number of records up to `mark`.
     pub(super) count: usize,
+    /// The records up to `mark` that could not be decrypted or merged.
     pub(super) unreadable: Vec<Vec<u8>>,
-    /// As the last answer said.
+    /// Whether the store asked for a compaction in its last response.
     pub(super) wants_snapshot: bool,
 }
 
@@ -69,7 +74,7 @@ impl Log {
         self.keys.can_write()
     }
 
-    /// How hints name this document.
+    /// The prefix that identifies this document in hints.
     pub(super) fn prefix(&self) -> Prefix {
         hints::prefix(&self.keys.name)
     }
@@ -83,12 +88,13 @@ impl Log {
         self.mark = START;
     }
 
-    /// Asks for the records that the document has not had.
+    /// Requests the records that have not been read yet.
     pub(super) fn load(&self) -> Job {
         self.post(Action::Load { after: self.mark })
     }
 
-    /// Opens the records for the document. `None` if the log is back at a backup, and has to be loaded in whole.
+    /// Decrypts the loaded records for the document to merge. Returns `None` if one of our appends is missing,
+    /// which means that the store was restored from a backup and the whole log must be loaded again.
     pub(super) fn on_loaded(&mut self, answer: &Answer<'_>) -> Option<Question> {
         let is_whole = answer.is_whole || self.mark == START;
         let has = |head: &Vec<u8>| answer.records.iter().any(|(_, it)| it.starts_with(head));
@@ -115,7 +121,8 @@ impl Log {
         Some(Question::Merge { contents, is_whole })
     }
 
-    /// The document has said which contents it took. Returns whether they were the whole log.
+    /// Completes a load. `taken` is the document's answer to [`Question::Merge`]. Returns whether the load covered
+    /// the whole log.
     pub(super) fn on_merged(&mut self, taken: &[u8]) -> bool {
         let mut loaded = std::mem::take(&mut self.loaded);
         if loaded.is_whole {
@@ -140,13 +147,14 @@ impl Log {
         self.post(Action::Append { record: &record })
     }
 
-    /// The last content is on the tracker's disk.
+    /// Notes that the store has written our last record to disk.
     pub(super) fn on_appended(&mut self, answer: &Answer<'_>) {
         self.wants_snapshot = answer.wants_snapshot;
         self.appended.push(std::mem::take(&mut self.appending));
     }
 
-    /// Replaces the records that were read by a snapshot, unless another member is faster.
+    /// Builds the request that replaces the records up to `mark` with a snapshot. It fails if another member
+    /// compacts first.
     pub(super) fn compact(&mut self, content: &[u8], nonce: [u8; 12]) -> Job {
         let mut snapshot = self.keys.seal(content, nonce);
         if !self.unreadable.is_empty() {

@@ -1,10 +1,34 @@
-//! Decides when a kept document is loaded, appended to and compacted. A keeper works in *attempts*: load what is new, append what
-//! the log lacks, whoever wrote it, and compact if the tracker asks for that. An attempt is a series of [`Job`]s, one at a time.
+//! Persists a document in a tracker's store, so that it survives when the last member leaves.
 //!
-//! Invariant: `saved` rises only after the tracker has acknowledged all that the document had when the attempt began.
+//! The tracker cannot merge changes, because they are end-to-end encrypted. It only stores a log, which the members
+//! read, extend and compact. A [`Keeper`] decides when to do so for one document, and leaves the I/O to the driver.
 //!
-//! - `log`: the requests and their records. `state`: the answers of a shared state. `job`: what a driver does for a keeper.
-//! - `follow`: when to load what other members have saved. `compaction`: snapshots.
+//! # Terms
+//!
+//! - The *log* is a list of encrypted *records*, each of which contains changes (`log`).
+//! - A *snapshot* is a record with the whole document. *Compaction* replaces earlier records with it
+//!   (`compaction`).
+//! - An *attempt* loads the new records, appends the changes that the log lacks, whoever made them, and compacts
+//!   the log if the tracker asks for that. A failed attempt is retried with backoff.
+//! - An attempt runs one [`Job`] at a time, which is a request to the store or a [`Question`] to the document
+//!   (`job`). For a shared state, the keeper answers the questions itself (`state`).
+//! - A *hint* is the tracker's notification that a log has changed (`follow`).
+//! - A *round* begins whenever the peer resynchronises. The log must be read again in each round.
+//!
+//! # Example: saving a change
+//!
+//! ```text
+//! document               Keeper                 store
+//!    | -- changed() ------> |                     |   The attempt begins a second later.
+//!    |                      | -- Load ----------> |   The store returns the new records.
+//!    | <----------- Merge - |                     |   The document applies them.
+//!    | <--------- Unsaved - |                     |   It returns the changes that the log lacks.
+//!    |                      | -- Append --------> |   The store writes them to disk.
+//!    | <-------- Appended - |                     |   Now `is_saved()` is true.
+//! ```
+//!
+//! Invariant: [`Progress::saved`] rises only after the tracker has acknowledged everything that the document
+//! contained when the attempt began.
 
 mod compaction;
 mod follow;
@@ -33,13 +57,14 @@ use crate::state::Tables;
 use crate::time::{Mono, Now};
 use crate::tracker::TrackerId;
 
-/// Changes are gathered for this long.
+/// How long a change waits before it is saved, so that a burst of changes becomes one record.
 const SAVE_DELAY: Duration = Duration::from_secs(1);
 
-/// From a change of another member until the log is checked for it, at most. Its author has saved it by then, if it can.
+/// The longest time until we check that another member's change is in the log. Its author has saved it by then, if
+/// it can. This is also the usual polling interval.
 const STORE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A record that was refused is not sent again for a second for so many of its bytes, unless it has become smaller.
+/// Limits the bandwidth spent on retrying a record that the store has refused. A smaller record is not delayed.
 const RETRY_BYTES_PER_SECOND: usize = 100_000;
 
 /// The job that is under way.
@@ -54,62 +79,66 @@ enum Step {
     Compact,
 }
 
-/// What the steps of an attempt are for.
+/// The purpose of the current attempt, which decides the step that follows each job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Goal {
+    /// Load the new records, and append the unsaved changes.
     Save,
-    /// Append without loading first, because the page may be gone in a moment. Whether that counts as saved.
+    /// Append without loading first, because the browser tab may be about to close. The flag says whether we know
+    /// the log well enough for that to count as saved.
     Rescue(bool),
-    /// The document is full. A snapshot has the changes too, and the next load finds out whether it fitted.
+    /// Compact, because an append failed with this error for a full log. The snapshot includes the unsaved changes.
     MakeRoom(Trouble),
+    /// Load again after `MakeRoom`, and fail with the original error if changes are still unsaved.
     Verify(Trouble),
     /// The changes are saved, and the tracker has asked for a snapshot.
     CompactForTracker,
-    /// The changes are saved, and the application has asked for a snapshot. So many were tried, and the last ones were taken.
-    Purge {
-        tries: u8,
-        in_a_row: u8,
-    },
-    /// Only load. Otherwise every idle member would answer a long log with a snapshot of its own.
+    /// The changes are saved, and the application has asked to remove the history. `tries` counts the snapshots
+    /// that were sent, and `in_a_row` those accepted since the last conflict.
+    Purge { tries: u8, in_a_row: u8 },
+    /// Only load what other members have saved. This never compacts, or every idle member would react to a long log
+    /// with its own snapshot.
     Follow,
 }
 
-/// Changes of this peer, and changes of others.
+/// The numbers of changes made by this peer and by other members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Changes {
     pub own: u64,
     pub others: u64,
 }
 
-/// How far a keeper is.
+/// The counters and the last error of a keeper, from which the application learns what is saved.
 #[derive(Debug, Clone, Default)]
 pub struct Progress {
     pub changes: Changes,
     pub saved: Changes,
-    /// Attempts.
+    /// How many attempts have begun. `ended` reaches this number when the latest attempt ends.
     pub begun: u64,
     pub ended: u64,
-    /// Why the last one failed.
+    /// Why the last attempt failed.
     pub trouble: Option<Trouble>,
     pub unreadable: usize,
-    /// How often the application has asked for a compaction and got it.
+    /// How many compactions that the application requested have succeeded.
     pub compactions: u64,
 }
 
-/// Keeps one document.
+/// Loads and saves one document.
 #[derive(Debug)]
 pub struct Keeper {
     pub id: u64,
     pub(super) kind: Kind,
     pub(super) name: String,
     pub progress: Progress,
-    /// The document has had the log once, and has had it in this round.
+    /// The log has been merged into the document at least once.
     pub is_loaded: bool,
+    /// The log has been merged into the document in this round.
     pub is_read: bool,
     /// The store has neither answered nor failed in this round.
     pub(super) is_awaited: bool,
+    /// The application may treat the document as loaded. Unlike `is_loaded`, this also waits for the other members.
     pub(super) has_loaded: bool,
-    /// Errors for the application, and `None` when the document is loaded or saved.
+    /// Events for the driver to take. Each is an error, or `None` when the document has been loaded or saved.
     pub news: Vec<Option<Trouble>>,
     /// Which of the peer's trackers has the store, if any of them does.
     pub tracker: Option<TrackerId>,
@@ -118,26 +147,31 @@ pub struct Keeper {
     state: Option<KeptState>,
     /// The peer is in another swarm, whose members must neither get this document nor write to it.
     is_away: bool,
-    /// A state was written there.
+    /// The state was written while the peer was in another swarm. Such writes are never saved.
     was_written_away: bool,
     /// The application was told that its last writes are not saved, because the user has become a viewer.
     has_refused_writes: bool,
     step: Option<Step>,
     job: Option<Job>,
     goal: Goal,
-    /// What the attempt will have saved, whether it has read the whole log, and the size of its record.
+    /// The changes that count as saved if this attempt succeeds.
     saving: Changes,
+    /// The last load of this attempt has read the log from its start.
     is_whole: bool,
     last_record_size: usize,
-    /// The size of the last record that was refused, and until when that counts.
+    /// The size of the last record that the store refused, and the earliest time to send one of that size again.
     refused: Option<(usize, Mono)>,
-    /// An attempt is wanted after the usual pause, or at once in place of the one under way, or at once after it.
+    /// An attempt should begin after [`SAVE_DELAY`].
     is_due: bool,
+    /// An attempt with this goal should begin at once, and replace the one in progress.
     restart: Option<Goal>,
+    /// An attempt should begin as soon as none is in progress.
     is_hurried: bool,
     /// The next attempt that saves also makes a snapshot.
     wants_compaction: bool,
+    /// When the next save or retry begins.
     due: Option<Mono>,
+    /// When to check that the changes of other members are in the log.
     check_at: Option<Mono>,
     backoff: Backoff,
     random: Random,
@@ -182,7 +216,7 @@ impl Keeper {
         }
     }
 
-    /// Later keys must be those of another role for the same document.
+    /// Sets the document's keys. A later call may only change the role, between writer and viewer.
     pub fn set_keys(&mut self, topic: InfoHash, keys: DocumentKeys) {
         match &mut self.log {
             Some(log) => log.keys = keys,
@@ -190,8 +224,8 @@ impl Keeper {
         }
     }
 
-    /// The user can write again. Writes that were refused meanwhile must not spread now, so a state goes back to the store's copy.
-    /// Later writes of other members return when the peer resynchronises.
+    /// Reverts a state to the store's copy when the user becomes a writer again, so that writes that were reported
+    /// as refused do not spread after all. Newer writes of other members return when the peer resynchronises.
     pub(super) fn undo_refused_writes(&mut self, tables: &mut Tables) {
         if let (true, Some(state)) = (std::mem::take(&mut self.has_refused_writes), &self.state) {
             tables.revert_to(&self.name, &state.stored);
@@ -208,7 +242,8 @@ impl Keeper {
         self.log.as_ref().is_none_or(|it| it.count == 0)
     }
 
-    /// Whether the store has nothing that the document lacks, or refuses it. While the store is out of reach, links make up for it.
+    /// Whether the document is up to date with the store, or the store refuses it permanently. While the store is
+    /// unreachable, a loaded document counts as current if the peer has a link.
     #[must_use]
     pub fn is_current(&self, is_linked: bool) -> bool {
         match &self.progress.trouble {
@@ -218,7 +253,8 @@ impl Keeper {
         }
     }
 
-    /// Whether the store has not been read in this round, although it may yet be, and no link makes up for that.
+    /// Whether the document still needs a read of the store in this round, and such a read may yet succeed. A
+    /// loaded document needs none while the peer has a link.
     fn lacks_store(&self, is_linked: bool) -> bool {
         let has_document = self.is_read || (self.is_loaded && is_linked);
         !has_document
@@ -229,8 +265,9 @@ impl Keeper {
                 .is_none_or(Trouble::is_recoverable)
     }
 
-    /// A tracker has answered, after an outage if it `was_lost`. A read that has failed must not pass for an empty document, so
-    /// the round waits for a new one. After an outage, the store may also have been restored from a backup.
+    /// Retries the store when a tracker answers. `was_lost` says that all trackers had failed, in which case the
+    /// store may have been restored from a backup. A failed read must not be mistaken for an empty document, so the
+    /// round waits for the new read.
     pub(super) fn on_tracker_reached(&mut self, was_lost: bool) {
         if was_lost
             || self
@@ -254,7 +291,7 @@ impl Keeper {
             && self.progress.saved.own >= self.progress.changes.own
     }
 
-    /// The document has a local change.
+    /// Notes a local change, and schedules an attempt to save it.
     pub fn changed(&mut self) {
         if self.is_away && self.state.is_some() {
             let is_news = !std::mem::replace(&mut self.was_written_away, true);
@@ -265,18 +302,19 @@ impl Keeper {
         self.is_due = true;
     }
 
-    /// The document has a change of another member.
+    /// Notes a change by another member. The keeper saves it later, unless its author has done so.
     pub fn noticed(&mut self) {
         add(&mut self.progress.changes.others, 1);
     }
 
-    /// Asks for an attempt. In a hurry, changes are not gathered first.
+    /// Requests an attempt. With `is_hurried`, it begins without the usual delay for further changes.
     pub const fn attempt(&mut self, is_hurried: bool) {
         self.is_due = true;
         self.is_hurried |= is_hurried;
     }
 
-    /// Asks for an attempt after which the store has only a snapshot. [`Progress::compactions`] shows whether that has worked.
+    /// Asks for an attempt after which the store has only a snapshot. [`Progress::compactions`] shows whether that
+    /// has worked.
     pub const fn compact_soon(&mut self) {
         self.wants_compaction = true;
         self.attempt(true);
@@ -288,7 +326,7 @@ impl Keeper {
         self.log.as_ref().map(Log::erase_request)
     }
 
-    /// The store has a tombstone in place of the document, so the keeper sends no more requests.
+    /// Stops the keeper for good, because the document was erased from the store.
     pub fn on_deleted(&mut self, trouble: Trouble) {
         if !self.is_deleted() {
             self.news.push(Some(trouble.clone()));
@@ -303,13 +341,13 @@ impl Keeper {
         (self.progress.trouble.as_ref()).is_some_and(Trouble::is_deleted)
     }
 
-    /// A hint of the tracker names these documents. An empty list stands for all.
+    /// Schedules a load if the tracker's hint names this document. An empty list means all documents.
     pub(super) fn on_hint(&mut self, documents: &[Prefix]) {
         let is_named = |log: &Log| documents.is_empty() || documents.contains(&log.prefix());
         self.follower.has_hint |= self.log.as_ref().is_some_and(is_named);
     }
 
-    /// Without hints, the keeper polls. The peer keeps so many `documents`.
+    /// Chooses between hints and polling. `documents` is the number of documents that the peer keeps.
     pub(super) fn follow(&mut self, has_hints: bool, documents: usize) {
         match has_hints {
             true => self.follower.rely_on_hints(),
@@ -317,7 +355,7 @@ impl Keeper {
         }
     }
 
-    /// The page may be gone in a moment: appends what is not saved, and waits for nothing.
+    /// Appends the unsaved changes at once, without loading first, because the browser tab may be about to close.
     pub fn rescue(&mut self) {
         if self.progress.saved == self.progress.changes || (self.is_away && self.state.is_none()) {
             return self.attempt(true);
@@ -326,7 +364,8 @@ impl Keeper {
         self.restart = Some(Goal::Rescue(is_log_known));
     }
 
-    /// A round begins. The answer to a request from before a sleep may never come.
+    /// Reads the log again for a new round. Any attempt but a rescue is abandoned, because a request from before a
+    /// sleep may never be answered.
     pub(super) fn reload(&mut self) {
         (self.is_read, self.is_awaited) = (false, true);
         let goal = (self.restart.as_ref()).or_else(|| self.step.and(Some(&self.goal)));
@@ -335,7 +374,8 @@ impl Keeper {
         }
     }
 
-    /// The peer leaves the swarm of the topic, whose tables these were. What was written there is still saved.
+    /// Notes that the peer leaves the topic's swarm, whose states are in `tables`. The changes made so far will
+    /// still be saved.
     pub(super) fn leave_home(&mut self, tables: &Tables) {
         if let Some(state) = &mut self.state {
             state.home_tables.get_or_insert_with(|| tables.clone());
@@ -362,7 +402,8 @@ impl Keeper {
         self.due.into_iter().chain(self.check_at).min()
     }
 
-    /// An attempt that is due loads anyway. Hints must not shorten its pause, which may follow a failure.
+    /// When to load the changes of other members. It is `None` while an attempt is scheduled, which loads anyway
+    /// and whose backoff a hint must not shorten.
     fn follow_at(&self) -> Option<Mono> {
         (self.follower.load_at).filter(|_| self.due.is_none() && !self.is_away)
     }
@@ -384,7 +425,7 @@ impl Keeper {
     /// Begins an attempt, if one is due.
     fn begin(&mut self, now: Mono) {
         if let Some(trouble) = self.progress.trouble.as_ref().filter(|it| it.is_deleted()) {
-            // Whoever waits for an attempt gets one that fails at once.
+            // Count a requested attempt as begun and failed, so that its caller stops waiting.
             let is_wanted = self.is_due || self.restart.is_some();
             add(&mut self.progress.begun, is_wanted.into());
             return self.on_deleted(trouble.clone());
@@ -395,7 +436,7 @@ impl Keeper {
                 self.due.get_or_insert(now + SAVE_DELAY);
             }
             if self.progress.saved.others < self.progress.changes.others {
-                // The readers of a room do not all append at once.
+                // The jitter keeps the members from all appending the same change at once.
                 let part = self.random.random_range(0.7..1.0);
                 self.check_at
                     .get_or_insert_with(|| now + STORE_CHECK_INTERVAL.mul_f64(part));
@@ -410,7 +451,7 @@ impl Keeper {
             return;
         };
         add(&mut self.progress.begun, 1);
-        // An attempt that is given up passes its compaction on.
+        // If this abandons a compaction that the application requested, a later attempt makes up for it.
         self.wants_compaction |= self.step.is_some() && matches!(self.goal, Goal::Purge { .. });
         if goal != Goal::Follow {
             (self.due, self.check_at, self.is_due) = (None, None, false);
@@ -443,7 +484,7 @@ impl Keeper {
     }
 
     pub(super) fn on_job(&mut self, now: Mono, result: Result<Vec<u8>, Trouble>) {
-        // Its attempt was given up.
+        // Ignore the result of a job whose attempt was abandoned.
         let Some(step) = self.step.filter(|_| self.restart.is_none()) else {
             return;
         };
@@ -459,7 +500,7 @@ impl Keeper {
             Err(trouble) => Some(trouble),
         };
         match trouble {
-            // The tracker will ask again.
+            // The changes are saved, so no retry is needed. The tracker will ask for a snapshot again.
             Some(trouble) if self.goal == Goal::CompactForTracker => {
                 self.news.push(Some(trouble));
                 self.end(now, None);
@@ -479,6 +520,7 @@ impl Keeper {
         self.refused = Some((self.last_record_size, now + wait));
     }
 
+    /// Handles the result of a successful job, and starts the next step.
     fn on_bytes(&mut self, now: Mono, step: Step, bytes: &[u8]) -> Result<(), Trouble> {
         let (nonce, Some(log)) = (self.random.random(), &mut self.log) else {
             return Ok(());
@@ -555,7 +597,7 @@ impl Keeper {
     fn on_saved(&mut self, now: Mono) {
         (self.refused, self.has_refused_writes) = (None, false);
         if self.goal == Goal::Rescue(false) {
-            // The log may lack more.
+            // The rescue did not know the log's content, so a full attempt must check that nothing else is missing.
             return self.restart = Some(Goal::Save);
         }
         if std::mem::replace(&mut self.progress.saved, self.saving).own < self.saving.own {

@@ -1,15 +1,16 @@
-//! A shared state as a kept document. The content of a record is a list of writes, as members send them to each other.
+//! Answers a keeper's questions for a shared state. A record contains a list of writes, in the format that members
+//! send to each other.
 
 use super::job::Question;
 use crate::state::Tables;
 
 #[derive(Debug)]
 pub(super) struct KeptState {
-    /// What the log is known to have.
+    /// The writes that are known to be in the log.
     pub(super) stored: Tables,
     /// The last answer to `Unsaved`.
     sent: Vec<u8>,
-    /// While the peer is in another swarm: the state as it was in that of the topic.
+    /// While the peer is in another swarm, the keeper works on this copy of the tables from the topic's swarm.
     pub(super) home_tables: Option<Tables>,
 }
 
@@ -37,7 +38,7 @@ impl KeptState {
                 }
                 let version = tables.version();
                 let take = |content: &Vec<u8>| {
-                    // The tables have the last word on what is valid.
+                    // Only the merge into the real tables decides whether the record is valid.
                     let _ = self.stored.merge(name, content, wall_ms);
                     u8::from(tables.merge(name, content, wall_ms) == Ok(0))
                 };

@@ -1,4 +1,4 @@
-//! When keepers go to their store, in virtual time.
+//! Tests of when keepers send requests to their store, in virtual time.
 
 use std::time::Duration;
 

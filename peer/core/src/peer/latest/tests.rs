@@ -47,7 +47,7 @@ struct End {
     application: Application,
     heard: Vec<Heard>,
     answers: Vec<Result<Answer, Failure>>,
-    /// Frames for it that are under way.
+    /// The frames in flight to this end.
     frames: Vec<Outgoing>,
 }
 
@@ -56,7 +56,7 @@ struct Pair {
     now: Mono,
     ends: [End; 2],
     loses_datagrams: bool,
-    /// Which frames stay under way.
+    /// Selects the frames that are held back instead of delivered.
     delays: fn(&Outgoing) -> bool,
 }
 

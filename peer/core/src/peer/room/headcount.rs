@@ -1,15 +1,19 @@
-//! Compares the trackers' count with the members that a newcomer has met. Until the two agree, it may have met only other newcomers.
+//! Keeps a group of newcomers from mistaking itself for the whole room, and choosing a second host.
+//!
+//! A newcomer compares the trackers' count with the number of members that it has met. While the count is higher,
+//! the established members may be among those that it has not met.
 
 use std::time::Duration;
 
 use crate::peer::{Output, Peer};
 use crate::time::Mono;
 
-/// How long after its start a member expects to meet everybody whom the trackers count. The rest are asleep, or have another password.
+/// How long after its start a member expects to meet everybody whom the trackers count. The rest are asleep, or
+/// have another password.
 const MEETING_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A link through a slow tracker takes about this many times as long as that tracker's first count. Until then, the other newcomers
-/// may not have reached it, and its count cannot be compared with the members that we have met elsewhere.
+/// A link through a slow tracker takes about this many times as long as that tracker's first count. Until then, its
+/// count may lack newcomers that we have met through faster trackers, so the numbers cannot be compared.
 const SLOW_TRACKER_FACTOR: u32 = 4;
 
 #[derive(Debug, Default)]
@@ -18,8 +22,9 @@ pub(super) struct Headcount {
     began: Option<Mono>,
     /// Every tracker has answered or failed once.
     has_heard_all: bool,
-    /// Until then, the counts prove nothing.
+    /// The counts are not compared before this time. See [`SLOW_TRACKER_FACTOR`].
     pub(super) deadline: Option<Mono>,
+    /// This peer has met everybody, or [`MEETING_TIMEOUT`] has passed.
     has_ended: bool,
     /// How many members this peer had met when it last asked for a count.
     met_when_asked: usize,
@@ -34,13 +39,14 @@ impl Peer {
                 || self.room.count.is_lost())
     }
 
-    /// Whether every tracker has had its say, and none counts another member.
+    /// Whether every tracker has answered or failed, and none counts another member.
     pub(in crate::peer) fn is_counted_alone(&self) -> bool {
         let count = self.room.count;
         count.others == Some(0) && count.is_complete && !count.is_starting
     }
 
-    /// Whether this peer has met only newcomers, and must not take them for the whole room yet. A tracker that hangs is no reason.
+    /// Whether this peer has met only newcomers, and should wait for further members. It does not wait merely
+    /// because a tracker has not answered.
     pub(super) fn has_met_only_newcomers(&self) -> bool {
         self.misses_members()
             && (self.room.headcount.has_heard_all || self.room.count.is_starting)
@@ -75,10 +81,10 @@ impl Peer {
             return;
         }
         if self.room.has_been_in || self.members.is_anybody_in() {
-            // Until it is in, a newcomer may have only a part of that member's list.
+            // Until this peer is in, it may have received only a part of the member list.
             self.room.headcount.has_ended = self.room.has_been_in;
         } else if listed > 0 && met > self.room.headcount.met_when_asked {
-            // Members that came after the count would stand in for those that it has counted.
+            // Ask again, because members that joined after the count could make the numbers match by accident.
             self.room.headcount.met_when_asked = met;
             self.room.count.is_complete = false;
             self.out

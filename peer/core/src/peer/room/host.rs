@@ -1,10 +1,10 @@
-//! Who the host is, and how the role passes on. The host is the writer with the earliest rank. Three rules keep a successor from
-//! undoing what its predecessor did:
+//! Determines the host, which is the writer with the earliest rank, and hands the role over. Three rules keep a
+//! successor from undoing what its predecessor did:
 //!
-//! 1. A host that loses its links steps down before the others replace it. [`Life`](crate::peer::life::Life) sees to that.
+//! 1. A host that loses its links steps down before it is replaced. [`Life`](crate::peer::life::Life) ensures that.
 //! 2. A successor compares its states with its neighbours before it becomes the host.
-//! 3. A host that resigns refuses new requests, lets its handlers finish, and sends its last writes to the successor. It gives up
-//!    its rank only when they have arrived.
+//! 3. A host that resigns refuses new requests, lets its handlers finish, and sends its last writes to the
+//!    successor. It gives up its rank only when they have arrived.
 
 use std::time::Duration;
 
@@ -16,32 +16,34 @@ use crate::peer::{Answer, Call, Encoded, Failure, Output, Peer};
 use crate::state::Exchange;
 use crate::time::{Mono, Now};
 
-/// How long a host that resigns waits for its handlers. Slower ones still answer, because a handler may itself be waiting for
-/// `resign`.
+/// How long a resigning host waits for its request handlers. The wait is limited because a handler may itself be
+/// waiting for `resign`. Slower handlers can still answer afterwards.
 const HANDLER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long it then waits for the successor's receipt. Both waits together are half of a request's default timeout.
+/// How long a resigning host waits for the successor's receipt. Together with [`HANDLER_TIMEOUT`], this is half of
+/// a request's default timeout.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A call of `resign` that is under way.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Resignation {
     call: Call,
-    /// The handlers have had their time, and the last writes are on their way.
+    /// The handlers have finished or timed out, and the last writes are in flight.
     has_stepped_down: bool,
     /// When the present step ends at the latest.
     pub(super) deadline: Mono,
 }
 
 impl Peer {
-    /// The writer that has been in longest. `None` without one, until this peer is in, and while it has to resynchronise before it
-    /// knows. A successor names its predecessor until it has compared.
+    /// The writer that has been in the room longest. It is `None` if there is no writer, before this peer has
+    /// entered, and while it must resynchronise to find out. A successor reports its predecessor until it has
+    /// compared its states.
     #[must_use]
     pub const fn host(&self) -> Option<PeerId> {
         self.room.host
     }
 
-    /// Whether this peer is the host and does not resign.
+    /// Whether this peer is the host and is not resigning.
     fn holds_role(&self) -> bool {
         self.room.host == Some(self.me) && self.room.resignation.is_none()
     }
@@ -56,7 +58,7 @@ impl Peer {
                 .are_states_current(self.now.wall_ms)
     }
 
-    /// Hands the role of the host to the next member, and goes to the end of the line.
+    /// Hands the role of the host to the next writer. This peer takes the last rank.
     pub fn resign(&mut self, now: Now, call: Call) {
         self.set_time(now);
         if !self.holds_role() {
@@ -69,7 +71,7 @@ impl Peer {
         });
     }
 
-    /// The successor has the last writes, or cannot be reached.
+    /// Ends the wait for the successor, which has received the last writes or is unreachable.
     pub(in crate::peer) fn on_handed_over(&mut self) {
         if let Some(it) = (self.room.resignation.as_mut()).filter(|it| it.has_stepped_down) {
             it.deadline = self.now.mono;
@@ -83,7 +85,7 @@ impl Peer {
         let is_due = self.now.mono >= resignation.deadline;
         if resignation.has_stepped_down {
             if is_due {
-                // A member that has begun to catch up meanwhile has no rank to give up.
+                // A member that has begun to resynchronise meanwhile has no rank to give up.
                 if self.members.is_in() {
                     self.members.rank_last(self.now);
                 }
@@ -122,7 +124,7 @@ impl Peer {
         }
     }
 
-    /// Works the host out again if anything has changed that decides it.
+    /// Calls [`find_host`](Self::find_host), which scans the member list, only if its inputs have changed.
     pub(super) fn check_host(&mut self) {
         let is_out_of_reach = !self.members.is_in() && !self.is_linked();
         let room = &mut self.room;
@@ -144,6 +146,8 @@ impl Peer {
         ranks.filter(|it| !self.blocked.contains(&it.1))
     }
 
+    /// Determines the host, and reports a change. If this peer is the successor, it starts to compare its states
+    /// first.
     pub(in crate::peer) fn find_host(&mut self) {
         let has_stepped_down = self.room.resignation.is_some_and(|it| it.has_stepped_down);
         let own = (self.members.rank()).filter(|_| !self.room.is_viewer && !has_stepped_down);
@@ -151,7 +155,8 @@ impl Peer {
         let (first, old) = (earlier().min(), self.room.host);
         let is_host_or_successor = own.is_some() && earlier().nth(1).is_none();
         self.room.is_host_or_successor = is_host_or_successor;
-        // A member that has lost its links cannot tell who has taken over. The next in line may be the one that is asleep.
+        // A member that has lost its links cannot tell who has taken over. The next in line may be the one that is
+        // asleep.
         let knows_room = self.members.is_in() || self.is_linked();
         let was_taking_over = std::mem::take(&mut self.room.is_taking_over);
         let host = match first {
@@ -172,7 +177,8 @@ impl Peer {
         self.note_earlier_writers(own);
         if host != old {
             self.room.host = host;
-            // An application hears that the host has left only now, so that its listener finds the new one.
+            // The old host's leave is reported only now, so that the application's listener already sees the new
+            // host.
             let has_left = |it: &PeerId| *it != self.me && !self.is_shown(*it);
             self.out.extend(old.filter(has_left).map(Output::Unlisted));
             self.out.push_back(Output::Host);

@@ -1,4 +1,5 @@
-//! The shared states' way between the [`Exchange`] and the mesh.
+//! Connects the [`Exchange`], which synchronises shared states, to the network. New writes go out as broadcasts,
+//! and comparisons between two members use direct messages.
 
 use std::time::Duration;
 
@@ -13,13 +14,15 @@ use crate::peer::life::Progress;
 use crate::peer::{CHANNEL, Encoded, Origin, Output, Peer};
 use crate::state::{Around, Exchange};
 
-/// Shortest time between two broadcasts of writes. It leaves more than half of a peer's rate to the application.
+/// The shortest time between two broadcasts of writes. It leaves more than half of a peer's rate limit to the
+/// application.
 const MIN_BROADCAST_INTERVAL: Duration = Duration::from_millis(33);
 
-/// For this long at least, and twice that at most, a broadcast of writes counts as under way.
+/// A write is assumed to be in flight for one to two of these periods.
 const RECENT_WRITE_WINDOW: Duration = Duration::from_secs(1);
 
 impl Peer {
+    /// Runs the exchange, reports its progress to `Life`, and sends its messages.
     pub(super) fn advance_exchange(&mut self) {
         self.room.exchange.stretch = self.stretch;
         let (now, room) = (self.now.mono, &mut self.room);
@@ -49,7 +52,7 @@ impl Peer {
         room.exchange.was_repaired |= std::mem::take(&mut tables.has_news_from_store);
         room.exchange.hold(!room.life.is_serving(now));
         let mut digest = Vec::new();
-        // Most rooms have no states, and this runs for each message.
+        // Skip the work in rooms without states, because this code runs for every message.
         if room.exchange.progress().is_some() || tables.version() > 0 {
             let around = Around {
                 members: &self.members,
@@ -126,7 +129,8 @@ impl Peer {
         self.is_sending = true;
     }
 
-    /// Puts this peer's writes that may still be under way before a request or its answer, so the receiver reads them first.
+    /// Prepends our recent writes to a request or a response, which could overtake their broadcast. The receiver
+    /// therefore always applies the writes first.
     pub(in crate::peer) fn prepend_recent_writes(
         &mut self,
         to: PeerId,
@@ -158,6 +162,8 @@ impl Peer {
         }
     }
 
+    /// Passes a state item to the exchange. What is accepted depends on whether its sender and this peer are
+    /// writers.
     pub(in crate::peer) fn on_state_item(&mut self, origin: Origin, item: &Item<'_>) {
         let (room, from) = (&mut self.room, (origin.from, origin.is_direct));
         let mut documents = room.documents.lock();

@@ -1,4 +1,5 @@
-//! Writers and viewers, and viewers whose code is changed. tests/it/store/keys.rs has what those try at the store.
+//! Tests of rooms with writers and viewers, including viewers that run modified code. Their attempts to write to
+//! the store are tested in tests/it/store/keys.rs.
 
 use std::time::Duration;
 
@@ -92,7 +93,8 @@ fn of_two_writers_that_join_a_room_of_viewers_together_only_one_finds_it_empty()
     assert_eq!((waiting.len(), fills), (0, 1));
 }
 
-/// That happens when their offers cross. The newcomer may be in by then, although the founder has heard nothing from it.
+/// A link is replaced when two offers cross. The newcomer may be in by then, although the founder has heard nothing
+/// from it.
 #[test]
 fn the_founder_stays_the_host_if_its_first_link_is_replaced_at_once() {
     let mut world = World::room(8, 1);
@@ -124,7 +126,7 @@ fn the_founder_stays_the_host_if_its_first_link_is_replaced_at_once() {
     );
 }
 
-/// A line of a writer, a viewer with changed code and an honest viewer.
+/// Links a writer to a viewer with modified code, and that viewer to an honest one.
 fn line() -> (World, [usize; 3]) {
     let mut world = World::room(8, 1);
     let writer = join(&mut world, true, &[]);
@@ -145,7 +147,7 @@ fn assert_intact(world: &World, honest: &[usize]) {
     }
 }
 
-/// This member's states as the answer to a question, with its end and a digest.
+/// Encodes this member's states as a reply in the exchange: the writes, the end marker and a digest.
 fn answer_of(world: &World, at: usize) -> Vec<u8> {
     let writes = world.nodes[at].documents.lock().tables.encode("board", 0);
     let items = [0, 3, 1].map(|number| {
@@ -228,7 +230,8 @@ fn a_viewer_is_never_the_host_and_does_not_decide_which_writer_is() {
     assert!(world.is_current(oldest) && world.is_current(viewer));
     assert_eq!((world.host(oldest), world.host(viewer)), (None, None));
     world.nodes[oldest].peer.room.is_viewer = false;
-    // The last rank there is. Writers that ranked after it would be in the order of their addresses.
+    // This record claims the last possible rank. If writers had to rank after it, they would tie and be ordered by
+    // address.
     let (topic, identity) = (InfoHash::of_topic(TOPIC), Identity::from_seed(&[9; 32]));
     let last = Record::sign(&identity, &topic, u64::MAX << 20, Some(("", "")));
     bring(&mut world, viewer, &[last]);
@@ -315,7 +318,7 @@ fn viewers_alone_read_the_store_and_skip_a_record_that_no_writer_signed() {
     );
     run(&mut world, SECOND);
     assert_intact(&world, &[viewer]);
-    // It saves nothing, not even what a writer has sent it and the store lacks.
+    // The viewer saves nothing, not even a writer's change that the store lacks.
     let writer = join(&mut world, true, &[viewer]);
     world.set(writer, "round", "2");
     run(&mut world, 60 * SECOND);
@@ -360,8 +363,8 @@ fn writers_agree_across_viewers_and_a_viewer_gets_what_it_has_missed() {
     assert_eq!(world.get(deaf, "missed").as_deref(), Some("1"));
 }
 
-/// Viewers join within a minute, while the writer changes a kept state of 100 KB every two seconds. Returns how many times its
-/// size the writer has sent, and the longest time until a viewer was current.
+/// Viewers join within a minute, while the writer changes a kept state of 100 KB every two seconds. Returns the
+/// writer's traffic as a multiple of the state's size, and the longest time until a viewer was current.
 fn audience(viewers: usize, seed: u64) -> (f64, Duration) {
     let mut world = World::room(8, seed);
     let keeping = |can_write, links| Join {

@@ -1,7 +1,10 @@
-//! The broadcasts that wait for their turn, in the order of their calls.
+//! The queue of unsent broadcasts and flushes, in the order of their calls.
 //!
-//! Invariants: those of one lane without a key leave in order, and so do those of one key. A flush leaves after everything
-//! before it. The queue is bounded in bytes, and refuses what does not fit.
+//! # Invariants
+//!
+//! - Within a lane, the broadcasts without a `latest` key leave in order, and so do those that share a key.
+//! - A flush leaves after everything that was queued before it.
+//! - The queue is bounded in bytes, and refuses a broadcast that does not fit.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -12,13 +15,14 @@ use crate::direct::{LEAST_BYTES, QUEUE_BYTES};
 use crate::peer::interface::{Call, Data, Failure};
 use crate::time::Mono;
 
-/// Largest broadcast that travels in one message; the size of a piece of a larger one.
+/// The largest broadcast that travels as one message. Larger ones are split into chunks of this size.
 pub(super) const MAX_UNCHUNKED_BYTES: usize = easypeers_proto::crypto::manifest::CHUNK;
 
-/// Bytes that wait: four of the largest messages.
+/// This is enough for four messages of the maximum size.
 const MAX_QUEUED_BYTES: usize = QUEUE_BYTES;
 
-/// Callers that wait for one broadcast with a key. The next one gets a place of its own.
+/// A broadcast inherits the callers of the one that it replaces. At this limit, the next broadcast is queued
+/// separately.
 const MAX_CALLERS_PER_MESSAGE: usize = 1024;
 
 /// A broadcast, or an item of a channel.
@@ -27,7 +31,7 @@ pub(super) struct Queued {
     pub(super) data: Data,
     pub(super) since: Mono,
     pub(super) lane: Lane,
-    /// A newer message with the same key takes its place.
+    /// The `latest` key. A newer message with the same lane and key replaces this one.
     pub(super) latest: Option<String>,
     pub(super) callers: Vec<Call>,
 }
@@ -37,21 +41,22 @@ impl Queued {
         self.data.1.len()
     }
 
+    /// The bytes that count towards the queue's limit. The minimum also bounds the number of messages.
     fn weight(&self) -> usize {
         self.size().max(LEAST_BYTES)
     }
 
-    /// Whether it is outside the order of plain broadcasts.
+    /// Whether this message is ordered independently of plain broadcasts.
     fn has_own_order(&self) -> bool {
         self.latest.is_some() || self.lane != Lane::PLAIN
     }
 }
 
-/// What waits for its turn.
+/// An entry of the queue.
 #[derive(Debug)]
 pub(super) enum Waiting {
     Message(Queued),
-    /// Somebody wants to know when everything before it has arrived.
+    /// A call that waits until all earlier messages have been confirmed.
     Flush(Call),
 }
 
@@ -64,21 +69,23 @@ impl Waiting {
     }
 }
 
-/// All that waits.
+/// The unsent broadcasts and flushes.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     waiting: VecDeque<Waiting>,
-    /// Items of channels that no neighbour can take, and the flushes behind them. They are older than the others of their lanes.
+    /// Items that are set aside because no neighbour supports channels, and the flushes behind them. They are older
+    /// than the entries of their lanes in `waiting`.
     parked: VecDeque<Waiting>,
     pub(super) bytes: usize,
-    /// Messages that are [apart](Queued::has_own_order). Without any, the queue is never searched.
+    /// The number of messages with [their own order](Queued::has_own_order). At zero, searches of the queue are
+    /// skipped.
     with_own_order: usize,
-    /// Messages with a key.
+    /// The number of messages with a `latest` key.
     pub(super) keyed: usize,
 }
 
 impl Queue {
-    /// Queues a message, or lets it take the place of one with its key.
+    /// Queues a message, or replaces a queued one that has the same lane and `latest` key.
     pub(super) fn push(&mut self, new: Queued) -> Result<(), Failure> {
         let all = self.parked.iter_mut().chain(&mut self.waiting);
         let same = all.take_while(|_| new.latest.is_some());
@@ -93,7 +100,8 @@ impl Queue {
             });
         let replaced = older.as_ref().map_or(0, |old| old.weight());
         let bytes = (self.bytes.saturating_sub(replaced)).saturating_add(new.weight());
-        // One without callers is the copy of a datagram. It is small, there are few, and nobody could be told of a refusal.
+        // A message without callers is the reliable copy of a datagram, and may exceed the limit. Such copies are
+        // small and few, and nobody could be told of a refusal.
         if bytes > MAX_QUEUED_BYTES && !new.callers.is_empty() {
             return Err(match new.size() > LEAST_BYTES {
                 true => Failure::Busy,
@@ -118,7 +126,7 @@ impl Queue {
         self.waiting.push_back(Waiting::Flush(call));
     }
 
-    /// The first in line, if that is a message.
+    /// The first entry, unless it is a flush.
     pub(super) fn front(&self) -> Option<&Queued> {
         self.waiting.front()?.message()
     }
@@ -139,7 +147,7 @@ impl Queue {
         Some(first)
     }
 
-    /// Appends the next items of its channel to one that was just popped, as far as they fit into one envelope.
+    /// Moves queued items of the same channel into `first`, which was just popped, until its envelope is full.
     pub(super) fn fill_envelope(&mut self, first: &mut Queued) {
         if first.lane == Lane::PLAIN || first.latest.is_some() || first.size() > MAX_UNCHUNKED_BYTES
         {
@@ -169,7 +177,8 @@ impl Queue {
         first.data = (Content::Binary, bytes.into());
     }
 
-    /// Moves a small message to the front that follows none of those before it. Returns whether there was one.
+    /// Moves to the front the first small message that need not stay behind any earlier one. Returns whether there
+    /// was such a message.
     pub(super) fn let_one_overtake(&mut self) -> bool {
         let mut orders = HashSet::new();
         let waiting = self.waiting.iter().enumerate();
@@ -187,7 +196,8 @@ impl Queue {
         passing.map(|it| self.waiting.push_front(it)).is_some()
     }
 
-    /// Sets the first in line aside while it needs a neighbour that takes channels.
+    /// Sets aside the channel items at the front, and the flushes behind them, so that plain broadcasts can
+    /// proceed.
     pub(super) fn park(&mut self) {
         while let Some(first) = self.waiting.front()
             && first
@@ -198,14 +208,14 @@ impl Queue {
         }
     }
 
-    /// What was set aside is first in line again.
+    /// Returns the parked entries to the front of the queue.
     pub(super) fn unpark(&mut self) {
         while let Some(last) = self.parked.pop_back() {
             self.waiting.push_front(last);
         }
     }
 
-    /// Fails the items that were set aside and whose `end` has come. Returns the end of the next one.
+    /// Fails the parked items whose deadline, as computed by `end`, has passed. Returns the next deadline.
     pub(super) fn expire_parked(
         &mut self,
         now: Mono,
@@ -223,7 +233,7 @@ impl Queue {
                     self.subtract_from_totals(&message);
                     fail(message.callers);
                 }
-                // What was before it has left, so its place among the others does not matter.
+                // Everything before this flush has left the queue, so it can go to the front.
                 flush @ Waiting::Flush(_) => self.waiting.push_front(flush),
             }
         }

@@ -1,4 +1,4 @@
-//! Broadcasts on their way to a mesh that has nothing but itself.
+//! Tests of the sender's queueing, ordering and timeouts, without a network.
 
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::place::Place;
@@ -11,7 +11,7 @@ use crate::peer::Ed25519;
 use crate::rate::AUTHOR_RATE;
 use crate::testing::clocks;
 
-/// A sender, and a mesh that has nothing but itself.
+/// A sender, and a mesh that starts without neighbours.
 struct Test {
     sender: Sender,
     signer: Signer,
@@ -112,7 +112,7 @@ impl Test {
         self.mesh.handle(now, Input::Frame { link, frame });
     }
 
-    /// What the mesh is given next, with its number of pieces.
+    /// Runs the sender once. Returns the message that it publishes, and the number of its chunks.
     fn next(&mut self) -> Option<(Arc<Signed>, usize)> {
         let (now, has_room, signer) = (clocks(self.now), self.has_room, &mut self.signer);
         (self.sender).next(now, &self.mesh, |_| has_room, self.is_alone, signer);
@@ -141,7 +141,7 @@ fn a_caller_is_answered_when_its_broadcast_is_sent() {
     assert_eq!(test.answer(answer).unwrap(), Ok(Answer::Sent(message.id)));
 }
 
-/// Hashing a large one takes longer than sending the small ones after it.
+/// The order holds although hashing a large broadcast takes longer than sending the small ones after it.
 #[test]
 fn broadcasts_go_out_in_the_order_of_their_calls() {
     let mut test = Test::new();
@@ -175,7 +175,7 @@ fn broadcasts_go_out_in_the_order_of_their_calls() {
     assert_eq!(sent, [0, 3, 0, 1024, 0, 2, 0, 0]);
 }
 
-/// Its pieces go out when neighbours ask for them.
+/// The chunks are sent only when neighbours request them.
 #[test]
 fn the_largest_broadcast_needs_room_only_for_its_manifest() {
     for size in [

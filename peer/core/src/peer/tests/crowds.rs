@@ -48,7 +48,8 @@ fn false_leaves(world: &World) -> usize {
     events.filter(is_false).count()
 }
 
-/// Lets one step pass in which each member has CPU time for its timers and for this many frames. The others wait for it.
+/// Lets one step pass in which each member has CPU time for its timers and for this many frames. Further frames
+/// stay queued.
 fn step_with(world: &mut World, step: Duration, frames: usize) {
     let living = world.awake();
     living.iter().for_each(|at| world.sleep(*at));
@@ -83,8 +84,8 @@ fn load(world: &mut World, time: Duration, mut step: impl FnMut(&mut World)) -> 
     broadcasts
 }
 
-/// Runs the load with this share of the CPU time that it needs, and goes on with no more until hardly a frame waits. So repairs must not
-/// keep the room overloaded.
+/// Runs the load with this share of the CPU time that it needs, and keeps that limit until the queues have drained.
+/// This fails if repair traffic keeps the room overloaded.
 fn overload(share: f64, time: Duration) -> (World, usize) {
     let mut world = room(30, 1);
     let before = world.costs.frames;
@@ -163,7 +164,7 @@ fn writes_that_overload_delays_are_not_sent_twice() {
     }
     while (world.awake().iter()).any(|at| world.board(*at).len() < 200) {
         assert!(world.now < start + 60 * SECOND, "keys are missing");
-        // On a full machine, the timers are late too.
+        // On an overloaded machine, the timers are late too.
         step_with(&mut world, 3 * STEP, 9);
     }
     let pulled = (world.costs.pulled - before.pulled) as f64 / 200.0 / 200.0;

@@ -1,4 +1,4 @@
-//! The role of the host passes on without a number being given twice.
+//! Tests of the host's handover. The host issues consecutive numbers, and no number may be issued twice.
 
 use std::time::Duration;
 

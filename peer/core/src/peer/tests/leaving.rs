@@ -1,4 +1,4 @@
-//! A quiet flush or close means that a member who stays has the message, if there is one.
+//! Tests that a flush or close succeeds only if a member that stays has the message, or if nobody stays.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What can happen to a member of a room, to its tracker and to its store.
+//! The faults that the random tests inject into members, the tracker, the store and the backend.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ impl Room {
         }
     }
 
-    /// The machine is suspended, so its connections die without a word.
+    /// Suspends the member's machine. Its connections die without either end being notified.
     pub(super) fn suspend(&mut self, at: usize) {
         self.world.sleep(at);
         self.world.isolate(at, false, false);
@@ -41,7 +41,7 @@ impl Room {
         (self.world).wake(at, if is_suspended { time } else { Duration::ZERO });
     }
 
-    /// One falls asleep before the others. Hours later, they wake one by one.
+    /// Suspends the member `first`, and after `time` all others. Hours later, they wake one by one.
     fn night(&mut self, first: usize, time: Duration) {
         let mut all = self.world.awake();
         self.suspend(first);
@@ -59,7 +59,7 @@ impl Room {
         }
     }
 
-    /// Nobody is told.
+    /// Stops a member without notifying its neighbours.
     pub(super) fn crash(&mut self, at: usize) {
         self.world.isolate(at, false, false);
         self.world.crash(at);
@@ -97,7 +97,7 @@ impl Room {
         self.members.iter_mut().for_each(|it| it.linked = None);
     }
 
-    /// The member visits another swarm, and writes the moment it has chosen each.
+    /// The member visits another swarm and returns. It writes immediately after each switch.
     fn wander(&mut self, at: usize, time: Duration) {
         let is_viewer = self.members[at].is_viewer;
         for (topic, key) in [("elsewhere", "1 moved"), (TOPIC, "0 back")] {

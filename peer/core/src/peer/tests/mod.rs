@@ -1,11 +1,14 @@
-//! Members of a room write, ask the host, resign, sleep for seconds or hours, crash, close, change swarm and lose their links,
-//! while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses the seeds, and
-//! `PASS_SEEDS` those of rooms with passes.
+//! Random and scripted tests of whole rooms.
 //!
-//! - `room`: the application and the rules that are checked. `tally`, `successor`: two more rules. `parts`: the one excuse.
-//! - `mishaps`: what happens to the room. `host`, `takeover`: tests of how the role passes on.
-//! - `stale`: members with old data. `crowds`: large and overloaded rooms. `passes`: expiry, renewal and removal.
-//! - `leaving`: the last messages of members that close.
+//! Members write, ask the host, resign, sleep for seconds or hours, crash, close, change swarm and lose their
+//! links, while the tracker is slow, miscounts, restarts, is restored and fills up. `LIFE_SEEDS=300..4000` chooses
+//! the seeds, and `PASS_SEEDS` those of rooms with passes.
+//!
+//! - `room` has the application and its invariants, and `tally` and `successor` add two more.
+//! - `parts` detects the one case in which a stale host is tolerated, or *excused*.
+//! - `mishaps` injects the faults.
+//! - The scripted tests cover changes of the host (`host`, `takeover`), members with old data (`stale`), large and
+//!   overloaded rooms (`crowds`), authentication (`passes`) and the last messages before a close (`leaving`).
 
 mod crowds;
 mod host;
@@ -38,7 +41,7 @@ fn the_same_holds_while_passes_expire_and_users_are_removed() {
     try_seeds("PASS_SEEDS", "0..100", true);
 }
 
-/// These have a split that heals right after a roll call, and a member with a partial list.
+/// These seeds produce a partition that heals right after a roll call, and a member with a partial list.
 #[test]
 fn rare_seeds_hold_too() {
     for seed in [6528, 17107] {
@@ -87,8 +90,8 @@ fn try_seeds(variable: &str, default: &str, has_passes: bool) {
     }
 }
 
-/// The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and the speed of the network. Returns whether it has
-/// needed the excuse for parts that meet.
+/// Runs one random scenario. The seed also chooses the size of the room, `keep`, keys, the shape of the mesh and
+/// the speed of the network. Returns whether a stale host was excused because two parts of the room had just met.
 fn live(seed: u64, has_passes: bool) -> bool {
     let mut tracker = Tracker::default();
     tracker.is_sparse = seed.is_multiple_of(4);

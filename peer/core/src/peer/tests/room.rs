@@ -58,9 +58,9 @@ pub(super) struct Member {
     awake: Mono,
     /// The line that was last printed for it.
     trace: String,
-    /// The last round of catching up in which it came in.
+    /// The last round of resynchronisation in which it entered the room.
     entered: u64,
-    /// Whether it had a link at the step before, and the count that it had then.
+    /// Whether it had a link at the previous step, and the tracker's count at that step.
     before: (bool, Option<usize>),
     /// When it last had a working link, unless somebody has said goodbye since.
     pub(super) linked: Option<Mono>,
@@ -352,7 +352,7 @@ impl Room {
             let misses_somebody = member
                 .linked
                 .is_some_and(|it| now < it + ZERO_COUNT_DISTRUST_PERIOD);
-            // A limit: a member that knows nobody has to believe a tracker that counts nobody.
+            // A member that knows of no other has to believe a tracker's count of zero, even a wrong one.
             assert!(
                 waited >= Some(RESYNC_TIMEOUT) || (is_empty && !misses_somebody),
                 "{now:?}: {at} went on alone with a count of {told:?}, after {waited:?} at the tracker"

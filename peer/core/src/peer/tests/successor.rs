@@ -1,4 +1,5 @@
-//! A rule without an excuse: a new host has every write of the count that its neighbours had when it came first in line.
+//! Checks an invariant without exceptions: a new host has every write of the count that its neighbours had when its
+//! rank became the earliest.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use crate::time::Mono;
 
 #[derive(Default)]
 pub(super) struct Successor {
-    /// While it is first in line and not yet the host: each link, since when that had worked, and the time of the count at its end.
+    /// What the member must know before it becomes the host. Each entry has a link, since when it has worked, and
+    /// the timestamp of that neighbour's count.
     owed: Option<Vec<(LinkId, Mono, u64)>>,
 }
 

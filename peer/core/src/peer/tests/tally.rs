@@ -1,4 +1,5 @@
-//! The rule for `update`, which has no excuse: a counter that is raised with it never falls, at a running member or in the store.
+//! Checks an invariant without exceptions: a counter that is raised with `update` never falls, at a running member
+//! or in the store.
 
 use std::collections::BTreeMap;
 

@@ -20,9 +20,9 @@ pub(crate) struct Backend {
     pub(crate) is_down: bool,
     /// Users that get no pass.
     pub(crate) denied: Vec<usize>,
-    /// What the tracker has accepted.
+    /// The removals that the tracker has accepted.
     pub(crate) removals: Vec<String>,
-    /// The seed of the key that signs, and those of the keys that its passes name.
+    /// The seed of the signing key. `keys` has the seeds of all keys that members are told to trust.
     pub(crate) signer: u8,
     pub(crate) keys: Vec<u8>,
 }
@@ -96,7 +96,7 @@ impl World {
         self.backend().denied.push(user);
     }
 
-    /// A membership begins.
+    /// Makes a new membership require passes, if the world has a backend.
     pub(super) fn require_passes(&mut self, at: usize) {
         if self.backend.is_some() {
             self.nodes[at].peer.require_passes();

@@ -14,7 +14,7 @@ use super::{Node, TOPIC, World};
 use crate::peer::keep::{Job, Keeper, Trouble};
 use crate::testing::clocks;
 
-/// The time that frames take in a room, and after which [`World::step`] looks at the tracker and the store again.
+/// The latency of links in a room, and the interval at which [`World::step`] runs the servers.
 pub(crate) const STEP: Duration = Duration::from_millis(50);
 
 /// The edit key or the view key of the room.
@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    /// Does for a keeper what its task in the library does.
+    /// Runs the jobs of a node's keeper, as the library's driver would.
     fn keep(&mut self, at: usize) {
         let (now, node) = (clocks(self.now), &mut self.nodes[at]);
         let is_up = self.tracker.as_ref().is_none_or(|it| it.started.is_some());
@@ -147,7 +147,7 @@ impl World {
         (pairs.map(|it| (it.key, it.value.unwrap().to_string()))).collect()
     }
 
-    /// As the application sees it, also before the peer has had a turn.
+    /// Whether the application sees this node as the host, even if its peer has not had a turn since a sleep.
     pub(crate) fn is_host(&self, at: usize) -> bool {
         let node = &self.nodes[at];
         let standing = node

@@ -67,7 +67,7 @@ impl Costs {
             }
         }
         self.frames += 1;
-        // With its length and type on the stream.
+        // Add the bytes that frame it on the stream.
         self.bytes += bytes.len() as u64 + 6;
     }
 }
@@ -78,7 +78,7 @@ const fn latency(link: LinkId) -> Duration {
 }
 
 impl World {
-    /// A link that both ends have proven. `a` made the offer.
+    /// Creates a link whose handshake is complete. `a` made the offer.
     pub(crate) fn link(&mut self, a: usize, b: usize) -> LinkId {
         self.last_link += 1;
         let (link, token) = (LinkId(self.last_link), self.rng.random());

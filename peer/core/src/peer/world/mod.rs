@@ -1,8 +1,11 @@
-//! Whole peers in virtual time, for the tests of every part. Links are queues, and every random choice comes from a seed that is
-//! printed.
+//! A simulated network of whole peers in virtual time, for the tests of this crate. Links are queues, and every
+//! random choice comes from a seed that is printed.
 //!
-//! - `node`: one peer, its clocks and its release. `links`: what happens to a frame on its way. `tests`: rules of a whole peer.
-//! - `documents`: an application with a shared state. `tracker`, `store`, `backend`: the servers, which only [`World::step`] runs.
+//! - `node` wraps one peer with its clocks, and can imitate older releases.
+//! - `links` delays, drops and delivers frames.
+//! - `documents` is an application with one shared state.
+//! - `tracker`, `store` and `backend` are the servers, which only [`World::step`] runs.
+//! - `tests` checks behaviour that involves several parts of a peer.
 
 mod backend;
 mod documents;
@@ -36,7 +39,7 @@ use crate::time::{Mono, Now};
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const TOPIC: &str = "world";
 
-/// No link holds a frame back. The simulator's links do.
+/// Surroundings in which links send every frame at once, unlike those of the simulator.
 pub(crate) struct Plain;
 
 impl Surroundings for Plain {
@@ -45,7 +48,7 @@ impl Surroundings for Plain {
     }
 }
 
-/// The same in a browser tab, which may be hidden.
+/// Like [`Plain`], but in a browser tab that may be hidden.
 struct Tab {
     is_hidden: bool,
 }
@@ -66,9 +69,9 @@ pub(crate) struct World {
     pub(crate) max_peers: usize,
     pub(crate) now: Mono,
     pub(crate) rng: Random,
-    /// The peers name the capability of member lists.
+    /// The peers advertise support for member lists.
     pub(crate) has_lists: bool,
-    /// Peers that agree on a new link get it.
+    /// An exchange of offer and answer creates a link.
     pub(crate) makes_links: bool,
     /// The two ends of each link.
     pub(crate) ends: BTreeMap<LinkId, [usize; 2]>,
@@ -78,24 +81,25 @@ pub(crate) struct World {
     pub(crate) dead: Vec<LinkId>,
     /// Links whose queues are full: broadcasts are dropped.
     pub(crate) full: Vec<LinkId>,
-    /// No WHO arrives.
+    /// WHO frames, which look up a member's keys, are dropped.
     pub(crate) drops_questions: bool,
     /// No walk arrives, so links stay as the test makes them.
     pub(crate) drops_walks: bool,
     /// The share of the copies of broadcasts that get lost.
     pub(crate) loss: f64,
-    /// The same for sealed messages and their acknowledgements. With it, they also overtake each other.
+    /// The share of relayed direct messages and acknowledgements that get lost. If it is set, they are also
+    /// reordered.
     pub(crate) relay_loss: Option<f64>,
-    /// Time that a link needs for a piece of a large broadcast, and until when each end is busy with them.
+    /// The time that a link needs to send one chunk. `busy` says until when each end is sending chunks.
     pub(crate) piece: Duration,
     busy: BTreeMap<(LinkId, usize), Mono>,
     pub(crate) costs: Costs,
-    /// Without one, the test gives the peers their counts and links.
+    /// Without a tracker, the test gives the peers their counts and links.
     pub(crate) tracker: Option<Tracker>,
     pub(crate) store: Store,
-    /// With one, the room has passes.
+    /// With a backend, the room requires passes.
     pub(crate) backend: Option<Backend>,
-    /// What is on its way, by its time and its turn.
+    /// The arrivals in flight, ordered by their time and then by a serial number.
     queue: BTreeMap<(Mono, u64), (usize, LinkId, Arrival)>,
     serial: u64,
     /// The number of the last link. It decides the latency.
@@ -249,7 +253,7 @@ impl World {
         all.filter(|at| self.nodes[*at].is_awake()).collect()
     }
 
-    /// Clocks have jumped, and no peer takes that for a sleep. A driver of a bare [`mesh::Mesh`] does not either.
+    /// Keeps the peers from taking a jump of the clocks for a sleep, to test what a bare [`mesh::Mesh`] would do.
     pub(crate) fn overlook_sleep(&mut self) {
         for node in &mut self.nodes {
             node.peer.now = node.clocks(self.now);
@@ -313,7 +317,7 @@ impl World {
 
     fn settle(&mut self, at: usize) {
         let node = &mut self.nodes[at];
-        // No output of a peer shows this one.
+        // `SameMesh` never becomes an output of the peer, so it is observed here.
         while let Some(effect) = node.peer.mesh.poll_effect() {
             node.has_met_own_mesh |= matches!(effect, Effect::Output(mesh::Output::SameMesh));
             node.peer.on_effect(effect, &Plain);
@@ -364,7 +368,7 @@ impl World {
         }
     }
 
-    /// Descriptions and connections are there at once.
+    /// Stands in for WebRTC: makes offers, answers and connections without delay.
     fn connect(&mut self, at: usize, output: &signal::Output) {
         use signal::{Input, Output};
         let (sdp, now) = ("description", self.nodes[at].clocks(self.now));

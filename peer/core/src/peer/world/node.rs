@@ -29,7 +29,7 @@ use crate::time::{Mono, Now};
 const HEADER_LEN: usize = 87;
 const SIGNATURE_LEN: usize = 64;
 
-/// Signatures that are blank and always fit.
+/// A stub that writes zeros as signatures, and accepts every record.
 #[derive(Debug)]
 struct Blank(Random);
 
@@ -103,7 +103,7 @@ pub(crate) struct Node {
     pub(crate) slept: Duration,
     /// It neither sends nor takes additions, like a peer of the first release.
     pub(crate) is_old: bool,
-    /// It does not name the capability of the tree, like a peer of the second release.
+    /// It does not advertise support for the broadcast tree, like a peer of the second release.
     pub(crate) lacks_tree: bool,
     /// It keeps a member list, but never comes in, like a peer of the second release.
     pub(crate) lacks_states: bool,
@@ -205,7 +205,7 @@ impl Node {
         }
     }
 
-    /// The time by its clocks, while it is this late in the world.
+    /// What this node's clocks show at the world's time `now`.
     pub(crate) fn clocks(&self, now: Mono) -> Now {
         Now {
             mono: now - self.slept,

@@ -34,7 +34,7 @@ impl Store {
             Action::Compact { through, snapshot } => {
                 let at = find(through).ok_or_else(|| Trouble::new("stale", ""))?;
                 self.records.splice(..=at, [(mark, snapshot.to_vec())]);
-                // No mark from before the snapshot counts any more.
+                // A snapshot invalidates all earlier marks.
                 for (mark, _) in &mut self.records {
                     self.marks += 1;
                     *mark = self.marks.to_be_bytes();

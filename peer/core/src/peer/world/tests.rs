@@ -1,4 +1,4 @@
-//! Rules of a whole peer that no single part decides, or that take its timers.
+//! Tests of behaviour that involves several parts of a peer, or its timers.
 
 use easypeers_proto::wire::item::{Item, ItemKind};
 
@@ -12,7 +12,7 @@ fn flush(world: &mut World, at: usize) -> Call {
     world.call(at, |peer, now, call| peer.flush(now, call))
 }
 
-/// Everybody sends a message of this size to all and to each, and a value of which only the newest counts.
+/// Every node sends a broadcast and direct messages of this size, then a `latest` value, and flushes.
 fn talk(world: &mut World, size: usize) -> Vec<(usize, Call)> {
     let (all, mut calls) = (0..world.nodes.len(), Vec::new());
     for from in all.clone() {
@@ -33,7 +33,8 @@ fn talk(world: &mut World, size: usize) -> Vec<(usize, Call)> {
     calls
 }
 
-/// A full room wants more links than there are members, so walks go round in it. In a ring, direct messages need relays.
+/// In a small room, peers want more links than there are members, so their walks circle. In a ring, direct messages
+/// must be forwarded.
 #[test]
 fn honest_peers_reject_nothing() {
     let mut faults = Vec::new();
