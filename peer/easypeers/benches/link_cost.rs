@@ -11,13 +11,13 @@ use std::time::Duration;
 use easypeers::link::{Link, LinkError, LinkOptions, Transport, UdpPorts};
 use tokio::time::Instant;
 
-const LINKS: usize = 200;
+const LINK_COUNT: usize = 200;
 
 /// The port of links that share one.
-const PORT: u16 = 47_611;
+const SHARED_PORT: u16 = 47_611;
 
 /// How long the links are left idle.
-const IDLE: Duration = Duration::from_secs(20);
+const IDLE_TIME: Duration = Duration::from_secs(20);
 
 fn options(udp_ports: UdpPorts) -> LinkOptions {
     LinkOptions {
@@ -61,20 +61,20 @@ async fn measure(ports: UdpPorts) -> Result<(), Box<dyn Error>> {
     let _warm = pair(&a, &b).await?;
     let (memory, used) = (resident()?, cpu());
     let mut links = Vec::new();
-    for _ in 0..LINKS {
+    for _ in 0..LINK_COUNT {
         links.push(pair(&a, &b).await?);
     }
     let open = cpu() - used;
     let grown = resident()?.saturating_sub(memory);
     let (used, since) = (cpu(), Instant::now());
-    tokio::time::sleep(IDLE).await;
+    tokio::time::sleep(IDLE_TIME).await;
     let idle = (cpu() - used).as_secs_f64() / since.elapsed().as_secs_f64();
     println!(
-        "ports {ports}: {LINKS} links, both ends here: {grown} KiB resident, {:.0} KiB an end; \
+        "ports {ports}: {LINK_COUNT} links, both ends here: {grown} KiB resident, {:.0} KiB an end; \
          opening {:.1} ms CPU a link; idle {:.0} us CPU a second and end",
-        grown as f64 / (2 * LINKS) as f64,
-        open.as_secs_f64() * 1e3 / LINKS as f64,
-        idle * 1e6 / (2 * LINKS) as f64,
+        grown as f64 / (2 * LINK_COUNT) as f64,
+        open.as_secs_f64() * 1e3 / LINK_COUNT as f64,
+        idle * 1e6 / (2 * LINK_COUNT) as f64,
     );
     Ok(())
 }
@@ -83,7 +83,7 @@ async fn measure(ports: UdpPorts) -> Result<(), Box<dyn Error>> {
 async fn main() -> Result<(), Box<dyn Error>> {
     let one_port = std::env::args().any(|argument| argument == "one-port");
     let ports = if one_port {
-        UdpPorts::One(PORT)
+        UdpPorts::One(SHARED_PORT)
     } else {
         UdpPorts::Any
     };

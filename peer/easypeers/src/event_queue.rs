@@ -26,7 +26,7 @@ pub const EVENT_QUEUE: usize = 4096;
 pub const EVENT_BYTES: usize = 4 * MAX_MESSAGE;
 
 /// A stream that leaves direct messages unread for this long no longer holds up the other streams.
-const ABANDONED: Duration = Duration::from_secs(10);
+const UNREAD_STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Nothing here panics while it holds a lock.
@@ -119,7 +119,7 @@ impl Queue {
         if std::mem::take(&mut self.was_read) || self.directs.events.is_empty() {
             self.active = now;
         }
-        now >= self.active + ABANDONED
+        now >= self.active + UNREAD_STREAM_TIMEOUT
     }
 }
 
@@ -381,7 +381,7 @@ mod tests {
             events.send(message(number, &data, true));
         }
         assert_eq!(events.unread(), 5 * MAX_MESSAGE);
-        tokio::time::advance(ABANDONED).await;
+        tokio::time::advance(UNREAD_STREAM_TIMEOUT).await;
         assert_eq!(events.unread(), 5 * MAX_MESSAGE, "neither is read");
         read.recv().await;
         assert_eq!(events.unread(), 4 * MAX_MESSAGE);

@@ -8,11 +8,11 @@ use socket2::{Domain, Socket, Type};
 use crate::model::LinkError;
 
 /// With fewer files left than this, the limit explains a failure. A connection opens up to eight at once.
-const SPARE: usize = 16;
+const MIN_SPARE_FILES: usize = 16;
 
 /// The limit as an error, if it has been reached.
 pub(crate) fn exhausted() -> Option<LinkError> {
-    let sockets = (0..SPARE).map(|_| Socket::new(Domain::IPV4, Type::DGRAM, None));
+    let sockets = (0..MIN_SPARE_FILES).map(|_| Socket::new(Domain::IPV4, Type::DGRAM, None));
     cause_of(&sockets.collect::<io::Result<Vec<_>>>().err()?)
 }
 

@@ -109,12 +109,15 @@ async fn parts(batch: Batch) -> Array {
 /// Memory that is written for the first time is slow: 16 MiB hold a page up for 40 ms or more. Putting a message together has just
 /// done that twice, so the page gets a turn before each slice.
 async fn copy(bytes: &[u8]) -> Uint8Array {
-    const SLICE: usize = 2 << 20;
-    if bytes.len() <= SLICE {
+    const COPY_SLICE_BYTES: usize = 2 << 20;
+    if bytes.len() <= COPY_SLICE_BYTES {
         return bytes.into();
     }
     let array = Uint8Array::new_with_length(bytes.len() as u32);
-    for (slice, at) in bytes.chunks(SLICE).zip((0..).step_by(SLICE)) {
+    for (slice, at) in bytes
+        .chunks(COPY_SLICE_BYTES)
+        .zip((0..).step_by(COPY_SLICE_BYTES))
+    {
         crate::rt::sleep(std::time::Duration::ZERO).await;
         array.subarray(at, at + slice.len() as u32).copy_from(slice);
     }

@@ -27,15 +27,15 @@ const MAX_PROBE_SPACING: Duration = Duration::from_secs(4 * 3600);
 
 /// How long probes are more frequent after another tracker appeared or one came back, because meshes
 /// may have parted meanwhile. A peer that is newer than this has not seen that.
-const EAGER_TIME: Duration = Duration::from_secs(30);
+const EAGER_PROBING_PERIOD: Duration = Duration::from_secs(30);
 
-/// How much more frequent they are. Each tracker makes them so once in [`SPLIT_TIME`], because some come back every
+/// How much more frequent they are. Each tracker makes them so once in [`SPLIT_PROBING_PERIOD`], because some come back every
 /// minute.
 const EAGER_FACTOR: u32 = 32;
 
 /// How long probes in a large swarm are more frequent after several links were missing, because the network may have
 /// split. Most splits end soon.
-const SPLIT_TIME: Duration = Duration::from_secs(600);
+const SPLIT_PROBING_PERIOD: Duration = Duration::from_secs(600);
 
 /// How much more frequent they are then.
 const SPLIT_FACTOR: u32 = 4;
@@ -72,9 +72,9 @@ impl OfferPolicy {
     ) {
         let has_appeared = self.sizes.insert(tracker, size).is_none();
         // A peer that meets its first trackers has no mesh yet that could have parted from another.
-        let is_new = now < *self.met.get_or_insert(now) + EAGER_TIME;
+        let is_new = now < *self.met.get_or_insert(now) + EAGER_PROBING_PERIOD;
         let last = self.eager.get(&tracker);
-        if has_appeared && !is_new && last.is_none_or(|last| now >= *last + SPLIT_TIME) {
+        if has_appeared && !is_new && last.is_none_or(|last| now >= *last + SPLIT_PROBING_PERIOD) {
             self.eager.insert(tracker, now);
             self.spacing = None;
         }
@@ -94,7 +94,7 @@ impl OfferPolicy {
     /// Several links are missing, so the mesh may have split.
     pub(super) fn note_split(&mut self, now: Mono, rng: &mut Random) {
         self.spacing = None;
-        self.split_until = now + SPLIT_TIME;
+        self.split_until = now + SPLIT_PROBING_PERIOD;
         self.plan_probe(now, rng);
     }
 
@@ -108,7 +108,10 @@ impl OfferPolicy {
         let size = self.sizes.values().max().copied().unwrap_or(1);
         let size = u32::try_from(size).unwrap_or(u32::MAX);
         let swarm = SWARM_PROBE_SPACING * size;
-        let is_eager = self.eager.values().any(|last| now < *last + EAGER_TIME);
+        let is_eager = self
+            .eager
+            .values()
+            .any(|last| now < *last + EAGER_PROBING_PERIOD);
         let mean = if is_eager {
             swarm.max(self.spacing()) / EAGER_FACTOR
         } else if now < self.split_until {
@@ -215,9 +218,9 @@ mod tests {
         for _ in 0..members {
             let mut policy = OfferPolicy::default();
             policy.note_size(Mono::ZERO, TrackerId::new(0), members, &mut rng);
-            policy.note_size(EAGER_TIME, TrackerId::new(0), members, &mut rng);
+            policy.note_size(EAGER_PROBING_PERIOD, TrackerId::new(0), members, &mut rng);
             policy.offers(Mono::ZERO, 0, 6);
-            let end = EAGER_TIME + Duration::from_secs(60 * minutes);
+            let end = EAGER_PROBING_PERIOD + Duration::from_secs(60 * minutes);
             probes += probes_until(&mut policy, end, &mut rng);
         }
         let expected = 8.0 * minutes as f64;
@@ -247,7 +250,7 @@ mod tests {
         };
         let calm = mean(false, Mono::ZERO);
         let split = mean(true, Mono::ZERO);
-        let later = mean(true, SPLIT_TIME);
+        let later = mean(true, SPLIT_PROBING_PERIOD);
         // With 2,000 draws, chance changes the mean by some 2 %.
         let factor = f64::from(SPLIT_FACTOR);
         assert!((calm / split / factor - 1.0).abs() < 0.2, "{calm} {split}");

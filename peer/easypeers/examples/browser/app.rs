@@ -9,7 +9,7 @@ use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{MouseEvent, Response, UrlSearchParams, Window};
 
 /// Milliseconds between two frames.
-const FRAME: i32 = 33;
+const FRAME_INTERVAL_MS: i32 = 33;
 
 pub(crate) fn start() {
     // The standard library has no clock in a browser, so log lines have no time.
@@ -86,7 +86,10 @@ async fn run() -> Result<(), JsValue> {
         screen.set_text_content(Some(&text));
     });
     let frame = frame.into_js_value();
-    window.set_interval_with_callback_and_timeout_and_arguments_0(frame.unchecked_ref(), FRAME)?;
+    window.set_interval_with_callback_and_timeout_and_arguments_0(
+        frame.unchecked_ref(),
+        FRAME_INTERVAL_MS,
+    )?;
     Ok(())
 }
 

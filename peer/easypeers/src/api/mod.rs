@@ -30,16 +30,17 @@ use crate::driver::{self, Change, Command};
 use crate::event_queue::{EventSender, WeakEventSender};
 use crate::files::Files;
 use crate::model::{
-    About, AppState, Data, JoinError, MAX_MAX_PEERS, MAX_MESSAGE, MIN_MAX_PEERS, Options, PeerInfo,
-    Receipt, SendError, SendOptions, Shared, States, Stats, Status, TIMEOUTS, TrackerInfo, View,
+    ANNOUNCE_INTERVAL_BOUNDS, About, AppState, Data, JoinError, MAX_MAX_PEERS, MAX_MESSAGE,
+    MIN_MAX_PEERS, Options, PeerInfo, Receipt, SendError, SendOptions, Shared, States, Stats,
+    Status, TrackerInfo, View,
 };
 
 /// Commands that wait for the peer. A full queue returns [`SendError::Busy`] instead of waiting,
 /// because waiting senders would lose their order. It holds as many short messages as may wait to be sent.
-const COMMAND_QUEUE: usize = QUEUE_BYTES / LEAST_BYTES;
+const MAX_QUEUED_COMMANDS: usize = QUEUE_BYTES / LEAST_BYTES;
 
 /// Receivers of one message that are sent to at once. Messages wait for 4,096 receivers at most.
-const AT_ONCE: usize = 2048;
+const MAX_CONCURRENT_RECEIVERS: usize = 2048;
 
 /// A peer in the mesh of a topic. Clones are handles to the same peer; it runs until
 /// [`close`](Self::close) or until the last handle is dropped.
@@ -119,7 +120,7 @@ impl Easypeers {
             last_request: u64::from(u32::from_ne_bytes(crate::rt::random())) << 8,
             ..AppState::default()
         };
-        let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
+        let (commands, receiver) = mpsc::channel(MAX_QUEUED_COMMANDS);
         let files = Files::new(commands.downgrade());
         let home = InfoHash::of_topic(topic);
         let states = States::new(home, options.identifier.unwrap_or(home));
@@ -247,7 +248,7 @@ impl Easypeers {
         let data = checked(data.into())?;
         let sent = addresses.iter().map(|to| self.send_to(*to, data.clone()));
         futures_util::stream::iter(sent)
-            .buffered(AT_ONCE)
+            .buffered(MAX_CONCURRENT_RECEIVERS)
             .try_collect()
             .await
     }
@@ -498,7 +499,7 @@ impl Easypeers {
 }
 
 fn clamped(timeout: Duration) -> Duration {
-    timeout.clamp(TIMEOUTS.0, TIMEOUTS.1)
+    timeout.clamp(ANNOUNCE_INTERVAL_BOUNDS.0, ANNOUNCE_INTERVAL_BOUNDS.1)
 }
 
 fn checked(data: Data) -> Result<Data, SendError> {

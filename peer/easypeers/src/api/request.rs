@@ -11,8 +11,8 @@ use futures_util::FutureExt;
 use super::Easypeers;
 use crate::driver::{AppCommand, Command, with_value};
 use crate::model::{
-    AppError, Handler, LONGEST_REQUEST, Payload, REQUEST_TIMEOUT, Request, RequestError, SendError,
-    Target, within,
+    AppError, Handler, MAX_REQUEST_TIMEOUT, Payload, REQUEST_TIMEOUT, Request, RequestError,
+    SendError, Target, within,
 };
 
 impl Easypeers {
@@ -167,7 +167,7 @@ impl Easypeers {
             Target::Member(to) if to == self.address() => Err(SendError::ToSelf.into()),
             Target::Member(to) => Ok(Some(to)),
         }?;
-        let timeout = timeout.min(LONGEST_REQUEST);
+        let timeout = timeout.min(MAX_REQUEST_TIMEOUT);
         let mut item = Item::new(ItemKind::Request, name);
         (item.id, item.number) = (self.next_request(), timeout.as_millis() as u64);
         let (id, message) = (item.id, with_value(item, &question.to_value()?)?);

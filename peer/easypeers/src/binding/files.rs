@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// What JavaScript puts in front of its reason if a write found no room.
-const FULL: &str = "disk_full: ";
+const DISK_FULL_PREFIX: &str = "disk_full: ";
 
 #[derive(Debug, Default)]
 struct Open {
@@ -152,7 +152,7 @@ impl Script {
             Ok(_) => Ok(Vec::new()),
             // A browser refuses to read a file that has changed.
             Err(reason) if length > 0 => Err(FileError::new(FileErrorKind::Changed, &reason)),
-            Err(reason) => Err(match reason.strip_prefix(FULL) {
+            Err(reason) => Err(match reason.strip_prefix(DISK_FULL_PREFIX) {
                 Some(reason) => FileError::new(FileErrorKind::DiskFull, reason),
                 None => FileError::new(FileErrorKind::Io, &reason),
             }),

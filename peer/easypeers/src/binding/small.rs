@@ -5,7 +5,7 @@ use super::Entry;
 use crate::model::{ChannelBatch, Value};
 
 /// Bytes of JSON up to which escaping it is cheaper than a body.
-const SMALL: usize = 1024;
+const MAX_INLINE_JSON_BYTES: usize = 1024;
 
 /// The entry for a batch's message, if that is such a value without anything special.
 pub(super) fn small_value(batch: &ChannelBatch, at: usize) -> Option<Entry> {
@@ -13,7 +13,7 @@ pub(super) fn small_value(batch: &ChannelBatch, at: usize) -> Option<Entry> {
     let Value::Json(text) = &message.value else {
         return None;
     };
-    if text.len() > SMALL || message.meta.is_some() || message.late {
+    if text.len() > MAX_INLINE_JSON_BYTES || message.meta.is_some() || message.late {
         return None;
     }
     let quoted = |text: &str| serde_json::to_string(text).ok();

@@ -10,7 +10,7 @@ use crate::rt::Clock;
 
 /// The time in a pass is off by as long as the pass took to arrive. So a pass that has taken longer than this is not used, and a
 /// device's clock that differs by less is not corrected.
-const TOLERANCE_MS: u64 = 15_000;
+const CLOCK_TOLERANCE_MS: u64 = 15_000;
 
 #[derive(Debug, Clone)]
 pub(super) struct Account {
@@ -40,7 +40,7 @@ impl Account {
             if let Some(conflict) = self.shared.states.lock().conflict_with(&login) {
                 return Err(conflict.into());
             }
-            if clock.wall_ms().abs_diff(clock.started_ms()) > TOLERANCE_MS {
+            if clock.wall_ms().abs_diff(clock.started_ms()) > CLOCK_TOLERANCE_MS {
                 return Err("this device has slept before it answered".into());
             }
             let ahead_ms = login.pass.issued_ms.wrapping_sub(clock.wall_ms());
@@ -53,8 +53,8 @@ impl Account {
     /// Takes the room's key, the user and the time from a pass.
     pub(super) fn adopt(&self, login: &Login, ahead_ms: i64) {
         let states = &self.shared.states;
-        if ahead_ms.abs_diff(states.clock_offset()) > TOLERANCE_MS {
-            let is_wrong = ahead_ms.unsigned_abs() > TOLERANCE_MS;
+        if ahead_ms.abs_diff(states.clock_offset()) > CLOCK_TOLERANCE_MS {
+            let is_wrong = ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS;
             states.set_clock_offset(if is_wrong { ahead_ms } else { 0 });
         }
         states.lock().adopt(&self.topic, login);

@@ -26,13 +26,13 @@ pub(super) use crate::tracker::default_ice_servers;
 use crate::tracker::{self, DEFAULT_STUN};
 
 /// Time between two requests for STUN and TURN servers, whose credentials expire.
-const ICE_REFRESH: Duration = Duration::from_secs(300);
+const ICE_REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
-/// The same when a lost tracker is back.
-const ICE_RETRY: Duration = Duration::from_secs(10);
+/// The shorter time between two such requests when a lost tracker is back.
+const ICE_RECONNECT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The same after the first request that no tracker has answered. It doubles with each further one.
-const ICE_UNANSWERED: Duration = Duration::from_secs(2);
+/// The delay before a request that no tracker has answered is repeated. It doubles with each further failure.
+const ICE_FIRST_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Why a peer without WebRTC cannot link.
 const NO_FALLBACK: &str = "this peer does not use WebRTC, and no tracker offers the WebSocket fallback: \
@@ -40,7 +40,7 @@ const NO_FALLBACK: &str = "this peer does not use WebRTC, and no tracker offers 
 
 /// How long the first descriptions wait for the servers that trackers name. Most trackers answer that request as
 /// fast as they accept a WebSocket. When one names servers later, the offers are made again.
-const ICE_PATIENCE: Duration = Duration::from_secs(1);
+const ICE_SERVERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a task of the dialer brings.
 #[derive(Debug)]
@@ -144,7 +144,7 @@ impl Dialer {
             trackers: Vec::new(),
             token: None,
             asked: (Mono::ZERO, Duration::ZERO),
-            ice_back_off: ICE_UNANSWERED,
+            ice_back_off: ICE_FIRST_RETRY_DELAY,
             has_connected: false,
             connections: 0,
         }
@@ -242,7 +242,7 @@ impl Dialer {
         self.named.send_replace(Named::Asking);
         let late = self.jobs.clone();
         rt::spawn(async move {
-            rt::sleep(ICE_PATIENCE).await;
+            rt::sleep(ICE_SERVERS_TIMEOUT).await;
             let _ = late.send(Job::IceServersLate).await;
         });
     }
@@ -307,7 +307,7 @@ impl Dialer {
 
     /// Asks the trackers again soon.
     fn ask_soon(&mut self) {
-        self.asked.1 = self.asked.1.min(ICE_RETRY);
+        self.asked.1 = self.asked.1.min(ICE_RECONNECT_INTERVAL);
     }
 
     /// Asks the trackers for servers if it is time. Not to be called while they are switched off.
@@ -316,7 +316,7 @@ impl Dialer {
             return;
         }
         let is_first = self.asked.1.is_zero();
-        self.asked = (now, ICE_REFRESH);
+        self.asked = (now, ICE_REFRESH_INTERVAL);
         // All are asked at once. What counts is the first that names any.
         let (results, mut answers) = mpsc::channel(self.trackers.len());
         for tracker in self.trackers.clone() {
@@ -527,13 +527,13 @@ impl Dialer {
                 vec![reason, Action::Signal(Input::AttemptFailed { attempt })]
             }
             Job::IceRequestEnded(true) => {
-                self.ice_back_off = ICE_UNANSWERED;
+                self.ice_back_off = ICE_FIRST_RETRY_DELAY;
                 Vec::new()
             }
             // Silence does not mean that there are no servers.
             Job::IceRequestEnded(false) => {
                 self.asked.1 = self.asked.1.min(self.ice_back_off);
-                self.ice_back_off = ICE_REFRESH.min(2 * self.ice_back_off);
+                self.ice_back_off = ICE_REFRESH_INTERVAL.min(2 * self.ice_back_off);
                 Vec::new()
             }
             Job::IceServersLate => {

@@ -13,12 +13,12 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::items::with_value;
 use crate::model::{
-    AppError, InlineUser, LONGEST_REQUEST, MAX_REQUESTS, Request, RequestError, Shared, Value,
+    AppError, InlineUser, MAX_REQUEST_TIMEOUT, MAX_REQUESTS, Request, RequestError, Shared, Value,
 };
 use crate::rt;
 
 /// Characters of a handler's error that are sent.
-const MAX_REASON: usize = 1024;
+const MAX_REASON_CHARS: usize = 1024;
 
 /// A handler has ended: its requester, the request's id, and what to send back.
 pub(super) type Handled = (PeerId, u64, Option<Encoded>);
@@ -73,7 +73,7 @@ impl Handlers {
         let handler = shared.lock().handlers.get(item.name).cloned();
         let handler = handler.ok_or_else(|| AppError::NoHandler(name.clone()))?;
         let value = Value::read(item)?;
-        let timeout = Duration::from_millis(item.number).min(LONGEST_REQUEST);
+        let timeout = Duration::from_millis(item.number).min(MAX_REQUEST_TIMEOUT);
         let (stop, stopped) = oneshot::channel();
         self.running.insert((from, id), stop);
         let (handled, shared, me) = (self.handled.clone(), shared.clone(), self.me);
@@ -114,7 +114,7 @@ fn failure(name: &str, id: u64, failed: &RequestError) -> Encoded {
         AppError::Handler(reason) => (Refusal::Failed, reason.clone()),
         other => (Refusal::Failed, other.to_string()),
     };
-    let reason: String = reason.chars().take(MAX_REASON).collect();
+    let reason: String = reason.chars().take(MAX_REASON_CHARS).collect();
     let mut item = refusal.item(name, id);
     item.body = reason.as_bytes();
     let mut cause = failed.cause.to_string();
@@ -139,7 +139,7 @@ pub(super) fn read_response(from: PeerId, bytes: &[u8]) -> Result<Value, Request
 fn read_failure(item: &Item<'_>) -> RequestError {
     let reason = String::from_utf8_lossy(item.body)
         .chars()
-        .take(MAX_REASON)
+        .take(MAX_REASON_CHARS)
         .collect();
     let error = match Refusal::of(item) {
         Refusal::NoHandler => AppError::NoHandler(item.name.to_owned()),

@@ -17,8 +17,8 @@ use easypeers_proto::crypto::secret::KeyExchange;
 use easypeers_proto::wire::description::Hello;
 use easypeers_proto::wire::fallback::Line;
 
-use super::pair::{FIRST_WEBRTC, FIRST_WEBSOCKET, KeyedLink, Origin, Pair};
-use super::upgrade::TRIES_AT_FIRST;
+use super::pair::{FIRST_WEBRTC_RANK, FIRST_WEBSOCKET_RANK, KeyedLink, Origin, Pair};
+use super::upgrade::INITIAL_TRY_COUNT;
 use crate::link::carrier::{Direct, Pending};
 use crate::link::websocket::{Fallback, Refusal};
 use crate::link::{GATHER, LinkError};
@@ -26,14 +26,14 @@ use crate::rt::{self, Clock};
 
 /// The time that WebRTC gets before the tracker is asked to carry the link. WebRTC goes on trying
 /// afterwards, and replaces that link if it succeeds.
-const HEAD_START: Duration = Duration::from_secs(2);
+const WEBRTC_HEAD_START: Duration = Duration::from_secs(2);
 
 /// The same if no STUN or TURN server has answered in time, which suggests that UDP is blocked.
-const SHORT_HEAD_START: Duration = Duration::from_millis(500);
+const SHORT_WEBRTC_HEAD_START: Duration = Duration::from_millis(500);
 
 /// Time for the first link through the tracker. With the time for admission it must stay below the
 /// signalling's deadline for an attempt, or a wrong password would not be counted as a guess.
-const DIAL: Duration = Duration::from_secs(30);
+const FALLBACK_DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why there is no link.
 #[derive(Debug, thiserror::Error)]
@@ -115,7 +115,7 @@ impl Ours {
             remote,
             fallback: fallback.filter(|_| lines.is_some()),
             has_webrtc: lines.is_none_or(|(ours, theirs)| ours.has_webrtc && theirs.has_webrtc),
-            tries: TRIES_AT_FIRST.into(),
+            tries: INITIAL_TRY_COUNT.into(),
             has_been_direct: false.into(),
         }))
     }
@@ -155,8 +155,8 @@ impl Described {
         let sdp = pending.as_ref().map_or("", Pending::sdp);
         let was_answered = sdp.contains(" typ srflx") || sdp.contains(" typ relay");
         let head_start = match clock.now() >= GATHER && !was_answered {
-            true => SHORT_HEAD_START,
-            false => HEAD_START,
+            true => SHORT_WEBRTC_HEAD_START,
+            false => WEBRTC_HEAD_START,
         };
         Ok(Self {
             pending,
@@ -274,18 +274,18 @@ impl Opening {
     pub(super) async fn direct(self) -> Result<KeyedLink, DialError> {
         let pending = self.described.pending.ok_or(LinkError::Timeout)?;
         let link = pending.open(&self.theirs).await?;
-        Ok(Origin::new(&self.pair, FIRST_WEBRTC).with(link))
+        Ok(Origin::new(&self.pair, FIRST_WEBRTC_RANK).with(link))
     }
 
     /// Waits out the head start of WebRTC, and then makes a link through the tracker. It does not
     /// matter whether the WebRTC connection is open by then, because an open one may carry nothing.
     pub(super) fn through_tracker(&self) -> impl Future<Output = Option<KeyedLink>> + use<> {
-        let origin = Origin::new(&self.pair, FIRST_WEBSOCKET);
+        let origin = Origin::new(&self.pair, FIRST_WEBSOCKET_RANK);
         let head_start = self.described.head_start;
         async move {
             origin.pair.fallback.as_ref()?;
             rt::sleep(head_start).await;
-            rt::timeout(DIAL, Box::pin(origin.dial(|| ()))).await?
+            rt::timeout(FALLBACK_DIAL_TIMEOUT, Box::pin(origin.dial(|| ()))).await?
         }
     }
 }

@@ -21,7 +21,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use super::action::{Action, Count};
 use super::frames;
 use super::link_target::Links;
-use super::pair::{FIRST_WEBRTC, KeyedLink, Origin};
+use super::pair::{FIRST_WEBRTC_RANK, KeyedLink, Origin};
 use crate::link::carrier::Carrier;
 use crate::link::framed::{
     DatagramQueue, DatagramSender, Ends, Extras, FromLink, LinkTask, Outbox, Source, Traffic,
@@ -31,14 +31,14 @@ use crate::model::{Limits, Options, Transport};
 use crate::rt;
 
 /// How long a peer that leaves waits until one neighbour has everything. To be sure that it arrives, call `flush` first.
-const HAND_OVER: Duration = Duration::from_secs(5);
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the mesh keeps a link whose connection has ended, while a successor is on its way. A
 /// tracker that restarts is back within this time. The mesh's probes may end the link sooner.
-const LINGER: Duration = Duration::from_secs(5);
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the status says that the tracker slows links down. The tracker repeats that every 5 s.
-const THROTTLED: Duration = Duration::from_secs(12);
+const THROTTLED_STATUS_DURATION: Duration = Duration::from_secs(12);
 
 /// Why a link is being opened.
 #[derive(Debug)]
@@ -256,7 +256,7 @@ impl LinkTable {
             }
             FromLink::Progress => vec![Action::Progress(link)],
             FromLink::Notice(Notice::Throttled(limit)) => {
-                self.throttled = Some((limit, now.mono + THROTTLED));
+                self.throttled = Some((limit, now.mono + THROTTLED_STATUS_DURATION));
                 // At the highest rate of a link, probes still pass.
                 let throttled = (limit != Limit::Link).then_some(Action::Throttled(link));
                 throttled
@@ -268,7 +268,9 @@ impl LinkTable {
                 if let Some(entry) = self.links.get_mut(&link) {
                     // Pauses come and go every few seconds, and the status should not.
                     let ended = std::mem::replace(&mut entry.paused_by, limit);
-                    self.throttled = limit.or(ended).map(|it| (it, now.mono + THROTTLED));
+                    self.throttled = limit
+                        .or(ended)
+                        .map(|it| (it, now.mono + THROTTLED_STATUS_DURATION));
                 }
                 vec![Action::Pause(link, limit.is_some()), Action::UpdateStatus]
             }
@@ -333,7 +335,7 @@ impl LinkTable {
         let admitted = self.links.values().filter(|it| it.member);
         let mut admitted = admitted.filter_map(|it| it.origin.as_ref());
         origin.is_some_and(|ours| {
-            ours.rank > FIRST_WEBRTC || admitted.any(|other| other.is_same_line(ours))
+            ours.rank > FIRST_WEBRTC_RANK || admitted.any(|other| other.is_same_line(ours))
         })
     }
 
@@ -348,7 +350,7 @@ impl LinkTable {
             let is_up = mesh.up_peer(link).is_some();
             // Proxies and hosting platforms cut WebSockets all the time, so that says nothing about the peer.
             if is_up && error.is_none() && (entry.is_replaced || entry.is_websocket()) {
-                (entry.lingers_until, entry.on_end) = (Some(now + LINGER), None);
+                (entry.lingers_until, entry.on_end) = (Some(now + SUCCESSOR_TIMEOUT), None);
                 return vec![Action::Broken(link)];
             }
         }
@@ -552,7 +554,7 @@ impl LinkTable {
     /// Waits until a neighbour has got everything, but not for long: it may take as little at a time as it likes.
     pub(super) async fn hand_over(&mut self, events: &mut mpsc::Receiver<(LinkId, FromLink)>) {
         let handed_over = async { while self.closed(events).await == Some(false) {} };
-        rt::timeout(HAND_OVER, handed_over).await;
+        rt::timeout(HAND_OVER_TIMEOUT, handed_over).await;
     }
 
     /// How many links of each kind are up.

@@ -9,8 +9,9 @@
 
 use crate::model::DEFAULT_MAX_PEERS;
 
-/// With fewer links for each member, a mesh is a ring, which any two losses cut in two.
-const THROUGH_TRACKER: usize = 3;
+/// How many links a member keeps if they go through the tracker. With fewer, the mesh would be a ring, which any
+/// two losses cut in two.
+const FALLBACK_LINK_TARGET: usize = 3;
 
 /// The links that are up.
 #[derive(Debug, Clone, Copy, Default)]
@@ -27,7 +28,7 @@ pub(super) fn next_target(current: usize, links: Links, room: usize) -> usize {
         _ if room <= DEFAULT_MAX_PEERS + 1 => DEFAULT_MAX_PEERS,
         _ if up == 0 => current,
         0 => DEFAULT_MAX_PEERS,
-        _ => DEFAULT_MAX_PEERS.min(links.direct + THROUGH_TRACKER),
+        _ => DEFAULT_MAX_PEERS.min(links.direct + FALLBACK_LINK_TARGET),
     };
     // Links above the new target stay, but are not replaced when they are lost.
     wanted.max(current.min(up))

@@ -66,17 +66,17 @@ use tracker_status::TrackerStatus;
 
 /// Longest message of the data channel that links take, in bytes: a piece of a stream.
 #[cfg(not(target_family = "wasm"))]
-const CHANNEL_MESSAGE: u32 = 16 << 10;
+const MAX_CHANNEL_MESSAGE: u32 = 16 << 10;
 
 /// The same in compatibility mode: a peer of Easypeers 1 may send a whole message at once.
 #[cfg(not(target_family = "wasm"))]
-const V1_CHANNEL_MESSAGE: u32 = 256 << 10;
+const MAX_V1_CHANNEL_MESSAGE: u32 = 256 << 10;
 
 /// Swarms of which a peer remembers what it delivered, in case it returns.
-const LEFT: usize = 16;
+const MAX_REMEMBERED_SWARMS: usize = 16;
 
 /// What this peer tells its neighbours that it is.
-const KIND: PeerKind = if cfg!(target_family = "wasm") {
+const OWN_PEER_KIND: PeerKind = if cfg!(target_family = "wasm") {
     PeerKind::Browser
 } else {
     PeerKind::Native
@@ -143,9 +143,9 @@ pub(crate) async fn spawn(
         public_addresses: options.public_addresses.clone(),
         #[cfg(not(target_family = "wasm"))]
         max_message: if v1_bridge::is_wanted(&options) {
-            V1_CHANNEL_MESSAGE
+            MAX_V1_CHANNEL_MESSAGE
         } else {
-            CHANNEL_MESSAGE
+            MAX_CHANNEL_MESSAGE
         },
     })
     .await?;
@@ -250,7 +250,7 @@ impl Node {
                 delivered,
                 reply,
             } => {
-                if self.left.len() == LEFT {
+                if self.left.len() == MAX_REMEMBERED_SWARMS {
                     self.left.remove(0);
                 }
                 self.left.push((swarm, delivered));
@@ -303,7 +303,7 @@ impl Node {
             info_hash,
             address: self.address,
             accepts_v1: v1_bridge::is_wanted(&self.options),
-            kind: KIND,
+            kind: OWN_PEER_KIND,
         }))
     }
 

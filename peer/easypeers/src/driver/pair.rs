@@ -22,8 +22,8 @@ use crate::link::carrier::Carrier;
 use crate::link::websocket::Fallback;
 
 /// The ranks of the links that an exchange makes first.
-pub(super) const FIRST_WEBSOCKET: u32 = 0;
-pub(super) const FIRST_WEBRTC: u32 = 1;
+pub(super) const FIRST_WEBSOCKET_RANK: u32 = 0;
+pub(super) const FIRST_WEBRTC_RANK: u32 = 1;
 
 /// What both descriptions together say.
 #[derive(Debug)]
@@ -95,7 +95,7 @@ impl Origin {
         // A native peer has one certificate for all its connections, so only the nonces can give
         // each rank its own proof and token. The first WebRTC link has them as they were sent.
         let of_rank = |mut nonce: [u8; 32]| {
-            let difference = (self.rank ^ FIRST_WEBRTC).to_be_bytes();
+            let difference = (self.rank ^ FIRST_WEBRTC_RANK).to_be_bytes();
             (nonce.iter_mut().zip(difference)).for_each(|(byte, other)| *byte ^= other);
             nonce
         };

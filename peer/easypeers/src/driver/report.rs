@@ -18,7 +18,7 @@ use crate::rt::Clock;
 use crate::tracker::{TrackerEvent, TrackerId};
 
 /// How old the counts in the view may be.
-const VIEW_AGE: Duration = Duration::from_millis(250);
+const MAX_VIEW_AGE: Duration = Duration::from_millis(250);
 
 /// Why a peer without a password or key is refused although the tracker has both peers in one swarm. Knowing
 /// only the identifier must not admit anybody to a topic.
@@ -282,7 +282,7 @@ impl Report {
     /// The counts have changed: the view is written before long.
     pub(super) fn update_view(&mut self) {
         if self.view_due.is_none() {
-            self.view_due = Some(self.clock.now() + VIEW_AGE);
+            self.view_due = Some(self.clock.now() + MAX_VIEW_AGE);
         }
     }
 
@@ -293,7 +293,8 @@ impl Report {
 
     /// Whether the view is written in this turn. A little early, a busy peer needs no timer for it.
     pub(super) fn is_due(&self, now: Mono) -> bool {
-        self.view_due.is_some_and(|due| due <= now + VIEW_AGE / 2)
+        self.view_due
+            .is_some_and(|due| due <= now + MAX_VIEW_AGE / 2)
     }
 
     pub(super) fn write_view(&mut self, snapshot: Snapshot) {

@@ -46,25 +46,25 @@ use crate::tracker::{TrackerEvent, Trackers};
 
 /// Events of links that wait for the loop. Beyond that the links' tasks wait, and their neighbours
 /// with them.
-const LINK_QUEUE: usize = 256;
+const MAX_QUEUED_LINK_EVENTS: usize = 256;
 
 /// Results of the dialer's tasks that wait for the loop.
-const JOB_QUEUE: usize = 64;
+const MAX_QUEUED_JOBS: usize = 64;
 
 /// Events of links, or commands, that are taken at once before anything else gets a turn.
-const BATCH: usize = 64;
+const MAX_EVENTS_PER_TURN: usize = 64;
 
-/// Items of channels that are queued at once before any is sent, because they share envelopes.
-const ITEMS: usize = 1024;
+/// How many channel items the loop queues before it sends any. Items that wait together share an envelope.
+const MAX_ITEMS_PER_TURN: usize = 1024;
 
 /// Time for what was sent to arrive, before a peer joins under another identity or identifier.
-const FINISH: Duration = Duration::from_secs(5);
+const REJOIN_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time to say goodbye, once a neighbour has got everything.
-const LEAVE: Duration = Duration::from_secs(2);
+const GOODBYE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time to certify the last messages for neighbours of Easypeers 1.
-const CERTIFY: Duration = Duration::from_secs(5);
+const V1_CERTIFY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time between two exchanges of neighbours that a member starts, on average. Each makes two links
 /// between four members, so a native peer takes part in twelve an hour. They keep the mesh random and
@@ -162,7 +162,7 @@ impl Surroundings for Io {
 }
 
 /// How often the option `allow` is asked again about members. It may change its mind about one that sends nothing.
-const RECHECK: Duration = Duration::from_secs(5);
+const ALLOW_RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A peer's membership of one swarm.
 #[derive(Debug)]
@@ -224,10 +224,10 @@ impl Membership {
             timeout,
         );
         trackers.use_them(use_trackers);
-        let (jobs, job_results) = mpsc::channel(JOB_QUEUE);
+        let (jobs, job_results) = mpsc::channel(MAX_QUEUED_JOBS);
         // One broadcast is cut at a time.
         let (pieces, cut) = mpsc::channel(1);
-        let (from_links, link_events) = mpsc::channel(LINK_QUEUE);
+        let (from_links, link_events) = mpsc::channel(MAX_QUEUED_LINK_EVENTS);
         let (handlers, handled) = Handlers::new(me);
         let mut dialer = Dialer::new(transport, Arc::clone(&credentials), jobs);
         dialer.choose_transports(options);
@@ -274,7 +274,10 @@ impl Membership {
             ice_list: IceList::new(options),
             v1: V1Bridge::start(&credentials, clock),
             accepts_bridged: options.accept_bridged,
-            recheck_at: options.allow.is_some().then(|| clock.now() + RECHECK),
+            recheck_at: options
+                .allow
+                .is_some()
+                .then(|| clock.now() + ALLOW_RECHECK_INTERVAL),
             is_host: false,
             handed_over: None,
             account,
@@ -331,7 +334,10 @@ impl Membership {
         (self.peer).flush(self.clock.both(), self.calls.add(Caller::Flush(reply)));
         (self.peer).flush_directs(self.calls.add(Caller::Flush(caller)));
         let wait = async move {
-            rt::timeout(FINISH, async { tokio::join!(broadcasts, directs) }).await;
+            rt::timeout(REJOIN_FLUSH_TIMEOUT, async {
+                tokio::join!(broadcasts, directs)
+            })
+            .await;
         };
         self.run_during(wait).await;
     }
@@ -371,7 +377,7 @@ impl Membership {
                     let Some(command) = command else {
                         return End::Closed(None);
                     };
-                    let more = std::iter::from_fn(|| commands.try_recv().ok()).take(ITEMS);
+                    let more = std::iter::from_fn(|| commands.try_recv().ok()).take(MAX_ITEMS_PER_TURN);
                     let mut others = 0;
                     for command in std::iter::once(command).chain(more) {
                         let is_item = matches!(command, Command::Publish { .. });
@@ -380,7 +386,7 @@ impl Membership {
                         }
                         self.settle();
                         others += usize::from(!is_item);
-                        if others > BATCH {
+                        if others > MAX_EVENTS_PER_TURN {
                             break;
                         }
                     }
@@ -405,7 +411,7 @@ impl Membership {
                 () = rt::sleep(wait) => self.on_timer(),
             }
             self.settle();
-            for _ in 0..BATCH {
+            for _ in 0..MAX_EVENTS_PER_TURN {
                 let Ok((link, event)) = self.inbox.links.try_recv() else {
                     break;
                 };
@@ -449,7 +455,7 @@ impl Membership {
             self.dialer.on_time(now);
         }
         if self.recheck_at.is_some_and(|at| at <= now) {
-            self.recheck_at = Some(now + RECHECK);
+            self.recheck_at = Some(now + ALLOW_RECHECK_INTERVAL);
             self.peer.recheck_members(self.clock.both(), &self.io);
         }
         self.end_broken_links();
@@ -668,7 +674,7 @@ impl Membership {
         self.io.links.leave_members();
         let has_v1_links = !self.io.links.v1_links(self.peer.mesh()).is_empty();
         if let Some(bridge) = self.v1.take_if(|_| has_v1_links)
-            && let Some(last) = rt::timeout(CERTIFY, bridge.finish()).await
+            && let Some(last) = rt::timeout(V1_CERTIFY_TIMEOUT, bridge.finish()).await
         {
             has_unsent |= !last.is_empty();
             self.perform(last);
@@ -691,7 +697,10 @@ impl Membership {
             links.hand_over(&mut inbox.links).await;
         }
         let rest = async { while links.closed(&mut inbox.links).await.is_some() {} };
-        rt::timeout(LEAVE, async { tokio::join!(rest, trackers.stop()) }).await;
+        rt::timeout(GOODBYE_TIMEOUT, async {
+            tokio::join!(rest, trackers.stop())
+        })
+        .await;
         // Connections that are still opening get our proof before they are closed. The task ends with the last of them.
         let (mut jobs, extras) = (inbox.jobs, dialer.extras());
         rt::spawn(async move {

@@ -17,7 +17,7 @@ use easypeers_core::time::Mono;
 use easypeers_proto::wire::frame::Extra;
 use tokio::sync::{mpsc, oneshot};
 
-use super::pair::{FIRST_WEBRTC, KeyedLink, Origin};
+use super::pair::{FIRST_WEBRTC_RANK, KeyedLink, Origin};
 use super::upgrade::Upgrade;
 use crate::link::carrier::Direct;
 use crate::link::framed::Outbox;
@@ -25,21 +25,21 @@ use crate::rt::{self, TaskGuard};
 
 /// How long a rescue goes on after the mesh has given the link up. After that, the two peers can
 /// only meet again through the signalling.
-const RESCUE: Duration = Duration::from_secs(25);
+const RESCUE_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The most rescues for one pair. If a link breaks during its handshakes, one end may have counted
 /// it and the other not, so both names are tried.
-const RESCUES: usize = 2;
+const MAX_RESCUES_PER_PAIR: usize = 2;
 
 /// The least time between the admission of a link and its rescue, and between two tries. It limits
 /// the work that a tracker or a neighbour can cause by breaking every link at once.
-const PAUSE: Duration = Duration::from_millis(500);
+const MIN_RESCUE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A WebRTC link that lasts this long shows that WebRTC works, so it is tried again without a pause.
-const WORKING: Duration = Duration::from_secs(30);
+const STABLE_LINK_AGE: Duration = Duration::from_secs(30);
 
 /// News of the tasks that wait for the loop. Beyond that the tasks wait.
-const QUEUE: usize = 16;
+const MAX_QUEUED_NEWS: usize = 16;
 
 /// What a rescue or an upgrade reports.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ pub(super) struct Successors {
 
 impl Successors {
     pub(super) fn new(direct: Option<Direct>) -> (Self, mpsc::Receiver<News>) {
-        let (news, receiver) = mpsc::channel(QUEUE);
+        let (news, receiver) = mpsc::channel(MAX_QUEUED_NEWS);
         let links = Vec::new();
         let successors = Self {
             links,
@@ -98,7 +98,7 @@ impl Successors {
 
     /// A link that has a fallback was admitted.
     pub(super) fn watch(&mut self, now: Mono, link: LinkId, origin: Origin, outbox: Arc<Outbox>) {
-        if origin.rank == FIRST_WEBRTC {
+        if origin.rank == FIRST_WEBRTC_RANK {
             origin.pair.tries.store(0, Ordering::Relaxed);
         }
         (origin.pair.has_been_direct).fetch_or(!origin.is_websocket(), Ordering::Relaxed);
@@ -143,7 +143,7 @@ impl Successors {
     /// The tracker says that the other end of this link has come to the rescue too.
     pub(super) fn on_paired(&mut self, now: Mono, link: LinkId) {
         if let Some(watched) = self.get(link) {
-            watched.paired_until = now + RESCUE;
+            watched.paired_until = now + RESCUE_TIMEOUT;
         }
     }
 
@@ -184,10 +184,13 @@ impl Successors {
                 self.links[at].rescue = None;
             } else if watched.rescue.is_none() && self.has_room_for(&watched.origin) {
                 let age = now.saturating_sub(watched.admitted);
-                if age >= WORKING && !watched.origin.is_websocket() {
+                if age >= STABLE_LINK_AGE && !watched.origin.is_websocket() {
                     watched.origin.pair.tries.store(0, Ordering::Relaxed);
                 }
-                let (origin, wait) = (watched.origin.rescuer(), PAUSE.saturating_sub(age));
+                let (origin, wait) = (
+                    watched.origin.rescuer(),
+                    MIN_RESCUE_INTERVAL.saturating_sub(age),
+                );
                 let task = rescue(watched.link, origin, wait, self.news.clone());
                 self.links[at].rescue = Some(rt::spawn_guarded(task));
             }
@@ -200,20 +203,22 @@ impl Successors {
             peer.mesh().up_peer(other.link) == Some(watched.origin.pair.peer)
                 && !other.has_failed(peer)
         };
-        (watched.lost).is_some_and(|lost| now >= lost + RESCUE || self.links.iter().any(is_good))
+        (watched.lost)
+            .is_some_and(|lost| now >= lost + RESCUE_TIMEOUT || self.links.iter().any(is_good))
     }
 
     /// Whether this link may be rescued. Two rescues with one name would be joined to each other.
     fn has_room_for(&self, origin: &Origin) -> bool {
         let running = self.links.iter().filter(|it| it.rescue.is_some());
         let mut running = running.filter(|it| it.origin.is_same_line(origin));
-        running.clone().count() < RESCUES && running.all(|it| it.origin.rank | 1 != origin.rank | 1)
+        running.clone().count() < MAX_RESCUES_PER_PAIR
+            && running.all(|it| it.origin.rank | 1 != origin.rank | 1)
     }
 
     /// When the next rescue is given up.
     pub(super) fn deadline(&self) -> Option<Mono> {
         let lost = self.links.iter().filter_map(|it| it.lost);
-        lost.min().map(|lost| lost + RESCUE)
+        lost.min().map(|lost| lost + RESCUE_TIMEOUT)
     }
 
     /// Ends all rescues and upgrades.
@@ -246,5 +251,5 @@ async fn hand_over(successor: KeyedLink, news: &mpsc::Sender<News>) {
     let (ends, ended) = oneshot::channel();
     let _ = news.send(News::Opened(Box::new(successor), ends)).await;
     let _ = ended.await;
-    rt::sleep(PAUSE).await;
+    rt::sleep(MIN_RESCUE_INTERVAL).await;
 }

@@ -11,7 +11,7 @@ use crate::tracker::{TrackerEvent, TrackerId};
 
 /// Announces in a row that a tracker refuses because it has this peer already, before it counts as
 /// redundant. A single one may be due to a connection that this peer has just lost.
-const ID_REFUSALS: u8 = 2;
+const REFUSALS_UNTIL_REDUNDANT: u8 = 2;
 
 /// What is known of one tracker.
 #[derive(Debug, Default)]
@@ -133,10 +133,14 @@ impl TrackerStatus {
         let mut all = self.all.iter_mut().enumerate();
         all.find_map(|(index, known)| {
             let others = working - usize::from(works(known));
-            let is_redundant = known.id_refusals >= ID_REFUSALS && others > 0;
+            let is_redundant = known.id_refusals >= REFUSALS_UNTIL_REDUNDANT && others > 0;
             (is_redundant != known.is_redundant).then(|| {
                 known.is_redundant = is_redundant;
-                known.id_refusals = if is_redundant { ID_REFUSALS } else { 0 };
+                known.id_refusals = if is_redundant {
+                    REFUSALS_UNTIL_REDUNDANT
+                } else {
+                    0
+                };
                 (TrackerId::new(index), is_redundant)
             })
         })

@@ -21,13 +21,13 @@ use crate::rt;
 
 /// Seconds before each try. The last pause is repeated. It is long because Chromium allows a page
 /// about 500 connections, and a network that has blocked WebRTC for half an hour seldom stops.
-const PAUSES: [u16; 11] = [0, 5, 30, 60, 120, 300, 300, 300, 300, 300, 1800];
+const RETRY_DELAYS_S: [u16; 11] = [0, 5, 30, 60, 120, 300, 300, 300, 300, 300, 1800];
 
 /// A new pair starts at this pause, because its first WebRTC connection is still being tried.
-pub(super) const TRIES_AT_FIRST: usize = 2;
+pub(super) const INITIAL_TRY_COUNT: usize = 2;
 
 /// Time for the answer to an offer.
-const ANSWER: Duration = Duration::from_secs(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The tries of one link through a tracker.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl Upgrade {
     pub(super) async fn try_once(&mut self, on_connection: impl Fn()) -> Option<KeyedLink> {
         let pair = Arc::clone(&self.origin.pair);
         let tries = pair.tries.load(Ordering::Relaxed);
-        let pause = Duration::from_secs(PAUSES[tries.min(PAUSES.len() - 1)].into());
+        let pause = Duration::from_secs(RETRY_DELAYS_S[tries.min(RETRY_DELAYS_S.len() - 1)].into());
         let offer = if pair.role == Role::Offerer {
             rt::sleep(pause).await;
             None
@@ -72,7 +72,7 @@ impl Upgrade {
             None => {
                 self.send(ExtraStep::Offer, round, pending.as_ref()?.sdp());
                 let answer = self.next(ExtraStep::Answer, Some(round));
-                rt::timeout(ANSWER, answer).await?.1
+                rt::timeout(ANSWER_TIMEOUT, answer).await?.1
             }
         };
         let opened = pending?.open(&theirs).await;

@@ -8,10 +8,10 @@ use super::{EVENT_QUEUE, Queue, Wanted, weigh};
 use crate::model::{Event, MAX_MESSAGE};
 
 /// Bytes that wait, in at most [`EVENT_QUEUE`] events.
-const BYTES: usize = 2 * MAX_MESSAGE;
+const MAX_BACKLOG_BYTES: usize = 2 * MAX_MESSAGE;
 
 /// Channels whose losses are counted. Members choose the names.
-const COUNTED: usize = 256;
+const MAX_COUNTED_CHANNELS: usize = 256;
 
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
@@ -30,7 +30,7 @@ impl Backlog {
         }
         self.bytes += weigh(&event).0;
         self.events.push_back(event);
-        while (self.events.len() > EVENT_QUEUE || self.bytes > BYTES)
+        while (self.events.len() > EVENT_QUEUE || self.bytes > MAX_BACKLOG_BYTES)
             && let Some(oldest) = self.events.pop_front()
         {
             self.bytes -= weigh(&oldest).0;
@@ -50,7 +50,7 @@ impl Backlog {
         };
         if let Some((_, lost)) = self.lost.iter_mut().find(|(it, _)| *it == wanted) {
             *lost += count;
-        } else if self.lost.len() < COUNTED {
+        } else if self.lost.len() < MAX_COUNTED_CHANNELS {
             self.lost.push((wanted, count));
         }
     }

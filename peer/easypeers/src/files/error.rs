@@ -34,7 +34,7 @@ pub enum FileErrorKind {
     ToSelf,
 }
 
-const KINDS: [(FileErrorKind, &str); 14] = [
+const ERROR_CODES: [(FileErrorKind, &str); 14] = [
     (FileErrorKind::Io, "io"),
     (FileErrorKind::Rejected, "rejected"),
     (FileErrorKind::Cancelled, "cancelled"),
@@ -77,14 +77,14 @@ impl FileError {
     /// The kind as a word that never changes, such as `disk_full`. JavaScript has the same as `error.code`.
     #[must_use]
     pub const fn code(&self) -> &'static str {
-        KINDS[self.kind as usize - 1].1
+        ERROR_CODES[self.kind as usize - 1].1
     }
 
     /// What the other side has reported. An unknown code counts as the first.
     pub(super) fn remote(code: u8, side: &str, reason: &str) -> Self {
-        let known = KINDS.iter().find(|(kind, _)| *kind as u8 == code);
+        let known = ERROR_CODES.iter().find(|(kind, _)| *kind as u8 == code);
         Self {
-            kind: known.unwrap_or(&KINDS[0]).0,
+            kind: known.unwrap_or(&ERROR_CODES[0]).0,
             is_remote: true,
             message: format!("the {side} reports: {}", crate::visible(reason)),
         }
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn every_kind_keeps_its_code_on_the_wire() {
-        for (kind, code) in KINDS {
+        for (kind, code) in ERROR_CODES {
             assert_eq!(FileError::remote(kind as u8, "sender", "").code(), code);
         }
         let unknown = FileError::remote(200, "sender", "a\nb");

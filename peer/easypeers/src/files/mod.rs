@@ -36,7 +36,7 @@ use crate::rt;
 pub const MAX_TRANSFERS: usize = 64;
 
 /// Transfers in each direction with all members, those included whose end the other side has not confirmed.
-const IN_ALL: usize = 4 * MAX_TRANSFERS;
+const MAX_TOTAL_TRANSFERS: usize = 4 * MAX_TRANSFERS;
 
 /// A handle to the transfers of one peer.
 #[derive(Debug, Clone)]
@@ -145,7 +145,9 @@ impl Files {
         table.transfers.retain(|it| !it.lock().is_over());
         let alike = (table.transfers.iter()).filter(|it| it.0.is_sender == is_sender);
         let is_open = |it: &&Transfer| it.0.member == member && it.lock().outcome.is_none();
-        if alike.clone().count() >= IN_ALL || alike.filter(is_open).count() >= MAX_TRANSFERS {
+        if alike.clone().count() >= MAX_TOTAL_TRANSFERS
+            || alike.filter(is_open).count() >= MAX_TRANSFERS
+        {
             let message = "too many transfers are open. Wait until some have ended";
             return Err(FileError::new(FileErrorKind::Busy, message));
         }

@@ -12,9 +12,9 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 use crate::driver::{AppCommand, Command, Encoded};
 use crate::model::{Receipt, SendError};
 
-/// Chunks have a stream of their own, so a cancel does not wait behind them.
-const CONTROL: u32 = u32::from_be_bytes(*b"file");
-const CHUNKS: u32 = CONTROL + 1;
+/// Control messages and chunks use separate streams, so that a cancellation does not wait behind chunks.
+const CONTROL_STREAM: u32 = u32::from_be_bytes(*b"file");
+const CHUNK_STREAM: u32 = CONTROL_STREAM + 1;
 
 #[derive(Debug)]
 struct Letter {
@@ -62,8 +62,8 @@ impl Post {
         (item.id, item.body) = (self.id, &body);
         let mut letter = Letter {
             stream: match message {
-                FileMessage::Chunk(..) => CHUNKS,
-                _ => CONTROL,
+                FileMessage::Chunk(..) => CHUNK_STREAM,
+                _ => CONTROL_STREAM,
             },
             item: item.encode().into(),
             receipt: None,

@@ -9,19 +9,19 @@ use super::error::{FileError, FileErrorKind};
 use super::post::Post;
 
 /// Seconds between two signs of life.
-const ALIVE: u32 = 3;
+const KEEP_ALIVE_INTERVAL_S: u32 = 3;
 
 /// Seconds of silence after which the other side may be gone: two signs of life are missing.
-const SUSPECT: u32 = 2 * ALIVE + 1;
+const SUSPECT_TIMEOUT_S: u32 = 2 * KEEP_ALIVE_INTERVAL_S + 1;
 
 /// Seconds without progress that end a transfer. A mesh mends a cut link in less.
 const STALL_TIMEOUT_S: u32 = 60;
 
 /// Seconds for an offer to find a way to its receiver.
-const SEARCH: u32 = 5;
+const UNREACHABLE_TIMEOUT_S: u32 = 5;
 
 /// Chunks that are sent before the receiver has written any.
-const FIRST_WINDOW: u64 = 4;
+const INITIAL_WINDOW_CHUNKS: u64 = 4;
 
 #[derive(Debug)]
 pub(super) struct State {
@@ -124,7 +124,7 @@ impl State {
     /// Whether the next chunk may be sent. What is in flight is at most `share`, and what the receiver has written in the
     /// last one or two seconds. That is no congestion control: it bounds memory, and the time that a cancel takes.
     pub(super) fn may_send(&mut self, share: u64) -> bool {
-        let window = share.min(FIRST_WINDOW + self.written - self.written_before[0]);
+        let window = share.min(INITIAL_WINDOW_CHUNKS + self.written - self.written_before[0]);
         self.has_room() && self.next - self.written < window
     }
 
@@ -148,7 +148,7 @@ impl State {
         self.written_before = [self.written_before[1], self.written];
         let (kind, reason) = match self.has_heard {
             _ if self.post.is_closed() => return self.settle(Err(FileError::closed())),
-            false if self.post.was_unreachable && self.age >= SEARCH => (
+            false if self.post.was_unreachable && self.age >= UNREACHABLE_TIMEOUT_S => (
                 FileErrorKind::Unreachable,
                 "no member with this address can be reached",
             ),
@@ -161,7 +161,10 @@ impl State {
                 "the other side has been silent for a minute",
             ),
             has_heard => {
-                if has_heard && self.outcome.is_none() && self.age.is_multiple_of(ALIVE) {
+                if has_heard
+                    && self.outcome.is_none()
+                    && self.age.is_multiple_of(KEEP_ALIVE_INTERVAL_S)
+                {
                     self.post.mention(FileMessage::Alive);
                 }
                 return self.post.repeat();
@@ -172,7 +175,7 @@ impl State {
 
     #[cfg_attr(target_family = "wasm", expect(dead_code, reason = "for folders"))]
     pub(super) const fn is_suspect(&self) -> bool {
-        self.silence >= SUSPECT
+        self.silence >= SUSPECT_TIMEOUT_S
     }
 
     /// Ends the transfer and tells the other side.

@@ -10,7 +10,7 @@ use crate::model::Receipt;
 
 const ANN: PeerId = PeerId::new([1; 20]);
 const BOB: PeerId = PeerId::new([2; 20]);
-const SIZE: u64 = 100 * CHUNK as u64 + 5;
+const FILE_SIZE: u64 = 100 * CHUNK as u64 + 5;
 
 /// Returns what arrives of a message, and whether its sender gets the receipt.
 type Wire = Box<dyn FnMut(FileMessage<'_>) -> (Option<Vec<u8>>, bool) + Send>;
@@ -76,7 +76,7 @@ impl FileSource for Pattern {
 /// Checks the pattern, and returns this from the write at offset `.0` on. `None` never returns.
 struct Sink(u64, Option<Result<(), FileError>>);
 
-const WORKS: Sink = Sink(u64::MAX, None);
+const WORKING_SINK: Sink = Sink(u64::MAX, None);
 
 impl FileSink for Sink {
     async fn write(&mut self, offset: u64, data: Vec<u8>) -> Result<(), FileError> {
@@ -95,7 +95,7 @@ impl FileSink for Sink {
 
 impl Pair {
     async fn start(&mut self, sink: Sink) -> [Transfer; 2] {
-        let sent = self.ann.send(BOB, (SIZE, "a", ""), Pattern).unwrap();
+        let sent = self.ann.send(BOB, (FILE_SIZE, "a", ""), Pattern).unwrap();
         [sent, self.offers.recv().await.unwrap().accept_into(sink)]
     }
 }
@@ -111,9 +111,9 @@ async fn lost_late_and_repeated_messages_change_nothing() {
         count += 1;
         ((count % 7 != 1).then(|| message.encode()), count % 7 > 2)
     });
-    let both = pair.start(WORKS).await;
+    let both = pair.start(WORKING_SINK).await;
     assert_eq!(codes(&both).await, ["done"; 2]);
-    assert_eq!(both.each_ref().map(Transfer::bytes), [SIZE; 2]);
+    assert_eq!(both.each_ref().map(Transfer::bytes), [FILE_SIZE; 2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -131,7 +131,7 @@ async fn a_wrong_hash_or_offset_fails_both_sides() {
     for (at, fault) in faults.into_iter().enumerate() {
         let mut pair = pair(move |it| intact(fault(it).unwrap_or(it)));
         assert_eq!(
-            codes(&pair.start(WORKS).await).await,
+            codes(&pair.start(WORKING_SINK).await).await,
             ["corrupt"; 2],
             "{at}"
         );
@@ -185,7 +185,7 @@ async fn silence_ends_a_transfer_and_frees_its_place() {
             intact(message)
         }
     });
-    assert_eq!(codes(&pair.start(WORKS).await).await, ["timeout"; 2]);
+    assert_eq!(codes(&pair.start(WORKING_SINK).await).await, ["timeout"; 2]);
     assert!(pair.ann.lock().transfers.is_empty());
 }
 

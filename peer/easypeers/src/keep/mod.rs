@@ -22,17 +22,18 @@ pub use crate::model::KeepError;
 use crate::model::{Options, States, Token, TrackerUrl};
 use crate::rt::{self, Boxed, Clock};
 
-/// A document that closes tries again for this long, which a restart of the tracker takes at most. Then it waits for the attempt
-/// that is under way, but not beyond the second limit.
-const CLOSE_RETRIES: Duration = Duration::from_secs(10);
-const CLOSE: Duration = Duration::from_secs(30);
-const CLOSE_PAUSE: Duration = Duration::from_millis(500);
+/// A closing document retries a failed save for this long, which covers a restart of the tracker. It then waits
+/// for the attempt in flight, until [`CLOSE_TIMEOUT`] has passed.
+const CLOSE_RETRY_PERIOD: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+const CLOSE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The limit without changes. The log may have been restored from a backup.
-const LAST_LOOK: Duration = Duration::from_secs(3);
+/// How long closing may take if there are no unsaved changes. The store is still checked, because its log may
+/// have been restored from a backup.
+const SAVED_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time for the answer to an erasure.
-const ERASE: Duration = Duration::from_secs(30);
+const ERASE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A document that is no state. Its records may arrive twice and in any order.
 pub(crate) trait Document: Send + Sync {
@@ -303,7 +304,7 @@ impl Kept {
         if !handle.states.lock().is_home() {
             return Err(handle.error(&Trouble::other_swarm()));
         }
-        let result = handle.store().post(request, ERASE).await;
+        let result = handle.store().post(request, ERASE_TIMEOUT).await;
         if result.as_ref().err().is_none_or(Trouble::is_deleted) {
             self.with(|it| it.on_deleted(Trouble::new("deleted", "this document has been erased")));
             handle.states.notify();
@@ -390,13 +391,21 @@ impl Kept {
                 match self.attempt(|it| it.attempt(true)).await {
                     Err(_) if !is_unsaved(others) => return Ok(()),
                     Err((error, true))
-                        if clock.now() < CLOSE_RETRIES && error.code() != "pass_failed" => {}
+                        if clock.now() < CLOSE_RETRY_PERIOD && error.code() != "pass_failed" => {}
                     result => return result.map_err(|(error, _)| error),
                 }
-                rt::sleep(CLOSE_PAUSE).await;
+                rt::sleep(CLOSE_RETRY_INTERVAL).await;
             }
         };
-        let result = rt::timeout(if is_unsaved(others) { CLOSE } else { LAST_LOOK }, saving).await;
+        let result = rt::timeout(
+            if is_unsaved(others) {
+                CLOSE_TIMEOUT
+            } else {
+                SAVED_CLOSE_TIMEOUT
+            },
+            saving,
+        )
+        .await;
         self.stop();
         match result {
             _ if !is_unsaved(others) => Ok(()),

@@ -20,13 +20,13 @@ use super::lock;
 use crate::rt::{self, Clock};
 
 /// The shortest wait before a copy is sent. A small request to a store that works takes a fraction of it.
-const PAUSE: Duration = Duration::from_secs(2);
+const MIN_REPEAT_DELAY: Duration = Duration::from_secs(2);
 
 /// The wait is a second longer for so many bytes of the request, because a copy would slow down an upload that is still going on.
 const UPLOAD_RATE: usize = 2_000;
 
 /// An answer that took longer counts as this slow, so that one large transfer does not stop the repetition of later requests.
-const SLOWEST: Duration = Duration::from_secs(5);
+const MAX_COUNTED_LATENCY: Duration = Duration::from_secs(5);
 
 /// How many copies of one request are in flight at most. Browsers open six HTTP/1.1 connections to a host.
 const MAX_IN_FLIGHT: usize = 5;
@@ -84,7 +84,7 @@ impl<'a> Repeater<'a> {
         send: impl Fn(Duration, Arc<AtomicBool>) -> F,
     ) -> Result<Vec<u8>, Trouble> {
         let upload = Duration::from_secs((size / UPLOAD_RATE) as u64);
-        let pause = PAUSE.max(2 * self.slowest) + upload;
+        let pause = MIN_REPEAT_DELAY.max(2 * self.slowest) + upload;
         let (clock, downloads) = (Clock::start(), self.downloads);
         let start = |now, flag| (now, Box::pin(send(time.saturating_sub(now), flag)));
         let (flag, answers) = (downloads.add(), downloads.answers.load(Ordering::Relaxed));
@@ -98,7 +98,7 @@ impl<'a> Repeater<'a> {
                 Some((began, result)) => {
                     if result.is_ok() {
                         downloads.answers.fetch_add(1, Ordering::Relaxed);
-                        let took = clock.now().saturating_sub(began).min(SLOWEST);
+                        let took = clock.now().saturating_sub(began).min(MAX_COUNTED_LATENCY);
                         self.slowest = took.max(self.slowest * 3 / 4);
                     }
                     return result;
@@ -142,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    const TIME: u64 = 15;
+    const WRITE_TIMEOUT_S: u64 = 15;
 
     /// What becomes of one copy of a request.
     #[derive(Clone, Copy)]
@@ -181,7 +181,7 @@ mod tests {
             }
         };
         // This is the time that the keeper gives a write.
-        let time = Duration::from_secs(TIME + size as u64 / 20_000);
+        let time = Duration::from_secs(WRITE_TIMEOUT_S + size as u64 / 20_000);
         let result = repeater.run(size, time, send).await;
         let code = result.map_or_else(|it| it.code, |_| "ok".to_owned());
         (code, clock.now().as_secs(), sends.get())
@@ -200,7 +200,7 @@ mod tests {
             (200, &[Answers(5), Fails("unavailable")], ("ok", 5, 3)),
             (200, &[Hangs, Fails("deleted")], ("deleted", 2, 2)),
             (200, &[Fails("unreachable")], ("unreachable", 0, 1)),
-            (200, &[Hangs], ("unreachable", TIME, 7)),
+            (200, &[Hangs], ("unreachable", WRITE_TIMEOUT_S, 7)),
             (200, &[Answers(13), Hangs], ("ok", 13, 7)),
             // Large documents on slow networks have the bandwidth to themselves.
             (200, &[Streams(300)], ("ok", 300, 1)),

@@ -153,7 +153,7 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(1);
+    const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Posts to a server that promises 60 bytes, and sends `count` of them, twenty in each period of patience.
     async fn load_slowly(count: usize) -> Result<Vec<u8>, Trouble> {
@@ -165,7 +165,7 @@ mod tests {
             let head = b"HTTP/1.1 200 OK\r\nContent-Length: 63\r\n\r\neps";
             stream.write_all(head).await.unwrap();
             for _ in 0..count {
-                rt::sleep(PATIENCE / 20).await;
+                rt::sleep(STALL_TIMEOUT / 20).await;
                 stream.write_all(b".").await.unwrap();
             }
             std::future::pending().await
@@ -174,7 +174,7 @@ mod tests {
         tokio::select! {
             biased;
             result = serve => result,
-            result = store.post(Vec::new(), PATIENCE) => result,
+            result = store.post(Vec::new(), STALL_TIMEOUT) => result,
         }
     }
 

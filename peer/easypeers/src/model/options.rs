@@ -29,7 +29,7 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Shortest and longest time between two announces. Announcing more often is a burden for a tracker,
 /// which forgets peers that announce less often.
-pub(crate) const TIMEOUTS: (Duration, Duration) =
+pub(crate) const ANNOUNCE_INTERVAL_BOUNDS: (Duration, Duration) =
     (Duration::from_secs(1), Duration::from_secs(3600));
 
 /// Which STUN and TURN servers help through NATs.
@@ -111,11 +111,11 @@ impl Limits {
     /// Practically no limits: for measurements, and for members that trust each other.
     #[must_use]
     pub const fn none() -> Self {
-        const RATE: Rate = Rate::new(1e9, 1e9);
+        const UNLIMITED_RATE: Rate = Rate::new(1e9, 1e9);
         Self {
-            author: RATE,
-            link_frames: RATE,
-            link_bytes: RATE,
+            author: UNLIMITED_RATE,
+            link_frames: UNLIMITED_RATE,
+            link_bytes: UNLIMITED_RATE,
         }
     }
 }

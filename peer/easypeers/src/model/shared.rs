@@ -21,7 +21,7 @@ pub const MAX_REQUESTS: usize = easypeers_core::peer::MAX_REQUESTS;
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The longest that a request waits, and that a handler runs.
-pub(crate) const LONGEST_REQUEST: Duration = Duration::from_secs(3600);
+pub(crate) const MAX_REQUEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
 pub(crate) type Handler =
     Arc<dyn Fn(Value, Request) -> BoxFuture<'static, Result<Value, RequestError>> + Send + Sync>;

@@ -13,9 +13,9 @@ use super::tracker_url::TrackerUrl;
 use crate::rt;
 
 /// Time for the application to come up with a token.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What the reason begins with if it does not.
+/// The start of the reason that is reported if the application provides no token.
 pub(crate) const TOKEN_FAILED: &str = "the token function failed";
 pub(crate) const PASS_FAILED: &str = "the pass function failed";
 
@@ -55,7 +55,7 @@ impl Token {
     /// Calls the application's function.
     pub(crate) async fn call(&self, argument: String) -> Result<String, String> {
         let fetched = AssertUnwindSafe(async { (self.fetch.0)(argument).await });
-        match rt::timeout(PATIENCE, fetched.catch_unwind()).await {
+        match rt::timeout(TOKEN_TIMEOUT, fetched.catch_unwind()).await {
             Some(Ok(result)) => result,
             Some(Err(_)) => Err("it panicked".to_owned()),
             None => Err("it has not answered in 10 s".to_owned()),
@@ -108,6 +108,6 @@ mod tests {
         let (url, start) = ("ws://a".parse().unwrap(), tokio::time::Instant::now());
         let reason = Token::add(Some(&token), &url).await.unwrap_err();
         assert!(reason.starts_with(TOKEN_FAILED), "{reason}");
-        assert_eq!(start.elapsed(), PATIENCE);
+        assert_eq!(start.elapsed(), TOKEN_TIMEOUT);
     }
 }

@@ -90,10 +90,10 @@ fn performance_now() -> f64 {
 type Key = (u64, u64);
 
 /// The longest that the page's timer waits, in milliseconds.
-const LONGEST: u64 = i32::MAX as u64;
+const MAX_TIMER_DELAY_MS: u64 = i32::MAX as u64;
 
 /// Milliseconds within which a timer that no sleep needs any more is cleared.
-const SOON: u64 = 100;
+const TIMER_CLEANUP_DELAY_MS: u64 = 100;
 
 /// All sleeps share one timer of the page. Most are dropped long before they end, once for each message, and setting and
 /// clearing a timer for each would cost as much as the message.
@@ -123,12 +123,16 @@ impl Sleeps {
         };
         let now = || performance_now() as u64;
         match &self.timer {
-            Some((set, _)) if *set == due || (*set < due && *set > now() + SOON) => return,
+            Some((set, _))
+                if *set == due || (*set < due && *set > now() + TIMER_CLEANUP_DELAY_MS) =>
+            {
+                return;
+            }
             Some((_, id)) => clear_timeout(id),
             None => {}
         }
         let now = now();
-        let due = due.min(now + LONGEST);
+        let due = due.min(now + MAX_TIMER_DELAY_MS);
         let id = set_timeout(&self.on_timer, due.saturating_sub(now) as i32);
         self.timer = Some((due, id));
     }

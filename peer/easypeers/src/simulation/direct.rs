@@ -14,13 +14,13 @@ use tokio::time::{sleep, timeout};
 use super::host::{Host, Path, Udp};
 
 /// How long WebRTC waits for a STUN server that does not answer.
-const GATHER: Duration = Duration::from_millis(1500);
+const GATHER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// How long WebRTC tries to connect.
-const OPEN: Duration = Duration::from_secs(25);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The size of a data channel's messages, and of its send buffer.
-const MESSAGE: usize = 16 << 10;
+const CHANNEL_MESSAGE_BYTES: usize = 16 << 10;
 
 /// The host of a description, and where an answer waits for its end of the stream.
 type Described = (Host, Option<oneshot::Sender<DuplexStream>>);
@@ -33,7 +33,7 @@ thread_local! {
 /// Makes an answer if there is an offer, and an offer otherwise.
 pub(crate) async fn describe(host: &Host, offer: Option<&str>) -> Pending {
     if host.udp() == Udp::Blocked {
-        sleep(GATHER).await;
+        sleep(GATHER_TIMEOUT).await;
     }
     let (sender, stream) = oneshot::channel();
     let index = DESCRIBED.with_borrow_mut(|all| {
@@ -79,10 +79,10 @@ impl Pending {
             path.wait_until_open().await;
             // ICE, DTLS and SCTP take about four round trips.
             sleep(8 * path.latency()).await;
-            let (ours, theirs) = path.stream(MESSAGE);
+            let (ours, theirs) = path.stream(CHANNEL_MESSAGE_BYTES);
             sender?.send(theirs).ok().map(|()| ours)
         };
-        let (reader, writer) = split(timeout(OPEN, stream).await.ok()??);
+        let (reader, writer) = split(timeout(OPEN_TIMEOUT, stream).await.ok()??);
         Some(Link {
             halves: Arc::new((reader.into(), writer.into())),
             fingerprints: indexes.map(|index| [index as u8; 32]),
@@ -110,7 +110,7 @@ impl Link {
     }
 
     pub(crate) async fn recv(&self) -> Option<Vec<u8>> {
-        let mut buffer = Vec::with_capacity(MESSAGE);
+        let mut buffer = Vec::with_capacity(CHANNEL_MESSAGE_BYTES);
         let length = self.halves.0.lock().await.read_buf(&mut buffer).await;
         length.is_ok_and(|length| length > 0).then_some(buffer)
     }

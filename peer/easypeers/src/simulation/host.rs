@@ -13,14 +13,14 @@ use tokio::time::{Instant, sleep, sleep_until};
 const TCP_BUFFER: usize = 256 << 10;
 
 /// The most bytes that travel as one piece.
-const SEGMENT: usize = 4096;
+const MAX_SEGMENT_BYTES: usize = 4096;
 
 /// The payload of a full TCP packet, and the size of the IP and TCP headers.
-const PACKET: usize = 1448;
-const HEADERS: usize = 52;
+const PACKET_PAYLOAD_BYTES: usize = 1448;
+const PACKET_HEADER_BYTES: usize = 52;
 
 /// The most pieces in flight in one direction of a stream.
-const IN_FLIGHT: usize = 1024;
+const MAX_SEGMENTS_IN_FLIGHT: usize = 1024;
 
 thread_local! {
     static HOSTS: RefCell<Vec<Host>> = const { RefCell::new(Vec::new()) };
@@ -241,14 +241,15 @@ impl Path {
         mut to: WriteHalf<DuplexStream>,
         direction: usize,
     ) {
-        let (sender, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(IN_FLIGHT);
+        let (sender, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(MAX_SEGMENTS_IN_FLIGHT);
         let send = async move {
-            let mut buffer = vec![0; SEGMENT];
+            let mut buffer = vec![0; MAX_SEGMENT_BYTES];
             loop {
                 // The end of the stream travels as an empty piece.
                 let length = from.read(&mut buffer).await.unwrap_or(0);
                 if !self.is_udp {
-                    let bytes = length + HEADERS * (length.div_ceil(PACKET) + 1);
+                    let bytes =
+                        length + PACKET_HEADER_BYTES * (length.div_ceil(PACKET_PAYLOAD_BYTES) + 1);
                     (self.hosts[0].0.0.tracker_bytes).fetch_add(bytes, Ordering::Relaxed);
                 }
                 let (sent_at, room_at) = self.reserve(length, direction);

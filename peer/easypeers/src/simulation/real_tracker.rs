@@ -16,7 +16,7 @@ use tracker::{Server, Settings};
 
 use super::host::{Host, Line};
 
-const CLIENTS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+const CLIENT_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
 type Listener = mpsc::Sender<(DuplexStream, IpAddr)>;
 
@@ -67,7 +67,7 @@ impl RealTracker {
             while let Some(stream) = accepted.recv().await {
                 let listener = current.lock().unwrap().clone();
                 // While the tracker is down, the stream is dropped.
-                let _ = listener.send((stream, CLIENTS)).await;
+                let _ = listener.send((stream, CLIENT_IP)).await;
             }
         });
         Self {
@@ -90,11 +90,11 @@ impl RealTracker {
         let folder = Folder(std::env::temp_dir().join(name));
         std::fs::create_dir(&folder.0).unwrap();
         tokio::spawn(async {
-            const STEP: Duration = Duration::from_millis(20);
+            const CLOCK_STEP: Duration = Duration::from_millis(20);
             loop {
                 let start = std::time::Instant::now();
-                sleep(STEP).await;
-                std::thread::sleep((STEP / 5).saturating_sub(start.elapsed()));
+                sleep(CLOCK_STEP).await;
+                std::thread::sleep((CLOCK_STEP / 5).saturating_sub(start.elapsed()));
             }
         });
         let file = StoreAddress::File(folder.0.join("documents.db"));

@@ -4,7 +4,7 @@ use easypeers_proto::store::{Action, Answer, Mark, Request};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt};
 
 /// A log this long asks for a snapshot. It is short, so that tests see many.
-const LONG_LOG: usize = 10;
+const SNAPSHOT_THRESHOLD: usize = 10;
 
 #[derive(Default)]
 pub(super) struct Store {
@@ -42,7 +42,7 @@ impl Store {
                 let rest = self.records.iter().enumerate().skip(first);
                 answer.records = rest.map(|(at, it)| (self.mark(at), &**it)).collect();
                 (answer.is_whole, answer.wants_snapshot) =
-                    (first == 0, self.records.len() > LONG_LOG);
+                    (first == 0, self.records.len() > SNAPSHOT_THRESHOLD);
                 return Ok(answer.encode());
             }
             Action::Append { record } => self.records.push(record.to_vec()),
@@ -52,7 +52,7 @@ impl Store {
                 self.snapshots += 1;
             }
         }
-        answer.wants_snapshot = self.records.len() > LONG_LOG;
+        answer.wants_snapshot = self.records.len() > SNAPSHOT_THRESHOLD;
         Ok(answer.encode())
     }
 }

@@ -19,33 +19,33 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{BinaryType, CloseEvent, MessageEvent, Response, WebSocket};
 
 use super::{
-    Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource, access_refused,
+    Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource, access_refused,
     closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
 use crate::rt;
 
 /// The most bytes that may wait to be read, which is twice the window of a link through the tracker.
-const UNREAD: usize = 4 << 20;
+const MAX_UNREAD_BYTES: usize = 4 << 20;
 
 /// What a waiting message costs besides its bytes, so that empty ones are bounded too.
-const OVERHEAD: usize = 32;
+const MESSAGE_OVERHEAD_BYTES: usize = 32;
 
-/// Bytes that wait to be sent. A tracker that leaves so much does not read.
-const UNSENT: u32 = 1 << 20;
+/// The most bytes that may wait to be sent. Beyond that, we assume that the tracker has stopped reading.
+const MAX_UNSENT_BYTES: u32 = 1 << 20;
 
 /// Requests that outlive their page may have so many bytes together. A browser fails the one that goes beyond 64 KiB.
-const KEEP_ALIVE: usize = 60 << 10;
+const MAX_KEEP_ALIVE_BYTES: usize = 60 << 10;
 
 /// All that a page learns about a WebSocket that closes before it has opened.
-const UNREACHED: &str = "it cannot be reached";
+const UNREACHABLE_REASON: &str = "it cannot be reached";
 
 /// The reason if the tracker answers a request all the same.
-const NO_UPGRADE: &str = "it answers over HTTP but opens no WebSocket (check that a proxy passes on the headers Upgrade and \
+const NO_UPGRADE_REASON: &str = "it answers over HTTP but opens no WebSocket (check that a proxy passes on the headers Upgrade and \
     Connection, and that the tracker is not full)";
 
 /// How long the next attempt waits for the tracker to say why it has refused the last one.
-const EXPLAIN: Duration = Duration::from_secs(3);
+const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a request that outlives its page goes on after it was given up. If the page is being left, this time never passes.
 const ABORT_DELAY: Duration = Duration::from_millis(500);
@@ -104,15 +104,19 @@ impl Connector {
     /// Finds out why a WebSocket did not open. Our tracker refuses `ice.json` for the same tokens and
     /// origins, and a page may read that answer.
     pub(crate) async fn explain(&self, url: &TrackerUrl, ended: Ended) -> Ended {
-        if ended.is_offline || !ended.reason.starts_with(UNREACHED) {
+        if ended.is_offline || !ended.reason.starts_with(UNREACHABLE_REASON) {
             return ended;
         }
         let (path, unused) = (url.path_of("ice.json"), AtomicBool::new(false));
         let options = js_sys::Object::new();
-        let answer = rt::timeout(EXPLAIN, request(url, &path, &options, MAX_ANSWER, &unused)).await;
+        let answer = rt::timeout(
+            EXPLANATION_TIMEOUT,
+            request(url, &path, &options, MAX_ANSWER, &unused),
+        )
+        .await;
         let refusal = (answer.flatten()).and_then(|(status, body)| match (status, body.first()) {
             // A development server answers every path, but with HTML.
-            (204, _) | (200, Some(b'{' | b'[')) => Some(NO_UPGRADE.to_owned()),
+            (204, _) | (200, Some(b'{' | b'[')) => Some(NO_UPGRADE_REASON.to_owned()),
             _ => access_refused(status, &body),
         });
         refusal.map_or(ended, Ended::from)
@@ -123,7 +127,11 @@ impl Connector {
     pub(crate) async fn get(&self, url: &TrackerUrl, path: &str) -> Option<Resource> {
         // A page cannot tell a host that refuses from one that is not there.
         let (options, unused) = (js_sys::Object::new(), AtomicBool::new(false));
-        let answer = rt::timeout(GET, request(url, path, &options, MAX_ANSWER, &unused)).await?;
+        let answer = rt::timeout(
+            GET_TIMEOUT,
+            request(url, path, &options, MAX_ANSWER, &unused),
+        )
+        .await?;
         Some(match answer.unwrap_or_default() {
             (200..300, body) => Ok(body),
             refusal => Err(refusal),
@@ -143,8 +151,8 @@ impl Connector {
         let set = |name: &str, value: JsValue| js_sys::Reflect::set(&options, &name.into(), &value);
         set("method", "POST".into()).ok()?;
         set("body", Uint8Array::from(&*body).into()).ok()?;
-        let share =
-            Some(body.len()).filter(|it| outlives_page && KEPT_ALIVE.get() + it <= KEEP_ALIVE);
+        let share = Some(body.len())
+            .filter(|it| outlives_page && KEPT_ALIVE.get() + it <= MAX_KEEP_ALIVE_BYTES);
         set("keepalive", share.is_some().into()).ok()?;
         KEPT_ALIVE.set(KEPT_ALIVE.get() + share.unwrap_or(0));
         let (url, path, (mut done, answer)) = (url.clone(), path.to_owned(), oneshot::channel());
@@ -313,7 +321,7 @@ impl Socket {
                 inbox.closed.get_or_insert_with(|| match said {
                     Some(reason) => reason,
                     // A page is not told more.
-                    None if !inbox.opened => UNREACHED.to_owned(),
+                    None if !inbox.opened => UNREACHABLE_REASON.to_owned(),
                     None if event.code() == 1006 => "connection lost".to_owned(),
                     None => String::new(),
                 });
@@ -383,7 +391,7 @@ impl Socket {
 
     #[expect(clippy::unused_async, reason = "a native socket waits")]
     pub(crate) async fn send(&mut self, text: String) -> Result<(), String> {
-        if self.socket.buffered_amount() > UNSENT {
+        if self.socket.buffered_amount() > MAX_UNSENT_BYTES {
             return Err("it does not read".to_owned());
         }
         self.write(|socket| socket.send_with_str(&text))
@@ -418,8 +426,8 @@ impl Inbox {
             Ok(text) => text.length() as usize,
             Err(bytes) => bytes.length() as usize,
         };
-        let size = length + OVERHEAD;
-        if self.closed.is_some() || length > MAX_MESSAGE || self.unread + size > UNREAD {
+        let size = length + MESSAGE_OVERHEAD_BYTES;
+        if self.closed.is_some() || length > MAX_MESSAGE || self.unread + size > MAX_UNREAD_BYTES {
             self.closed = Some("it sends too much".to_owned());
             return;
         }

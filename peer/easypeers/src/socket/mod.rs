@@ -31,7 +31,7 @@ const MAX_ANSWER: usize = 64 << 10;
 const MAX_LOG: usize = 1 << 30;
 
 /// Time for a GET. With DNS and TLS it takes four round trips, and a round trip can take 3 s.
-const GET: Duration = Duration::from_secs(15);
+const GET_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The start of the reason if a tracker refuses this peer's access token or origin.
 pub(crate) const ACCESS_REFUSED: &str = "access refused: ";

@@ -35,8 +35,8 @@ use url::Url;
 use self::proxy::Proxy;
 use self::words::{io_words, websocket_words};
 use super::{
-    CONNECT, Ended, GET, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource, access_refused,
-    closed_by_tracker, no_answer,
+    CONNECT, Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource,
+    access_refused, closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
 use crate::rt;
@@ -162,7 +162,7 @@ impl Connector {
                 _ => Err((status.as_u16(), Vec::new())),
             })
         };
-        rt::timeout(GET, Box::pin(fetch)).await?
+        rt::timeout(GET_TIMEOUT, Box::pin(fetch)).await?
     }
 
     /// The status and the body of the answer. `None` without one.

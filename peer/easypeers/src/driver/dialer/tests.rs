@@ -231,13 +231,13 @@ async fn a_tracker_that_was_away_is_asked_again_soon() {
     assert_eq!(dialer.deadline(), Some(Mono::ZERO));
     let started = Duration::from_secs(1);
     dialer.on_time(started);
-    assert_eq!(dialer.deadline(), Some(started + ICE_REFRESH));
+    assert_eq!(dialer.deadline(), Some(started + ICE_REFRESH_INTERVAL));
     assert!(dialer.on_connected(true, None), "offers lack its servers");
     assert_eq!(dialer.deadline(), Some(started), "at once the first time");
     dialer.on_time(started);
     assert!(!dialer.on_connected(true, None));
     assert!(!dialer.on_connected(true, None));
-    assert_eq!(dialer.deadline(), Some(started + ICE_RETRY));
+    assert_eq!(dialer.deadline(), Some(started + ICE_RECONNECT_INTERVAL));
 }
 
 /// A request that timed out says nothing about the tracker's servers.
@@ -252,7 +252,7 @@ async fn a_request_without_an_answer_is_repeated_with_growing_pauses() {
     let mut now = Mono::ZERO;
     for pause in [2, 4, 8].map(Duration::from_secs) {
         dialer.on_time(now);
-        while dialer.deadline() == Some(now + ICE_REFRESH) {
+        while dialer.deadline() == Some(now + ICE_REFRESH_INTERVAL) {
             dialer.on_job(results.recv().await.unwrap());
         }
         now += pause;
@@ -260,7 +260,7 @@ async fn a_request_without_an_answer_is_repeated_with_growing_pauses() {
     }
     dialer.on_time(now);
     dialer.on_job(Job::IceRequestEnded(true));
-    assert_eq!(dialer.deadline(), Some(now + ICE_REFRESH));
+    assert_eq!(dialer.deadline(), Some(now + ICE_REFRESH_INTERVAL));
 }
 
 /// An operator who sets `--no-stun` does not want the default server to learn of the users.

@@ -140,7 +140,7 @@ async fn a_neighbour_that_takes_nothing_keeps_nobody_from_leaving() {
     let (link, _outbox) = table.insert(Some(attempt()), identity(2).address());
     assert_eq!(table.send(&[link], &vec![1].into(), Class::Own, None), 0);
     table.leave();
-    let left = tokio::time::timeout(10 * HAND_OVER, table.hand_over(&mut events));
+    let left = tokio::time::timeout(10 * HAND_OVER_TIMEOUT, table.hand_over(&mut events));
     assert_eq!(left.await, Ok(()));
 }
 

@@ -4,7 +4,8 @@ use super::Membership;
 use crate::model::Event;
 use crate::rt;
 
-const STALE: &str = "the pass was used before or has been removed. Issue a new one for each call";
+const STALE_PASS_REASON: &str =
+    "the pass was used before or has been removed. Issue a new one for each call";
 
 impl Membership {
     pub(super) fn ask_for_pass(&mut self) {
@@ -46,7 +47,7 @@ impl Membership {
             match is_ours(login.pass.room, login.pass.address) && self.peer.is_new_pass(&mut login)
             {
                 true => Ok((login, ahead_ms)),
-                false => Err(STALE.to_owned()),
+                false => Err(STALE_PASS_REASON.to_owned()),
             }
         });
         let (token, has_user_changed) = match fetched {

@@ -2,7 +2,7 @@
 
 use easypeers_proto::OfferId;
 
-use super::{Honest, PATIENCE, Tracker, transport};
+use super::{Honest, TEST_TIMEOUT, Tracker, transport};
 use crate::Event;
 use crate::link::{LinkEvent, LinkReceiver, LinkSender};
 
@@ -42,7 +42,7 @@ async fn swapped_fingerprints_admit_nobody() {
     let (alice_in, alice_out) = with_alice.unwrap().split();
     let (bob_in, bob_out) = with_bob.unwrap().split();
     let both = async { tokio::join!(pass(alice_out, bob_in), pass(bob_out, alice_in)) };
-    tokio::time::timeout(PATIENCE, both)
+    tokio::time::timeout(TEST_TIMEOUT, both)
         .await
         .expect("both hang up");
     for mut peer in [alice, bob] {

@@ -35,7 +35,7 @@ use tracker::Tracker;
 const TOPIC: &str = "rogues";
 
 /// Longer than anything here takes. Only a test that hangs reaches it.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The credentials of a member of the topic.
 fn member(number: u8) -> Arc<Credentials> {
@@ -119,7 +119,7 @@ impl Honest {
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, wait).await.unwrap()
+        tokio::time::timeout(TEST_TIMEOUT, wait).await.unwrap()
     }
 
     async fn message(&mut self) -> Message {
@@ -147,7 +147,7 @@ impl Honest {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        let waited = tokio::time::timeout(PATIENCE, wait).await;
+        let waited = tokio::time::timeout(TEST_TIMEOUT, wait).await;
         assert!(waited.is_ok(), "{:?}", self.handle.stats());
     }
 }

@@ -9,7 +9,7 @@ use easypeers_proto::crypto::{Identity, Secret};
 use easypeers_proto::wire::description::PeerKind;
 
 use super::tracker::Client;
-use super::{Honest, PATIENCE, TOPIC, Tracker, answer};
+use super::{Honest, TEST_TIMEOUT, TOPIC, Tracker, answer};
 use crate::link::LinkEvent;
 #[cfg(feature = "compat")]
 use crate::{Easypeers, JoinError, Options};
@@ -33,7 +33,7 @@ async fn guess(password: &str, client: &mut Client) -> Result<SessionEvent, Sess
     let mut session = Session::start(credentials, channel, &mut proof);
     let (sender, mut receiver) = link.split();
     loop {
-        let event = tokio::time::timeout(PATIENCE, receiver.recv()).await;
+        let event = tokio::time::timeout(TEST_TIMEOUT, receiver.recv()).await;
         let Some(LinkEvent::Data(data)) = event.expect("something in time") else {
             panic!("closed");
         };

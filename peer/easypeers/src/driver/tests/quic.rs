@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Duration, Instant, sleep};
 
 use super::tracker::Client;
-use super::{Honest, PATIENCE, Tracker};
+use super::{Honest, TEST_TIMEOUT, Tracker};
 use crate::link::UdpPorts;
 use crate::{Data, Event, Options, Receipt};
 
@@ -138,7 +138,7 @@ impl Pair {
     async fn warm_up(&mut self) {
         let before = self.alice.handle.stats().quic_bytes_sent;
         let start = Instant::now();
-        while start.elapsed() < PATIENCE {
+        while start.elapsed() < TEST_TIMEOUT {
             self.transfer(1).await;
             if self.alice.handle.stats().quic_bytes_sent > before {
                 return;
@@ -175,7 +175,7 @@ async fn large_broadcasts_go_over_quic() {
     let mut pair = Pair::new().await;
     let start = Instant::now();
     while pair.alice.handle.stats().quic_bytes_sent < MIB as u64 {
-        assert!(start.elapsed() < PATIENCE, "QUIC does not carry them");
+        assert!(start.elapsed() < TEST_TIMEOUT, "QUIC does not carry them");
         let data = Data::from(vec![7; MIB]);
         pair.alice.handle.send(data.clone()).await.unwrap();
         assert!(pair.bob.message().await.data == data);

@@ -16,7 +16,7 @@ use easypeers_proto::{InfoHash, PeerId};
 use tokio::time::Instant;
 
 use super::tracker::Client;
-use super::{Honest, PATIENCE, TOPIC, Tracker, answer};
+use super::{Honest, TEST_TIMEOUT, TOPIC, Tracker, answer};
 use crate::link::{LinkEvent, LinkReceiver, LinkSender};
 use crate::{Data, Event, rt};
 use easypeers_core::session::{Credentials, Session, SessionEvent};
@@ -105,7 +105,7 @@ impl Rogue {
 
     /// The same; `None` when the peer has closed the link.
     pub(super) async fn hears(&mut self) -> Option<bool> {
-        let received = tokio::time::timeout(PATIENCE, self.receiver.recv()).await;
+        let received = tokio::time::timeout(TEST_TIMEOUT, self.receiver.recv()).await;
         let LinkEvent::Data(data) = received.expect("something in time")? else {
             return Some(false);
         };
@@ -371,7 +371,7 @@ async fn a_neighbour_that_stops_reading_is_closed() {
         _ = async { tokio::join!(pinging, told_and_closed) } => {}
     }
     honest.handle.send("the end").await.unwrap();
-    tokio::time::timeout(PATIENCE, receiving)
+    tokio::time::timeout(TEST_TIMEOUT, receiving)
         .await
         .unwrap()
         .unwrap();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use easypeers_proto::InfoHash;
 
-use super::{Honest, PATIENCE, Tracker};
+use super::{Honest, TEST_TIMEOUT, Tracker};
 use crate::IceServers;
 
 /// Waits until the tracker is not used, for this reason.
@@ -14,7 +14,7 @@ async fn rests(peer: &Honest) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    let waited = tokio::time::timeout(PATIENCE, wait).await;
+    let waited = tokio::time::timeout(TEST_TIMEOUT, wait).await;
     assert!(waited.is_ok(), "{:?}", peer.handle.trackers());
 }
 

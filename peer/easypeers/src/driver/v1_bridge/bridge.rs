@@ -38,22 +38,22 @@ use crate::driver::command::Reply;
 use crate::model::{Data, Options, Receipt, SendError};
 use crate::rt::{self, Clock};
 use certificates::Work;
-use claims::{Claims, LOOK_UP};
+use claims::{Claims, LOOKUP_TIMEOUT};
 
 pub(in crate::driver) use claims::Waiting;
 
 /// Certificates that wait to be made or checked. At 15 ms for the most expensive, half a second.
-const QUEUE: usize = 32;
+const MAX_QUEUED_CERTIFICATES: usize = 32;
 
 /// Results that wait for the loop. The task waits when there are more.
-const RESULTS: usize = 64;
+const MAX_QUEUED_RESULTS: usize = 64;
 
 /// Messages that are taken from one v1 peer: chat, not a stream.
-const RATE: Rate = Rate::new(5.0, 20.0);
+const V1_MESSAGE_RATE: Rate = Rate::new(5.0, 20.0);
 
 /// Ids of v1 messages that are remembered, and for how long.
-const SEEN: u32 = 16_384;
-const SEEN_AGE: Duration = Duration::from_secs(600);
+const MAX_SEEN_IDS: u32 = 16_384;
+const SEEN_ID_LIFETIME: Duration = Duration::from_secs(600);
 
 /// A certificate that was checked or made.
 #[derive(Debug)]
@@ -110,8 +110,8 @@ impl V1Bridge {
     }
 
     fn new(credentials: Arc<Credentials>, clock: Clock) -> (Self, mpsc::Receiver<Work>) {
-        let (work, queue) = mpsc::channel(QUEUE);
-        let (results, done) = mpsc::channel(RESULTS);
+        let (work, queue) = mpsc::channel(MAX_QUEUED_CERTIFICATES);
+        let (results, done) = mpsc::channel(MAX_QUEUED_RESULTS);
         let bridge = Self {
             credentials,
             clock,
@@ -119,7 +119,7 @@ impl V1Bridge {
             results,
             done,
             claims: Claims::new(),
-            seen: ExpiringMap::new(SEEN, SEEN_AGE),
+            seen: ExpiringMap::new(MAX_SEEN_IDS, SEEN_ID_LIFETIME),
             duplicates: 0,
             buckets: HashMap::new(),
         };
@@ -161,8 +161,8 @@ impl V1Bridge {
     /// Whether a link may send another message now.
     fn admit(&mut self, now: Mono, link: LinkId) -> bool {
         let bucket = self.buckets.entry(link);
-        let bucket = bucket.or_insert_with(|| TokenBucket::full(now, RATE));
-        bucket.take(now, RATE)
+        let bucket = bucket.or_insert_with(|| TokenBucket::full(now, V1_MESSAGE_RATE));
+        bucket.take(now, V1_MESSAGE_RATE)
     }
 
     /// Takes a message of a v1 peer and queues its certificate to be checked.
@@ -352,7 +352,7 @@ impl V1Bridge {
         }
         let results = self.results.clone();
         rt::spawn(async move {
-            rt::sleep(LOOK_UP).await;
+            rt::sleep(LOOKUP_TIMEOUT).await;
             // The bridge may be gone.
             let _ = results.send(Done::Unclaimed(to)).await;
         });

@@ -17,8 +17,8 @@ use crate::rt;
 
 /// How often a partial file that another transfer holds is tried, and the pause in between. It is enough to notice that
 /// the sender of that transfer is gone.
-const TRIES: u32 = 60;
-const PAUSE: Duration = Duration::from_millis(250);
+const MAX_LOCK_ATTEMPTS: u32 = 60;
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Receives a file into a folder.
 pub(super) async fn save(
@@ -27,7 +27,7 @@ pub(super) async fn save(
     folder: PathBuf,
     replace: bool,
 ) -> Result<(), FileError> {
-    for _ in 0..TRIES {
+    for _ in 0..MAX_LOCK_ATTEMPTS {
         let (folder, offered) = (folder.clone(), transfer.clone());
         let open = move || Partial::open(&folder, offered.name(), offered.size(), replace);
         if let Some(partial) = rt::blocking(open).await? {
@@ -40,7 +40,7 @@ pub(super) async fn save(
                 old.fail(FileErrorKind::Left, "a newer transfer has taken over");
             }
         }
-        rt::sleep(PAUSE).await;
+        rt::sleep(LOCK_RETRY_INTERVAL).await;
     }
     let message = "another transfer is writing a file of this name";
     Err(FileError::new(FileErrorKind::Busy, message))

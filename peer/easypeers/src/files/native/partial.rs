@@ -14,10 +14,10 @@ use crate::files::{FileError, FileErrorKind, FileSink};
 use crate::rt;
 
 /// The longest name that file systems take, in bytes.
-const LONGEST: usize = 255;
+const MAX_FILE_NAME_BYTES: usize = 255;
 
 /// Chunks that are hashed in one go. A cancel takes effect in between.
-const AT_ONCE: usize = 64;
+const CHUNKS_PER_HASH_BATCH: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct Partial(Arc<Open>);
@@ -122,7 +122,7 @@ impl Open {
     /// Returns whether there may be more chunks.
     fn hash_more(&self, tree: &mut Tree) -> Result<bool, FileError> {
         let (has, mut data) = (self.file.metadata()?.len(), Vec::new());
-        for _ in 0..AT_ONCE {
+        for _ in 0..CHUNKS_PER_HASH_BATCH {
             let next = tree.next();
             let Some((_, length)) = next.filter(|(offset, length)| offset + *length as u64 <= has)
             else {
@@ -234,7 +234,7 @@ fn exists() -> FileError {
 
 /// A name that leaves no room for the ending is replaced by its hash.
 fn partial_name(name: &str) -> String {
-    if name.len() + PARTIAL.len() <= LONGEST {
+    if name.len() + PARTIAL.len() <= MAX_FILE_NAME_BYTES {
         return format!("{name}{PARTIAL}");
     }
     let mut tree = Tree::new(name.len() as u64);

@@ -16,16 +16,16 @@ use crate::link::state::State;
 use crate::link::{MAX_PIECE, STALL};
 use crate::rt::{self, Clock};
 
-/// Bounds of the bytes that a page leaves its browser to send. The browser finds out itself what the path carries. What it has
-/// cannot be overtaken or take another connection, so on a slow path it gets little.
-const LEAST_BUFFER: usize = 32 << 10;
-const MOST_BUFFER: usize = 256 << 10;
+/// The bounds of the browser's send buffer, in bytes. Buffered data cannot be overtaken or moved to another
+/// connection, so the buffer is kept small on a slow path.
+const MIN_SEND_BUFFER: usize = 32 << 10;
+const MAX_SEND_BUFFER: usize = 256 << 10;
 
 /// The buffer grows if half of it is sent within this time, and shrinks if that takes four times as long.
-const QUICK: Duration = Duration::from_millis(20);
+const FAST_DRAIN_TIME: Duration = Duration::from_millis(20);
 
 /// If it takes this long, the path is slow, whatever the buffer looks like afterwards. The buffer then holds one message.
-const SLOW: Duration = Duration::from_millis(500);
+const SLOW_DRAIN_TIME: Duration = Duration::from_millis(500);
 
 /// Shared by both halves. Dropping the last one closes the connection.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl Link {
             piece: self.terms.remote_max_message.clamp(1, MAX_PIECE),
             turn: Mutex::new(()),
             clock: Clock::start(),
-            buffer: Cell::new(LEAST_BUFFER),
+            buffer: Cell::new(MIN_SEND_BUFFER),
             handed_over: Cell::new(0),
             progress: Cell::default(),
         };
@@ -167,17 +167,18 @@ impl LinkSender {
         self.wait_for(buffer / 2).await?;
         let took = self.clock.now().saturating_sub(start);
         // libwebrtc lowers `bufferedAmount` only at zero or after 100 KiB, so a small buffer is always found empty.
-        if took > SLOW {
+        if took > SLOW_DRAIN_TIME {
             self.buffer.set(MAX_PIECE);
             return Ok(());
         }
         // A busy page hears of it late, and then finds the buffer empty.
-        if took < QUICK || self.outstanding()? == 0 {
+        if took < FAST_DRAIN_TIME || self.outstanding()? == 0 {
             buffer *= 2;
-        } else if took > 4 * QUICK {
+        } else if took > 4 * FAST_DRAIN_TIME {
             buffer /= 2;
         }
-        self.buffer.set(buffer.clamp(LEAST_BUFFER, MOST_BUFFER));
+        self.buffer
+            .set(buffer.clamp(MIN_SEND_BUFFER, MAX_SEND_BUFFER));
         Ok(())
     }
 

@@ -22,13 +22,13 @@ use crate::link::state::{Gathering, State};
 
 /// Bytes that may wait for their reader, twice as many as any of our senders leaves unacknowledged. A page cannot slow the
 /// other side down, so a link that is not read loses its connection.
-const UNREAD: usize = 9 << 20;
+const MAX_UNREAD_BYTES: usize = 9 << 20;
 
 /// Longest message accepted, in bytes: the limit that browsers announce.
 const MAX_MESSAGE: u32 = 256 << 10;
 
 /// Marks the line of a relayed candidate. Firefox has a candidate's `type` only from version 126 on.
-pub(super) const RELAYED: &str = " typ relay";
+pub(super) const RELAY_CANDIDATE_MARKER: &str = " typ relay";
 
 /// What is known of a connection.
 #[derive(Debug, Clone, Copy, Default)]
@@ -76,7 +76,7 @@ impl Shared {
         let taken = bytes.is_some_and(|bytes| {
             let length = bytes.byte_length();
             self.unread.set(self.unread.get() + length as usize);
-            length <= MAX_MESSAGE && self.unread.get() <= UNREAD
+            length <= MAX_MESSAGE && self.unread.get() <= MAX_UNREAD_BYTES
         });
         match bytes.filter(|_| taken) {
             Some(bytes) => {
@@ -131,7 +131,7 @@ impl Connection {
                 return;
             };
             let line = candidate.candidate();
-            let reached = if line.contains(RELAYED) {
+            let reached = if line.contains(RELAY_CANDIDATE_MARKER) {
                 Gathering::Relay
             } else if line.contains(" typ srflx") {
                 Gathering::Reflexive

@@ -15,10 +15,10 @@ use super::Link;
 use crate::link::{DATAGRAM_STREAM, LABEL};
 
 /// Bytes that the browser may have left to send: one burst. More would only get old in its queue.
-const UNSENT: u32 = 32 << 10;
+const MAX_UNSENT_BYTES: u32 = 32 << 10;
 
 /// Datagrams that wait for their reader. Beyond that the oldest is dropped.
-const UNREAD: usize = 64;
+const MAX_UNREAD_DATAGRAMS: usize = 64;
 
 #[wasm_bindgen]
 extern "C" {
@@ -49,7 +49,7 @@ impl Arrived {
         let bytes = data.dyn_ref::<ArrayBuffer>().filter(fits);
         let mut datagrams = self.datagrams.borrow_mut();
         datagrams.push_back(bytes.map_or_else(|| vec![0], |it| Uint8Array::new(it).to_vec()));
-        if datagrams.len() > UNREAD {
+        if datagrams.len() > MAX_UNREAD_DATAGRAMS {
             datagrams.pop_front();
             self.dropped.set(self.dropped.get() + 1);
         }
@@ -94,7 +94,8 @@ impl Datagrams {
     /// Returns whether the browser has taken it.
     #[expect(clippy::unused_async, reason = "a native one waits for the stack")]
     pub(crate) async fn send(&self, bytes: &[u8]) -> bool {
-        self.channel.buffered_amount() < UNSENT && self.channel.send_with_u8_array(bytes).is_ok()
+        self.channel.buffered_amount() < MAX_UNSENT_BYTES
+            && self.channel.send_with_u8_array(bytes).is_ok()
     }
 
     /// The next one, and how many were dropped unread before it.

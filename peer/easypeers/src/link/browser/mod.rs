@@ -35,7 +35,7 @@ use web_sys::{
 };
 
 pub use self::channel::{Link, LinkReceiver, LinkSender};
-use self::connection::{Connection, ConnectionState, RELAYED};
+use self::connection::{Connection, ConnectionState, RELAY_CANDIDATE_MARKER};
 pub(super) use self::datagrams::Datagrams;
 use self::twins::Twins;
 use super::{
@@ -47,7 +47,7 @@ use crate::rt;
 
 /// Time for the side that offered to send something. Peers do so at once. A channel that is silent
 /// for this long is open.
-const FIRST_WORD: Duration = Duration::from_secs(1);
+const FIRST_MESSAGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl From<JsValue> for LinkError {
     fn from(error: JsValue) -> Self {
@@ -267,7 +267,7 @@ impl Transport {
         let mut offer = read(offer, Kind::Offer, self.loopback)?;
         let mut twin = None;
         if let Some(twins) = Twins::of(offer.fingerprint).filter(|_| !self.relay_only) {
-            if !offer.text.contains(RELAYED) {
+            if !offer.text.contains(RELAY_CANDIDATE_MARKER) {
                 urls = Urls::Stun;
             // This fails in a browser that may only use relays.
             } else if let Ok(pending) = self.offer_with(Urls::Stun, offer.has_channel).await {
@@ -410,7 +410,7 @@ impl Pending {
         let facts = rt::timeout(OPEN, opened).await.ok_or(LinkError::Timeout)?;
         if terms.role == Role::Answerer && !self.names_channel {
             let spoken = |facts: &ConnectionState| facts.news > 0 || facts.state.is_over();
-            rt::timeout(FIRST_WORD, self.connection.wait_for(spoken)).await;
+            rt::timeout(FIRST_MESSAGE_TIMEOUT, self.connection.wait_for(spoken)).await;
         }
         match facts.state {
             State::Violated => return Err(LinkError::Channel),

@@ -10,7 +10,7 @@ use std::rc::{Rc, Weak};
 use super::Pending;
 
 /// Twins of one offer that wait at once. Trackers hand an offer to another peer with each announce.
-const TWINS: usize = 4;
+const MAX_TWINS_PER_OFFER: usize = 4;
 
 thread_local! {
     /// The offers of this page that can do without a relay.
@@ -40,7 +40,8 @@ impl Twins {
 
     /// Those of the offer with this fingerprint, if this page made it and it has room for another.
     pub(super) fn of(offer: [u8; 32]) -> Option<Rc<Self>> {
-        let fits = |it: &Rc<Self>| it.offer == offer && it.answered.borrow().len() < TWINS;
+        let fits =
+            |it: &Rc<Self>| it.offer == offer && it.answered.borrow().len() < MAX_TWINS_PER_OFFER;
         OFFERS.with_borrow(|offers| offers.iter().filter_map(Weak::upgrade).find(fits))
     }
 

@@ -18,7 +18,7 @@ use crate::link::Datagrams;
 use crate::rt::Clock;
 
 /// Datagrams that wait for the link's task: the bursts of values and of receipts. More are lost.
-const QUEUE: usize = 128;
+const MAX_QUEUED_DATAGRAMS: usize = 128;
 
 /// Takes the datagrams for one link.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct DatagramQueue(mpsc::Receiver<Arc<Vec<u8>>>);
 
 impl DatagramQueue {
     pub(crate) fn new() -> (DatagramSender, Self) {
-        let (sender, queue) = mpsc::channel(QUEUE);
+        let (sender, queue) = mpsc::channel(MAX_QUEUED_DATAGRAMS);
         (DatagramSender(sender), Self(queue))
     }
 

@@ -27,41 +27,43 @@ const MAX_FRAMES: usize = 4096;
 /// size. As much as a neighbour may have asked for.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Bytes of direct messages that wait for one sender. Senders have less under way along a route.
-const SHARE: usize = 1 << 20;
+/// The most bytes of direct messages that may wait for one sender. An honest sender has fewer in flight along a
+/// route.
+const MAX_DIRECT_BYTES_PER_SOURCE: usize = 1 << 20;
 
-/// Bytes of direct messages that wait in all, and sources that take turns. The name of a sender is not proven.
-const MAX_DIRECT: usize = 8 << 20;
-const SOURCES: usize = 256;
+/// The limits on all waiting direct messages, and on the number of their sources. They are needed because a
+/// sender's address is not verified here.
+const MAX_DIRECT_BYTES: usize = 8 << 20;
+const MAX_SOURCES: usize = 256;
 
 /// Bytes that are written at once: one message of the channel.
-const BATCH: usize = 16 << 10;
+const WRITE_BATCH_BYTES: usize = 16 << 10;
 
 /// Bytes that are held at most. They fill several packets.
-const HELD: usize = BATCH / 2;
+const MAX_HELD_BYTES: usize = WRITE_BATCH_BYTES / 2;
 
 /// Bytes that one source of large messages writes before it is the turn of another: the largest frame.
-const TURN: usize = 64 << 10;
+const BYTES_PER_TURN: usize = 64 << 10;
 
-/// Bytes that go before large messages at a stretch. Then a large one has a turn.
-const STRETCH: usize = 128 << 10;
+/// After this many bytes in a row have overtaken the large messages, a large message gets a turn.
+const MAX_PRIORITY_BYTES: usize = 128 << 10;
 
 /// While a tracker has paused bulk data, frames above this size wait, and so do the later ones of their source.
-const UNPAUSED: usize = 4 << 10;
+const MAX_UNPAUSED_FRAME_BYTES: usize = 4 << 10;
 
 /// What takes turns with others: the large messages of an author, the pieces of a large broadcast, or the direct
 /// messages of a member. `None` for frames that go first.
 pub(crate) type Source = Option<[u8; 20]>;
 
 /// Bytes of a source that name the neighbour that relayed it.
-const RELAY_PREFIX: usize = 8;
+const RELAY_PREFIX_BYTES: usize = 8;
 
 /// What direct messages take turns as that a neighbour brings for others. Senders are not proven, so what one neighbour
 /// brings has a share of the room and of the turns, whatever senders it names.
 pub(crate) fn relayed(from: LinkId, source: [u8; 20]) -> [u8; 20] {
     let mut relayed = [0; 20];
-    relayed[..RELAY_PREFIX].copy_from_slice(&from.0.to_be_bytes());
-    relayed[RELAY_PREFIX..].copy_from_slice(&source[..20 - RELAY_PREFIX]);
+    relayed[..RELAY_PREFIX_BYTES].copy_from_slice(&from.0.to_be_bytes());
+    relayed[RELAY_PREFIX_BYTES..].copy_from_slice(&source[..20 - RELAY_PREFIX_BYTES]);
     relayed
 }
 
@@ -169,7 +171,7 @@ impl Outbox {
     /// Queues a frame that would be a datagram on WebRTC, unless it would have to wait behind
     /// many others. Returns whether it was queued.
     pub(crate) fn push_if_prompt(&self, frame: Arc<Vec<u8>>) -> bool {
-        let has_room = self.lock().control_bytes < BATCH;
+        let has_room = self.lock().control_bytes < WRITE_BATCH_BYTES;
         has_room && self.push(Class::Control, None, frame) == 0
     }
 
@@ -203,7 +205,7 @@ impl Outbox {
         let is_held = holds
             && source.is_none()
             && (queue.is_held || queue.waiting == 0)
-            && queue.waiting + frame.len() < HELD;
+            && queue.waiting + frame.len() < MAX_HELD_BYTES;
         queue.is_held = is_held;
         let dropped = match (class, source) {
             (Class::Control, None) => queue.push_control(frame),
@@ -230,7 +232,7 @@ impl Outbox {
         let small: usize = small.map(|(_, frame)| frame.len()).sum();
         let has_room = queue.broadcasts < MAX_FRAMES
             && queue.broadcast_bytes + size <= MAX_BYTES
-            && small < BATCH;
+            && small < WRITE_BATCH_BYTES;
         queue.awaited |= !has_room;
         has_room
     }
@@ -333,15 +335,15 @@ impl Queue {
 
     /// Whether there is room for more direct messages of the neighbour that brings these.
     fn has_share(&self, source: &[u8; 20], bytes: usize) -> bool {
-        let same = |bulk: &&Bulk| bulk.source[..RELAY_PREFIX] == source[..RELAY_PREFIX];
+        let same = |bulk: &&Bulk| bulk.source[..RELAY_PREFIX_BYTES] == source[..RELAY_PREFIX_BYTES];
         let same = self.direct().filter(same);
         let (sources, waiting) = same.fold((0, 0), |(sources, waiting), bulk| {
             (sources + 1, waiting + bulk.direct_bytes)
         });
         let is_known = self.direct().any(|bulk| bulk.source == *source);
         // No neighbour may have more than what is free, so there is always something left for others.
-        (is_known || sources <= SOURCES - self.direct().count())
-            && waiting + bytes <= MAX_DIRECT - self.direct_bytes
+        (is_known || sources <= MAX_SOURCES - self.direct().count())
+            && waiting + bytes <= MAX_DIRECT_BYTES - self.direct_bytes
     }
 
     /// Where direct messages wait.
@@ -352,10 +354,10 @@ impl Queue {
     fn push_direct(&mut self, source: [u8; 20], frame: Arc<Vec<u8>>) -> u64 {
         let known = self.bulk.iter().find(|bulk| bulk.source == source);
         let is_full = match known {
-            Some(bulk) => bulk.direct_bytes + frame.len() > SHARE,
-            None => self.direct().count() >= SOURCES,
+            Some(bulk) => bulk.direct_bytes + frame.len() > MAX_DIRECT_BYTES_PER_SOURCE,
+            None => self.direct().count() >= MAX_SOURCES,
         };
-        if is_full || self.direct_bytes + frame.len() > MAX_DIRECT {
+        if is_full || self.direct_bytes + frame.len() > MAX_DIRECT_BYTES {
             return 1;
         }
         self.direct_bytes += frame.len();
@@ -453,7 +455,8 @@ impl Queue {
 
     /// Whether a pause holds this source up. The member list passes, because newcomers need it.
     fn is_paused(&self, bulk: &Bulk) -> bool {
-        let is_bulk = |frame: &[u8]| frame.len() > UNPAUSED && frame[0] != Members::KIND;
+        let is_bulk =
+            |frame: &[u8]| frame.len() > MAX_UNPAUSED_FRAME_BYTES && frame[0] != Members::KIND;
         self.is_paused && bulk.frames.front().is_some_and(|(_, frame)| is_bulk(frame))
     }
 
@@ -473,13 +476,14 @@ impl Queue {
         self.turn += frame.len();
         if self.bulk.len() < sources {
             self.turn = 0;
-        } else if self.turn >= TURN {
+        } else if self.turn >= BYTES_PER_TURN {
             self.turn = 0;
             self.bulk.rotate_left(1);
         }
         if self.turn == 0 {
             // No neighbour has two turns while what others brought waits.
-            let other = |bulk: &Bulk| bulk.source[..RELAY_PREFIX] != last[..RELAY_PREFIX];
+            let other =
+                |bulk: &Bulk| bulk.source[..RELAY_PREFIX_BYTES] != last[..RELAY_PREFIX_BYTES];
             if let Some(next) = self.bulk.iter().position(other) {
                 let next = self.bulk.remove(next);
                 next.into_iter().for_each(|bulk| self.bulk.push_front(bulk));
@@ -497,7 +501,7 @@ impl Queue {
 
     /// The next frame in the order of their importance.
     fn next(&mut self) -> Option<Arc<Vec<u8>>> {
-        if self.stretch < STRETCH || !self.has_bulk() {
+        if self.stretch < MAX_PRIORITY_BYTES || !self.has_bulk() {
             let first = self.next_control().or_else(|| self.take_small(0));
             if let Some(frame) = first {
                 self.stretch += frame.len();
@@ -531,7 +535,7 @@ impl Queue {
             batch.extend_from_slice(&bytes);
         }
         // A frame that does not fit goes out with the batch, in pieces of its own.
-        while batch.len() < BATCH
+        while batch.len() < WRITE_BATCH_BYTES
             && let Some(frame) = self.next()
         {
             // Every frame that this peer makes is below the limit of a message.

@@ -7,11 +7,11 @@ use futures_util::FutureExt;
 use tokio::time::{Instant, sleep};
 
 use super::ends::Ends;
-use super::side::{Lanes, PAUSE, Side, next_pause};
+use super::side::{Lanes, MIN_RESTART_DELAY, Side, next_pause};
 use crate::link::native::quic::{Listener, QuicError, Streams};
 
 /// Most bytes that a lane keeps for a neighbour that reads and does not confirm. QUIC's own window is half of that.
-const KEPT: usize = 16 << 20;
+const MAX_UNCONFIRMED_BYTES: usize = 16 << 20;
 
 pub(super) async fn run(side: Side, mut listener: Listener) {
     let (link, mut pause) = (side.ends.id.0, Duration::ZERO);
@@ -37,7 +37,7 @@ pub(super) async fn run(side: Side, mut listener: Listener) {
                 next_pause(pause, start.elapsed())
             }
         };
-        sleep(PAUSE).await;
+        sleep(MIN_RESTART_DELAY).await;
     }
 }
 
@@ -45,10 +45,10 @@ impl Lanes for Streams<'_> {
     type Error = QuicError;
 
     const STALL: Duration = crate::link::STALL;
-    const STALLED: QuicError = QuicError::Stalled;
+    const STALL_ERROR: QuicError = QuicError::Stalled;
 
     /// Closing frees its memory, and another handshake costs little.
-    const REST: Duration = Duration::from_secs(30);
+    const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
     const HAS_QUICK_LANE: bool = true;
 
@@ -57,7 +57,7 @@ impl Lanes for Streams<'_> {
     }
 
     fn has_room(&mut self, lane: Lane, kept: usize) -> Result<bool, QuicError> {
-        Ok(self.has_room(lane)? && kept < KEPT)
+        Ok(self.has_room(lane)? && kept < MAX_UNCONFIRMED_BYTES)
     }
 
     fn send(&mut self, lane: Lane, frame: &[u8]) {

@@ -18,28 +18,28 @@ use tokio::sync::watch;
 
 use super::ends::{Ends, FromLink};
 use super::outbox::{Outbox, Taken};
-use super::throttle::{SMALL, Throttle, weight};
+use super::throttle::{MAX_SMALL_FRAME_BYTES, Throttle, weight};
 use crate::model::Limits;
 use crate::rt::{self, Clock};
 
 /// The pause after a side channel has failed. After each failure in a row, this side waits twice as long before it starts another.
-pub(super) const PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(300);
+pub(super) const MIN_RESTART_DELAY: Duration = Duration::from_secs(1);
+const MAX_RESTART_DELAY: Duration = Duration::from_secs(300);
 
-/// One that has lasted this long begins a new row of failures.
-const LASTING: Duration = Duration::from_secs(30);
+/// A side channel that has lasted this long resets the restart delay.
+const STABLE_CHANNEL_AGE: Duration = Duration::from_secs(30);
 
 /// Bytes of each lane that are handed to the loop at once.
-const BATCH: usize = 256 << 10;
+const LANE_BATCH_BYTES: usize = 256 << 10;
 
-/// The least that a kept frame counts.
-const LEAST: usize = 256;
+/// An unconfirmed frame counts as at least this many bytes.
+const MIN_FRAME_COST: usize = 256;
 
 /// The pause after a side channel that failed after this time.
 pub(super) fn next_pause(pause: Duration, lasted: Duration) -> Duration {
-    match lasted > LASTING {
-        true => PAUSE,
-        false => (2 * pause).clamp(PAUSE, LONGEST_PAUSE),
+    match lasted > STABLE_CHANNEL_AGE {
+        true => MIN_RESTART_DELAY,
+        false => (2 * pause).clamp(MIN_RESTART_DELAY, MAX_RESTART_DELAY),
     }
 }
 
@@ -49,10 +49,10 @@ pub(super) trait Lanes {
 
     /// Time without a confirmation after which the data channel takes over, and the error for that.
     const STALL: Duration;
-    const STALLED: Self::Error;
+    const STALL_ERROR: Self::Error;
 
-    /// It ends when it has carried nothing for this long.
-    const REST: Duration;
+    /// The side channel is closed when it has carried nothing for this long.
+    const IDLE_TIMEOUT: Duration;
 
     /// Without a quick lane, small frames stay on the data channel.
     const HAS_QUICK_LANE: bool;
@@ -86,7 +86,7 @@ pub(super) trait Lanes {
 #[derive(Default)]
 struct Kept {
     frames: VecDeque<Taken>,
-    /// Their bytes, at least [`LEAST`] for each.
+    /// Their bytes, at least [`MIN_FRAME_COST`] for each.
     cost: usize,
     confirmed: u64,
 }
@@ -110,7 +110,7 @@ impl Sending<'_> {
                 && let Some(taken) = lane.frames.pop_front()
             {
                 lane.confirmed += 1;
-                lane.cost -= taken.frame.len().max(LEAST);
+                lane.cost -= taken.frame.len().max(MIN_FRAME_COST);
                 bytes += taken.frame.len();
                 self.outbox.confirm(&taken);
             }
@@ -129,7 +129,7 @@ impl Sending<'_> {
             ];
             let lane = |source: &[u8; 20], length| {
                 let is_bulk = !L::HAS_QUICK_LANE
-                    || length > SMALL
+                    || length > MAX_SMALL_FRAME_BYTES
                     || bulk.frames.iter().rev().any(|it| it.source == *source);
                 let lane = if is_bulk { Lane::Bulk } else { Lane::Quick };
                 room[lane as usize].then_some(lane)
@@ -140,7 +140,7 @@ impl Sending<'_> {
             lanes.send(lane, &taken.frame);
             bytes += taken.frame.len();
             let kept = &mut self.lanes[lane as usize];
-            kept.cost += taken.frame.len().max(LEAST);
+            kept.cost += taken.frame.len().max(MIN_FRAME_COST);
             kept.frames.push_back(taken);
         }
     }
@@ -194,7 +194,7 @@ impl Side {
         let clock = Clock::start();
         // When our frames last made progress, and when one of the neighbour last arrived.
         let (mut moved, mut heard) = (Duration::ZERO, Duration::ZERO);
-        let mut look = pin!(rt::sleep(PAUSE));
+        let mut look = pin!(rt::sleep(MIN_RESTART_DELAY));
         loop {
             let was_empty = sending.is_empty();
             let confirmed = sending.confirm(lanes.taken()?);
@@ -208,7 +208,7 @@ impl Side {
             }
             if handing_over.is_terminated() {
                 let after = *arrived.borrow_and_update();
-                let frames = lanes.receive(after, BATCH)?;
+                let frames = lanes.receive(after, LANE_BATCH_BYTES)?;
                 if !frames.is_empty() {
                     heard = clock.now();
                     handing_over.set(self.hand_over(frames).fuse());
@@ -218,10 +218,10 @@ impl Side {
                 biased;
                 () = &mut handing_over => lanes.confirm(),
                 () = &mut look => match sending.is_empty() {
-                    true if clock.now() > moved.max(heard) + L::REST => return Ok(()),
-                    false if clock.now() > moved + L::STALL => return Err(L::STALLED),
-                    true => look.set(rt::sleep(5 * PAUSE)),
-                    false => look.set(rt::sleep(PAUSE)),
+                    true if clock.now() > moved.max(heard) + L::IDLE_TIMEOUT => return Ok(()),
+                    false if clock.now() > moved + L::STALL => return Err(L::STALL_ERROR),
+                    true => look.set(rt::sleep(5 * MIN_RESTART_DELAY)),
+                    false => look.set(rt::sleep(MIN_RESTART_DELAY)),
                 },
                 turn = lanes.turn() => turn?,
                 () = self.ends.outbox.more_for_side() => {}

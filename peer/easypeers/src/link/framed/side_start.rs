@@ -17,7 +17,7 @@ use crate::model::Limits;
 use crate::rt::{self, TaskGuard};
 
 /// Frames about extra connections that wait for their task. Beyond that the data channel is not read.
-const SIGNALS: usize = 32;
+const MAX_QUEUED_SIGNALS: usize = 32;
 
 /// The side channels that our links take.
 pub(crate) fn capabilities(uses_quic: bool) -> Capabilities {
@@ -122,7 +122,7 @@ impl SideChannel {
         };
         let side = self.side.clone();
         if self.has_page && theirs.contains(Capabilities::EXTRA) {
-            let (sender, signals) = mpsc::channel(SIGNALS);
+            let (sender, signals) = mpsc::channel(MAX_QUEUED_SIGNALS);
             self.signals = Some(sender);
             self.task = Some(rt::spawn_guarded(extra::run(
                 side, extras, self.role, signals,

@@ -13,21 +13,22 @@ use super::ends::{Ends, FromLink};
 use super::extra::Extras;
 use super::outbox::Outbox;
 use super::side_start::SideChannel;
-use super::throttle::{SMALL, weight};
+use super::throttle::{MAX_SMALL_FRAME_BYTES, weight};
 use crate::link::Incoming;
 use crate::link::carrier::{Carrier, Receiver, Sender};
 use crate::model::{Limits, LinkError};
 use crate::rt::{self, Clock};
 
 /// Time for the handshakes.
-const ADMISSION: Duration = Duration::from_secs(25);
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Time without writing before a keep-alive is sent (BEP 3 peers expect one within two minutes).
-const KEEP_ALIVE: Duration = Duration::from_secs(55);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(55);
 
-/// Shortest and longest pause between two looks at whether a link is relayed. ICE may switch to another way at any time,
-/// and mostly does so in the first seconds.
-const LOOKS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+/// The shortest and the longest interval between two checks of whether a link is relayed. ICE may switch paths at
+/// any time, but mostly does so in the first seconds.
+const RELAY_CHECK_INTERVALS: (Duration, Duration) =
+    (Duration::from_secs(1), Duration::from_secs(60));
 
 /// Everything that a link's task needs.
 #[derive(Debug)]
@@ -42,14 +43,14 @@ pub(crate) struct LinkTask {
 }
 
 /// If bytes arrive for this long without completing a frame, the loop is told that the neighbour is alive.
-const PROGRESS: Duration = Duration::from_millis(500);
+const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time to read what arrived on a link before it was closed, because the loop may be busy.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time to write what waits on a link that this side closes. A neighbour that reads as little as it can would otherwise
 /// hold the connection and its queue for hours.
-const CLOSING: Duration = Duration::from_secs(30);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why nothing more is written.
 #[derive(Debug, Clone, Copy)]
@@ -119,15 +120,15 @@ impl LinkTask {
         let mut out = Vec::new();
         let offered = role == Role::Offerer;
         let mut admitted = false;
-        let deadline = rt::sleep(ADMISSION);
+        let deadline = rt::sleep(ADMISSION_TIMEOUT);
         tokio::pin!(deadline);
         let (age, mut next_look, mut was_relayed) = (Clock::start(), Duration::ZERO, false);
         let mut last_told = Duration::ZERO;
         loop {
             let now = age.now();
             if now >= next_look {
-                next_look = now + now.clamp(LOOKS.0, LOOKS.1);
-                let looked = rt::timeout(LOOKS.0, receiver.is_relayed()).await;
+                next_look = now + now.clamp(RELAY_CHECK_INTERVALS.0, RELAY_CHECK_INTERVALS.1);
+                let looked = rt::timeout(RELAY_CHECK_INTERVALS.0, receiver.is_relayed()).await;
                 if let Some(relayed) = looked.flatten().filter(|is| *is != was_relayed) {
                     was_relayed = relayed;
                     side.tell(FromLink::Relayed(relayed)).await;
@@ -168,7 +169,9 @@ impl LinkTask {
                 self.ends.outbox.push_raw(std::mem::take(&mut out));
                 frames += match &event {
                     Ok(Some(SessionEvent::Frame(frame))) => weight(frame),
-                    Ok(Some(SessionEvent::V1Message(bytes))) => f32::from(bytes.len() <= SMALL),
+                    Ok(Some(SessionEvent::V1Message(bytes))) => {
+                        f32::from(bytes.len() <= MAX_SMALL_FRAME_BYTES)
+                    }
                     _ => 0.0,
                 };
                 let told = match event {
@@ -199,7 +202,7 @@ impl LinkTask {
                 side.tell(told).await;
                 last_told = now;
             }
-            if admitted && now >= last_told + PROGRESS {
+            if admitted && now >= last_told + PROGRESS_REPORT_INTERVAL {
                 last_told = now;
                 self.ends.tell(FromLink::Progress).await;
             }
@@ -249,12 +252,12 @@ impl LinkTask {
 /// Waits until the outbox has been closed for too long.
 async fn overdue(outbox: &Outbox) {
     outbox.closed().await;
-    rt::sleep(CLOSING).await;
+    rt::sleep(CLOSE_TIMEOUT).await;
 }
 
 /// The next bytes to write: frames that wait, or a keep-alive after a long silence. `None` at the end.
 async fn next(outbox: &Outbox) -> Option<Vec<u8>> {
-    match rt::timeout(KEEP_ALIVE, outbox.take()).await {
+    match rt::timeout(KEEP_ALIVE_INTERVAL, outbox.take()).await {
         Some(batch) => batch,
         None => {
             let mut keep_alive = Vec::new();
@@ -272,12 +275,12 @@ mod tests {
     async fn a_neighbour_has_half_a_minute_to_take_what_waits_when_its_link_is_closed() {
         let outbox = Outbox::default();
         outbox.push_raw(vec![1]);
-        let wait = rt::timeout(2 * CLOSING, overdue(&outbox)).await;
+        let wait = rt::timeout(2 * CLOSE_TIMEOUT, overdue(&outbox)).await;
         assert!(wait.is_none(), "it is open");
         let start = tokio::time::Instant::now();
         outbox.close(None);
         overdue(&outbox).await;
-        assert_eq!(start.elapsed(), CLOSING);
+        assert_eq!(start.elapsed(), CLOSE_TIMEOUT);
     }
 
     #[tokio::test(start_paused = true)]
@@ -287,10 +290,10 @@ mod tests {
         for _ in 0..2 {
             assert_eq!(next(&outbox).await, Some(vec![0; 4]));
         }
-        assert_eq!(start.elapsed(), 2 * KEEP_ALIVE);
+        assert_eq!(start.elapsed(), 2 * KEEP_ALIVE_INTERVAL);
         outbox.push_raw(vec![1]);
         assert_eq!(next(&outbox).await, Some(vec![1]));
-        assert_eq!(start.elapsed(), 2 * KEEP_ALIVE);
+        assert_eq!(start.elapsed(), 2 * KEEP_ALIVE_INTERVAL);
         outbox.close(None);
         assert_eq!(next(&outbox).await, None);
     }

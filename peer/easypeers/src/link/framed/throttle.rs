@@ -9,13 +9,13 @@ use crate::model::Limits;
 use crate::rt::Clock;
 
 /// Larger frames count by their bytes only.
-pub(super) const SMALL: usize = 4 << 10;
+pub(super) const MAX_SMALL_FRAME_BYTES: usize = 4 << 10;
 
 /// What a frame counts towards the rate of frames. DIRECT, RECEIPT and PROGRESS need no check and cause no frames to others. A link of the
 /// tree carries the GOSSIP of a whole room, and each author has a rate of its own.
 pub(super) fn weight(frame: &[u8]) -> f32 {
     match frame.first() {
-        _ if frame.len() > SMALL => 0.0,
+        _ if frame.len() > MAX_SMALL_FRAME_BYTES => 0.0,
         Some(&(Direct::KIND | Receipt::KIND | Progress::KIND)) => 1.0 / 16.0,
         Some(&Gossip::KIND) => 1.0 / 5.0,
         _ => 1.0,

@@ -14,10 +14,10 @@ use crate::socket::{ACCESS_REFUSED, Connector, Ended, Received, Socket};
 
 /// The least time that a connection gets to open. One that was started on a network which has
 /// since gone away never opens, so it is better to try again soon.
-const LEAST_PATIENCE: Duration = Duration::from_millis(1500);
+const MIN_CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The first and the longest pause after a failed try.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(4));
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(4));
 
 /// A tracker that carries links for this peer.
 #[derive(Debug, Clone)]
@@ -43,8 +43,8 @@ impl Fallback {
     ) -> Link {
         let query = fallback::query(&self.info_hash, &name);
         let prologue = prologue(&self.info_hash, &name);
-        let mut patience = LEAST_PATIENCE.max(3 * self.connect_time);
-        let (mut spent, mut pause, mut may_be_refused) = (None, PAUSES.0, true);
+        let mut patience = MIN_CONNECT_TIMEOUT.max(3 * self.connect_time);
+        let (mut spent, mut pause, mut may_be_refused) = (None, RETRY_DELAYS.0, true);
         loop {
             if let Ok(signed) = self.url.get(spent.as_ref(), Duration::MAX).await {
                 let url = signed.url.sibling(fallback::SEGMENT, &query);
@@ -57,7 +57,7 @@ impl Fallback {
                     && clock.now() < patience
                 {
                     // Finding the reason costs a browser a request, so other failures are looked into only now and then.
-                    if may_be_refused || pause == PAUSES.1 {
+                    if may_be_refused || pause == RETRY_DELAYS.1 {
                         may_be_refused = self.renew_refused_pass(&signed.url, ended).await;
                     }
                     spent.get_or_insert(signed);
@@ -78,7 +78,7 @@ impl Fallback {
                 }
             }
             rt::sleep(pause).await;
-            pause = PAUSES.1.min(pause * 3 / 2);
+            pause = RETRY_DELAYS.1.min(pause * 3 / 2);
         }
     }
 

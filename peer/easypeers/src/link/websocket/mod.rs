@@ -34,13 +34,13 @@ use crate::rt::{self, Clock, TaskGuard};
 use crate::socket::{Received, Socket, SocketReader, SocketWriter};
 
 /// The most bytes that may wait to be read: the largest window, and the record that exceeds it.
-const MAX_UNREAD: usize = window::MOST + MAX_DATA;
+const MAX_UNREAD: usize = window::MAX_WINDOW + MAX_DATA;
 
 /// A link is given up if its window stays full for this long, unless the tracker is throttling it.
 const STALL: Duration = Duration::from_secs(60);
 
 /// Time to hand the last records to the socket.
-const CLOSE: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct State {
@@ -276,7 +276,11 @@ impl Link {
     /// Sends what is queued, and then closes the socket.
     pub(super) async fn close(&self) {
         self.shared.change(|state| state.is_closing = true);
-        rt::timeout(CLOSE, self.shared.step(|it| it.is_over.then_some(()))).await;
+        rt::timeout(
+            CLOSE_TIMEOUT,
+            self.shared.step(|it| it.is_over.then_some(())),
+        )
+        .await;
     }
 
     /// The next event, or `None` once the link has ended. It is safe to cancel.

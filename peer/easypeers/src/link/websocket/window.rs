@@ -12,24 +12,24 @@ use easypeers_core::vegas::Vegas;
 use easypeers_proto::wire::fallback::MAX_DATA;
 
 /// The smallest and first window. A sender may exceed the window by one full record.
-const LEAST: usize = 16 << 10;
+const MIN_WINDOW: usize = 16 << 10;
 
 /// The largest window. It carries 10 MB/s at a round trip of 200 ms.
-pub(super) const MOST: usize = 2 << 20;
+pub(super) const MAX_WINDOW: usize = 2 << 20;
 
 /// Bytes after which a record asks for an acknowledgement. Small messages share one.
-const ACK_EVERY: u64 = LEAST as u64 / 2;
+const ACK_INTERVAL_BYTES: u64 = MIN_WINDOW as u64 / 2;
 
 /// The size of records until the path has proven to be fast. The receiver notices only whole records, and would
 /// take the link for dead while a full one crawls along.
-const SHORT_RECORD: usize = 2 << 10;
+const SHORT_RECORD_BYTES: usize = 2 << 10;
 
 /// A path is fast while it carries a full record within this time.
 const FAST_RECORD_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Window {
-    vegas: Vegas<LEAST, MOST>,
+    vegas: Vegas<MIN_WINDOW, MAX_WINDOW>,
     sent: u64,
     acknowledged: u64,
     /// The value of `sent` at the last request for an acknowledgement.
@@ -43,7 +43,7 @@ pub(super) struct Window {
 impl Default for Window {
     fn default() -> Self {
         Self {
-            vegas: Vegas::new(LEAST),
+            vegas: Vegas::new(MIN_WINDOW),
             sent: 0,
             acknowledged: 0,
             asked: 0,
@@ -66,7 +66,7 @@ impl Window {
     pub(super) fn record_size(&self, now: Mono) -> usize {
         match self.last_ack {
             (at, true) if now < at + FAST_RECORD_TIME => MAX_DATA,
-            _ => SHORT_RECORD,
+            _ => SHORT_RECORD_BYTES,
         }
     }
 
@@ -77,7 +77,7 @@ impl Window {
     /// Counts the bytes of a record. Returns whether it must ask for an acknowledgement.
     pub(super) fn on_sent(&mut self, now: Mono, bytes: usize) -> bool {
         self.sent += bytes as u64;
-        self.sent - self.asked >= ACK_EVERY && self.ask(now)
+        self.sent - self.asked >= ACK_INTERVAL_BYTES && self.ask(now)
     }
 
     /// Returns whether a request must be sent so that all bytes get acknowledged.
@@ -124,13 +124,13 @@ mod tests {
     /// Sends as fast as allowed along a path with this rate and a round trip of 100 ms. Returns the
     /// bytes per second and the queueing delay at the end.
     fn run(bytes_per_second: f64) -> (f64, Duration) {
-        const RECORD: usize = 16 << 10;
+        const RECORD_BYTES: usize = 16 << 10;
         let mut window = Window::default();
         let (mut now, mut busy_until, mut acks) = (Mono::ZERO, Mono::ZERO, VecDeque::new());
         while now < Duration::from_secs(60) {
             while window.has_room() {
-                assert!(window.on_sent(now, RECORD));
-                let transmission = Duration::from_secs_f64(RECORD as f64 / bytes_per_second);
+                assert!(window.on_sent(now, RECORD_BYTES));
+                let transmission = Duration::from_secs_f64(RECORD_BYTES as f64 / bytes_per_second);
                 busy_until = busy_until.max(now) + transmission;
                 acks.push_back((busy_until + Duration::from_millis(100), window.sent));
             }

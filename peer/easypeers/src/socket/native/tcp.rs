@@ -15,7 +15,7 @@ use crate::open_files;
 use crate::rt;
 
 /// How long an attempt runs alone before the next one starts. The RFC's default.
-const HEAD_START: Duration = Duration::from_millis(250);
+const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// Connects to the first address of `host` that answers.
 pub(super) async fn connect(host: &str, port: u16) -> Result<TcpStream, Ended> {
@@ -64,7 +64,7 @@ async fn race<T, F: Future<Output = io::Result<T>>>(
                 Some(Err(_)) => {}
                 None => return Err(error),
             },
-            () = rt::sleep(HEAD_START), if waiting.len() > 0 => {}
+            () = rt::sleep(CONNECTION_ATTEMPT_DELAY), if waiting.len() > 0 => {}
         }
     }
 }
@@ -92,7 +92,10 @@ mod tests {
         let all = addresses(&["[::1]:1", "[::2]:1", "[::3]:1", "127.0.0.1:2"]);
         let start = tokio::time::Instant::now();
         let winner = race(alternating(all.clone()), pretend).await.unwrap();
-        assert_eq!((winner, start.elapsed()), (all[3], HEAD_START));
+        assert_eq!(
+            (winner, start.elapsed()),
+            (all[3], CONNECTION_ATTEMPT_DELAY)
+        );
     }
 
     #[tokio::test(start_paused = true)]

@@ -7,7 +7,7 @@ use crate::simulation::Attack;
 async fn an_altered_repeated_or_missing_record_ends_the_link_and_loses_no_message() {
     let tracker = Tracker::start();
     let [first, second] = pair(&tracker, Line::default(), Transport::WebSocket).await;
-    let load = Load::start(&first, &second, BOTH, ms(200));
+    let load = Load::start(&first, &second, BROADCAST_AND_DIRECT, ms(200));
     for (attack, count) in [Attack::FlipBit, Attack::Replay, Attack::Drop]
         .into_iter()
         .zip(1..)
@@ -17,7 +17,7 @@ async fn an_altered_repeated_or_missing_record_ends_the_link_and_loses_no_messag
         assert_eq!(second.peer.stats().rejected, count, "{attack:?}");
         assert_eq!(tracker.pairs() as u64, count + 1, "{attack:?}");
     }
-    load.finish(&first, &second, BOTH).await;
+    load.finish(&first, &second, BROADCAST_AND_DIRECT).await;
     assert_eq!(second.disturbances(), []);
 }
 

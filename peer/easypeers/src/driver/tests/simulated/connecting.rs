@@ -8,9 +8,9 @@ use super::*;
 async fn the_tracker_carries_nothing_where_webrtc_works() {
     let tracker = Tracker::start();
     let [first, second] = pair(&tracker, Line::default(), Transport::WebRtc).await;
-    let load = Load::start(&first, &second, BOTH, ms(500));
+    let load = Load::start(&first, &second, BROADCAST_AND_DIRECT, ms(500));
     sleep(seconds(60)).await;
-    load.finish(&first, &second, BOTH).await;
+    load.finish(&first, &second, BROADCAST_AND_DIRECT).await;
     sleep(seconds(60)).await;
     assert_eq!(tracker.pairs(), 0);
 }

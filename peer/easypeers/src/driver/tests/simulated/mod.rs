@@ -200,4 +200,4 @@ impl Load {
     }
 }
 
-const BOTH: &[&str] = &["all ", "one "];
+const BROADCAST_AND_DIRECT: &[&str] = &["all ", "one "];

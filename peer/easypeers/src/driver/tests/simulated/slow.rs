@@ -47,9 +47,9 @@ async fn peers_link_and_stay_linked_at_a_round_trip_of_three_seconds() {
         let [first, second] = pair(&tracker, line, transport).await;
         let pairs = tracker.pairs();
         sleep(seconds(120)).await;
-        let load = Load::start(&second, &first, BOTH, seconds(2));
+        let load = Load::start(&second, &first, BROADCAST_AND_DIRECT, seconds(2));
         sleep(seconds(120)).await;
-        load.finish(&second, &first, BOTH).await;
+        load.finish(&second, &first, BROADCAST_AND_DIRECT).await;
         assert_eq!(
             (first.disturbances(), second.disturbances()),
             (vec![], vec![])

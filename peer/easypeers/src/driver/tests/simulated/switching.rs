@@ -6,8 +6,8 @@ use super::*;
 async fn a_hundred_switches_under_load_lose_repeat_and_reorder_nothing() {
     let tracker = Tracker::start();
     let [first, second] = pair(&tracker, Line::default(), Transport::WebRtc).await;
-    let there = Load::start(&first, &second, BOTH, ms(700));
-    let back = Load::start(&second, &first, BOTH, ms(1100));
+    let there = Load::start(&first, &second, BROADCAST_AND_DIRECT, ms(700));
+    let back = Load::start(&second, &first, BROADCAST_AND_DIRECT, ms(1100));
     let opened = first.peer.stats().links_opened;
     for round in 0..50 {
         // A WebRTC link that has lasted is tried again at once.
@@ -29,8 +29,8 @@ async fn a_hundred_switches_under_load_lose_repeat_and_reorder_nothing() {
             );
         }
     }
-    let silence = there.finish(&first, &second, BOTH).await;
-    let silence = silence.max(back.finish(&second, &first, BOTH).await);
+    let silence = there.finish(&first, &second, BROADCAST_AND_DIRECT).await;
+    let silence = silence.max(back.finish(&second, &first, BROADCAST_AND_DIRECT).await);
     assert!(silence < seconds(5), "{silence:?}");
     assert_eq!(tracker.pairs(), 50);
     for member in [first, second] {
@@ -94,8 +94,8 @@ async fn all_six_links_of_an_idle_member_survive_a_change_of_network() {
 async fn cut_websockets_disturb_nobody() {
     let tracker = Tracker::start();
     let [first, second] = pair(&tracker, Line::default(), Transport::WebSocket).await;
-    let there = Load::start(&first, &second, BOTH, ms(100));
-    let back = Load::start(&second, &first, BOTH, ms(100));
+    let there = Load::start(&first, &second, BROADCAST_AND_DIRECT, ms(100));
+    let back = Load::start(&second, &first, BROADCAST_AND_DIRECT, ms(100));
     // Some of the cuts hit the handshakes of the successor.
     for step in 0..30 {
         second.host.cut_websockets();
@@ -103,8 +103,8 @@ async fn cut_websockets_disturb_nobody() {
         first.host.cut_websockets();
         sleep(seconds(4)).await;
     }
-    let silence = there.finish(&first, &second, BOTH).await;
-    let silence = silence.max(back.finish(&second, &first, BOTH).await);
+    let silence = there.finish(&first, &second, BROADCAST_AND_DIRECT).await;
+    let silence = silence.max(back.finish(&second, &first, BROADCAST_AND_DIRECT).await);
     assert!(silence < seconds(3), "{silence:?}");
     assert_eq!(
         (first.disturbances(), second.disturbances()),

@@ -11,14 +11,14 @@ use crate::driver::command::Reply;
 use crate::model::{Data, Receipt, SendError};
 
 /// Direct messages that wait.
-const WAITING: usize = 64;
+const MAX_WAITING_MESSAGES: usize = 64;
 
 /// How long a member has to answer to its address. It includes a second for the signed lookup, in case WHO is dropped.
-pub(super) const LOOK_UP: Duration = Duration::from_secs(3);
+pub(super) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Addresses to which no member answered, and how long that counts.
-const UNCLAIMED: u32 = 64;
-const UNCLAIMED_AGE: Duration = Duration::from_secs(60);
+const MAX_UNCLAIMED_ADDRESSES: u32 = 64;
+const UNCLAIMED_LIFETIME: Duration = Duration::from_secs(60);
 
 /// A direct message that waits.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl Claims {
     pub(super) fn new() -> Self {
         Self {
             waiting: Vec::new(),
-            unclaimed: ExpiringMap::new(UNCLAIMED, UNCLAIMED_AGE),
+            unclaimed: ExpiringMap::new(MAX_UNCLAIMED_ADDRESSES, UNCLAIMED_LIFETIME),
         }
     }
 
@@ -55,7 +55,7 @@ impl Claims {
 
     /// Keeps a message. Returns whether it is the first one to its receiver: then a look-up has to start.
     pub(super) fn hold(&mut self, message: Waiting) -> bool {
-        if self.waiting.len() >= WAITING {
+        if self.waiting.len() >= MAX_WAITING_MESSAGES {
             let _ = message.reply.send(Err(SendError::Busy));
             return false;
         }

@@ -8,21 +8,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use easypeers_core::rate::{Rate, TokenBucket};
 use easypeers_core::time::Mono;
 
-use super::pace::MOST;
+use super::pace::MAX_CONNECTIONS_PER_LINK;
 use crate::link::Transport;
 use crate::rt::Clock;
 
 /// New connections of one link: two full rounds at once, and then one in two minutes.
-const PER_LINK: Rate = Rate::new(1.0 / 120.0, 2.0 * MOST as f32);
+const LINK_CONNECTION_RATE: Rate = Rate::new(1.0 / 120.0, 2.0 * MAX_CONNECTIONS_PER_LINK as f32);
 
 /// New connections of all links. For a page that is fewer than its links need under churn.
-const IN_ALL: Rate = match cfg!(target_family = "wasm") {
+const TOTAL_CONNECTION_RATE: Rate = match cfg!(target_family = "wasm") {
     true => Rate::new(1.0 / 100.0, 64.0),
     false => Rate::new(2.0, 256.0),
 };
 
-/// The part of [`IN_ALL`] and of the open ones that only links without a connection get.
-const RESERVED: f32 = 1.0 / 3.0;
+/// The part of [`TOTAL_CONNECTION_RATE`] and of the open ones that only links without a connection get.
+const RESERVED_FRACTION: f32 = 1.0 / 3.0;
 
 #[derive(Debug)]
 struct Allowance {
@@ -35,7 +35,7 @@ struct Allowance {
 impl Allowance {
     const fn new(most_open: usize) -> Self {
         Self {
-            new: TokenBucket::full(Mono::ZERO, IN_ALL),
+            new: TokenBucket::full(Mono::ZERO, TOTAL_CONNECTION_RATE),
             open: 0,
             most_open,
             made: 0,
@@ -44,14 +44,15 @@ impl Allowance {
 
     /// Counts another connection of a link that `has` some, if it may have one.
     fn take(&mut self, now: Mono, link: &mut TokenBucket, has: usize) -> bool {
-        let reserved = if has == 0 { 0.0 } else { RESERVED };
-        let may = has < MOST
-            && link.level(now, PER_LINK) >= 1.0
-            && self.new.level(now, IN_ALL) >= 1.0 + reserved * IN_ALL.burst
+        let reserved = if has == 0 { 0.0 } else { RESERVED_FRACTION };
+        let may = has < MAX_CONNECTIONS_PER_LINK
+            && link.level(now, LINK_CONNECTION_RATE) >= 1.0
+            && self.new.level(now, TOTAL_CONNECTION_RATE)
+                >= 1.0 + reserved * TOTAL_CONNECTION_RATE.burst
             && self.open + ((reserved * self.most_open as f32) as usize) < self.most_open;
         if may {
-            link.charge(now, PER_LINK, 1.0);
-            self.new.charge(now, IN_ALL, 1.0);
+            link.charge(now, LINK_CONNECTION_RATE, 1.0);
+            self.new.charge(now, TOTAL_CONNECTION_RATE, 1.0);
             (self.open, self.made) = (self.open + 1, self.made + 1);
         }
         may
@@ -100,7 +101,7 @@ impl Share {
     pub(super) const fn new(extras: Arc<Extras>) -> Self {
         Self {
             extras,
-            new: TokenBucket::full(Mono::ZERO, PER_LINK),
+            new: TokenBucket::full(Mono::ZERO, LINK_CONNECTION_RATE),
             count: 0,
         }
     }
@@ -139,7 +140,7 @@ mod tests {
     fn busy_links_leave_a_connection_for_each_of_some_others() {
         let mut allowance = Allowance::new(24);
         let rounds = [(); 11].map(|()| {
-            let mut link = TokenBucket::full(Mono::ZERO, PER_LINK);
+            let mut link = TokenBucket::full(Mono::ZERO, LINK_CONNECTION_RATE);
             round(&mut allowance, Mono::ZERO, &mut link)
         });
         assert_eq!(rounds, [8, 8, 1, 1, 1, 1, 1, 1, 1, 1, 0]);
@@ -148,7 +149,7 @@ mod tests {
     #[test]
     fn a_neighbour_that_asks_without_end_gets_fewer_than_fifty_in_an_hour() {
         let mut allowance = Allowance::new(24);
-        let mut link = TokenBucket::full(Mono::ZERO, PER_LINK);
+        let mut link = TokenBucket::full(Mono::ZERO, LINK_CONNECTION_RATE);
         for second in 0..3600 {
             allowance.open -= round(&mut allowance, Mono::from_secs(second), &mut link);
         }

@@ -13,7 +13,7 @@ use easypeers_proto::wire::frame::{Addition, Extra, ExtraStep};
 use easypeers_proto::wire::stream::lanes::{Counts, Lane};
 use easypeers_proto::wire::stream::stripes::{Cutter, Joiner};
 
-use super::pace::MOST;
+use super::pace::MAX_CONNECTIONS_PER_LINK;
 use super::{Ended, Neighbor};
 use crate::link::framed::ends::Ends;
 use crate::link::framed::side::{Lanes, Side};
@@ -21,10 +21,10 @@ use crate::link::{Link, LinkEvent, LinkReceiver, LinkSender, PendingAnswer, Pend
 use crate::rt::{self, Boxed, MaybeSend};
 
 /// Time for the first connection: both descriptions, and the channel.
-const CONNECT: Duration = Duration::from_secs(40);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Time between two probes while data is in flight. The next ones also let SCTP repair a lost one without a timeout.
-const PROBE: Duration = Duration::from_millis(50);
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 enum Step {
     Offered(Box<PendingOffer>),
@@ -95,7 +95,7 @@ impl<'a> Bundle<'a> {
             }
             Ok(())
         };
-        let opened = rt::timeout(CONNECT, opened).await;
+        let opened = rt::timeout(CONNECT_TIMEOUT, opened).await;
         opened.unwrap_or(Err("none was made in time"))
     }
 
@@ -129,7 +129,9 @@ impl<'a> Bundle<'a> {
         let sdp = str::from_utf8(&extra.sdp).unwrap_or_default().to_owned();
         match (extra.step, self.neighbor.role) {
             _ if extra.round < self.neighbor.round => {}
-            (ExtraStep::Want, Role::Offerer) => self.want(number.min(MOST as u64) as usize),
+            (ExtraStep::Want, Role::Offerer) => {
+                self.want(number.min(MAX_CONNECTIONS_PER_LINK as u64) as usize)
+            }
             (ExtraStep::Offer, Role::Answerer) => match self.neighbor.share.take() {
                 Some(transport) => {
                     let is_relayed = self.side.is_relayed.load(Ordering::Relaxed);
@@ -224,10 +226,10 @@ impl Lanes for Bundle<'_> {
 
     /// A connection can stay open and carry nothing. The link has to take over before a flush gives up, after 15 s.
     const STALL: Duration = Duration::from_secs(10);
-    const STALLED: Ended = "no progress";
+    const STALL_ERROR: Ended = "no progress";
 
     /// A page cannot make new ones for each file.
-    const REST: Duration = Duration::from_secs(300);
+    const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 
     const HAS_QUICK_LANE: bool = false;
 
@@ -267,7 +269,7 @@ impl Lanes for Bundle<'_> {
     async fn turn(&mut self) -> Result<(), Ended> {
         self.deal();
         let now = self.neighbor.clock.now();
-        if self.kept > 0 && now >= self.probed + PROBE {
+        if self.kept > 0 && now >= self.probed + PROBE_INTERVAL {
             self.probed = now;
             self.neighbor.report(self.told, self.neighbor.probe(), 0);
         }

@@ -30,8 +30,8 @@ use super::outbox::Outbox;
 use super::side::{Side, next_pause};
 use crate::rt::{self, Clock};
 
-/// Data that the link gets rid of in this time is not worth a connection, which takes longer to make.
-const PATIENCE: Duration = Duration::from_millis(200);
+/// A backlog that the link sends within this time is not worth an extra connection, which takes longer to open.
+const MIN_BACKLOG_DURATION: Duration = Duration::from_millis(200);
 
 /// Why a round has ended, in words for the log.
 type Ended = &'static str;
@@ -96,7 +96,7 @@ async fn lasting_backlog(outbox: &Outbox, pause: Duration) {
     rt::sleep(pause).await;
     loop {
         outbox.backlog().await;
-        rt::sleep(PATIENCE).await;
+        rt::sleep(MIN_BACKLOG_DURATION).await;
         if outbox.has_large() {
             return;
         }

@@ -11,45 +11,46 @@ use std::time::Duration;
 use easypeers_core::time::Mono;
 use easypeers_proto::wire::stream::stripes::WINDOW;
 
-/// Most connections of a link.
-pub(super) const MOST: usize = 8;
+/// The most extra connections that one link may have.
+pub(super) const MAX_CONNECTIONS_PER_LINK: usize = 8;
 
 /// A trial uses this many times the connections. Under loss a rate is so uneven that a smaller step would not show.
-const STEP: usize = 3;
+const TRIAL_GROWTH_FACTOR: usize = 3;
 
-/// It succeeds if the rate rises by this factor.
-const GAIN: f32 = 1.4;
+/// A trial succeeds if the throughput rises by this factor.
+const MIN_TRIAL_GAIN: f32 = 1.4;
 
 /// Time and round trips over which a rate is measured, at least.
-const PERIOD: Duration = Duration::from_millis(600);
-const ROUND_TRIPS: u32 = 10;
+const MIN_MEASURING_PERIOD: Duration = Duration::from_millis(600);
+const MIN_ROUND_TRIPS_PER_PERIOD: u32 = 10;
 
 /// A trial gets this many periods to succeed, unless the path has a queue. At first, what its connections have brought waits behind
 /// the backlog of the old ones, or behind one lost packet.
 const TRIAL_PERIODS: u32 = 4;
 
 /// How long a trial waits for its connections.
-const OPENING: Duration = Duration::from_secs(8);
+const TRIAL_OPEN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The pause after a trial that failed. It grows fourfold with each one in a row, and ends if the rate falls to a third.
-const PAUSE: Duration = Duration::from_secs(2);
-const LONGEST_PAUSE: Duration = Duration::from_secs(256);
+const MIN_TRIAL_BACKOFF: Duration = Duration::from_secs(2);
+const MAX_TRIAL_BACKOFF: Duration = Duration::from_secs(256);
 
 /// The path has a queue if two of three round trips take this much longer than the shortest. Wi-Fi and a busy page vary by less.
-const QUEUE: Duration = Duration::from_millis(20);
+const QUEUE_DELAY_THRESHOLD: Duration = Duration::from_millis(20);
 
 /// The window shrinks if two round trips in a row take this much longer than the shortest. One may have waited for a lost packet.
-const LONG_QUEUE: Duration = Duration::from_millis(60);
+const MAX_QUEUE_DELAY: Duration = Duration::from_millis(60);
 
 /// The window at first: three parts of a direct message. A larger one would fill the queue of a slow line for seconds.
-const FIRST_WINDOW: usize = 144 << 10;
+const INITIAL_WINDOW: usize = 144 << 10;
 
-/// A queue shrinks the window no further than this on a fast line, where it may only show that a page is busy.
-const LEAST_WINDOW: usize = 192 << 10;
+/// On a fast path, queueing delay shrinks the window no further than this, because the delay may only mean that a
+/// browser tab is busy.
+const MIN_FAST_PATH_WINDOW: usize = 192 << 10;
 
-/// On a slow line that is too long a queue. There the window may shrink to what the line carries in this many seconds, but
-/// not below two parts.
-const SLOW_LINE: (f32, usize) = (0.12, 64 << 10);
+/// On a slow path, the window may shrink to what the path carries in this many seconds, but not below this many
+/// bytes.
+const MIN_SLOW_PATH_WINDOW: (f32, usize) = (0.12, 64 << 10);
 
 /// What was seen with one number of connections. It counts only the time in which data waited for them.
 #[derive(Debug, Default)]
@@ -94,14 +95,14 @@ impl Default for Pace {
     fn default() -> Self {
         Self {
             connections: 1,
-            window: FIRST_WINDOW,
-            least_window: FIRST_WINDOW,
+            window: INITIAL_WINDOW,
+            least_window: INITIAL_WINDOW,
             shortest: Duration::from_secs(60),
             period: Period::default(),
             busy_since: None,
             before: None,
             trial_at: Mono::ZERO,
-            pause: PAUSE,
+            pause: MIN_TRIAL_BACKOFF,
             failed: 0.0,
             judged: Mono::ZERO,
             was_long: false,
@@ -134,16 +135,16 @@ impl Pace {
         let took = now.saturating_sub(sent);
         self.shortest = self.shortest.min(took);
         let queue = took - self.shortest;
-        let vote = if queue > QUEUE { 1 } else { -2 };
+        let vote = if queue > QUEUE_DELAY_THRESHOLD { 1 } else { -2 };
         self.period.queued = self.period.queued.saturating_add(vote);
         // All probes that were under way at once may have waited for the same packet.
         if sent < self.judged {
             return;
         }
         self.judged = now;
-        let is_long = queue > LONG_QUEUE;
+        let is_long = queue > MAX_QUEUE_DELAY;
         let may_grow = match self.is_in_browser {
-            true => queue <= QUEUE && kept >= self.window,
+            true => queue <= QUEUE_DELAY_THRESHOLD && kept >= self.window,
             false => !is_long && kept > self.window / 2,
         };
         if std::mem::replace(&mut self.was_long, is_long) && is_long {
@@ -168,7 +169,7 @@ impl Pace {
         let since = std::mem::replace(&mut self.busy_since, is_waiting.then_some(now));
         if open < self.connections {
             self.period = Period::default();
-            if now > self.trial_at + OPENING {
+            if now > self.trial_at + TRIAL_OPEN_TIMEOUT {
                 self.connections = open;
             }
             return false;
@@ -179,41 +180,46 @@ impl Pace {
         self.period.time += now.saturating_sub(since);
         self.period.bytes += bytes;
         let is_undecided =
-            |(_, before)| self.period.rate() < before * GAIN && self.period.queued <= 0;
+            |(_, before)| self.period.rate() < before * MIN_TRIAL_GAIN && self.period.queued <= 0;
         let periods = match self.before.is_some_and(is_undecided) {
             true => TRIAL_PERIODS,
             false => 1,
         };
-        self.period.time >= periods * PERIOD.max(self.shortest * ROUND_TRIPS) && self.judge(now)
+        self.period.time
+            >= periods * MIN_MEASURING_PERIOD.max(self.shortest * MIN_ROUND_TRIPS_PER_PERIOD)
+            && self.judge(now)
     }
 
     /// Ends a period. Returns whether a trial begins.
     fn judge(&mut self, now: Mono) -> bool {
         let period = std::mem::take(&mut self.period);
         let rate = period.rate();
-        self.least_window = ((rate * SLOW_LINE.0) as usize).clamp(SLOW_LINE.1, LEAST_WINDOW);
+        self.least_window = ((rate * MIN_SLOW_PATH_WINDOW.0) as usize)
+            .clamp(MIN_SLOW_PATH_WINDOW.1, MIN_FAST_PATH_WINDOW);
         self.window = self.window.max(self.least_window);
         match self.before.take() {
-            Some((connections, before)) if rate < before * GAIN => {
+            Some((connections, before)) if rate < before * MIN_TRIAL_GAIN => {
                 (self.connections, self.failed) = (connections, rate);
                 self.trial_at = now + self.pause;
-                self.pause = LONGEST_PAUSE.min(4 * self.pause);
+                self.pause = MAX_TRIAL_BACKOFF.min(4 * self.pause);
                 return false;
             }
-            Some(_) => (self.pause, self.failed) = (PAUSE, 0.0),
+            Some(_) => (self.pause, self.failed) = (MIN_TRIAL_BACKOFF, 0.0),
             None => {}
         }
         if period.queued > 0 {
             self.connections = (self.connections * 3 / 4).max(1);
-            self.trial_at = self.trial_at.max(now + PAUSE);
+            self.trial_at = self.trial_at.max(now + MIN_TRIAL_BACKOFF);
             // The path may have become longer.
             self.shortest += Duration::from_millis(1);
-        } else if self.connections < MOST && (now >= self.trial_at || 3.0 * rate < self.failed) {
+        } else if self.connections < MAX_CONNECTIONS_PER_LINK
+            && (now >= self.trial_at || 3.0 * rate < self.failed)
+        {
             // From more than this, all of them could not raise the rate enough.
-            let from = self.connections.min(MOST / 2);
+            let from = self.connections.min(MAX_CONNECTIONS_PER_LINK / 2);
             let share = from as f32 / self.connections as f32;
             (self.before, self.trial_at) = (Some((self.connections, rate * share)), now);
-            self.connections = MOST.min(self.connections * STEP);
+            self.connections = MAX_CONNECTIONS_PER_LINK.min(self.connections * TRIAL_GROWTH_FACTOR);
         }
         self.before.is_some()
     }
@@ -223,7 +229,7 @@ impl Pace {
 mod tests {
     use super::*;
 
-    const TICK: Duration = Duration::from_millis(50);
+    const TICK_INTERVAL: Duration = Duration::from_millis(50);
 
     /// A line with a round trip of 50 ms. Rates are in KB/s.
     #[derive(Clone, Copy)]
@@ -238,11 +244,11 @@ mod tests {
         is_waiting: bool,
     }
 
-    const LOSSY: Line = Line {
+    const LOSSY_PATH: Line = Line {
         each: 250,
         all: 12_000,
         queue: 40,
-        opens: MOST,
+        opens: MAX_CONNECTIONS_PER_LINK,
         is_waiting: true,
     };
 
@@ -254,18 +260,21 @@ mod tests {
     impl Run {
         fn new() -> Self {
             let mut pace = Pace::default();
-            pace.on_echo(TICK, Mono::ZERO, 0);
-            Self { pace, now: TICK }
+            pace.on_echo(TICK_INTERVAL, Mono::ZERO, 0);
+            Self {
+                pace,
+                now: TICK_INTERVAL,
+            }
         }
 
         /// The number of connections in use at each tick.
         fn on(&mut self, line: Line, seconds: u32) -> Vec<usize> {
             let tick = |_| {
-                self.now += TICK;
+                self.now += TICK_INTERVAL;
                 let used = self.pace.connections().min(line.opens);
                 let rate = (used * line.each).min(line.all);
                 let queue = if rate == line.all { line.queue } else { 0 };
-                self.echo(50 + queue, FIRST_WINDOW);
+                self.echo(50 + queue, INITIAL_WINDOW);
                 (self.pace).on_confirmed(self.now, rate * 50, line.is_waiting, line.opens);
                 used
             };
@@ -292,20 +301,29 @@ mod tests {
 
     #[test]
     fn a_lossy_line_gets_all_connections_within_two_seconds() {
-        let used = Run::new().on(LOSSY, 60);
-        assert_eq!(share(&used[40..], |it| it == MOST), 1.0);
+        let used = Run::new().on(LOSSY_PATH, 60);
+        assert_eq!(share(&used[40..], |it| it == MAX_CONNECTIONS_PER_LINK), 1.0);
     }
 
     #[test]
     fn a_trial_outlasts_a_second_in_which_everything_waits_for_one_packet() {
         let mut run = Run::new();
         while run.pace.connections() == 1 {
-            run.now += TICK;
-            run.pace.on_confirmed(run.now, LOSSY.each * 50, true, MOST);
+            run.now += TICK_INTERVAL;
+            run.pace.on_confirmed(
+                run.now,
+                LOSSY_PATH.each * 50,
+                true,
+                MAX_CONNECTIONS_PER_LINK,
+            );
         }
         run.now += Duration::from_secs(1);
-        run.pace.on_confirmed(run.now, 16_000, true, MOST);
-        assert_eq!(run.on(LOSSY, 3).last(), Some(&MOST));
+        run.pace
+            .on_confirmed(run.now, 16_000, true, MAX_CONNECTIONS_PER_LINK);
+        assert_eq!(
+            run.on(LOSSY_PATH, 3).last(),
+            Some(&MAX_CONNECTIONS_PER_LINK)
+        );
     }
 
     #[test]
@@ -314,16 +332,22 @@ mod tests {
         let clean = Line {
             each: 12_000,
             queue: 0,
-            ..LOSSY
+            ..LOSSY_PATH
         };
         assert_eq!(run.on(clean, 100).last(), Some(&1));
-        assert_eq!(run.on(LOSSY, 3).last(), Some(&MOST));
+        assert_eq!(
+            run.on(LOSSY_PATH, 3).last(),
+            Some(&MAX_CONNECTIONS_PER_LINK)
+        );
     }
 
     #[test]
     fn a_full_line_gets_one() {
         let mut run = Run::new();
-        let slow = Line { all: 200, ..LOSSY };
+        let slow = Line {
+            all: 200,
+            ..LOSSY_PATH
+        };
         assert_eq!(share(&run.on(slow, 10), |it| it == 1), 1.0);
         assert!(share(&run.on(slow, 600), |it| it == 1) > 0.95);
     }
@@ -333,7 +357,7 @@ mod tests {
         let line = Line {
             all: 300,
             queue: 0,
-            ..LOSSY
+            ..LOSSY_PATH
         };
         assert!(share(&Run::new().on(line, 600), |it| it == 1) > 0.97);
     }
@@ -341,24 +365,39 @@ mod tests {
     #[test]
     fn connections_that_raise_the_round_trip_are_given_up_until_the_line_is_free_again() {
         let mut run = Run::new();
-        run.on(LOSSY, 5);
-        let used = run.on(Line { all: 200, ..LOSSY }, 5);
+        run.on(LOSSY_PATH, 5);
+        let used = run.on(
+            Line {
+                all: 200,
+                ..LOSSY_PATH
+            },
+            5,
+        );
         assert_eq!(used.last(), Some(&1));
-        assert_eq!(run.on(LOSSY, 5).last(), Some(&MOST));
+        assert_eq!(
+            run.on(LOSSY_PATH, 5).last(),
+            Some(&MAX_CONNECTIONS_PER_LINK)
+        );
     }
 
     #[test]
     fn data_that_does_not_wait_gets_no_more() {
         let line = Line {
             is_waiting: false,
-            ..LOSSY
+            ..LOSSY_PATH
         };
         assert_eq!(share(&Run::new().on(line, 60), |it| it == 1), 1.0);
     }
 
     #[test]
     fn it_goes_on_with_the_connections_that_open() {
-        let used = Run::new().on(Line { opens: 2, ..LOSSY }, 60);
+        let used = Run::new().on(
+            Line {
+                opens: 2,
+                ..LOSSY_PATH
+            },
+            60,
+        );
         assert_eq!(share(&used[40..], |it| it == 2), 1.0);
     }
 
@@ -366,12 +405,15 @@ mod tests {
     fn a_path_that_has_become_longer_is_not_taken_for_a_queue_for_ever() {
         let mut run = Run::new();
         run.pace.shortest = Duration::from_millis(5);
-        assert_eq!(run.on(LOSSY, 30).last(), Some(&MOST));
+        assert_eq!(
+            run.on(LOSSY_PATH, 30).last(),
+            Some(&MAX_CONNECTIONS_PER_LINK)
+        );
     }
 
     #[test]
     fn only_in_a_browser_the_window_stops_growing_at_a_short_queue() {
-        for (is_in_browser, window) in [(true, FIRST_WINDOW), (false, WINDOW)] {
+        for (is_in_browser, window) in [(true, INITIAL_WINDOW), (false, WINDOW)] {
             let mut run = Run::new();
             run.pace.is_in_browser = is_in_browser;
             assert_eq!(run.round_trips(90, 20), window);
@@ -380,25 +422,28 @@ mod tests {
 
     #[test]
     fn a_window_that_is_not_used_up_does_not_grow() {
-        for (is_in_browser, kept) in [(true, FIRST_WINDOW - 1), (false, FIRST_WINDOW / 2)] {
+        for (is_in_browser, kept) in [(true, INITIAL_WINDOW - 1), (false, INITIAL_WINDOW / 2)] {
             let mut run = Run::new();
             run.pace.is_in_browser = is_in_browser;
             for _ in 0..20 {
-                run.now += TICK;
+                run.now += TICK_INTERVAL;
                 run.echo(50, kept);
             }
-            assert_eq!(run.pace.window(), FIRST_WINDOW);
+            assert_eq!(run.pace.window(), INITIAL_WINDOW);
         }
     }
 
     #[test]
     fn only_on_a_slow_line_the_window_shrinks_to_two_parts() {
-        for (all, window) in [(500, SLOW_LINE.1), (12_000, LEAST_WINDOW)] {
+        for (all, window) in [
+            (500, MIN_SLOW_PATH_WINDOW.1),
+            (12_000, MIN_FAST_PATH_WINDOW),
+        ] {
             let mut run = Run::new();
             let line = Line {
                 each: all,
                 all,
-                ..LOSSY
+                ..LOSSY_PATH
             };
             run.on(line, 5);
             assert_eq!(run.round_trips(400, 20), window);
@@ -416,7 +461,7 @@ mod tests {
                 run.echo(ms, WINDOW);
             }
             assert_eq!(run.pace.window(), WINDOW);
-            assert_eq!(run.round_trips(400, 20), FIRST_WINDOW);
+            assert_eq!(run.round_trips(400, 20), INITIAL_WINDOW);
         }
     }
 }

@@ -19,9 +19,9 @@ use crate::link::{LinkOptions, Transport, UdpPorts};
 use crate::model::Limits;
 
 /// Only a test that hangs reaches it.
-const HUNG: Duration = Duration::from_secs(90);
+const TEST_TIMEOUT: Duration = Duration::from_secs(90);
 
-const LARGE: usize = 48 << 10;
+const LARGE_FRAME_BYTES: usize = 48 << 10;
 
 async fn transport() -> Arc<Transport> {
     let options = LinkOptions {
@@ -71,7 +71,10 @@ impl End {
             assert_eq!(dropped, 0);
         }
         while to.got < self.sent {
-            let event = timeout(HUNG, to.events.recv()).await.unwrap().unwrap();
+            let event = timeout(TEST_TIMEOUT, to.events.recv())
+                .await
+                .unwrap()
+                .unwrap();
             if let FromLink::Frame(frame) = event.1
                 && frame[0] == Direct::KIND
             {
@@ -85,8 +88,8 @@ impl End {
 
     /// Sends until a whole transfer has kept off the link.
     async fn warm_up(&mut self, to: &mut Self) {
-        let warm = async { while self.transfer(to, &[LARGE; 16]).await > 0 {} };
-        timeout(HUNG, warm).await.unwrap();
+        let warm = async { while self.transfer(to, &[LARGE_FRAME_BYTES; 16]).await > 0 {} };
+        timeout(TEST_TIMEOUT, warm).await.unwrap();
     }
 }
 
@@ -167,14 +170,29 @@ fn unchanged(extra: Extra) -> rt::Boxed<Extra> {
 async fn large_frames_leave_the_link_both_ways_and_small_ones_keep_their_place() {
     let ([mut offerer, mut answerer], _link) =
         pair(PeerKind::Browser, Capabilities::EXTRA, unchanged).await;
-    assert_eq!(answerer.transfer(&mut offerer, &[9, LARGE]).await, 2);
+    assert_eq!(
+        answerer
+            .transfer(&mut offerer, &[9, LARGE_FRAME_BYTES])
+            .await,
+        2
+    );
     assert_eq!(offerer.extras.made(), 0);
     answerer.warm_up(&mut offerer).await;
     offerer.warm_up(&mut answerer).await;
     while offerer.outbox.is_paced([1; 20]) {
         tokio::task::yield_now().await;
     }
-    let mixed = [9, 9, LARGE, 9, 5000, 9, LARGE, LARGE].repeat(4);
+    let mixed = [
+        9,
+        9,
+        LARGE_FRAME_BYTES,
+        9,
+        5000,
+        9,
+        LARGE_FRAME_BYTES,
+        LARGE_FRAME_BYTES,
+    ]
+    .repeat(4);
     assert!(offerer.transfer(&mut answerer, &mixed).await >= 2);
     assert_eq!(offerer.steps(ExtraStep::End), 0);
 }
@@ -186,7 +204,12 @@ async fn a_link_without_a_page_or_without_the_capability_has_none() {
         (PeerKind::Browser, Capabilities::ALL),
     ] {
         let ([mut offerer, mut answerer], _link) = pair(kind, named, unchanged).await;
-        assert_eq!(offerer.transfer(&mut answerer, &[LARGE; 16]).await, 16);
+        assert_eq!(
+            offerer
+                .transfer(&mut answerer, &[LARGE_FRAME_BYTES; 16])
+                .await,
+            16
+        );
         assert_eq!(offerer.on_link.lock().unwrap().len(), 17);
     }
 }
@@ -198,7 +221,11 @@ async fn a_round_that_one_side_ends_loses_nothing_and_another_follows() {
     offerer.warm_up(&mut answerer).await;
     // An answer to no offer.
     (answerer.outbox).push_signal(encode(&Extra::new(ExtraStep::Answer, 0, 99, "").into()));
-    while offerer.transfer(&mut answerer, &[LARGE; 16]).await == 0 {}
+    while offerer
+        .transfer(&mut answerer, &[LARGE_FRAME_BYTES; 16])
+        .await
+        == 0
+    {}
     assert_eq!(offerer.steps(ExtraStep::End), 1);
     offerer.warm_up(&mut answerer).await;
 }
@@ -233,8 +260,18 @@ async fn a_connection_from_anybody_but_the_neighbour_is_refused() {
     let ([mut offerer, mut answerer], _link) =
         pair(PeerKind::Browser, Capabilities::EXTRA, change).await;
     while answerer.steps(ExtraStep::Answer) == 0 {
-        assert_eq!(offerer.transfer(&mut answerer, &[LARGE; 16]).await, 16);
+        assert_eq!(
+            offerer
+                .transfer(&mut answerer, &[LARGE_FRAME_BYTES; 16])
+                .await,
+            16
+        );
     }
-    assert_eq!(timeout(HUNG, tries.recv()).await, Ok(Some(false)));
-    assert_eq!(offerer.transfer(&mut answerer, &[LARGE; 16]).await, 16);
+    assert_eq!(timeout(TEST_TIMEOUT, tries.recv()).await, Ok(Some(false)));
+    assert_eq!(
+        offerer
+            .transfer(&mut answerer, &[LARGE_FRAME_BYTES; 16])
+            .await,
+        16
+    );
 }

@@ -9,16 +9,17 @@ use easypeers_core::message::Class;
 use easypeers_proto::wire::stream::lanes;
 
 use super::{Bulk, Outbox, Queue, Source};
-use crate::link::framed::throttle::SMALL;
+use crate::link::framed::throttle::MAX_SMALL_FRAME_BYTES;
 
-/// Waiting bytes from which on a side channel is worth a handshake: what the data channel has in flight at first.
-const BACKLOG: usize = 128 << 10;
+/// A side channel is worth its handshake once this many bytes wait. It equals the data channel's initial window.
+const MIN_BACKLOG_BYTES: usize = 128 << 10;
 
-/// What RECEIPT and CHUNK_REQUEST take turns as, in place of going first on the data channel.
-const ANSWERS: [u8; 20] = [0xff; 20];
+/// The source under which RECEIPT and CHUNK_REQUEST frames are queued when they take turns with other frames
+/// instead of going first on the data channel.
+const ANSWER_SOURCE: [u8; 20] = [0xff; 20];
 
 /// Bytes before each frame on the data channel.
-const HEADER: u64 = 6;
+const FRAME_HEADER_BYTES: u64 = 6;
 
 /// A link through a tracker may leave this many bytes unacknowledged although they have arrived.
 const UNACKNOWLEDGED_TAIL: usize = 8 << 10;
@@ -72,7 +73,7 @@ impl Diverted {
         let Some(frame) = bulk.for_side().filter(|_| self.is_on) else {
             return Way::Channel;
         };
-        if self.takes_all || frame.len() > SMALL {
+        if self.takes_all || frame.len() > MAX_SMALL_FRAME_BYTES {
             return Way::Side;
         }
         // Small frames that followed each other would never return to the data channel.
@@ -90,13 +91,14 @@ impl Diverted {
             self.sources.push((*source, [0; 2]));
             self.sources.len() - 1
         });
-        self.sources[at].1[usize::from(frame.len() > SMALL)] += 1;
+        self.sources[at].1[usize::from(frame.len() > MAX_SMALL_FRAME_BYTES)] += 1;
     }
 
     fn remove(&mut self, Taken { source, frame }: &Taken) {
         self.unconfirmed -= frame.len();
         self.sources.retain_mut(|(other, counts)| {
-            counts[usize::from(frame.len() > SMALL)] -= usize::from(other == source);
+            counts[usize::from(frame.len() > MAX_SMALL_FRAME_BYTES)] -=
+                usize::from(other == source);
             *counts != [0; 2]
         });
     }
@@ -117,7 +119,7 @@ impl Diverted {
             return;
         }
         self.undiverted = self.frames + 1;
-        let end = self.bytes + HEADER + frame.len() as u64;
+        let end = self.bytes + FRAME_HEADER_BYTES + frame.len() as u64;
         self.ends.retain(|it| it.0 != source);
         self.ends.push((source, end));
         if cfg!(quic) {
@@ -133,7 +135,7 @@ impl Diverted {
     /// The data channel has taken a frame of this length.
     pub(super) const fn count_frame(&mut self, length: usize) {
         self.frames += 1;
-        self.bytes += HEADER + length as u64;
+        self.bytes += FRAME_HEADER_BYTES + length as u64;
     }
 
     /// All but this many bytes on the data channel are acknowledged.
@@ -159,12 +161,15 @@ impl Bulk {
 impl Queue {
     /// The source that a new frame waits under.
     pub(super) fn source_for(&self, source: Source, frame: &[u8]) -> Source {
-        source.or_else(|| (self.diverted.takes_all && lanes::is_answer(frame)).then_some(ANSWERS))
+        source.or_else(|| {
+            (self.diverted.takes_all && lanes::is_answer(frame)).then_some(ANSWER_SOURCE)
+        })
     }
 
     /// Whether the side channel has to hear of a new frame.
     pub(super) fn concerns_side(&self, frame: &[u8]) -> bool {
-        lanes::carries(frame) && (self.diverted.is_on || self.waiting + frame.len() >= BACKLOG)
+        lanes::carries(frame)
+            && (self.diverted.is_on || self.waiting + frame.len() >= MIN_BACKLOG_BYTES)
     }
 
     /// Whether the side channel has to hear that the data channel has taken frames.
@@ -219,7 +224,8 @@ impl Outbox {
     /// Waits until so much is queued that a side channel should carry it.
     pub(in crate::link::framed) async fn backlog(&self) {
         let is_there = |queue: &Queue| {
-            queue.waiting >= BACKLOG && queue.bulk.iter().any(|it| it.for_side().is_some())
+            queue.waiting >= MIN_BACKLOG_BYTES
+                && queue.bulk.iter().any(|it| it.for_side().is_some())
         };
         while !is_there(&self.lock()) {
             self.for_side.notified().await;
@@ -228,7 +234,10 @@ impl Outbox {
 
     /// Whether a source waits with a large frame that a side channel could carry.
     pub(in crate::link::framed) fn has_large(&self) -> bool {
-        let is_large = |it: &Bulk| it.for_side().is_some_and(|frame| frame.len() > SMALL);
+        let is_large = |it: &Bulk| {
+            it.for_side()
+                .is_some_and(|frame| frame.len() > MAX_SMALL_FRAME_BYTES)
+        };
         self.lock().bulk.iter().any(is_large)
     }
 

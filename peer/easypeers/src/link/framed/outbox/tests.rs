@@ -147,13 +147,32 @@ async fn who_sends_most_loses_first() {
 async fn a_sender_of_direct_messages_cannot_take_the_room_of_others() {
     let outbox = Outbox::default();
     let dropped: u64 = (0..100)
-        .map(|_| outbox.push(Class::Control, ALICE, frame(1, SHARE / 20)))
+        .map(|_| {
+            outbox.push(
+                Class::Control,
+                ALICE,
+                frame(1, MAX_DIRECT_BYTES_PER_SOURCE / 20),
+            )
+        })
         .sum();
     assert_eq!(dropped, 80);
-    assert_eq!(outbox.push(Class::Control, BOB, frame(2, SHARE / 20)), 0);
+    assert_eq!(
+        outbox.push(
+            Class::Control,
+            BOB,
+            frame(2, MAX_DIRECT_BYTES_PER_SOURCE / 20)
+        ),
+        0
+    );
     let strangers = (3..=255u8).map(|at| Some([at; 20]));
     let dropped: u64 = strangers
-        .map(|stranger| outbox.push(Class::Control, stranger, frame(3, SHARE / 20)))
+        .map(|stranger| {
+            outbox.push(
+                Class::Control,
+                stranger,
+                frame(3, MAX_DIRECT_BYTES_PER_SOURCE / 20),
+            )
+        })
         .sum();
     assert_eq!(dropped, 253 - (8 * 20 - 21), "names cost nothing");
 }
@@ -173,13 +192,16 @@ async fn a_neighbour_that_invents_senders_leaves_room_and_turns_for_others() {
     let dropped: u64 = (0..=255u8)
         .map(|at| {
             let source = Some(relayed(LinkId(1), [at; 20]));
-            outbox.push(Class::Control, source, frame(1, TURN))
+            outbox.push(Class::Control, source, frame(1, BYTES_PER_TURN))
         })
         .sum();
     assert_eq!(dropped, 256 - 64, "half of the room");
     for (link, byte) in [(2, 2), (3, 3)] {
         let source = Some(relayed(LinkId(link), [0; 20]));
-        assert_eq!(outbox.push(Class::Control, source, frame(byte, TURN)), 0);
+        assert_eq!(
+            outbox.push(Class::Control, source, frame(byte, BYTES_PER_TURN)),
+            0
+        );
     }
     let order = drain(&outbox).await;
     assert_eq!(order, [(1, 1), (2, 1), (1, 1), (3, 1), (1, 62)]);
@@ -207,7 +229,7 @@ async fn held_frames_leave_with_the_next_urgent_one_or_when_they_are_released() 
     assert_eq!(written(), None);
     outbox.release();
     assert_eq!(written(), Some(10));
-    assert_eq!(outbox.hold(Class::Forwarded, frame(1, HELD)), 0);
+    assert_eq!(outbox.hold(Class::Forwarded, frame(1, MAX_HELD_BYTES)), 0);
     assert!(written().is_some(), "it fills packets by itself");
     assert_eq!(outbox.hold(Class::Own, frame(1, 4)), 0);
     outbox.close(None);

@@ -3,7 +3,7 @@
 use easypeers_proto::wire::frame::{Direct, Receipt};
 use futures_util::FutureExt;
 
-use super::super::{MAX_DIRECT, SHARE};
+use super::super::{MAX_DIRECT_BYTES, MAX_DIRECT_BYTES_PER_SOURCE};
 use super::*;
 
 fn push(outbox: &Outbox, source: u8, number: u8, length: usize) {
@@ -27,12 +27,16 @@ fn written(outbox: &Outbox) -> Vec<u8> {
 #[test]
 fn only_a_backlog_of_its_own_frames_asks_for_quic() {
     let outbox = Outbox::default();
-    let other = outbox.push(Class::OwnBulk, Some([1; 20]), vec![0x20; BACKLOG].into());
+    let other = outbox.push(
+        Class::OwnBulk,
+        Some([1; 20]),
+        vec![0x20; MIN_BACKLOG_BYTES].into(),
+    );
     assert_eq!((other, outbox.backlog().now_or_never()), (0, None));
     written(&outbox);
-    push(&outbox, 2, 1, BACKLOG / 2);
+    push(&outbox, 2, 1, MIN_BACKLOG_BYTES / 2);
     assert_eq!(outbox.backlog().now_or_never(), None);
-    push(&outbox, 2, 2, BACKLOG / 2);
+    push(&outbox, 2, 2, MIN_BACKLOG_BYTES / 2);
     assert_eq!(outbox.backlog().now_or_never(), Some(()));
 }
 
@@ -52,7 +56,7 @@ fn quic_does_not_wait_for_its_frames_that_are_under_way_on_the_data_channel() {
 fn without_a_quick_lane_small_frames_keep_the_data_channel_and_their_order() {
     let outbox = Outbox::default();
     outbox.divert(false);
-    for (number, length) in [(1, 9), (2, SMALL + 1), (3, 9)] {
+    for (number, length) in [(1, 9), (2, MAX_SMALL_FRAME_BYTES + 1), (3, 9)] {
         push(&outbox, 1, number, length);
     }
     assert!(take(&outbox).is_none());
@@ -90,16 +94,16 @@ fn the_goodbye_waits_until_a_receipt_over_quic_is_confirmed() {
 fn frames_that_are_put_back_keep_their_order_and_take_no_room_from_others() {
     let outbox = Outbox::default();
     outbox.divert(true);
-    let count = (MAX_DIRECT / SHARE) as u8 + 2;
+    let count = (MAX_DIRECT_BYTES / MAX_DIRECT_BYTES_PER_SOURCE) as u8 + 2;
     let taken = (0..count).map(|number| {
-        push(&outbox, 1, number, SHARE - 9);
+        push(&outbox, 1, number, MAX_DIRECT_BYTES_PER_SOURCE - 9);
         take(&outbox).unwrap()
     });
     let taken: Vec<_> = taken.collect();
-    push(&outbox, 1, count, SHARE - 9);
+    push(&outbox, 1, count, MAX_DIRECT_BYTES_PER_SOURCE - 9);
     assert!(written(&outbox).is_empty());
     outbox.restore(taken.into_iter());
-    push(&outbox, 2, 99, SHARE - 9);
+    push(&outbox, 2, 99, MAX_DIRECT_BYTES_PER_SOURCE - 9);
     let expected: Vec<_> = [0, 99].into_iter().chain(1..=count).collect();
     assert_eq!(written(&outbox), expected);
     outbox.set_under_way(0);
