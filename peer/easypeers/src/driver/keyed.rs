@@ -21,7 +21,7 @@ use super::pair::{FIRST_WEBRTC_RANK, FIRST_WEBSOCKET_RANK, KeyedLink, Origin, Pa
 use super::upgrade::INITIAL_TRY_COUNT;
 use crate::link::carrier::{Direct, Pending};
 use crate::link::websocket::{Fallback, Refusal};
-use crate::link::{GATHER, LinkError};
+use crate::link::{GATHER_TIMEOUT, LinkError};
 use crate::rt::{self, Clock};
 
 /// The time that WebRTC gets before the tracker is asked to carry the link. WebRTC goes on trying
@@ -154,7 +154,7 @@ impl Described {
         };
         let sdp = pending.as_ref().map_or("", Pending::sdp);
         let was_answered = sdp.contains(" typ srflx") || sdp.contains(" typ relay");
-        let head_start = match clock.now() >= GATHER && !was_answered {
+        let head_start = match clock.now() >= GATHER_TIMEOUT && !was_answered {
             true => SHORT_WEBRTC_HEAD_START,
             false => WEBRTC_HEAD_START,
         };

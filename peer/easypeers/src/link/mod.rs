@@ -61,29 +61,29 @@ const MAX_PIECE: usize = 16 * 1024;
 
 /// A link on which nothing is acknowledged for this long is given up. After an outage of 10 s, SCTP tries again
 /// 15 s after the last acknowledgement (RFC 9260, section 6.3.3).
-pub(crate) const STALL: Duration = Duration::from_secs(20);
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A STUN server that answers does so within this time. With a relay, a description waits no longer for ways that are blocked.
-const STUN_ANSWER: Duration = Duration::from_millis(300);
+const STUN_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Time for more candidates after the first one. A server that does not answer would delay the description by 10 s.
-pub(crate) const GATHER: Duration = Duration::from_millis(1500);
+pub(crate) const GATHER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The time to wait for a TURN server, if a request to the tracker took `request_time`. A request takes
 /// two to four round trips, and TURN over TLS takes six through a proxy.
 fn relay_patience(request_time: Duration) -> Duration {
-    (4 * request_time).clamp(GATHER, 8 * GATHER)
+    (4 * request_time).clamp(GATHER_TIMEOUT, 8 * GATHER_TIMEOUT)
 }
 
 /// Time for the first candidate, which may have to come from a TURN server.
-const FIRST_CANDIDATE: Duration = Duration::from_secs(6);
+const FIRST_CANDIDATE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Time for the channel to open once both descriptions are known. A wrong fingerprint causes no
 /// event, so only this deadline ends such an attempt.
-const OPEN: Duration = Duration::from_secs(25);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The channel's name. Nothing depends on it.
-const LABEL: &str = "easypeers";
+const CHANNEL_LABEL: &str = "easypeers";
 
 /// The SCTP stream of the channel for datagrams. One that is announced, as Easypeers 1 does, has stream 0 or 1.
 const DATAGRAM_STREAM: u16 = 2;

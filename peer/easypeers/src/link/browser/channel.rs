@@ -13,7 +13,7 @@ use web_sys::RtcDataChannel;
 use super::connection::{Connection, ConnectionState};
 use super::{LinkError, LinkEvent, Terms};
 use crate::link::state::State;
-use crate::link::{MAX_PIECE, STALL};
+use crate::link::{MAX_PIECE, STALL_TIMEOUT};
 use crate::rt::{self, Clock};
 
 /// The bounds of the browser's send buffer, in bytes. Buffered data cannot be overtaken or moved to another
@@ -148,14 +148,15 @@ impl LinkSender {
         let (now, before) = (self.clock.now(), self.progress.get());
         let sent = self.handed_over.get().saturating_sub(outstanding as u64);
         // After a long time without a look, the page itself has slept.
-        let moves = outstanding == 0 || sent > before.sent || now >= before.looked + STALL / 2;
+        let moves =
+            outstanding == 0 || sent > before.sent || now >= before.looked + STALL_TIMEOUT / 2;
         let moved = if moves { now } else { before.moved };
         self.progress.set(Progress {
             sent,
             moved,
             looked: now,
         });
-        if now >= moved + STALL {
+        if now >= moved + STALL_TIMEOUT {
             return Err(LinkError::Timeout);
         }
         Ok(outstanding)
@@ -191,7 +192,7 @@ impl LinkSender {
             let moved = |facts: &ConnectionState| {
                 facts.state.is_over() || channel.buffered_amount() as usize <= most
             };
-            let facts = rt::timeout(STALL / 4, self.open.connection.wait_for(moved)).await;
+            let facts = rt::timeout(STALL_TIMEOUT / 4, self.open.connection.wait_for(moved)).await;
             if facts.is_some_and(|facts| facts.state.is_over()) {
                 return Err(LinkError::Closed);
             }

@@ -12,7 +12,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, RtcDataChannel, RtcDataChannelInit, RtcDataChannelType};
 
 use super::Link;
-use crate::link::{DATAGRAM_STREAM, LABEL};
+use crate::link::{CHANNEL_LABEL, DATAGRAM_STREAM};
 
 /// Bytes that the browser may have left to send: one burst. More would only get old in its queue.
 const MAX_UNSENT_BYTES: u32 = 32 << 10;
@@ -74,7 +74,7 @@ impl Link {
         init.set_ordered(false);
         init.set_max_retransmits(0);
         let peer: &Fallible = self.open.connection.peer().unchecked_ref();
-        let channel = peer.create_data_channel(LABEL, &init).ok()?;
+        let channel = peer.create_data_channel(CHANNEL_LABEL, &init).ok()?;
         channel.set_binary_type(RtcDataChannelType::Arraybuffer);
         let arrived = Rc::<Arrived>::default();
         let queue = Rc::clone(&arrived);

@@ -39,8 +39,8 @@ use self::connection::{Connection, ConnectionState, RELAY_CANDIDATE_MARKER};
 pub(super) use self::datagrams::Datagrams;
 use self::twins::Twins;
 use super::{
-    FIRST_CANDIDATE, GATHER, IceServer, LABEL, LinkError, LinkEvent, LinkOptions, OPEN,
-    STUN_ANSWER, Terms, relay_patience,
+    CHANNEL_LABEL, FIRST_CANDIDATE_TIMEOUT, GATHER_TIMEOUT, IceServer, LinkError, LinkEvent,
+    LinkOptions, OPEN_TIMEOUT, STUN_TIMEOUT, Terms, relay_patience,
 };
 use crate::link::state::{Gathering, State};
 use crate::rt;
@@ -149,7 +149,7 @@ impl Transport {
             loopback: options.loopback,
             announce_channel: options.announce_channel,
             ice_servers: RefCell::new(options.ice_servers),
-            relay_patience: Cell::new(GATHER),
+            relay_patience: Cell::new(GATHER_TIMEOUT),
             has_udp_relay: Cell::new(false),
         })
     }
@@ -185,7 +185,7 @@ impl Transport {
         // Chromium goes on gathering for seconds after the last candidate that it will find.
         let goal = match asks_relay {
             true => (Gathering::Relay, self.relay_patience.get()),
-            false => (Gathering::Reflexive, GATHER),
+            false => (Gathering::Reflexive, GATHER_TIMEOUT),
         };
         let pending = Pending::describe(connection, description, kind, names_channel, goal).await;
         if asks_relay {
@@ -342,7 +342,7 @@ fn create_channel(peer: &RtcPeerConnection, is_named: bool) -> RtcDataChannel {
         init.set_negotiated(true);
         init.set_id(CHANNEL_STREAM);
     }
-    peer.create_data_channel_with_data_channel_dict(LABEL, &init)
+    peer.create_data_channel_with_data_channel_dict(CHANNEL_LABEL, &init)
 }
 
 async fn set_remote(
@@ -407,7 +407,9 @@ impl Pending {
         let opened = self
             .connection
             .wait_for(|facts| facts.open || facts.state.is_over());
-        let facts = rt::timeout(OPEN, opened).await.ok_or(LinkError::Timeout)?;
+        let facts = rt::timeout(OPEN_TIMEOUT, opened)
+            .await
+            .ok_or(LinkError::Timeout)?;
         if terms.role == Role::Answerer && !self.names_channel {
             let spoken = |facts: &ConnectionState| facts.news > 0 || facts.state.is_over();
             rt::timeout(FIRST_MESSAGE_TIMEOUT, self.connection.wait_for(spoken)).await;
@@ -434,13 +436,13 @@ async fn gather(
             connection.wait_for(move |facts| facts.gathering >= reached),
         )
     };
-    let some = within(FIRST_CANDIDATE.max(time), Gathering::SomeCandidate).await;
+    let some = within(FIRST_CANDIDATE_TIMEOUT.max(time), Gathering::SomeCandidate).await;
     // A browser that found nothing is done as well.
     if !some.is_some_and(|facts| facts.candidates) {
         return Err(LinkError::NoCandidate);
     }
-    within(STUN_ANSWER, Gathering::Complete).await;
-    within(time.saturating_sub(STUN_ANSWER), goal).await;
+    within(STUN_TIMEOUT, Gathering::Complete).await;
+    within(time.saturating_sub(STUN_TIMEOUT), goal).await;
     Ok(())
 }
 

@@ -44,7 +44,7 @@ pub(super) async fn run(side: Side, mut listener: Listener) {
 impl Lanes for Streams<'_> {
     type Error = QuicError;
 
-    const STALL: Duration = crate::link::STALL;
+    const STALL_TIMEOUT: Duration = crate::link::STALL_TIMEOUT;
     const STALL_ERROR: QuicError = QuicError::Stalled;
 
     /// Closing frees its memory, and another handshake costs little.

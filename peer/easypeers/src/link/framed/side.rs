@@ -48,7 +48,7 @@ pub(super) trait Lanes {
     type Error;
 
     /// Time without a confirmation after which the data channel takes over, and the error for that.
-    const STALL: Duration;
+    const STALL_TIMEOUT: Duration;
     const STALL_ERROR: Self::Error;
 
     /// The side channel is closed when it has carried nothing for this long.
@@ -219,7 +219,7 @@ impl Side {
                 () = &mut handing_over => lanes.confirm(),
                 () = &mut look => match sending.is_empty() {
                     true if clock.now() > moved.max(heard) + L::IDLE_TIMEOUT => return Ok(()),
-                    false if clock.now() > moved + L::STALL => return Err(L::STALL_ERROR),
+                    false if clock.now() > moved + L::STALL_TIMEOUT => return Err(L::STALL_ERROR),
                     true => look.set(rt::sleep(5 * MIN_RESTART_DELAY)),
                     false => look.set(rt::sleep(MIN_RESTART_DELAY)),
                 },

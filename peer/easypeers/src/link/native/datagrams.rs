@@ -5,7 +5,7 @@ use std::sync::Arc;
 use webrtc::data_channel::{DataChannel, DataChannelEvent, RTCDataChannelInit};
 
 use super::channel::{Link, Open};
-use crate::link::{DATAGRAM_STREAM, LABEL};
+use crate::link::{CHANNEL_LABEL, DATAGRAM_STREAM};
 
 /// Bytes that may be unacknowledged: what the highest rate sends in a round trip of 250 ms. More would only get old in a queue.
 const UNACKNOWLEDGED: usize = 64 << 10;
@@ -26,7 +26,10 @@ impl Link {
             ..RTCDataChannelInit::default()
         };
         let stack = self.open.connection.stack();
-        let channel = stack.create_data_channel(LABEL, Some(init)).await.ok()?;
+        let channel = stack
+            .create_data_channel(CHANNEL_LABEL, Some(init))
+            .await
+            .ok()?;
         let open = Arc::clone(&self.open);
         Some(Datagrams { open, channel })
     }

@@ -35,8 +35,8 @@ pub use self::pending::{PendingAnswer, PendingOffer};
 pub use self::webrtc::Transport;
 
 use super::{
-    FIRST_CANDIDATE, GATHER, IceServer, LABEL, LinkError, LinkEvent, LinkOptions, MAX_PIECE, OPEN,
-    STALL, STUN_ANSWER, Terms, UdpPorts,
+    CHANNEL_LABEL, FIRST_CANDIDATE_TIMEOUT, GATHER_TIMEOUT, IceServer, LinkError, LinkEvent,
+    LinkOptions, MAX_PIECE, OPEN_TIMEOUT, STALL_TIMEOUT, STUN_TIMEOUT, Terms, UdpPorts,
 };
 
 impl From<::webrtc::error::Error> for LinkError {

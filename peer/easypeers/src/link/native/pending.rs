@@ -13,7 +13,10 @@ use webrtc::data_channel::{DataChannel, DataChannelEvent, RTCDataChannelInit};
 use webrtc::peer_connection::RTCSessionDescription;
 
 use super::connection::{Connection, Signals};
-use super::{FIRST_CANDIDATE, GATHER, LABEL, Link, LinkError, STUN_ANSWER, Terms, Transport};
+use super::{
+    CHANNEL_LABEL, FIRST_CANDIDATE_TIMEOUT, GATHER_TIMEOUT, Link, LinkError, STUN_TIMEOUT, Terms,
+    Transport,
+};
 use crate::link::state::{Gathering, State};
 
 /// What an offer and an answer that wait have in common.
@@ -72,7 +75,7 @@ impl Pending {
 
     async fn gather(&mut self) -> Result<(), LinkError> {
         let patience = self.transport.relay_patience();
-        let first = Instant::now() + FIRST_CANDIDATE.max(patience);
+        let first = Instant::now() + FIRST_CANDIDATE_TIMEOUT.max(patience);
         let some = self
             .gathering
             .wait_for(|reached| *reached > Gathering::Nothing);
@@ -82,21 +85,22 @@ impl Pending {
         }
         let start = Instant::now();
         if let Some(streams) = self.connection.streams.clone() {
-            self.reach(Gathering::Relay, start + GATHER).await;
+            self.reach(Gathering::Relay, start + GATHER_TIMEOUT).await;
             if streams.may_win() {
                 // Through a proxy, TLS and TURN take six round trips.
-                self.reach(Gathering::Relay, start + patience.max(2 * GATHER))
+                self.reach(Gathering::Relay, start + patience.max(2 * GATHER_TIMEOUT))
                     .await;
             }
             if streams.has_won() {
                 // Servers over UDP may never answer here.
                 if !streams.knows_udp_blocked() {
-                    self.reach(Gathering::Complete, start + STUN_ANSWER).await;
+                    self.reach(Gathering::Complete, start + STUN_TIMEOUT).await;
                 }
                 return Ok(());
             }
         }
-        self.reach(Gathering::Complete, start + GATHER).await;
+        self.reach(Gathering::Complete, start + GATHER_TIMEOUT)
+            .await;
         // On a slow network, STUN and TURN over UDP need longer too.
         self.reach(Gathering::Relay, start + patience).await;
         Ok(())
@@ -235,7 +239,7 @@ impl PendingOffer {
         let names_channel = channel
             .as_ref()
             .is_some_and(|init| init.negotiated.is_some());
-        let channel = stack.create_data_channel(LABEL, channel).await?;
+        let channel = stack.create_data_channel(CHANNEL_LABEL, channel).await?;
         let offer = stack.create_offer(None).await?;
         let mut pending = Pending::new(transport, connection, signals);
         pending.describe(offer, Kind::Offer, names_channel).await?;
@@ -300,7 +304,7 @@ impl PendingAnswer {
         let description = RTCSessionDescription::offer(offer.text.clone())?;
         stack.set_remote_description(description).await?;
         let channel = if offer.has_channel {
-            let channel = stack.create_data_channel(LABEL, Some(named_channel()));
+            let channel = stack.create_data_channel(CHANNEL_LABEL, Some(named_channel()));
             Some(channel.await?)
         } else {
             None

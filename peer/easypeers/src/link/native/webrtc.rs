@@ -34,7 +34,7 @@ use super::server::{Usable, check_all, check_one_port};
 use super::shared_port::SharedPort;
 use super::streams::{Experience, Streams};
 use super::window::MOST;
-use super::{GATHER, IceServer, LinkError, LinkOptions, OPEN, UdpPorts};
+use super::{GATHER_TIMEOUT, IceServer, LinkError, LinkOptions, OPEN_TIMEOUT, UdpPorts};
 use crate::link::relay_patience;
 use crate::open_files;
 use crate::rt;
@@ -179,7 +179,9 @@ impl Transport {
     /// asked for is taken, [`LinkError::Address`] for an address that this host does not have,
     /// [`LinkError::NoAddress`] on a host without any.
     pub async fn new(options: LinkOptions) -> Result<Self, LinkError> {
-        Self::with_deadline(options, OPEN).await.map_err(explained)
+        Self::with_deadline(options, OPEN_TIMEOUT)
+            .await
+            .map_err(explained)
     }
 
     #[expect(clippy::unused_async, reason = "shared sockets need a runtime")]
@@ -221,7 +223,7 @@ impl Transport {
                 certificate,
                 crypto,
                 open,
-                relay_patience: Mutex::new(GATHER),
+                relay_patience: Mutex::new(GATHER_TIMEOUT),
                 local: Mutex::new(local),
                 shared: Mutex::new(shared),
             }),

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::STALL;
+use super::STALL_TIMEOUT;
 use super::narrow::Narrow;
 
 /// The window of a new or idle link. A path that nothing is known of may hold little.
@@ -232,7 +232,7 @@ impl Window {
 
     /// Whether the other side has acknowledged nothing for too long, whatever was sent meanwhile.
     pub(super) fn is_stalled(&self, now: Instant) -> bool {
-        now.saturating_duration_since(self.moved) >= STALL
+        now.saturating_duration_since(self.moved) >= STALL_TIMEOUT
     }
 
     /// Whether SCTP is repairing many losses, one in each round trip: less than what is missing was acknowledged in

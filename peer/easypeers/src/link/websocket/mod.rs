@@ -37,7 +37,7 @@ use crate::socket::{Received, Socket, SocketReader, SocketWriter};
 const MAX_UNREAD: usize = window::MAX_WINDOW + MAX_DATA;
 
 /// A link is given up if its window stays full for this long, unless the tracker is throttling it.
-const STALL: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time to hand the last records to the socket.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -231,7 +231,7 @@ impl Link {
                 Some(in_flight) => Some(Ok(in_flight)),
                 None => state.is_over.then_some(Err(LinkError::Closed)),
             });
-            if let Some(result) = rt::timeout(STALL, done).await {
+            if let Some(result) = rt::timeout(STALL_TIMEOUT, done).await {
                 return result;
             }
             let was_throttled =

@@ -225,7 +225,7 @@ impl Lanes for Bundle<'_> {
     type Error = Ended;
 
     /// A connection can stay open and carry nothing. The link has to take over before a flush gives up, after 15 s.
-    const STALL: Duration = Duration::from_secs(10);
+    const STALL_TIMEOUT: Duration = Duration::from_secs(10);
     const STALL_ERROR: Ended = "no progress";
 
     /// A page cannot make new ones for each file.

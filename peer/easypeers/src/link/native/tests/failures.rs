@@ -149,7 +149,7 @@ async fn an_answer_that_is_lost_does_no_harm() {
     let mut datagram = [0; 2000];
     // An offer that has no answer leaves checks unanswered. When the third has passed, it has had the first.
     for _ in 0..3 {
-        let received = tokio::time::timeout(OPEN, between.recv_from(&mut datagram));
+        let received = tokio::time::timeout(OPEN_TIMEOUT, between.recv_from(&mut datagram));
         let (length, from) = received.await.unwrap().unwrap();
         assert_ne!(from, offerer, "a handshake could begin now");
         between.send_to(&datagram[..length], offerer).await.unwrap();
