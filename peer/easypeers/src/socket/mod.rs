@@ -18,7 +18,7 @@ pub(crate) use self::native::{Connector, Stream, opens_one_at_a_time};
 pub(crate) use self::native::{Socket, SocketReader, SocketWriter};
 
 /// The usual time for address, TCP, TLS and upgrade together.
-pub(crate) const CONNECT: Duration = Duration::from_secs(10);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes of the largest message from a tracker: an offer is at most 16 KiB, and JSON may write it
 /// six times as long.

@@ -35,7 +35,7 @@ use url::Url;
 use self::proxy::Proxy;
 use self::words::{io_words, websocket_words};
 use super::{
-    CONNECT, Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource,
+    CONNECT_TIMEOUT, Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource,
     access_refused, closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
@@ -142,7 +142,7 @@ impl Connector {
             let response = exchange(stream, request).await.ok()?;
             httpdate::parse_http_date(response.headers().get(DATE)?.to_str().ok()?).ok()
         };
-        rt::timeout(CONNECT, Box::pin(ask)).await?
+        rt::timeout(CONNECT_TIMEOUT, Box::pin(ask)).await?
     }
 
     /// A resource of the tracker's host. `None` without an answer or with one that is too large.
@@ -174,7 +174,9 @@ impl Connector {
         _outlives_page: bool,
         has_progress: Arc<AtomicBool>,
     ) -> Option<(u16, Vec<u8>)> {
-        let (stream, _) = rt::timeout(CONNECT, Box::pin(self.open(url))).await?.ok()?;
+        let (stream, _) = rt::timeout(CONNECT_TIMEOUT, Box::pin(self.open(url)))
+            .await?
+            .ok()?;
         let request = Request::post(path).header(HOST, url.authority());
         // Without the guard, a connection that is given up would wait until its upload has drained.
         let exchanged = exchange_with(stream, request, body.into(), rt::spawn_guarded);

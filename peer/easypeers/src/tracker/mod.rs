@@ -41,7 +41,7 @@ pub(crate) use easypeers_core::tracker::TrackerId;
 use crate::link::websocket::Fallback;
 use crate::model::{IceServer, SignedUrl, Token};
 use crate::rt::{self, Clock};
-use crate::socket::{CONNECT, Connector};
+use crate::socket::{CONNECT_TIMEOUT, Connector};
 
 /// Public trackers that anyone may use. They may disappear; to rely on a tracker, run one.
 pub const PUBLIC_TRACKERS: [&str; 4] = [
@@ -223,7 +223,7 @@ impl Trackers {
                 is_eager: false,
                 follows: false,
                 is_stale: false,
-                patience: CONNECT,
+                patience: CONNECT_TIMEOUT,
                 connect_time: Duration::ZERO,
                 may_be_starting: true,
                 started_at: None,

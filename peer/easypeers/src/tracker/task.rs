@@ -19,7 +19,7 @@ use super::{Command, STOP, TrackerEvent, TrackerId, Wish, Wishes};
 use crate::link::websocket::{Fallback, Refusal};
 use crate::model::{Signed, SignedUrl};
 use crate::rt::{self, Clock};
-use crate::socket::{ACCESS_REFUSED, CONNECT, Connector, Ended, Received, Socket};
+use crate::socket::{ACCESS_REFUSED, CONNECT_TIMEOUT, Connector, Ended, Received, Socket};
 use crate::text::visible;
 use easypeers_core::schedule::{Backoff, Deficit, Schedule};
 use easypeers_core::time::Mono;
@@ -270,7 +270,7 @@ impl Task {
             let clock = Clock::start();
             let connected = self.connector.connect(&url, self.patience).await;
             self.connect_time = clock.now();
-            self.patience = (2 * self.connect_time).clamp(CONNECT, LONGEST_CONNECT);
+            self.patience = (2 * self.connect_time).clamp(CONNECT_TIMEOUT, LONGEST_CONNECT);
             if let Err(ended) = connected {
                 return Err(self.connector.explain(&url, ended).await);
             }

@@ -8,7 +8,7 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use crate::model::TrackerUrl;
 use crate::rt::{self, Clock};
-use crate::socket::{CONNECT, Connector, Received, Socket};
+use crate::socket::{CONNECT_TIMEOUT, Connector, Received, Socket};
 use crate::tracker::task;
 
 /// Time for the answer to the announce.
@@ -26,7 +26,7 @@ pub(super) struct Visit {
 
 pub(super) async fn visit(url: &TrackerUrl, swarm: InfoHash) -> Visit {
     let connector = Connector::new();
-    let mut socket = match connector.connect(url, CONNECT).await {
+    let mut socket = match connector.connect(url, CONNECT_TIMEOUT).await {
         Ok(socket) => socket,
         Err(ended) => {
             return Visit {
@@ -57,7 +57,7 @@ pub(super) async fn visit(url: &TrackerUrl, swarm: InfoHash) -> Visit {
 /// Opens both ends of a link through the tracker, and waits until the tracker has joined them.
 async fn link(connector: &Connector, url: &TrackerUrl, swarm: InfoHash) -> Result<(), String> {
     let url = url.sibling(fallback::SEGMENT, &fallback::query(&swarm, &rt::random()));
-    let open = || connector.connect(&url, CONNECT);
+    let open = || connector.connect(&url, CONNECT_TIMEOUT);
     let mut one = open().await.map_err(|ended| ended.reason)?;
     let mut other = open().await.map_err(|ended| ended.reason)?;
     let paired = rt::timeout(ANSWER, async {
