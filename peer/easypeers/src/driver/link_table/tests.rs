@@ -1,15 +1,22 @@
 //! The table without tasks.
 
-use easypeers_core::mesh::Settings;
+use std::time::Duration;
+
+use easypeers_core::mesh::{Input, Settings};
+use easypeers_core::message::Class;
 use easypeers_core::rate::AUTHOR_RATE;
+use easypeers_core::session::SessionError;
 use easypeers_core::signal::Signal;
-use easypeers_core::time::Mono;
+use easypeers_core::time::{Mono, Now};
 use easypeers_core::tracker::TrackerId;
 use easypeers_proto::crypto::{Identity, TopicKey};
+use easypeers_proto::wire::description::PeerKind;
 use easypeers_proto::wire::frame::{Frame, Route, Sealed};
 use easypeers_proto::{InfoHash, MessageId};
 
+use super::closing::HAND_OVER_TIMEOUT;
 use super::*;
+use crate::driver::action::Count;
 
 const NOW: Now = Now {
     mono: Mono::ZERO,

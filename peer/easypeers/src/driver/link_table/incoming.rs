@@ -1,0 +1,160 @@
+//! Turns the events and frames that a link's task reports into actions for the loop.
+
+use std::sync::Arc;
+
+use easypeers_core::mesh::{Input, LinkId, Mesh, Reason};
+use easypeers_core::peer::frames::{Read, read};
+use easypeers_core::time::Now;
+use easypeers_proto::tracker::fallback::{Limit, Notice, Pause};
+use easypeers_proto::wire::description::PeerKind;
+
+use super::LinkTable;
+use super::throttling::THROTTLED_STATUS_DURATION;
+use crate::driver::action::{Action, Count};
+use crate::link::framed::FromLink;
+
+impl LinkTable {
+    /// Takes what a link's task reports.
+    pub(in crate::driver) fn on_event(
+        &mut self,
+        link: LinkId,
+        event: FromLink,
+        now: Now,
+        mesh: &Mesh,
+    ) -> Vec<Action> {
+        match event {
+            FromLink::Admitted {
+                peer,
+                keys,
+                offered,
+                token,
+                kind,
+            } => {
+                let Some(entry) = self.links.get_mut(&link) else {
+                    return Vec::new();
+                };
+                entry.member = true;
+                entry.browser = kind == PeerKind::Browser;
+                if entry.expected != peer {
+                    tracing::debug!(%peer, "not the peer that the tracker named");
+                    return vec![self.close(link, None)];
+                }
+                let origin = entry.origin.clone();
+                let watch = origin.map(|it| Action::Watch(link, it, Arc::clone(&entry.outbox)));
+                let admitted = Action::Mesh(Input::LinkAdmitted {
+                    link,
+                    peer,
+                    keys: Some(keys),
+                    offered,
+                    token,
+                });
+                let paused = entry.paused_by.map(|_| Action::Pause(link, true));
+                watch.into_iter().chain([admitted]).chain(paused).collect()
+            }
+            FromLink::V1 { peer, .. } if mesh.is_member(peer) => {
+                tracing::debug!(%peer, "claims the address of a member");
+                vec![self.close(link, None)]
+            }
+            FromLink::V1 { peer, offered } => {
+                if let Some(entry) = self.links.get_mut(&link) {
+                    entry.v1 = true;
+                }
+                vec![Action::Mesh(Input::LinkAdmitted {
+                    link,
+                    peer,
+                    keys: None,
+                    offered,
+                    token: 0,
+                })]
+            }
+            FromLink::Frame(_) if !mesh.has_link(link) => Vec::new(),
+            FromLink::Frame(frame) => self.on_frame(link, &frame, now, mesh),
+            // The loop hands them to the bridge.
+            FromLink::V1Message(_) => Vec::new(),
+            FromLink::Relayed(relayed) => {
+                if let Some(entry) = self.links.get_mut(&link) {
+                    entry.relayed = relayed;
+                }
+                Vec::new()
+            }
+            FromLink::Suspect(is_suspect) => {
+                if let Some(entry) = self.links.get_mut(&link) {
+                    entry.is_suspect = is_suspect;
+                }
+                Vec::from_iter(is_suspect.then_some(Action::Mesh(Input::LinkSuspect(link))))
+            }
+            FromLink::Progress => vec![Action::Progress(link)],
+            FromLink::Notice(Notice::Throttled(limit)) => {
+                self.throttled = Some((limit, now.mono + THROTTLED_STATUS_DURATION));
+                // At the highest rate of a link, probes still pass.
+                let throttled = (limit != Limit::Link).then_some(Action::Throttled(link));
+                throttled
+                    .into_iter()
+                    .chain([Action::UpdateStatus])
+                    .collect()
+            }
+            FromLink::Pause(Pause(limit)) => {
+                if let Some(entry) = self.links.get_mut(&link) {
+                    // Pauses come and go every few seconds, and the status should not.
+                    let ended = std::mem::replace(&mut entry.paused_by, limit);
+                    self.throttled = limit
+                        .or(ended)
+                        .map(|it| (it, now.mono + THROTTLED_STATUS_DURATION));
+                }
+                vec![Action::Pause(link, limit.is_some()), Action::UpdateStatus]
+            }
+            FromLink::Notice(Notice::Draining) => vec![Action::Broken(link)],
+            FromLink::Notice(Notice::Paired) => Vec::new(),
+            FromLink::Altered => vec![Action::Count(Count::Rejected)],
+            FromLink::Closed(error) => self.on_closed(link, error, now.mono, mesh),
+        }
+    }
+
+    fn on_frame(&mut self, link: LinkId, bytes: &[u8], now: Now, mesh: &Mesh) -> Vec<Action> {
+        match read(link, bytes, now, mesh, &mut self.signatures) {
+            Read::Input(input) => vec![Action::Mesh(input)],
+            Read::Addition(frame) => vec![Action::Addition(link, frame)],
+            Read::Skip => Vec::new(),
+            Read::Goodbye(goodbye) => {
+                tracing::debug!(reason = ?goodbye.reason, "neighbour says goodbye");
+                vec![
+                    Action::Goodbye(link),
+                    Action::Mesh(Input::Hints(goodbye.peers)),
+                    self.close(link, None),
+                ]
+            }
+            Read::Replaced => {
+                let closed = self.close(link, None);
+                // The goodbye can overtake the frame that brings the other link up on our side.
+                let has_rival = self.has_rival(link, mesh);
+                if let Some(entry) = self.links.get_mut(&link) {
+                    entry.is_replaced = has_rival;
+                }
+                let closed = (!has_rival).then_some(closed);
+                [Action::Goodbye(link)].into_iter().chain(closed).collect()
+            }
+            Read::Malformed(error) => {
+                tracing::debug!(%error, "bad frame");
+                vec![
+                    Action::Count(Count::Rejected),
+                    self.close(link, Some(Reason::Protocol)),
+                ]
+            }
+            Read::OutOfPlace => vec![self.close(link, Some(Reason::Protocol))],
+            Read::Wrong(what) => {
+                tracing::debug!(link = link.0, what, "refused");
+                vec![
+                    Action::Count(Count::Rejected),
+                    Action::Mesh(Input::BrokenRule(link)),
+                ]
+            }
+        }
+    }
+
+    /// Whether this link is up, and the mesh has admitted another one to the same peer.
+    fn has_rival(&self, link: LinkId, mesh: &Mesh) -> bool {
+        let peer = mesh.up_peer(link);
+        let mut others = self.links.iter().filter(|(id, _)| **id != link);
+        others.any(|(id, entry)| Some(entry.expected) == peer && entry.member && mesh.has_link(*id))
+    }
+}

@@ -1,0 +1,76 @@
+//! Queues frames in the outboxes of links.
+
+use std::sync::Arc;
+
+use easypeers_core::mesh::LinkId;
+use easypeers_core::message::Class;
+use easypeers_proto::wire::frame::Addition;
+
+use super::LinkTable;
+use crate::link::framed::{Outbox, Source, side_capabilities};
+
+impl LinkTable {
+    /// Queues a frame on each of these links. Returns how many messages were dropped to make room.
+    pub(in crate::driver) fn send(
+        &self,
+        links: &[LinkId],
+        frame: &Arc<Vec<u8>>,
+        class: Class,
+        source: Source,
+    ) -> u64 {
+        let entries = links.iter().filter_map(|link| self.links.get(link));
+        entries
+            .map(|entry| entry.outbox.push(class, source, Arc::clone(frame)))
+            .sum()
+    }
+
+    /// The same for a small frame that waits for others, or for [`release`](Self::release).
+    pub(in crate::driver) fn hold(
+        &self,
+        links: &[LinkId],
+        frame: &Arc<Vec<u8>>,
+        class: Class,
+    ) -> u64 {
+        let entries = links.iter().filter_map(|link| self.links.get(link));
+        (entries.map(|entry| entry.outbox.hold(class, Arc::clone(frame)))).sum()
+    }
+
+    /// Sends a frame past the large ones that wait in the outbox, or loses it.
+    pub(in crate::driver) fn send_datagram(&self, link: LinkId, frame: Arc<Vec<u8>>) {
+        let is_sent = self.links.get(&link).map(|entry| match &entry.datagrams {
+            Some(sender) => sender.send(frame),
+            None => entry.outbox.push_if_prompt(frame),
+        });
+        if is_sent == Some(false) {
+            self.traffic.datagrams_unsent.add(1);
+        }
+    }
+
+    /// Lets held frames go out.
+    pub(in crate::driver) fn release(&self, link: LinkId) {
+        self.outbox(link).map(Outbox::release);
+    }
+
+    /// The outbox of a link whose task still runs.
+    pub(in crate::driver) fn outbox(&self, link: LinkId) -> Option<&Outbox> {
+        let entry = self
+            .links
+            .get(&link)
+            .filter(|it| it.lingers_until.is_none());
+        entry.map(|entry| &*entry.outbox)
+    }
+
+    /// Whether broadcasts of our own were dropped for a slow neighbour since the last call.
+    pub(in crate::driver) fn has_lost_own(&self, link: LinkId) -> bool {
+        let entry = self.links.get(&link);
+        entry.is_some_and(|entry| entry.outbox.has_lost_own())
+    }
+
+    /// Adds what the links can do to the capabilities that the mesh names.
+    pub(in crate::driver) fn with_capabilities(&self, frame: Addition) -> Addition {
+        match frame {
+            Addition::Capabilities(ours) => (ours | side_capabilities(self.uses_quic)).into(),
+            frame => frame,
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! Tracks which of a tracker's limits slows down the WebSocket fallback, so that the status can name it.
+
+use std::time::Duration;
+
+use easypeers_core::time::Mono;
+use easypeers_proto::tracker::fallback::Limit;
+
+use super::LinkTable;
+
+/// How long the status says that the tracker slows links down. The tracker repeats that every 5 s.
+pub(super) const THROTTLED_STATUS_DURATION: Duration = Duration::from_secs(12);
+
+impl LinkTable {
+    /// The status no longer says that links are slowed down once that is old news. Returns whether it has just ended.
+    pub(in crate::driver) fn ends_throttling(&mut self, now: Mono) -> bool {
+        self.throttled.take_if(|(_, until)| now >= *until).is_some()
+    }
+
+    /// Why the tracker slows links down, for the status.
+    pub(in crate::driver) fn throttling(&self) -> Option<&'static str> {
+        let paused_by = self.links.values().find_map(|entry| entry.paused_by);
+        let limit = paused_by.or_else(|| self.throttled.map(|(limit, _)| limit));
+        limit.map(|limit| match limit {
+            Limit::Link => "the WebSocket fallback runs at the tracker's highest rate for one link",
+            Limit::Address => "the tracker slows the WebSocket fallback down, because this IP address has used up its share of --fallback-budget",
+            Limit::Total => "the tracker slows the WebSocket fallback down, because its --fallback-budget is used up",
+        })
+    }
+}

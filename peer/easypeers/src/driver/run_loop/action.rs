@@ -1,0 +1,94 @@
+//! Carries out the actions that the driver's parts return.
+
+use easypeers_core::mesh::{Input, LinkId};
+use easypeers_core::peer::Turn;
+use easypeers_core::signal;
+use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::wire::frame::Addition;
+
+use super::Membership;
+use crate::driver::action::Action;
+use crate::driver::link_table::Cause;
+
+impl Membership {
+    /// Carries actions out in their order.
+    pub(super) fn perform(&mut self, actions: impl IntoIterator<Item = Action>) {
+        for action in actions {
+            self.act(action);
+        }
+    }
+
+    pub(super) fn act(&mut self, action: Action) {
+        match action {
+            Action::Mesh(input) => self.tell_mesh(input),
+            Action::Addition(link, frame) => {
+                if let Addition::Extra(extra) = &frame {
+                    self.successors.on_extra(link, extra);
+                }
+                self.peer.handle_addition(self.clock.both(), link, frame);
+            }
+            Action::Bridge(body) => self.peer.publish(self.clock.both(), Kind::Bridged, &body),
+            Action::Goodbye(link) => {
+                self.successors.on_goodbye(link);
+                self.peer.on_goodbye(link);
+            }
+            Action::Signal(input) => {
+                self.dialer.on_outcome(&input);
+                self.tell_signal(input);
+            }
+            Action::OpenLink { attempt, link } => {
+                (self.io.links).open(Cause::Attempt(attempt), *link, self.dialer.extras());
+            }
+            Action::Watch(link, origin, outbox) => {
+                self.peer.set_next_rank(origin.rank);
+                (self.successors).watch(self.clock.now(), link, origin, outbox);
+            }
+            Action::Broken(link) => self.successors.on_broken(link),
+            Action::Progress(link) => self.on_progress(link),
+            Action::Throttled(link) => {
+                self.peer.on_throttled(self.clock.both(), link);
+                self.on_progress(link);
+            }
+            Action::Pause(link, is_paused) => self.peer.set_paused(link, is_paused),
+            Action::UpdateStatus => self.tell_status(),
+            Action::Announce { tracker, offers } => self.trackers.announce(tracker, offers),
+            Action::Answer {
+                tracker,
+                to,
+                offer_id,
+                sdp,
+            } => self.trackers.answer(tracker, to, offer_id, sdp),
+            Action::Send {
+                links,
+                frame,
+                class,
+            } => self.queue(&links, &frame, class, Turn::First),
+            Action::Deliver(message) if !self.io.shared.allows(message.from) => {}
+            Action::Deliver(message) => self.deliver(message),
+            Action::Count(count) => self.io.report.count(count),
+            Action::LinkRefused(error) => self.io.report.on_refused(error),
+            Action::LinkFailed(reason) => self.io.report.on_failed(&reason),
+            Action::Obstacle(obstacle) => {
+                self.io.report.on_obstacle(obstacle);
+                self.tell_status();
+            }
+            Action::UpdateView => self.io.report.update_view(),
+        }
+    }
+
+    pub(super) fn tell_mesh(&mut self, input: Input) {
+        self.peer.handle(self.clock.both(), input);
+    }
+
+    pub(super) fn tell_signal(&mut self, input: signal::Input) {
+        self.peer.handle_signal(self.clock.both(), input, &self.io);
+    }
+
+    /// Bytes move along this link, although they have not completed a frame.
+    fn on_progress(&mut self, link: LinkId) {
+        self.peer.on_progress(self.clock.both(), link);
+        if let Some(from) = self.peer.mesh().up_peer(link) {
+            self.io.shared.files.on_progress(from);
+        }
+    }
+}

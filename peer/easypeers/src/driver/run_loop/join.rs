@@ -1,0 +1,169 @@
+//! Creates the parts of a membership and the channels between them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use easypeers_core::mesh::{self, Delivered};
+use easypeers_core::peer::{self, Ed25519, Peer};
+use easypeers_core::session::Credentials;
+#[cfg(target_family = "wasm")]
+use easypeers_core::topology::BROWSER_FLIP_INTERVAL;
+use tokio::sync::mpsc;
+
+use super::surroundings::Io;
+use super::timers::ALLOW_RECHECK_INTERVAL;
+use super::{Inbox, Membership};
+use crate::driver::account::Account;
+use crate::driver::calls::Calls;
+use crate::driver::dialer::Dialer;
+use crate::driver::handlers::Handlers;
+use crate::driver::ice_list::IceList;
+use crate::driver::link_table::LinkTable;
+use crate::driver::report::Report;
+use crate::driver::successors::Successors;
+use crate::driver::v1_bridge::V1Bridge;
+use crate::event_queue::EventSender;
+use crate::link::Transport;
+use crate::model::{DEFAULT_MAX_PEERS, Options, Shared, View};
+use crate::rt::{self, Clock};
+use crate::tracker::Trackers;
+
+/// Events of links that wait for the loop. Beyond that the links' tasks wait, and their neighbours
+/// with them.
+const MAX_QUEUED_LINK_EVENTS: usize = 256;
+
+/// Results of the dialer's tasks that wait for the loop.
+const MAX_QUEUED_JOBS: usize = 64;
+
+/// Time between two exchanges of neighbours that a member starts, on average. Each makes two links
+/// between four members, so a native peer takes part in twelve an hour. They keep the mesh random and
+/// cost next to nothing. Browsers can afford fewer connections: two exchanges an hour.
+#[cfg(not(target_family = "wasm"))]
+const FLIP_INTERVAL: Duration = Duration::from_secs(1200);
+#[cfg(target_family = "wasm")]
+const FLIP_INTERVAL: Duration = BROWSER_FLIP_INTERVAL;
+
+/// What a membership is made from.
+#[derive(Debug)]
+pub(in crate::driver) struct Setup<'a> {
+    pub(in crate::driver) options: &'a Options,
+    pub(in crate::driver) max_peers: Option<usize>,
+    pub(in crate::driver) timeout: Duration,
+    pub(in crate::driver) use_trackers: bool,
+    pub(in crate::driver) generation: u64,
+    /// What the application got in an earlier membership of this swarm.
+    pub(in crate::driver) delivered: Delivered,
+    pub(in crate::driver) credentials: Arc<Credentials>,
+    pub(in crate::driver) transport: Arc<Transport>,
+    pub(in crate::driver) view: Arc<std::sync::RwLock<View>>,
+    pub(in crate::driver) events: EventSender,
+    pub(in crate::driver) shared: Shared,
+    pub(in crate::driver) account: Option<Account>,
+}
+
+impl Membership {
+    pub(in crate::driver) fn join(setup: Setup<'_>) -> Self {
+        let Setup {
+            options,
+            max_peers,
+            timeout,
+            use_trackers,
+            generation,
+            delivered,
+            credentials,
+            transport,
+            view,
+            events,
+            shared,
+            account,
+        } = setup;
+        let clock = shared.states.corrected(Clock::start());
+        let (chosen, max_peers) = (max_peers, max_peers.unwrap_or(DEFAULT_MAX_PEERS));
+        let me = credentials.address;
+        let identity = &credentials.identity;
+        let (mut trackers, tracker_events) = Trackers::spawn(
+            &options.trackers,
+            options.token.as_ref(),
+            credentials.info_hash,
+            me,
+            timeout,
+        );
+        trackers.use_them(use_trackers);
+        let (jobs, job_results) = mpsc::channel(MAX_QUEUED_JOBS);
+        // One broadcast is cut at a time.
+        let (pieces, cut) = mpsc::channel(1);
+        let (from_links, link_events) = mpsc::channel(MAX_QUEUED_LINK_EVENTS);
+        let (handlers, handled) = Handlers::new(me);
+        let mut dialer = Dialer::new(transport, Arc::clone(&credentials), jobs);
+        dialer.choose_transports(options);
+        let (successors, news) = Successors::new(dialer.direct());
+        let about = shared.lock().about.clone();
+        let settings = peer::Settings {
+            mesh: mesh::Settings {
+                me,
+                keys: *identity.public(),
+                started_ms: clock.started_ms(),
+                max_peers,
+                rate: options.limits.author,
+                history: options.history,
+                flip_interval: FLIP_INTERVAL,
+                seed: u64::from_ne_bytes(rt::random()),
+            },
+            has_password: credentials.secret.is_password(),
+            identity: Arc::clone(identity),
+            topic: credentials.info_hash,
+            name: &about.name,
+            profile: &about.profile,
+            documents: shared.states.documents.clone(),
+            generation,
+            crypto: Box::new(Ed25519),
+            seed: rt::random(),
+        };
+        let has_secret = options.password.is_some() || shared.states.lock().key.is_some();
+        let mut membership = Self {
+            clock,
+            peer: Peer::new(clock.both(), settings, &delivered),
+            io: Io {
+                links: LinkTable::new(Arc::clone(&credentials), options, from_links),
+                shared,
+                report: Report::new(clock, &options.trackers, (max_peers, timeout), view, events)
+                    .with_secret(has_secret),
+            },
+            trackers,
+            dialer,
+            successors,
+            max_peers: chosen,
+            calls: Calls::default(),
+            handlers,
+            pieces,
+            ice_list: IceList::new(options),
+            v1: V1Bridge::start(&credentials, clock),
+            accepts_bridged: options.accept_bridged,
+            recheck_at: options
+                .allow
+                .is_some()
+                .then(|| clock.now() + ALLOW_RECHECK_INTERVAL),
+            is_host: false,
+            handed_over: None,
+            account,
+            fetching: None,
+            credentials,
+            inbox: Inbox {
+                links: link_events,
+                jobs: job_results,
+                successors: news,
+                trackers: tracker_events,
+                pieces: cut,
+                handled,
+            },
+        };
+        if membership.account.is_some() {
+            membership.peer.require_passes();
+            membership.on_pass_news();
+        }
+        membership.dialer.look_for_ice_servers(options);
+        membership.tell_count();
+        membership.write_view();
+        membership
+    }
+}

@@ -1,0 +1,131 @@
+//! Ends a membership: finishes what is being sent, and says goodbye to members, neighbours and trackers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+
+use super::Membership;
+use super::surroundings::Io;
+use crate::driver::calls::Caller;
+use crate::driver::command::Reply;
+use crate::driver::dialer::Job;
+use crate::driver::link_table::Cause;
+use crate::model::{Event, SendError};
+use crate::rt;
+
+/// Time for what was sent to arrive, before a peer joins under another identity or identifier.
+const REJOIN_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Time to say goodbye, once a neighbour has got everything.
+const GOODBYE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time to certify the last messages for neighbours of Easypeers 1.
+const V1_CERTIFY_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl Membership {
+    /// Sends the waiting messages for which the links have room.
+    pub(super) fn finish(&mut self) {
+        self.peer.finish(self.clock.both(), &self.io);
+        self.settle();
+    }
+
+    /// Runs until what was sent has arrived, but not for long. Commands wait meanwhile: they are for the next membership.
+    pub(super) async fn finish_sends(&mut self) {
+        let ((reply, broadcasts), (caller, directs)) = (oneshot::channel(), oneshot::channel());
+        (self.peer).flush(self.clock.both(), self.calls.add(Caller::Flush(reply)));
+        (self.peer).flush_directs(self.calls.add(Caller::Flush(caller)));
+        let wait = async move {
+            rt::timeout(REJOIN_FLUSH_TIMEOUT, async {
+                tokio::join!(broadcasts, directs)
+            })
+            .await;
+        };
+        self.run_during(wait).await;
+    }
+
+    /// Says goodbye to the members, and runs until the links are no longer needed.
+    pub(super) async fn depart(&mut self, reply: Reply<Result<(), SendError>>) {
+        let (caller, departed) = oneshot::channel();
+        let call = self.calls.add(Caller::Flush(caller));
+        self.peer.depart(self.clock.both(), call, &self.io);
+        let wait = async move {
+            let _ = reply.send(departed.await.unwrap_or(Ok(())));
+        };
+        self.run_during(wait).await;
+    }
+
+    /// Runs the loop without taking commands, until `wait` has ended.
+    async fn run_during(&mut self, wait: impl Future<Output = ()>) {
+        self.on_time();
+        // The loop ends when this sender is dropped.
+        let (running, mut no_commands) = mpsc::channel(1);
+        let wait = async move {
+            wait.await;
+            drop(running);
+        };
+        tokio::join!(wait, Box::pin(self.until_end(&mut no_commands)));
+    }
+
+    /// Says goodbye to neighbours and trackers. First a neighbour has some time to get everything.
+    pub(super) async fn leave(mut self) {
+        // Senders get their receipts before our goodbye.
+        self.settle();
+        self.peer.leave();
+        self.settle();
+        let members = {
+            let mut state = self.io.shared.lock();
+            state.host = None;
+            std::mem::take(&mut state.members)
+        };
+        self.tell_role(false);
+        for member in members.values() {
+            self.io.report.tell(Event::Leave(member.clone()));
+        }
+        let mut has_unsent = self.io.links.has_unsent();
+        self.io.links.leave_members();
+        let has_v1_links = !self.io.links.v1_links(self.peer.mesh()).is_empty();
+        if let Some(bridge) = self.v1.take_if(|_| has_v1_links)
+            && let Some(last) = rt::timeout(V1_CERTIFY_TIMEOUT, bridge.finish()).await
+        {
+            has_unsent |= !last.is_empty();
+            self.perform(last);
+        }
+        self.io.links.leave();
+        self.dialer.close();
+        self.successors.close();
+        self.io.report.write_left();
+        for neighbor in self.peer.mesh().neighbors() {
+            self.io.report.tell(Event::Disconnect(neighbor.peer));
+        }
+        let Self {
+            mut inbox,
+            io: Io { mut links, .. },
+            trackers,
+            dialer,
+            ..
+        } = self;
+        if has_unsent {
+            links.hand_over(&mut inbox.links).await;
+        }
+        let rest = async { while links.closed(&mut inbox.links).await.is_some() {} };
+        rt::timeout(GOODBYE_TIMEOUT, async {
+            tokio::join!(rest, trackers.stop())
+        })
+        .await;
+        // Connections that are still opening get our proof before they are closed. The task ends with the last of them.
+        let (mut jobs, extras) = (inbox.jobs, dialer.extras());
+        rt::spawn(async move {
+            while let Some(job) = jobs.recv().await {
+                if let Job::Opened {
+                    attempt,
+                    result: Ok(link),
+                } = job
+                {
+                    links.open(Cause::Attempt(attempt), link, Arc::clone(&extras));
+                    links.leave();
+                }
+            }
+        });
+    }
+}
