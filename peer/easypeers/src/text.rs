@@ -29,9 +29,8 @@ pub fn visible(text: &str) -> Cow<'_, str> {
 /// Warns if the topic or password is not in NFC (Unicode TR 15). Its bytes are hashed, so it never meets the usual
 /// spelling, which looks the same. In a page, `peer/js` warns instead.
 #[cfg(not(target_family = "wasm"))]
-pub(crate) fn warn_unless_composed(topic: &str, options: &crate::Options) {
-    let topic = options.identifier.is_none().then_some(topic);
-    for (name, text) in [("topic", topic), ("password", options.password.as_deref())] {
+pub(crate) fn warn_unless_composed(topic: Option<&str>, password: Option<&str>) {
+    for (name, text) in [("topic", topic), ("password", password)] {
         let nfc = icu_normalizer::ComposingNormalizerBorrowed::new_nfc();
         if text.is_some_and(|text| !nfc.is_normalized(text)) {
             tracing::warn!(

@@ -112,7 +112,10 @@ impl Easypeers {
             }
         }
         #[cfg(not(target_family = "wasm"))]
-        crate::text::warn_unless_composed(topic, &options);
+        crate::text::warn_unless_composed(
+            options.identifier.is_none().then_some(topic),
+            options.password.as_deref(),
+        );
         options.timeout = clamped(options.timeout);
         let state = AppState {
             about: About::new(&options.name, &options.profile)?,

@@ -10,7 +10,7 @@
 //! - `pair`: the line of links that one offer and answer make. `successors` and `upgrade` switch between the transports.
 //! - `account`: this peer's passes.
 //! - `calls`: the callers that wait. `handlers`: the tasks that answer requests.
-//! - `content`, `items`: the application's data as messages and items, and back.
+//! - `content`, `items`: the application's data as messages and items, and back. `file_sender`: the messages of transfers.
 //! - `report`: the view, events and counts. `tracker_status`: the state in words.
 //! - `bridged`: messages of Easypeers 1 in the mesh. `v1_bridge`: links to peers of Easypeers 1. Only
 //!   this module depends on the feature `compat`.
@@ -22,6 +22,7 @@ mod calls;
 mod command;
 mod content;
 mod dialer;
+mod file_sender;
 mod frames;
 mod handlers;
 mod ice_list;

@@ -2,12 +2,13 @@
 //! transfers: offers and messages go in, and a timer runs while it has any.
 //!
 //! - `transfer`: the handles of the application. `state`: what one side knows. `post`: its messages on their way out.
-//! - `work`: the tasks that send and receive. `native`: files on a disk.
+//! - `work`: the tasks that send and receive. `native`: files on a disk. `sender`: the interface to the driver.
 
 mod error;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) mod native;
 mod post;
+mod sender;
 mod state;
 #[cfg(test)]
 #[cfg(not(target_family = "wasm"))]
@@ -21,15 +22,14 @@ use std::time::Duration;
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::file::{FileMessage, MAX_SIZE};
 use easypeers_proto::wire::item::MAX_NAME;
-use tokio::sync::mpsc::WeakSender;
 
 pub use error::{FileError, FileErrorKind, check_file_name};
+pub(crate) use sender::{Delivery, DirectSender, PendingReceipt};
 pub use transfer::{FileOffer, Transfer, Transferred};
 pub use work::{FileSink, FileSource};
 
 use self::post::Post;
 use self::state::State;
-use crate::driver::Command;
 use crate::rt;
 
 /// Open transfers to one member, and as many from it. Offers that wait for an answer count. More fail as `busy`.
@@ -44,7 +44,7 @@ pub(crate) struct Files(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    commands: WeakSender<Command>,
+    sender: Arc<dyn DirectSender>,
     table: Mutex<Table>,
     /// Each transfer that sends chunks holds a clone. They share one window.
     running: Arc<()>,
@@ -60,9 +60,9 @@ struct Table {
 }
 
 impl Files {
-    pub(crate) fn new(commands: WeakSender<Command>) -> Self {
+    pub(crate) fn new(sender: impl DirectSender + 'static) -> Self {
         Self(Arc::new(Inner {
-            commands,
+            sender: Arc::new(sender),
             table: Mutex::default(),
             running: Arc::default(),
         }))
@@ -117,7 +117,7 @@ impl Files {
             }
             (None, _) => FileError::new(FileErrorKind::Left, "it no longer knows this transfer"),
         };
-        Post::new(self.0.commands.clone(), from, id).mention(state::stop(Some(&refusal)));
+        Post::new(Arc::clone(&self.0.sender), from, id).mention(state::stop(Some(&refusal)));
         None
     }
 
@@ -151,7 +151,7 @@ impl Files {
             let message = "too many transfers are open. Wait until some have ended";
             return Err(FileError::new(FileErrorKind::Busy, message));
         }
-        let post = Post::new(self.0.commands.clone(), member, id);
+        let post = Post::new(Arc::clone(&self.0.sender), member, id);
         let transfer = Transfer(Arc::new(transfer::Inner {
             member,
             id,

@@ -3,14 +3,12 @@
 
 use std::sync::Arc;
 
+use easypeers_core::peer::Encoded;
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::file::FileMessage;
 use easypeers_proto::wire::item::{Item, ItemKind};
-use tokio::sync::mpsc::WeakSender;
-use tokio::sync::oneshot::{self, error::TryRecvError};
 
-use crate::driver::{AppCommand, Command, Encoded};
-use crate::model::{Receipt, SendError};
+use super::sender::{Delivery, DirectSender, PendingReceipt};
 
 /// Control messages and chunks use separate streams, so that a cancellation does not wait behind chunks.
 const CONTROL_STREAM: u32 = u32::from_be_bytes(*b"file");
@@ -21,13 +19,12 @@ struct Letter {
     stream: u32,
     item: Arc<[u8]>,
     /// `None` once it has failed.
-    receipt: Option<oneshot::Receiver<Result<Receipt, SendError>>>,
+    receipt: Option<Box<dyn PendingReceipt>>,
 }
 
 #[derive(Debug)]
 pub(super) struct Post {
-    /// Weak, because a transfer does not keep its peer running.
-    commands: WeakSender<Command>,
+    sender: Arc<dyn DirectSender>,
     to: PeerId,
     id: u64,
     /// The tasks of a transfer wait while there are too many.
@@ -37,9 +34,9 @@ pub(super) struct Post {
 }
 
 impl Post {
-    pub(super) const fn new(commands: WeakSender<Command>, to: PeerId, id: u64) -> Self {
+    pub(super) const fn new(sender: Arc<dyn DirectSender>, to: PeerId, id: u64) -> Self {
         Self {
-            commands,
+            sender,
             to,
             id,
             unconfirmed: Vec::new(),
@@ -73,27 +70,18 @@ impl Post {
     }
 
     fn hand_over(&self, letter: &mut Letter) {
-        let (reply, receipt) = oneshot::channel();
         let (stream, item) = (letter.stream, Arc::clone(&letter.item));
-        let command = Command::App(AppCommand::Send {
-            to: self.to,
-            message: Encoded { stream, item },
-            latest: None,
-            reply,
-        });
-        // A command that is refused drops its reply, which counts as a failure.
-        let _ = self.commands.upgrade().map(|it| it.try_send(command));
-        letter.receipt = Some(receipt);
+        letter.receipt = Some(self.sender.send(self.to, Encoded { stream, item }));
     }
 
     /// Forgets the messages that have arrived. Returns how many have not.
     pub(super) fn unconfirmed(&mut self) -> usize {
         self.unconfirmed.retain_mut(|letter| {
-            match letter.receipt.as_mut().map(oneshot::Receiver::try_recv) {
-                Some(Ok(Ok(Receipt::Delivered { .. }))) => return false,
-                None | Some(Err(TryRecvError::Empty)) => {}
+            match letter.receipt.as_mut().map(|it| it.check()) {
+                Some(Delivery::Delivered) => return false,
+                None | Some(Delivery::Pending) => {}
                 Some(failed) => {
-                    self.was_unreachable |= matches!(failed, Ok(Ok(Receipt::Unreachable)));
+                    self.was_unreachable |= failed == Delivery::Unreachable;
                     letter.receipt = None;
                 }
             }
@@ -117,6 +105,6 @@ impl Post {
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        self.commands.upgrade().is_none_or(|it| it.is_closed())
+        self.sender.is_closed()
     }
 }

@@ -5,7 +5,7 @@ use easypeers_proto::wire::item::Item;
 use tokio::sync::mpsc;
 
 use super::*;
-use crate::driver::AppCommand;
+use crate::driver::{AppCommand, Command};
 use crate::model::Receipt;
 
 const ANN: PeerId = PeerId::new([1; 20]);
@@ -18,7 +18,7 @@ type Wire = Box<dyn FnMut(FileMessage<'_>) -> (Option<Vec<u8>>, bool) + Send>;
 struct Pair {
     ann: Files,
     offers: mpsc::Receiver<FileOffer>,
-    _commands: [mpsc::Sender<Command>; 2],
+    commands: [mpsc::Sender<Command>; 2],
 }
 
 fn pair(wire: impl FnMut(FileMessage<'_>) -> (Option<Vec<u8>>, bool) + Send + 'static) -> Pair {
@@ -56,7 +56,7 @@ fn pair(wire: impl FnMut(FileMessage<'_>) -> (Option<Vec<u8>>, bool) + Send + 's
     Pair {
         ann,
         offers,
-        _commands: [of_ann, of_bob],
+        commands: [of_ann, of_bob],
     }
 }
 
@@ -192,7 +192,7 @@ async fn silence_ends_a_transfer_and_frees_its_place() {
 #[tokio::test(start_paused = true)]
 async fn of_ten_thousand_offers_the_first_wait_and_the_rest_are_busy() {
     let pair = pair(intact);
-    let bob = Files::new(pair.ann.0.commands.clone());
+    let bob = Files::new(pair.commands[0].downgrade());
     let offer = |id| bob.on_message(ANN, id, FileMessage::Offer(1, "a", ""));
     let offers = Vec::from_iter((0..10_000).filter_map(offer));
     assert_eq!(offers.len(), MAX_TRANSFERS);

@@ -1,5 +1,5 @@
 //! The types of the API, which the handle and the driver share. In this crate they
-//! depend on the clock only.
+//! depend only on `rt` and `files`.
 
 mod app;
 mod event;

@@ -1,0 +1,35 @@
+//! The interface through which transfers send direct messages. The driver implements it, so this module need not
+//! import the driver.
+
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
+
+use easypeers_core::peer::Encoded;
+use easypeers_proto::PeerId;
+
+/// Sends direct messages without keeping the peer running. The public [`FileOffer`](super::FileOffer) holds one, and
+/// would lose its auto traits without these bounds.
+pub(crate) trait DirectSender: Debug + Send + Sync + RefUnwindSafe {
+    /// Queues a message without waiting. If the queue is full or closed, the receipt reports a failure.
+    fn send(&self, to: PeerId, message: Encoded) -> Box<dyn PendingReceipt>;
+
+    /// Whether the peer has stopped.
+    fn is_closed(&self) -> bool;
+}
+
+/// The receipt of a message, which may not have arrived yet.
+pub(crate) trait PendingReceipt: Debug + Send {
+    /// Returns at once. Any result other than [`Delivery::Pending`] is final, and is reported only once.
+    fn check(&mut self) -> Delivery;
+}
+
+/// What has become of a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    Pending,
+    Delivered,
+    /// There is no route to the member.
+    Unreachable,
+    /// The message was refused or has timed out.
+    Failed,
+}
