@@ -55,7 +55,6 @@ test('a hostile member is cut off by a page and disturbs nobody', { skip, timeou
     for (let number = 0; number < 30; number++) {
       assert.equal((await page.heard(`peer ${number}`)).length, 1, `message ${number}, once`)
     }
-    // Chromium allows a page 500 in its life.
     const { connectionsCreated } = await page.stats()
     assert.ok(connectionsCreated < 60, `${connectionsCreated} connections`)
     await page.send('still here')

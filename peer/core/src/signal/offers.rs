@@ -14,7 +14,7 @@ use crate::map::Map;
 use crate::time::Mono;
 use crate::tracker::TrackerId;
 
-/// Most offers in the pool. Browsers allow few connections in the life of a page, and each offer costs
+/// Most offers in the pool. The pool is small because each offer costs a connection and
 /// a socket. A newcomer needs two members that accept it; each of them finds it a second link.
 pub(super) const MAX_POOLED_OFFERS: usize = 2;
 
