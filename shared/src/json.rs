@@ -54,6 +54,16 @@ pub(crate) fn text(value: &RawValue) -> Option<Cow<'_, str>> {
     text.ok()
 }
 
+/// The last value of one key of an object.
+pub(crate) fn field<'a>(object: &'a str, key: &str) -> Option<&'a RawValue> {
+    fields(object, [key]).and_then(|[value]| value)
+}
+
+/// Whether a field is present and has the value `true`.
+pub(crate) fn is_true(field: Option<&RawValue>) -> bool {
+    field.is_some_and(|value| value.get() == "true")
+}
+
 /// A number of 32 bits without its fraction. `JSON.stringify` writes no such number with an exponent.
 pub(crate) fn number(value: &RawValue) -> Option<u32> {
     let text = value.get();

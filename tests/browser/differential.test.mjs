@@ -93,7 +93,8 @@ const FIELDS = {
 function describe (message) {
   const fields = Object.keys(message).sort()
   if ('failure reason' in message) {
-    const others = fields.filter(field => field !== 'failure reason')
+    // Only our tracker gives a failure a `code`.
+    const others = fields.filter(field => field !== 'failure reason' && field !== 'code')
     return others.length ? `failure with ${others.join(', ')}` : 'failure alone'
   }
   const kind = message.files ? 'scrape' : message.interval ? 'response' : message.answer ? 'answer' : 'offer'

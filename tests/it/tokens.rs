@@ -79,6 +79,11 @@ async fn answer(server: &TestServer, query: &str) -> (u16, String) {
             assert_eq!((refused.status, &refused.body), (list.status, &list.body));
             assert_eq!(refused.header("www-authenticate"), "Bearer");
             assert_eq!(list.header("www-authenticate"), "Bearer");
+            assert_eq!(list.header("easypeers-refusal"), "bad_token");
+            assert_eq!(
+                list.header("access-control-expose-headers"),
+                "easypeers-refusal"
+            );
             assert_eq!(list.header("access-control-allow-origin"), "*");
             (refused.status, refused.body)
         }
@@ -137,6 +142,8 @@ async fn a_token_may_be_for_some_swarms_only() {
     }
     let refused = "messages_rejected_total{reason=\"token\"}";
     assert_eq!(server.metric(refused).await, 2.0);
+    client.send(announce(3).text()).await;
+    assert!(client.next_text().await.ends_with(r#","code":"token"}"#));
     assert_eq!(client.announce(&announce(2)).await, (0, 1));
 }
 

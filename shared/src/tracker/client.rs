@@ -5,6 +5,7 @@ use serde::Deserializer;
 use serde_json::error::Category;
 use serde_json::value::RawValue;
 
+use super::extensions::AnnounceExtensions;
 use super::fields::FieldsVisitor;
 use super::{Action, DecodeError, RejectReason};
 use crate::{InfoHash, OfferId, PeerId};
@@ -127,6 +128,12 @@ impl<'a> ClientMessage<'a> {
     /// # Errors
     /// [`DecodeError`] says what was wrong and holds what a failure message needs.
     pub fn decode(text: &'a str) -> Result<Self, DecodeError<'a>> {
+        Self::decode_extended(text).map(|(message, _)| message)
+    }
+
+    /// Like [`Self::decode`], and reads the extensions in the same pass. They only have a meaning for an announce.
+    #[doc(hidden)]
+    pub fn decode_extended(text: &'a str) -> Result<(Self, AnnounceExtensions), DecodeError<'a>> {
         let bare = |reason| DecodeError {
             reason,
             action: None,
@@ -145,17 +152,19 @@ impl<'a> ClientMessage<'a> {
             Some("\"scrape\"") => Some(Action::Scrape),
             _ => None,
         };
-        let info_hash = fields.echo();
+        let (info_hash, extensions) = (fields.echo(), fields.extensions());
         let decoded = match action {
             Some(Action::Announce) => fields.announce(),
             Some(Action::Scrape) => fields.scrape(),
             None => Err(RejectReason::UnknownAction),
         };
-        decoded.map_err(|reason| DecodeError {
-            reason,
-            action,
-            info_hash,
-        })
+        decoded
+            .map(|message| (message, extensions))
+            .map_err(|reason| DecodeError {
+                reason,
+                action,
+                info_hash,
+            })
     }
 
     /// Appends the message as JSON. The keys are in the order of `bittorrent-tracker`'s client.

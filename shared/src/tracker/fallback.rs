@@ -7,7 +7,9 @@
 //! Each end of a link then opens a WebSocket to the path [`SEGMENT`] with the same [`query`], and
 //! waits for [`Notice::Paired`]. docs/internals/protocol.md has the details.
 
-use crate::InfoHash;
+use serde_json::value::RawValue;
+
+use crate::{InfoHash, json};
 
 /// The last segment of the path at which links are opened.
 pub const SEGMENT: &str = "link";
@@ -27,7 +29,7 @@ pub fn ask(announce: &mut String) {
 /// Whether the JSON of an announce contains the question.
 #[must_use]
 pub fn is_asked(announce: &str) -> bool {
-    announce.contains(QUESTION)
+    json::is_true(json::field(announce, "fallback"))
 }
 
 /// Adds the tracker's name to the JSON of a response. Call it before [`super::starting::tell`],
@@ -38,14 +40,14 @@ pub fn tell(response: &mut Vec<u8>, tracker: [u8; 8]) {
 }
 
 /// The tracker's name, if this response to an announce offers the fallback.
-///
-/// Do not pass relayed offers or answers, because other clients choose their text.
 #[must_use]
 pub fn read(response: &str) -> Option<[u8; 8]> {
-    let (_, rest) = response.split_once(ANSWER)?;
-    let (digits, _) = rest.split_once('"')?;
+    decode(json::field(response, "fallback")?)
+}
+
+pub(super) fn decode(name: &RawValue) -> Option<[u8; 8]> {
     let mut tracker = [0; 8];
-    hex::decode_to_slice(digits, &mut tracker).ok()?;
+    hex::decode_to_slice(json::text(name)?.as_bytes(), &mut tracker).ok()?;
     Some(tracker)
 }
 

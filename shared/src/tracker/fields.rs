@@ -6,7 +6,9 @@ use std::fmt;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::extensions::AnnounceExtensions;
 use super::{Announce, Answer, ClientMessage, Event, Offer, RejectReason, Scrape, is_description};
+use crate::json::is_true;
 use crate::limits::{MAX_INFO_HASH_ECHO, MAX_OFFERS, MAX_SCRAPE};
 use crate::{InfoHash, OfferId, PeerId};
 
@@ -23,6 +25,12 @@ pub(super) struct Fields<'a> {
     event: Option<&'a RawValue>,
     left: Option<&'a RawValue>,
     numwant: Option<&'a RawValue>,
+    uploaded: Option<&'a RawValue>,
+    downloaded: Option<&'a RawValue>,
+    fallback: Option<&'a RawValue>,
+    starting: Option<&'a RawValue>,
+    user: Option<&'a RawValue>,
+    follow: Option<&'a RawValue>,
     offers: Vec<Offer<'a>>,
     offers_skipped: usize,
 }
@@ -88,6 +96,17 @@ impl<'a> Fields<'a> {
         Ok(ClientMessage::Scrape(Scrape { info_hashes }))
     }
 
+    pub(super) fn extensions(&self) -> AnnounceExtensions {
+        let progress = [self.uploaded, self.downloaded, self.left].map(|it| it.map(RawValue::get));
+        AnnounceExtensions {
+            fallback: is_true(self.fallback),
+            starting: is_true(self.starting),
+            user: is_true(self.user),
+            follow: is_true(self.follow),
+            has_no_torrent: matches!(progress, [Some("0"), Some("0"), Some("null")]),
+        }
+    }
+
     /// The `info_hash` to repeat in a failure message.
     pub(super) fn echo(&self) -> Option<&'a str> {
         self.info_hash
@@ -123,6 +142,12 @@ impl<'de> Visitor<'de> for FieldsVisitor {
                 Name::Event => &mut fields.event,
                 Name::Left => &mut fields.left,
                 Name::Numwant => &mut fields.numwant,
+                Name::Uploaded => &mut fields.uploaded,
+                Name::Downloaded => &mut fields.downloaded,
+                Name::Fallback => &mut fields.fallback,
+                Name::Starting => &mut fields.starting,
+                Name::User => &mut fields.user,
+                Name::Follow => &mut fields.follow,
                 Name::Offers => {
                     (fields.offers, fields.offers_skipped) = map.next_value_seed(Offers)?;
                     continue;
@@ -150,6 +175,12 @@ enum Name {
     Event,
     Left,
     Numwant,
+    Uploaded,
+    Downloaded,
+    Fallback,
+    Starting,
+    User,
+    Follow,
     Offers,
     Other,
 }
@@ -183,6 +214,12 @@ impl Visitor<'_> for Key {
             "event" => Name::Event,
             "left" => Name::Left,
             "numwant" | "num_want" => Name::Numwant,
+            "uploaded" => Name::Uploaded,
+            "downloaded" => Name::Downloaded,
+            "fallback" => Name::Fallback,
+            "starting" => Name::Starting,
+            "user" => Name::User,
+            "follow" => Name::Follow,
             "offers" => Name::Offers,
             _ => Name::Other,
         })

@@ -5,7 +5,9 @@
 //! that any document may have changed. The tracker sends such a hint first, which also confirms that it supports hints. Other
 //! trackers ignore the field, and other clients never get a hint.
 
-use crate::InfoHash;
+use serde_json::value::RawValue;
+
+use crate::{InfoHash, json};
 
 /// The first bytes of the name under which the store knows a document.
 pub type Prefix = [u8; 8];
@@ -28,7 +30,7 @@ pub fn ask(announce: &mut String) {
 /// Whether an announce asks for hints.
 #[must_use]
 pub fn is_asked(announce: &str) -> bool {
-    announce.contains(FIELD)
+    json::is_true(json::field(announce, "follow"))
 }
 
 /// The JSON of a hint.
@@ -44,9 +46,15 @@ pub fn write(info_hash: &InfoHash, documents: &[Prefix]) -> Vec<u8> {
 /// The documents of a hint, or `None` if the message is no hint. The caller's connection must follow a single swarm.
 #[must_use]
 pub fn read(message: &str) -> Option<Vec<Prefix>> {
-    let mut rest = message.strip_prefix(START)?.as_bytes();
+    let [action, documents] = json::fields(message, ["action", "documents"])?;
+    decode(documents.filter(|_| action.and_then(json::text).as_deref() == Some("changed"))?)
+}
+
+pub(super) fn decode(list: &RawValue) -> Option<Vec<Prefix>> {
+    let digits = json::text(list)?;
+    let mut rest = digits.as_bytes();
     let mut documents = Vec::new();
-    while !rest.starts_with(b"\"") {
+    while !rest.is_empty() {
         let mut prefix = Prefix::default();
         hex::decode_to_slice(rest.split_off(..2 * prefix.len())?, &mut prefix).ok()?;
         documents.push(prefix);

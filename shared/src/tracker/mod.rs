@@ -4,15 +4,17 @@
 //! send. docs/internals/protocol.md lists the fields and what is tolerated. Session descriptions (`offer`,
 //! `answer`) are never decoded: they are borrowed as raw JSON and relayed byte for byte.
 
-#[doc(hidden)]
-pub mod anonymous;
 pub mod client;
 pub mod error;
+#[doc(hidden)]
+pub mod extensions;
 #[doc(hidden)]
 pub mod fallback;
 mod fields;
 #[doc(hidden)]
 pub mod hints;
+#[doc(hidden)]
+pub mod refusal;
 pub mod server;
 #[doc(hidden)]
 pub mod starting;

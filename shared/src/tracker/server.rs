@@ -151,26 +151,12 @@ impl<'a> ServerMessage<'a> {
     /// # Errors
     /// [`ServerMessageError`], if the text is not one of the five messages.
     pub fn decode(text: &'a str) -> Result<Self, ServerMessageError> {
-        use ServerMessageError::{Field, NotAnObject};
-        let fields = json::fields(
-            text,
-            [
-                "action",
-                "info_hash",
-                "peer_id",
-                "offer_id",
-                "offer",
-                "answer",
-                "interval",
-                "complete",
-                "incomplete",
-                "files",
-                "failure reason",
-            ],
-        );
-        let fields = fields.ok_or(NotAnObject)?;
+        Self::from_fields(&Fields::read(text)?)
+    }
+
+    pub(super) fn from_fields(fields: &Fields<'a>) -> Result<Self, ServerMessageError> {
+        use ServerMessageError::Field;
         let [
-            action,
             info_hash,
             peer_id,
             offer_id,
@@ -181,11 +167,10 @@ impl<'a> ServerMessage<'a> {
             incomplete,
             files,
             reason,
-            // Null means the same as no field.
-        ] = fields.map(|field| field.filter(|value| value.get() != "null"));
+        ] = fields.standard;
         if let Some(reason) = reason {
             return Ok(Self::Failure {
-                action: match action.map(RawValue::get) {
+                action: match fields.action.map(RawValue::get) {
                     Some("\"announce\"") => Some(Action::Announce),
                     Some("\"scrape\"") => Some(Action::Scrape),
                     _ => None,
@@ -230,6 +215,64 @@ impl<'a> ServerMessage<'a> {
                 offer_id,
                 answer: description.into(),
             }
+        })
+    }
+}
+
+/// The fields of a message before they are validated. Null means the same as no field.
+pub(super) struct Fields<'a> {
+    pub(super) action: Option<&'a RawValue>,
+    /// The other fields of the WebTorrent dialect.
+    standard: [Option<&'a RawValue>; 10],
+    pub(super) starting: Option<&'a RawValue>,
+    pub(super) fallback: Option<&'a RawValue>,
+    pub(super) anonymous: Option<&'a RawValue>,
+    pub(super) code: Option<&'a RawValue>,
+    pub(super) documents: Option<&'a RawValue>,
+    pub(super) removals: Option<&'a RawValue>,
+}
+
+impl<'a> Fields<'a> {
+    pub(super) fn read(text: &'a str) -> Result<Self, ServerMessageError> {
+        let keys = [
+            "action",
+            "info_hash",
+            "peer_id",
+            "offer_id",
+            "offer",
+            "answer",
+            "interval",
+            "complete",
+            "incomplete",
+            "files",
+            "failure reason",
+            "starting",
+            "fallback",
+            "anonymous",
+            "code",
+            "documents",
+            "removals",
+        ];
+        let fields = json::fields(text, keys).ok_or(ServerMessageError::NotAnObject)?;
+        let [
+            action,
+            standard @ ..,
+            starting,
+            fallback,
+            anonymous,
+            code,
+            documents,
+            removals,
+        ] = fields.map(|field| field.filter(|value| value.get() != "null"));
+        Ok(Self {
+            action,
+            standard,
+            starting,
+            fallback,
+            anonymous,
+            code,
+            documents,
+            removals,
         })
     }
 }

@@ -3,6 +3,10 @@
 //! A client that wants to know adds `"starting":true` to an announce. For its first seconds, the tracker then adds `"starting":N` to
 //! the response, with the milliseconds that are left. Other trackers ignore the field, and other clients never see it.
 
+use serde_json::value::RawValue;
+
+use crate::json;
+
 /// How long a tracker is starting.
 pub const MILLISECONDS: u64 = 6000;
 
@@ -17,7 +21,7 @@ pub fn ask(announce: &mut String) {
 /// Whether the text of an announce has the question.
 #[must_use]
 pub fn is_asked(announce: &str) -> bool {
-    announce.contains(FIELD)
+    json::is_true(json::field(announce, "starting"))
 }
 
 /// Adds the answer to the JSON of a response.
@@ -29,8 +33,11 @@ pub fn tell(response: &mut Vec<u8>, left_ms: u64) {
 /// The milliseconds that a response says are left.
 #[must_use]
 pub fn read(response: &str) -> Option<u64> {
-    let (_, number) = response.strip_suffix('}')?.rsplit_once(FIELD)?;
-    Some(number.parse::<u64>().ok()?.min(MILLISECONDS))
+    decode(json::field(response, "starting")?)
+}
+
+pub(super) fn decode(left_ms: &RawValue) -> Option<u64> {
+    Some(left_ms.get().parse::<u64>().ok()?.min(MILLISECONDS))
 }
 
 #[cfg(test)]

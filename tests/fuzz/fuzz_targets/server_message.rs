@@ -2,13 +2,15 @@
 
 #![no_main]
 
-use libfuzzer_sys::fuzz_target;
 use easypeers_proto::tracker::ServerMessage;
+use easypeers_proto::tracker::extensions::TrackerMessage;
+use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };
+    let _ = TrackerMessage::decode(text);
     let Ok(message) = ServerMessage::decode(text) else {
         return;
     };

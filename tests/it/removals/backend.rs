@@ -127,6 +127,10 @@ pub(super) async fn link(server: &TestServer, name: u8, token: &str) -> End {
 
 /// Expects every route to refuse the token with this text.
 pub(super) async fn is_refused(server: &TestServer, token: &str, text: &str) {
+    let code = match text {
+        "has been removed" => "removed",
+        _ => "bad_token",
+    };
     let link = format!("{}&token=", path(9));
     for path in [
         "/?token=",
@@ -144,6 +148,7 @@ pub(super) async fn is_refused(server: &TestServer, token: &str, text: &str) {
             refused.status == 401 && refused.body.contains(text),
             "{path}: {refused:?}"
         );
+        assert_eq!(refused.header("easypeers-refusal"), code, "{path}");
     }
     for (path, status) in [("/ice.json", 401), ("/scrape", 200)] {
         let refused = server.get(&format!("{path}?token={token}")).await;

@@ -9,7 +9,7 @@ use axum::{Extension, Json};
 
 use super::client_address::{Peer, client_address};
 use super::visitor::refusing;
-use super::{BEARER, BURST_AGAIN, diagnosis, grant, is_admitted};
+use super::{BURST_AGAIN, challenge, diagnosis, grant, is_admitted};
 use crate::clock::unix_s;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::IceAnswer;
@@ -38,7 +38,7 @@ pub(super) async fn ice_json(
         if status == StatusCode::TOO_MANY_REQUESTS {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static(BURST_AGAIN));
         } else if status == StatusCode::UNAUTHORIZED {
-            headers.insert(header::WWW_AUTHENTICATE, BEARER);
+            headers.extend(challenge(text));
         }
         refusing(response, Refusal::new(reason, text))
     };

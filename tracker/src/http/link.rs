@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::{HeaderValue, Request, Response, StatusCode, Uri};
 use easypeers_proto::tracker::fallback::{QueryError, SEGMENT, parse_query};
+use easypeers_proto::tracker::refusal::TOKEN_FOR_ANOTHER_ROOM;
 use hyper::body::Incoming;
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
@@ -148,7 +149,7 @@ fn check_access(
     let grant = grant(state, request.uri(), request.headers())
         .map_err(|text| (LinkRefused::Token, StatusCode::UNAUTHORIZED, text))?;
     if !grant.covers(&info_hash) {
-        let text = "your access token is not for this infohash";
+        let text = TOKEN_FOR_ANOTHER_ROOM;
         return Err((LinkRefused::Token, StatusCode::FORBIDDEN, text));
     }
     if state.access().verdict(&info_hash) != Verdict::Served {

@@ -31,6 +31,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri, header};
+use easypeers_proto::tracker::refusal;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -54,9 +55,6 @@ pub(crate) use self::routes::router;
 /// Seconds after which an address that asked too often has its burst again.
 const BURST_AGAIN: &str = "10";
 
-/// How a client can say who it is (RFC 9110, section 11.6.1).
-const BEARER: HeaderValue = HeaderValue::from_static("Bearer");
-
 /// Bytes of a request head.
 const MAX_HEAD: usize = 16 * 1024;
 
@@ -77,6 +75,21 @@ fn grant(state: &TrackerState, uri: &Uri, headers: &HeaderMap) -> Result<Grant, 
     let parameters = || uri.query().into_iter().flat_map(|query| query.split('&'));
     let token = bearer.or_else(|| parameters().find_map(|text| text.strip_prefix("token=")));
     state.grant(token)
+}
+
+/// The headers of a response with status 401, for an error of [`grant`]. They say how to authenticate (RFC 9110,
+/// section 11.6.1), and give the refusal a code that scripts of other origins may read.
+fn challenge(error: &str) -> [(HeaderName, HeaderValue); 3] {
+    let code = match error {
+        refusal::USER_REMOVED => refusal::REMOVED_CODE,
+        _ => "bad_token",
+    };
+    let headers = [
+        (header::WWW_AUTHENTICATE, "Bearer"),
+        (HeaderName::from_static(refusal::HEADER), code),
+        (header::ACCESS_CONTROL_EXPOSE_HEADERS, refusal::HEADER),
+    ];
+    headers.map(|(name, value)| (name, HeaderValue::from_static(value)))
 }
 
 /// Serves HTTP on one socket until it closes or is upgraded.

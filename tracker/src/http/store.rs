@@ -17,7 +17,7 @@ use http_body_util::BodyExt as _;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::visitor::{Visitor, refusing};
-use super::{BEARER, grant, is_admitted};
+use super::{challenge, grant, is_admitted};
 use crate::cluster::signal::Signal;
 use crate::session::state::TrackerState;
 use crate::settings::access::Verdict;
@@ -70,8 +70,7 @@ impl IntoResponse for Refused {
             StoreRefused::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
             StoreRefused::StoreFull => StatusCode::INSUFFICIENT_STORAGE,
         };
-        let challenge =
-            (code == StoreRefused::BadToken).then_some([(header::WWW_AUTHENTICATE, BEARER)]);
+        let challenge = (code == StoreRefused::BadToken).then(|| challenge(&message));
         let listed = refusals::Refusal::new(code.label(), message.clone());
         let code = code.label().to_owned();
         let response = (status, challenge, Json(Refusal { code, message })).into_response();

@@ -14,7 +14,7 @@ use tokio_rustls::server::TlsStream;
 use tungstenite::handshake::derive_accept_key;
 
 use super::visitor::{Visitor, refusing};
-use super::{BEARER, BURST_AGAIN, grant, is_admitted};
+use super::{BURST_AGAIN, challenge, grant, is_admitted};
 use crate::core::address_limits::{Phase, Slot};
 use crate::core::budget::Account;
 use crate::net::progress::Progress;
@@ -98,7 +98,7 @@ pub(super) fn refusal(
         headers.insert(header::SEC_WEBSOCKET_VERSION, thirteen);
     }
     if status == StatusCode::UNAUTHORIZED {
-        headers.insert(header::WWW_AUTHENTICATE, BEARER);
+        headers.extend(challenge(text));
     }
     if let Some(seconds) = retry_after {
         headers.insert(header::RETRY_AFTER, HeaderValue::from_static(seconds));

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use easypeers_proto::tracker::refusal::{CLOSE_UNAUTHORIZED, TOKEN_EXPIRED};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
@@ -50,9 +51,6 @@ pub trait Handler: Send + Unpin + 'static {
 /// How long a client that was closed for flooding may take to read our Close. What it still sends
 /// costs time.
 const FLOOD_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The close code for what is status 401 over HTTP, in IANA's registry.
-const UNAUTHORIZED: u16 = 3000;
 
 /// Bytes read at a time.
 const READ_BUFFER: usize = 64 * 1024;
@@ -150,11 +148,7 @@ impl<H: Handler> Driver<H> {
             match by {
                 ClosedBy::Shutdown => self.leave(by),
                 ClosedBy::Token => {
-                    self.dismiss(
-                        by,
-                        UNAUTHORIZED.into(),
-                        "your access token is no longer valid",
-                    );
+                    self.dismiss(by, CLOSE_UNAUTHORIZED.into(), TOKEN_EXPIRED);
                 }
                 ClosedBy::Denied => {
                     let reason = "this tracker no longer serves your address or origin";

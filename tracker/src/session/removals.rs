@@ -8,6 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 
 use easypeers_proto::InfoHash;
+use easypeers_proto::tracker::extensions::write_removals;
+use easypeers_proto::tracker::refusal::USER_REMOVED;
 use tokio::sync::watch;
 
 use crate::clock::{Clock, unix_ms};
@@ -65,7 +67,7 @@ impl Removals {
         let (table, refused) = (self.table(), &self.metrics.user_tokens_refused);
         if table.voiding(user).is_some() {
             refused.inc(UserRefused::Removed);
-            Err("the user of this access token has been removed; only a new pass admits it again")
+            Err(USER_REMOVED)
         } else if table.doubts(user, unix_ms()) {
             refused.inc(UserRefused::Stale);
             Err(
@@ -140,7 +142,6 @@ impl Removals {
                 (*told, bytes) = (number, bytes + removal.text.len() + 1);
             }
         }
-        let message = || format!(r#"{{"action":"removed","removals":"{}"}}"#, texts.join(" "));
-        (!texts.is_empty()).then(message)
+        (!texts.is_empty()).then(|| write_removals(&texts))
     }
 }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use easypeers_core::peer::Count;
-use easypeers_proto::tracker::server::PEER_ID_IN_USE;
+use easypeers_proto::tracker::refusal::RefusalCode;
 
-use crate::model::{PASS_FAILED, REMOVED, State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
+use crate::model::{PASS_FAILED, State, Status, TOKEN_FAILED, TrackerInfo, TrackerUrl};
 use crate::socket::ACCESS_REFUSED;
 use crate::tracker::{TrackerEvent, TrackerId};
 
@@ -20,8 +20,10 @@ struct Known {
     connected: bool,
     /// Why it is not connected, and when it is tried again.
     lost: Option<(String, Option<Duration>)>,
+    /// The last connection was refused because the user was removed.
+    is_removed: bool,
     /// What it refused.
-    failure: Option<String>,
+    failure: Option<(String, Option<RefusalCode>)>,
     /// Members of the swarm that it counts, this peer included.
     members: Option<u32>,
     /// It has answered or failed since the peer last asked for a fresh count.
@@ -88,13 +90,18 @@ impl TrackerStatus {
             TrackerEvent::Connected(_) => {
                 known.connected = true;
                 known.lost = None;
+                known.is_removed = false;
             }
             TrackerEvent::Lost {
-                error, retry_in, ..
+                error,
+                code,
+                retry_in,
+                ..
             } => {
                 known.connected = false;
                 known.members = None;
                 known.lost = Some((error.clone(), *retry_in));
+                known.is_removed = *code == Some(RefusalCode::UserRemoved);
             }
             TrackerEvent::Announced {
                 complete,
@@ -110,9 +117,9 @@ impl TrackerStatus {
                 // The peer with the other password has left.
                 self.is_password_wrong &= known.members > Some(1);
             }
-            TrackerEvent::Failure { reason, .. } => {
-                known.failure = Some(reason.clone());
-                if reason == PEER_ID_IN_USE {
+            TrackerEvent::Failure { reason, code, .. } => {
+                known.failure = Some((reason.clone(), *code));
+                if *code == Some(RefusalCode::PeerIdInUse) {
                     known.id_refusals = known.id_refusals.saturating_add(1);
                 }
             }
@@ -205,7 +212,7 @@ impl TrackerStatus {
                 .lost
                 .as_ref()
                 .map(in_words)
-                .or_else(|| known.failure.clone()),
+                .or_else(|| known.failure.as_ref().map(|(reason, _)| reason.clone())),
         };
         self.all.iter().map(info).collect()
     }
@@ -243,25 +250,24 @@ impl TrackerStatus {
     /// The most pressing part of the reason, as a word.
     fn code(&self, state: State, links: usize) -> &'static str {
         let connected = self.all.iter().filter(|known| known.connected);
-        let failure = connected
-            .filter_map(|known| known.failure.as_deref())
-            .next();
-        let is_cut_off_by = |cause: &str, words: &str| {
+        let failure = connected.filter_map(|known| known.failure.as_ref()).next();
+        let is_cut_off_by = |cause: &str| {
             let mut lost = self.all.iter().filter_map(|known| known.lost.as_ref());
-            !self.any_connected()
-                && lost.any(|(reason, _)| reason.starts_with(cause) && reason.contains(words))
+            !self.any_connected() && lost.any(|(reason, _)| reason.starts_with(cause))
         };
         match (state, self.others()) {
             (State::Joined, _) => "connected",
-            _ if is_cut_off_by(TOKEN_FAILED, "") => "token_failed",
-            _ if is_cut_off_by(PASS_FAILED, "") => "pass_failed",
-            _ if is_cut_off_by(ACCESS_REFUSED, REMOVED) => "removed",
-            _ if is_cut_off_by(ACCESS_REFUSED, "") => "tracker_refused",
+            _ if is_cut_off_by(TOKEN_FAILED) => "token_failed",
+            _ if is_cut_off_by(PASS_FAILED) => "pass_failed",
+            _ if !self.any_connected() && self.all.iter().any(|it| it.is_removed) => "removed",
+            _ if is_cut_off_by(ACCESS_REFUSED) => "tracker_refused",
             (State::Offline, _) => "no_tracker",
             _ if self.clock_ahead_ms.is_some() => "wrong_clock",
             _ if links > 0 && !self.any_connected() => "no_tracker",
             _ if self.obstacle.is_some() => "no_network",
-            (_, None) if failure == Some(PEER_ID_IN_USE) => "identity_in_use",
+            (_, None) if matches!(failure, Some((_, Some(RefusalCode::PeerIdInUse)))) => {
+                "identity_in_use"
+            }
             (_, None) if failure.is_some() => "tracker_refused",
             _ if links > 0 => "few_links",
             (_, None) => "connecting",
@@ -366,8 +372,12 @@ impl TrackerStatus {
 
 /// What a tracker refused. If another tracker has taken the announce, an id in use is this peer's own: two URLs lead to one
 /// tracker.
-fn failure_in_words(url: &str, failure: &str, is_announced: bool) -> String {
-    if failure == PEER_ID_IN_USE && !is_announced {
+fn failure_in_words(
+    url: &str,
+    (failure, code): &(String, Option<RefusalCode>),
+    is_announced: bool,
+) -> String {
+    if *code == Some(RefusalCode::PeerIdInUse) && !is_announced {
         return format!(
             "this identity is in use by another tab or process: close that one, or give each its own identity \
              ({url} says: {failure})"
@@ -421,6 +431,7 @@ mod tests {
     fn lost(tracker: usize, seconds: u64) -> TrackerEvent {
         TrackerEvent::Lost {
             tracker: TrackerId::new(tracker),
+            code: None,
             error: "connection refused".to_owned(),
             retry_in: Some(Duration::from_secs(seconds)),
         }
@@ -456,6 +467,7 @@ mod tests {
         assert_eq!(said(&mut trackers, 4), (State::Degraded, expected));
         trackers.note(&TrackerEvent::Lost {
             tracker: TrackerId::new(0),
+            code: None,
             error: "switched off here".to_owned(),
             retry_in: None,
         });
@@ -469,6 +481,7 @@ mod tests {
         let failure = TrackerEvent::Failure {
             tracker: TrackerId::new(0),
             reason: "ask the owner".to_owned(),
+            code: None,
         };
         trackers.note(&failure);
         let expected = "ws://localhost:3000 says: ask the owner";
@@ -514,11 +527,13 @@ mod tests {
     fn a_code_for_every_reason() {
         let mut trackers = trackers(&["ws://localhost:3000"]);
         let tracker = TrackerId::new(0);
-        let refusal = |reason: &str| TrackerEvent::Failure {
+        let refusal = |reason: &str, code| TrackerEvent::Failure {
+            code,
             tracker,
             reason: reason.to_owned(),
         };
-        let no_access = || TrackerEvent::Lost {
+        let no_access = |code| TrackerEvent::Lost {
+            code,
             tracker,
             error: format!("{ACCESS_REFUSED}this access token has expired"),
             retry_in: Some(Duration::from_secs(1)),
@@ -526,12 +541,17 @@ mod tests {
         assert_eq!(trackers.status(0, 6).code, "connecting");
         for (event, links, code) in [
             (lost(0, 1), 0, "no_tracker"),
-            (no_access(), 0, "tracker_refused"),
-            (no_access(), 4, "tracker_refused"),
+            (no_access(Some(RefusalCode::UserRemoved)), 0, "removed"),
+            (no_access(None), 0, "tracker_refused"),
+            (no_access(None), 4, "tracker_refused"),
             (lost(0, 1), 4, "no_tracker"),
             (TrackerEvent::Connected(tracker), 0, "connecting"),
-            (refusal("ask the owner"), 0, "tracker_refused"),
-            (refusal(PEER_ID_IN_USE), 0, "identity_in_use"),
+            (refusal("ask the owner", None), 0, "tracker_refused"),
+            (
+                refusal("taken", Some(RefusalCode::PeerIdInUse)),
+                0,
+                "identity_in_use",
+            ),
             (announced(1), 0, "alone"),
             (announced(9), 3, "connected"),
             (announced(9), 1, "few_links"),
@@ -557,7 +577,8 @@ mod tests {
         let mut trackers = trackers(&["ws://a.example", "ws://b.example"]);
         let refused = TrackerEvent::Failure {
             tracker: TrackerId::new(1),
-            reason: PEER_ID_IN_USE.to_owned(),
+            reason: "taken".to_owned(),
+            code: Some(RefusalCode::PeerIdInUse),
         };
         for tracker in 0..2 {
             trackers.note(&TrackerEvent::Connected(TrackerId::new(tracker)));

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use easypeers_core::peer::keep::Trouble;
 use easypeers_proto::store::{PATH, SIGNED_MAGIC, is_append};
+use easypeers_proto::tracker::refusal::RefusalCode;
 
 use super::repeat::Repeater;
 use crate::model::{Token, TrackerUrl};
@@ -18,6 +19,8 @@ pub(super) struct Store {
     token: Option<Token>,
     /// The URL with the last token, until the tracker refuses that.
     signed: Option<TrackerUrl>,
+    /// Whether the last answer said that the token's user was removed. Its [`Trouble`] only says `bad_token`.
+    is_removed: AtomicBool,
     connector: Connector,
 }
 
@@ -27,6 +30,7 @@ impl Store {
             url,
             token,
             signed: None,
+            is_removed: AtomicBool::new(false),
             connector: Connector::new(),
         }
     }
@@ -65,9 +69,13 @@ impl Store {
             {
                 Err(it) if may_be_old && (it.code == "bad_token" || it.code == "forbidden") => {
                     (self.signed, may_be_old) = (None, false);
+                    let refusal = self
+                        .is_removed
+                        .get_mut()
+                        .then_some(RefusalCode::UserRemoved);
                     if pass
                         .as_ref()
-                        .is_some_and(|pass| !pass.on_refused(&url, &it.words))
+                        .is_some_and(|pass| !pass.on_refused(&url, refusal))
                     {
                         return Err(it);
                     }
@@ -115,7 +123,9 @@ impl Store {
                 break answer;
             }
         };
-        let (status, body) = answer.flatten().ok_or_else(Trouble::unreachable)?;
+        let (status, body, code) = answer.flatten().ok_or_else(Trouble::unreachable)?;
+        let is_removed = code == Some(RefusalCode::UserRemoved);
+        self.is_removed.store(is_removed, Ordering::Relaxed);
         if status == 200 && body.starts_with(b"eps") {
             return Ok(body);
         }

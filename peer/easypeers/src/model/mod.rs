@@ -36,7 +36,7 @@ pub use link_error::{LinkError, SdpError};
 pub use max_peers::{DEFAULT_MAX_PEERS, MAX_MAX_PEERS, MIN_MAX_PEERS};
 pub(crate) use options::ANNOUNCE_INTERVAL_BOUNDS;
 pub use options::{DEFAULT_TIMEOUT, DEFAULT_TRACKER, IceServers, Limits, Options, SendOptions};
-pub(crate) use pass_token::{PassToken, REMOVED};
+pub(crate) use pass_token::PassToken;
 pub use request::{RequestError, Target};
 pub use send_error::SendError;
 pub(crate) use shared::{AppState, Handler, MAX_REQUEST_TIMEOUT, Shared};

@@ -5,14 +5,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use easypeers_proto::crypto::pass::Login;
+use easypeers_proto::tracker::refusal::RefusalCode;
 use tokio::sync::Notify;
 
 use super::join_error::JoinError;
 use super::tracker_url::TrackerUrl;
 use crate::rt::Clock;
-
-/// What our tracker says about the token of a user that was removed.
-pub(crate) const REMOVED: &str = "has been removed";
 
 /// The shortest and the longest time between two passes that are fetched because of refusals.
 const REFUSAL_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -79,7 +77,7 @@ impl PassToken {
 
     /// A tracker has refused this URL, on any of its routes. Returns whether another token is at hand or on its way. However many
     /// connections report the same token, the application is asked only once. During a pause, the token stays in use for other trackers.
-    pub(crate) fn on_refused(&self, url: &TrackerUrl, reason: &str) -> bool {
+    pub(crate) fn on_refused(&self, url: &TrackerUrl, code: Option<RefusalCode>) -> bool {
         let mut state = self.lock();
         if !matches!(&state.token, Some(Ok(token)) if url.to_string().ends_with(token.as_str())) {
             return true;
@@ -91,7 +89,7 @@ impl PassToken {
             _ => shortest,
         };
         state.pause = Some((Clock::start(), pause));
-        (state.token, state.refusal) = (None, Some(reason.contains(REMOVED)));
+        (state.token, state.refusal) = (None, Some(code == Some(RefusalCode::UserRemoved)));
         self.has_news.notify_one();
         true
     }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use easypeers_proto::tracker::refusal::{self, RefusalCode};
 use js_sys::{Function, JsString, Promise, Uint8Array};
 use tokio::sync::{Notify, oneshot};
 use wasm_bindgen::JsCast;
@@ -19,8 +20,8 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{BinaryType, CloseEvent, MessageEvent, Response, WebSocket};
 
 use super::{
-    Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource, access_refused,
-    closed_by_tracker, no_answer,
+    Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Reply, Resource,
+    access_refused, closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
 use crate::rt;
@@ -114,12 +115,16 @@ impl Connector {
             request(url, &path, &options, MAX_ANSWER, &unused),
         )
         .await;
-        let refusal = (answer.flatten()).and_then(|(status, body)| match (status, body.first()) {
+        let (status, body, code) = answer.flatten().unwrap_or_default();
+        let reason = match (status, body.first()) {
             // A development server answers every path, but with HTML.
             (204, _) | (200, Some(b'{' | b'[')) => Some(NO_UPGRADE_REASON.to_owned()),
             _ => access_refused(status, &body),
-        });
-        refusal.map_or(ended, Ended::from)
+        };
+        reason.map_or(ended, |reason| Ended {
+            code,
+            ..reason.into()
+        })
     }
 
     /// A resource of the tracker's host. `None` without an answer in time, and the status 0 for a resource that is too large
@@ -133,12 +138,12 @@ impl Connector {
         )
         .await?;
         Some(match answer.unwrap_or_default() {
-            (200..300, body) => Ok(body),
-            refusal => Err(refusal),
+            (200..300, body, _) => Ok(body),
+            (status, _, code) => Err((status, code)),
         })
     }
 
-    /// The status and the body of the answer. `None` without one.
+    /// Returns `None` if there is no answer.
     pub(crate) async fn post(
         &self,
         url: &TrackerUrl,
@@ -146,7 +151,7 @@ impl Connector {
         body: Vec<u8>,
         outlives_page: bool,
         has_progress: Arc<AtomicBool>,
-    ) -> Option<(u16, Vec<u8>)> {
+    ) -> Option<Reply> {
         let options = js_sys::Object::new();
         let set = |name: &str, value: JsValue| js_sys::Reflect::set(&options, &name.into(), &value);
         set("method", "POST".into()).ok()?;
@@ -180,7 +185,7 @@ async fn request(
     options: &JsValue,
     most: usize,
     has_progress: &AtomicBool,
-) -> Option<(u16, Vec<u8>)> {
+) -> Option<Reply> {
     let scheme = if url.is_secure() { "https" } else { "http" };
     let resource = format!("{scheme}://{}{path}", url.authority());
     let controller = AbortController::new();
@@ -203,7 +208,17 @@ async fn request(
         }
     }
     unfinished.0.take();
-    Some((response.status(), body))
+    let (status, code) = (response.status(), header(&response, refusal::HEADER));
+    let code = RefusalCode::of_response(status, code.as_deref(), &body);
+    Some((status, body, code))
+}
+
+fn header(response: &JsValue, name: &str) -> Option<String> {
+    let headers = field(response, "headers")?;
+    let get: Function = field(&headers, "get")?.unchecked_into();
+    get.call1(&headers, &JsValue::from_str(name))
+        .ok()?
+        .as_string()
 }
 
 fn field(object: &JsValue, name: &str) -> Option<JsValue> {
@@ -252,6 +267,7 @@ struct Inbox {
     unread: usize,
     /// Why it ended.
     closed: Option<String>,
+    close_code: Option<u16>,
 }
 
 #[derive(Debug, Default)]
@@ -275,7 +291,7 @@ impl Shared {
                     return message;
                 }
                 if let Some(reason) = &inbox.closed {
-                    return closed_by_tracker(Some(reason.clone()));
+                    return closed_by_tracker(inbox.close_code, Some(reason.clone()));
                 }
             }
             self.changed.notified().await;
@@ -317,6 +333,7 @@ impl Socket {
         let inbox = Rc::clone(&shared);
         let on_close = Closure::<dyn FnMut(CloseEvent)>::new(move |event: CloseEvent| {
             inbox.change(|inbox| {
+                inbox.close_code = Some(event.code());
                 let said = Some(event.reason()).filter(|reason| !reason.is_empty());
                 inbox.closed.get_or_insert_with(|| match said {
                     Some(reason) => reason,

@@ -8,6 +8,8 @@ mod native;
 
 use std::time::Duration;
 
+use easypeers_proto::tracker::refusal::RefusalCode;
+
 #[cfg(target_family = "wasm")]
 pub(crate) use self::browser::{Connector, opens_one_at_a_time};
 #[cfg(target_family = "wasm")]
@@ -36,13 +38,17 @@ const GET_TIMEOUT: Duration = Duration::from_secs(15);
 /// The start of the reason if a tracker refuses this peer's access token or origin.
 pub(crate) const ACCESS_REFUSED: &str = "access refused: ";
 
-/// The body that a GET has brought, or else the status and the text of the refusal.
-pub(crate) type Resource = Result<Vec<u8>, (u16, Vec<u8>)>;
+/// The body that a GET has brought, or else the status and the code of the refusal.
+pub(crate) type Resource = Result<Vec<u8>, (u16, Option<RefusalCode>)>;
+
+/// The status of an HTTP response, its body, and its code if it is a refusal.
+type Reply = (u16, Vec<u8>, Option<RefusalCode>);
 
 /// Why there is no connection to a tracker, or none any more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ended {
     pub(crate) reason: String,
+    pub(crate) code: Option<RefusalCode>,
     /// The tracker asks not to be tried again before this time has passed.
     pub(crate) retry_after: Duration,
     /// Nothing has reached the tracker, perhaps because this device has no network.
@@ -62,6 +68,7 @@ impl From<String> for Ended {
     fn from(reason: String) -> Self {
         Self {
             reason,
+            code: None,
             retry_after: Duration::ZERO,
             is_offline: false,
         }
@@ -80,13 +87,17 @@ pub(crate) enum Received {
     )]
     Other,
     /// The end, and why.
-    Closed(String),
+    Closed(Ended),
 }
 
 /// The end of a connection that the tracker closed, with its reason if it gave one.
-fn closed_by_tracker(reason: Option<String>) -> Received {
+fn closed_by_tracker(close_code: Option<u16>, reason: Option<String>) -> Received {
     let reason = reason.filter(|reason| !reason.is_empty());
-    Received::Closed(reason.unwrap_or_else(|| "closed by the tracker".to_owned()))
+    let reason = reason.unwrap_or_else(|| "closed by the tracker".to_owned());
+    Received::Closed(Ended {
+        code: close_code.and_then(RefusalCode::of_close),
+        ..reason.into()
+    })
 }
 
 /// The reason for an HTTP answer that refuses access, or `None` for any other answer. Our tracker explains

@@ -14,10 +14,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
+use easypeers_proto::tracker::refusal::{self, RefusalCode};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
 use http::header::{DATE, HOST, HeaderName, LOCATION, RETRY_AFTER};
-use http::{Request, StatusCode};
+use http::{HeaderMap, Request, StatusCode};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1;
@@ -35,8 +36,8 @@ use url::Url;
 use self::proxy::Proxy;
 use self::words::{io_words, websocket_words};
 use super::{
-    CONNECT_TIMEOUT, Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Resource,
-    access_refused, closed_by_tracker, no_answer,
+    CONNECT_TIMEOUT, Ended, GET_TIMEOUT, MAX_ANSWER, MAX_LOG, MAX_MESSAGE, Received, Reply,
+    Resource, access_refused, closed_by_tracker, no_answer,
 };
 use crate::model::TrackerUrl;
 use crate::rt;
@@ -151,21 +152,23 @@ impl Connector {
             let (stream, _) = self.open(url).await.ok()?;
             let request = Request::get(path).header(HOST, url.authority());
             let response = exchange(stream, request).await.ok()?;
-            let status = response.status();
-            let body = Limited::new(response.into_body(), MAX_ANSWER).collect();
+            let (head, body) = response.into_parts();
+            let status = head.status;
+            let body = Limited::new(body, MAX_ANSWER).collect();
             Some(match status {
                 // 204 is a resource too: our tracker's, when it names no servers.
                 StatusCode::OK | StatusCode::NO_CONTENT => Ok(body.await.ok()?.to_bytes().into()),
                 StatusCode::UNAUTHORIZED => {
-                    Err((401, body.await.unwrap_or_default().to_bytes().into()))
+                    let body = body.await.unwrap_or_default().to_bytes();
+                    Err((401, refusal_code(status, &head.headers, &body)))
                 }
-                _ => Err((status.as_u16(), Vec::new())),
+                _ => Err((status.as_u16(), None)),
             })
         };
         rt::timeout(GET_TIMEOUT, Box::pin(fetch)).await?
     }
 
-    /// The status and the body of the answer. `None` without one.
+    /// Returns `None` if there is no answer.
     pub(crate) async fn post(
         &self,
         url: &TrackerUrl,
@@ -173,7 +176,7 @@ impl Connector {
         body: Vec<u8>,
         _outlives_page: bool,
         has_progress: Arc<AtomicBool>,
-    ) -> Option<(u16, Vec<u8>)> {
+    ) -> Option<Reply> {
         let (stream, _) = rt::timeout(CONNECT_TIMEOUT, Box::pin(self.open(url)))
             .await?
             .ok()?;
@@ -181,13 +184,15 @@ impl Connector {
         // Without the guard, a connection that is given up would wait until its upload has drained.
         let exchanged = exchange_with(stream, request, body.into(), rt::spawn_guarded);
         let (response, _connection) = exchanged.await.ok()?;
-        let status = response.status().as_u16();
-        let body = response.into_body().map_frame(move |frame| {
+        let (head, body) = response.into_parts();
+        let body = body.map_frame(move |frame| {
             has_progress.store(true, Ordering::Relaxed);
             frame
         });
         let body = Limited::new(body, MAX_LOG).collect();
-        Some((status, body.await.ok()?.to_bytes().into()))
+        let body = body.await.ok()?.to_bytes();
+        let code = refusal_code(head.status, &head.headers, &body);
+        Some((head.status.as_u16(), body.into(), code))
     }
 }
 
@@ -326,11 +331,12 @@ fn received(next: Option<tungstenite::Result<Message>>) -> Received {
         Some(Ok(Message::Text(text))) => Received::Text(text.as_str().to_owned()),
         Some(Ok(Message::Binary(bytes))) => Received::Binary(bytes.into()),
         Some(Ok(Message::Close(frame))) => {
-            closed_by_tracker(frame.map(|frame| frame.reason.to_string()))
+            let code = frame.as_ref().map(|frame| frame.code.into());
+            closed_by_tracker(code, frame.map(|frame| frame.reason.to_string()))
         }
         Some(Ok(_)) => Received::Other,
-        Some(Err(error)) => Received::Closed(websocket_words(&error)),
-        None => closed_by_tracker(None),
+        Some(Err(error)) => Received::Closed(websocket_words(&error).into()),
+        None => closed_by_tracker(None, None),
     }
 }
 
@@ -348,9 +354,15 @@ fn refused(url: &TrackerUrl, response: &Response) -> Ended {
             None => access_refused(status.as_u16(), body)
                 .unwrap_or_else(|| format!("HTTP error: {status}{}", cure(status))),
         },
+        code: refusal_code(status, response.headers(), body),
         retry_after: Duration::from_secs(seconds.unwrap_or_default()),
         is_offline: false,
     }
+}
+
+fn refusal_code(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Option<RefusalCode> {
+    let header = headers.get(refusal::HEADER).and_then(|it| it.to_str().ok());
+    RefusalCode::of_response(status.as_u16(), header, body)
 }
 
 /// What to check after this answer to an upgrade. A tracker that does not get the header serves a page, or 404.

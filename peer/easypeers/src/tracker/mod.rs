@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::tracker::hints::Prefix;
+use easypeers_proto::tracker::refusal::RefusalCode;
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use tokio::sync::{mpsc, watch};
 
@@ -81,6 +82,7 @@ pub(crate) enum TrackerEvent {
     Lost {
         tracker: TrackerId,
         error: String,
+        code: Option<RefusalCode>,
         /// `None` while trackers are switched off.
         retry_in: Option<Duration>,
     },
@@ -114,6 +116,7 @@ pub(crate) enum TrackerEvent {
     Failure {
         tracker: TrackerId,
         reason: String,
+        code: Option<RefusalCode>,
     },
 }
 
@@ -391,8 +394,8 @@ pub(crate) async fn ice_servers(
         let url = Token::add(token, url).await.ok()?;
         let (path, root) = (url.path_of("ice.json"), url.at_root("/ice.json"));
         let mut answer = connector.get(&url, &path).await?;
-        if let (Err((401, body)), Some(pass)) = (&answer, pass) {
-            if is_second_try || !pass.on_refused(&url, &String::from_utf8_lossy(body)) {
+        if let (Err((401, code)), Some(pass)) = (&answer, pass) {
+            if is_second_try || !pass.on_refused(&url, *code) {
                 return None;
             }
             is_second_try = true;

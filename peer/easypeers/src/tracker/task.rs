@@ -5,8 +5,12 @@ use std::time::Duration;
 
 use easypeers_proto::json::Json;
 use easypeers_proto::tracker::client::{Announce, Answer, ClientMessage, Event, Offer, Scrape};
-use easypeers_proto::tracker::server::{PEER_ID_IN_USE, ServerMessage, ServerMessageError};
-use easypeers_proto::tracker::{anonymous, fallback, hints, starting};
+use easypeers_proto::tracker::extensions::{
+    AnnounceExtensions, ResponseExtensions, TrackerMessage,
+};
+use easypeers_proto::tracker::refusal::RefusalCode;
+use easypeers_proto::tracker::server::{ServerMessage, ServerMessageError};
+use easypeers_proto::tracker::starting;
 use easypeers_proto::wire::sdp::own_hosts;
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use rand::RngExt;
@@ -73,13 +77,6 @@ const BETWEEN_REASONS: Duration = Duration::from_secs(1);
 /// Longest time that a tracker can keep a peer away with `Retry-After`. By then it has more room, or the
 /// peer should ask why not.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
-
-/// What our tracker says about a token that has expired, and about one for another room. Only a new connection can bring another token.
-const TOKEN_EXPIRED: &str = "your access token is no longer valid";
-const TOKEN_FOR_ANOTHER_ROOM: &str = "your access token is not for this infohash";
-
-/// How a message with removals of users begins and ends.
-const REMOVED: (&str, &str) = (r#"{"action":"removed","removals":""#, "\"}");
 
 /// A token that a link has fetched serves the next connection too, if it is no older than this.
 const FRESH_TOKEN: Duration = Duration::from_secs(10);
@@ -209,7 +206,7 @@ impl Task {
             self.routes.remove(self.id);
             self.is_prepared = false;
             // After its restart, a tracker refuses all earlier passes. So only the refusal of a new one is a failure.
-            was_refused = !was_refused && self.renews_pass(&ended.reason);
+            was_refused = !was_refused && self.renews_pass(&ended);
             if was_refused {
                 continue;
             }
@@ -237,6 +234,7 @@ impl Task {
             let lost = TrackerEvent::Lost {
                 tracker: self.id,
                 error: printable(&ended.reason),
+                code: ended.code,
                 retry_in,
             };
             let is_news = !is_offline || told_offline.as_ref() != Some(&ended.reason);
@@ -249,14 +247,14 @@ impl Task {
         }
     }
 
-    /// If this reason is the refusal of a pass's token, asks for another pass. Returns whether one is coming.
-    fn renews_pass(&self, reason: &str) -> bool {
+    /// If the tracker has refused a pass's token, asks for another pass. Returns whether one is coming.
+    fn renews_pass(&self, ended: &Ended) -> bool {
         let refused = self
             .signed
             .as_ref()
-            .filter(|_| reason.starts_with(ACCESS_REFUSED));
+            .filter(|_| ended.reason.starts_with(ACCESS_REFUSED));
         let refused = self.signed_url.pass().zip(refused);
-        refused.is_some_and(|(pass, signed)| pass.on_refused(&signed.url, reason))
+        refused.is_some_and(|(pass, signed)| pass.on_refused(&signed.url, ended.code))
     }
 
     /// One connection, from connecting to its end. Returns why it ended.
@@ -383,26 +381,30 @@ impl Task {
                     signs.hear(self.clock.now());
                     match received {
                         Received::Text(text) => {
-                            let message = ServerMessage::decode(&text);
-                            if let (true, Ok(ServerMessage::Failure { reason, .. })) = (self.has_token, &message)
-                                && reason == TOKEN_FOR_ANOTHER_ROOM
+                            let message = TrackerMessage::decode(&text);
+                            // Only a new connection can bring another token.
+                            if let Ok(TrackerMessage::Refused(reason, Some(RefusalCode::TokenForAnotherRoom))) = &message
+                                && self.has_token
                             {
-                                return Ok([ACCESS_REFUSED, TOKEN_FOR_ANOTHER_ROOM].concat());
+                                return Ok([ACCESS_REFUSED, reason].concat());
                             }
-                            was_served |= matches!(message, Ok(ServerMessage::Announced { .. })) && !self.is_evicting;
+                            was_served |= !self.is_evicting
+                                && matches!(message, Ok(TrackerMessage::Standard(ServerMessage::Announced { .. }, _)));
                             // A failure does not say what it is about. The first announce of a new connection will show that.
-                            if let Ok(ServerMessage::Failure { reason, .. }) = &message
+                            if let Ok(TrackerMessage::Refused(reason, _)) = &message
                                 && was_served
                                 && self.unanswered >= REFUSED_ANNOUNCES
                             {
                                 return Ok(reason.to_string());
                             }
-                            self.on_text(&text, message).await?;
+                            if let Some(event) = self.on_message(message) {
+                                self.tell(event).await?;
+                            }
                         }
                         Received::Binary(_) | Received::Other => {}
-                        Received::Closed(reason) => {
+                        Received::Closed(Ended { reason, code, .. }) => {
                             let has_lasted = self.clock.now() >= now + SHORTEST_TOKEN;
-                            self.is_stale = self.has_token && reason == TOKEN_EXPIRED && has_lasted;
+                            self.is_stale = self.has_token && code == Some(RefusalCode::TokenExpired) && has_lasted;
                             return Ok(reason);
                         }
                     }
@@ -514,24 +516,20 @@ impl Task {
                 self.unanswered = self.unanswered.saturating_add(1);
                 self.schedule
                     .announced(self.clock.now(), rand::rng().random());
+                // A node changes its name when it adopts that of its cluster, which may be why no link opens.
+                let has_no_link =
+                    matches!(self.schedule.deficit(), Deficit::Alone | Deficit::Isolated);
+                let extensions = AnnounceExtensions {
+                    fallback: has_no_link || self.routes.fallback(self.id).is_none(),
+                    starting: self.may_be_starting,
+                    user: event == Event::Started && self.signed_url.pass().is_some(),
+                    follow: self.follows,
+                    ..AnnounceExtensions::default()
+                };
                 let mut offers = &offers[..];
                 loop {
                     let mut announce = self.announce(event, offers);
-                    // A node changes its name when it adopts that of its cluster, which may be why no link opens.
-                    let has_no_link =
-                        matches!(self.schedule.deficit(), Deficit::Alone | Deficit::Isolated);
-                    if has_no_link || self.routes.fallback(self.id).is_none() {
-                        fallback::ask(&mut announce);
-                    }
-                    if self.may_be_starting {
-                        starting::ask(&mut announce);
-                    }
-                    if event == Event::Started && self.signed_url.pass().is_some() {
-                        anonymous::ask(&mut announce);
-                    }
-                    if self.follows {
-                        hints::ask(&mut announce);
-                    }
+                    extensions.append_to(&mut announce);
                     match offers {
                         [fewer @ .., _] if announce.len() > MAX_ANNOUNCE && !fewer.is_empty() => {
                             offers = fewer;
@@ -583,78 +581,66 @@ impl Task {
         }))
     }
 
-    async fn on_text(
+    /// Handles a message from the tracker. Returns the event for the driver, if there is one.
+    fn on_message(
         &mut self,
-        text: &str,
-        message: Result<ServerMessage<'_>, ServerMessageError>,
-    ) -> Result<(), Left> {
-        #[derive(serde::Deserialize)]
-        struct Description {
-            sdp: String,
-        }
-        let sdp = |json: Json<'_>| {
-            let description: Description = serde_json::from_str(json.get()).ok()?;
-            Some(description.sdp)
-        };
+        message: Result<TrackerMessage<'_>, ServerMessageError>,
+    ) -> Option<TrackerEvent> {
         let tracker = self.id;
-        if let Some(documents) = hints::read(text) {
-            return self.tell(TrackerEvent::Changed(tracker, documents)).await;
+        match message {
+            Ok(TrackerMessage::Standard(message, extensions)) => {
+                self.on_standard(&message, extensions)
+            }
+            Ok(TrackerMessage::Refused(reason, code)) => self.on_failure(&reason, code),
+            Ok(TrackerMessage::Changed(documents)) => {
+                Some(TrackerEvent::Changed(tracker, documents))
+            }
+            Ok(TrackerMessage::Removed(removals)) => {
+                Some(TrackerEvent::Removed(tracker, removals.into_owned()))
+            }
+            Err(error) => {
+                self.reply_by = None;
+                let tracker = tracker.index();
+                tracing::debug!(
+                    error = printable(&error.to_string()),
+                    tracker,
+                    "message not understood"
+                );
+                None
+            }
         }
-        if let Some(removals) = text
-            .strip_prefix(REMOVED.0)
-            .and_then(|it| it.strip_suffix(REMOVED.1))
-        {
-            return self
-                .tell(TrackerEvent::Removed(tracker, removals.to_owned()))
-                .await;
-        }
-        // A page pings with a scrape, which a tracker answers even if it ignores our id.
-        if !matches!(message, Ok(ServerMessage::Scraped(_))) {
+    }
+
+    fn on_standard(
+        &mut self,
+        message: &ServerMessage<'_>,
+        extensions: ResponseExtensions,
+    ) -> Option<TrackerEvent> {
+        let tracker = self.id;
+        // A browser pings with a scrape, which a tracker answers even if it ignores our id.
+        if !matches!(message, ServerMessage::Scraped(_)) {
             self.reply_by = None;
         }
-        let is_reply = matches!(
-            message,
-            Ok(ServerMessage::Announced { .. } | ServerMessage::Failure { .. })
-        );
-        let is_evicting = is_reply && std::mem::take(&mut self.is_evicting);
-        let event = match message {
-            Ok(ServerMessage::Announced {
+        let is_evicting = matches!(message, ServerMessage::Announced { .. })
+            && std::mem::take(&mut self.is_evicting);
+        Some(match *message {
+            ServerMessage::Announced {
                 info_hash,
                 interval,
                 complete,
                 incomplete,
-            }) if info_hash == self.info_hash => {
-                let Some(unanswered) = self.unanswered.checked_sub(1) else {
-                    return Ok(());
-                };
-                self.unanswered = unanswered;
+            } if info_hash == self.info_hash => {
+                self.unanswered = self.unanswered.checked_sub(1)?;
                 self.schedule.interval(Duration::from_secs(interval.into()));
-                if let (Some(pass), Some(signed)) = (self.signed_url.pass(), &self.signed) {
-                    if anonymous::is_told(text) {
-                        pass.on_ignored(&signed.url);
-                    } else if std::mem::take(&mut self.is_new_connection) {
-                        pass.lock().pause = None;
-                    }
-                }
-                let known = self.routes.fallback(tracker).map(|it| it.id);
-                if let Some(id) = fallback::read(text).filter(|id| Some(*id) != known) {
-                    let fallback = Fallback {
-                        id,
-                        url: self.signed_url.clone(),
-                        info_hash,
-                        connector: self.connector.clone(),
-                        refusal: Refusal::default(),
-                        connect_time: self.connect_time,
-                    };
-                    self.routes.set_fallback(tracker, fallback);
-                }
+                self.on_accepted(extensions.anonymous);
+                self.note_fallback(extensions.fallback);
                 if is_evicting {
                     // The reply to `stopped` does not count this peer, so a room of two would look empty. Some trackers
                     // send no such reply, and then this was the only one. Announce again unless a second one follows.
                     self.started_at = Some(self.clock.now() + SECOND_REPLY);
-                    return Ok(());
+                    return None;
                 }
-                let left = starting::read(text).filter(|_| self.may_be_starting);
+                let left = extensions.starting_ms.filter(|_| self.may_be_starting);
                 self.may_be_starting = left.is_some();
                 self.started_at = left.map(|it| self.clock.now() + Duration::from_millis(it));
                 TrackerEvent::Announced {
@@ -664,63 +650,74 @@ impl Task {
                     incomplete,
                 }
             }
-            Ok(ServerMessage::Offer {
+            ServerMessage::Offer {
                 info_hash,
                 peer_id: peer,
                 offer_id,
                 offer,
-            }) if info_hash == self.info_hash => match sdp(offer) {
-                Some(sdp) => TrackerEvent::Offer {
-                    tracker,
-                    peer,
-                    offer_id,
-                    sdp,
-                },
-                None => return Ok(()),
+            } if info_hash == self.info_hash => TrackerEvent::Offer {
+                tracker,
+                peer,
+                offer_id,
+                sdp: sdp(offer)?,
             },
-            Ok(ServerMessage::Answer {
+            ServerMessage::Answer {
                 info_hash,
                 peer_id: peer,
                 offer_id,
                 answer,
-            }) if info_hash == self.info_hash => match sdp(answer) {
-                Some(sdp) => TrackerEvent::Answer {
-                    tracker,
-                    peer,
-                    offer_id,
-                    sdp,
-                },
-                None => return Ok(()),
+            } if info_hash == self.info_hash => TrackerEvent::Answer {
+                tracker,
+                peer,
+                offer_id,
+                sdp: sdp(answer)?,
             },
-            // Our tracker lets only the holder of an id stop. It checks the old connection when we announce.
-            Ok(ServerMessage::Failure { reason, .. })
-                if is_evicting && reason == PEER_ID_IN_USE =>
-            {
-                return Ok(());
+            _ => return None,
+        })
+    }
+
+    /// Records that links can go through this tracker, if it has given a new name for that.
+    fn note_fallback(&self, name: Option<[u8; 8]>) {
+        let known = self.routes.fallback(self.id).map(|it| it.id);
+        if let Some(id) = name.filter(|id| Some(*id) != known) {
+            let fallback = Fallback {
+                id,
+                url: self.signed_url.clone(),
+                info_hash: self.info_hash,
+                connector: self.connector.clone(),
+                refusal: Refusal::default(),
+                connect_time: self.connect_time,
+            };
+            self.routes.set_fallback(self.id, fallback);
+        }
+    }
+
+    fn on_failure(&mut self, reason: &str, code: Option<RefusalCode>) -> Option<TrackerEvent> {
+        self.reply_by = None;
+        // Our tracker lets only the holder of an id stop. It checks the old connection when we announce.
+        let is_expected =
+            std::mem::take(&mut self.is_evicting) && code == Some(RefusalCode::PeerIdInUse);
+        let now = self.clock.now();
+        if is_expected || now < self.next_reason {
+            return None;
+        }
+        self.next_reason = now + BETWEEN_REASONS;
+        Some(TrackerEvent::Failure {
+            tracker: self.id,
+            reason: printable(reason),
+            code,
+        })
+    }
+
+    /// The tracker has accepted an announce. It has either verified the token of the pass, or ignored it.
+    fn on_accepted(&mut self, is_anonymous: bool) {
+        if let (Some(pass), Some(signed)) = (self.signed_url.pass(), &self.signed) {
+            if is_anonymous {
+                pass.on_ignored(&signed.url);
+            } else if std::mem::take(&mut self.is_new_connection) {
+                pass.lock().pause = None;
             }
-            Ok(ServerMessage::Failure { reason, .. }) => {
-                let now = self.clock.now();
-                if now < self.next_reason {
-                    return Ok(());
-                }
-                self.next_reason = now + BETWEEN_REASONS;
-                TrackerEvent::Failure {
-                    tracker,
-                    reason: printable(&reason),
-                }
-            }
-            Ok(_) => return Ok(()),
-            Err(error) => {
-                let tracker = tracker.index();
-                tracing::debug!(
-                    error = printable(&error.to_string()),
-                    tracker,
-                    "message not understood"
-                );
-                return Ok(());
-            }
-        };
-        self.tell(event).await
+        }
     }
 
     async fn tell(&self, event: TrackerEvent) -> Result<(), Left> {
@@ -747,6 +744,16 @@ async fn unwanted(wishes: &mut Wishes) -> Result<&'static str, Left> {
         Ok(Wish::Rest(why)) => Ok(why),
         _ => Err(Left),
     }
+}
+
+/// The SDP in the JSON of an `RTCSessionDescription`.
+fn sdp(json: Json<'_>) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Description {
+        sdp: String,
+    }
+    let description: Description = serde_json::from_str(json.get()).ok()?;
+    Some(description.sdp)
 }
 
 /// What a tracker says, for people: not too long, and safe to print.

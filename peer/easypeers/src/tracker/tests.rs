@@ -177,6 +177,7 @@ async fn a_lost_tracker_is_tried_again_and_delays_nobody() {
                 tracker,
                 error,
                 retry_in,
+                ..
             } => {
                 assert_eq!((tracker.index(), &*error), (0, "connection refused"));
                 assert!(retry_in.unwrap() <= Duration::from_secs(60));
@@ -606,5 +607,28 @@ async fn the_reply_to_stopped_is_not_taken_for_a_count() {
         }
         say(&mut connection, &reply(2)).await;
         assert_eq!(next_event(&mut events, count).await, 2);
+    }
+}
+
+#[tokio::test]
+async fn a_removal_is_recognised_by_its_code_or_by_the_words_of_a_released_tracker() {
+    let removed = Some(RefusalCode::UserRemoved);
+    for (rest, expected) in [
+        ("Easypeers-Refusal: removed\r\n\r\nno", removed),
+        ("\r\nthe user has been removed", removed),
+        ("Easypeers-Refusal: bad_token\r\n\r\nhas been removed", None),
+    ] {
+        let server = Server::bind().await;
+        let (_trackers, mut events) = join(&[server.url()]);
+        let (mut stream, _) = server.0.accept().await.unwrap();
+        assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+        let response = format!("HTTP/1.1 401 Unauthorized\r\n{rest}\n");
+        stream.write_all(response.as_bytes()).await.unwrap();
+        let code = loop {
+            if let TrackerEvent::Lost { code, .. } = events.recv().await.unwrap() {
+                break code;
+            }
+        };
+        assert_eq!(code, expected, "{rest}");
     }
 }

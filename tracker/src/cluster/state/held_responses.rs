@@ -3,17 +3,10 @@
 use std::collections::HashMap;
 
 use easypeers_proto::InfoHash;
+use easypeers_proto::tracker::extensions::AnnounceExtensions;
 
 /// The most responses that may wait. Further ones are sent at once, as if their time were up.
 const MAX_RESPONSES: usize = 50_000;
-
-/// Which of this tracker's extra fields an announce has asked for.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Asked {
-    pub(crate) fallback: bool,
-    pub(crate) starting: bool,
-    pub(crate) user: bool,
-}
 
 /// All of a response but the counts of other nodes.
 #[derive(Debug, Clone, Copy)]
@@ -23,7 +16,7 @@ pub(crate) struct Response {
     pub(crate) interval: u32,
     /// Seeders and leechers on this node.
     pub(crate) counts: (u32, u32),
-    pub(crate) asked: Asked,
+    pub(crate) asked: AnnounceExtensions,
     /// The client's first hint about kept documents follows the response.
     pub(crate) is_new_follower: bool,
 }

@@ -63,16 +63,16 @@ impl Handler for Session {
         }
         let received = &self.state.metrics.messages_received;
         let text = text.unwrap_or_default();
-        match ClientMessage::decode(text) {
-            Ok(ClientMessage::Announce(announce)) => {
+        match ClientMessage::decode_extended(text) {
+            Ok((ClientMessage::Announce(announce), extensions)) => {
                 received.inc(MessageKind::Announce);
-                self.announce(connection, &announce, now_ms, text, None);
+                self.announce(connection, &announce, extensions, now_ms, text, None);
             }
-            Ok(ClientMessage::Answer(answer)) => {
+            Ok((ClientMessage::Answer(answer), _)) => {
                 received.inc(MessageKind::Answer);
                 self.answer(connection, &answer, now_ms);
             }
-            Ok(ClientMessage::Scrape(scrape)) => {
+            Ok((ClientMessage::Scrape(scrape), _)) => {
                 received.inc(MessageKind::Scrape);
                 self.scrape(connection, &scrape);
             }
@@ -82,7 +82,12 @@ impl Handler for Session {
                 tracing::debug!(connection = connection.id(), reason = error.reason.label());
                 let refusal = Refusal::new(error.reason.label(), error.reason.to_string());
                 self.state.on_refusal_of(connection, &refusal);
-                (self.state).fail(connection, Target::of_error(&error), refusal.message);
+                (self.state).fail(
+                    connection,
+                    Target::of_error(&error),
+                    refusal.reason,
+                    refusal.message,
+                );
             }
         }
         ControlFlow::Continue(())

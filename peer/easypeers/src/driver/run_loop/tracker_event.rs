@@ -40,7 +40,9 @@ impl Membership {
                     self.tell_signal(signal::Input::OffersOutdated);
                 }
             }
-            TrackerEvent::Failure { tracker, reason } => {
+            TrackerEvent::Failure {
+                tracker, reason, ..
+            } => {
                 tracing::warn!(tracker = tracker.index(), %reason, "tracker refused");
             }
             TrackerEvent::Changed(..) => {}

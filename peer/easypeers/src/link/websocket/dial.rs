@@ -88,10 +88,10 @@ impl Fallback {
         let Some(pass) = self.url.pass() else {
             return false;
         };
-        let reason = self.connector.explain(url, ended.clone()).await.reason;
+        let Ended { reason, code, .. } = self.connector.explain(url, ended.clone()).await;
         let is_refused = reason.starts_with(ACCESS_REFUSED);
         if is_refused {
-            pass.on_refused(url, &reason);
+            pass.on_refused(url, code);
         }
         is_refused
     }

@@ -150,7 +150,9 @@ impl Shared {
                 }
                 Received::Text(text) => self.change(|state| state.on_text(&text)),
                 Received::Other => {}
-                Received::Closed(reason) => return tracing::debug!(reason, "fallback link ended"),
+                Received::Closed(ended) => {
+                    return tracing::debug!(reason = ended.reason, "fallback link ended");
+                }
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use easypeers_proto::tracker::extensions::TrackerMessage;
 use easypeers_proto::tracker::fallback::{self, Notice};
 use easypeers_proto::tracker::{Announce, ClientMessage, Event, ServerMessage};
 use easypeers_proto::{InfoHash, PeerId};
@@ -66,7 +67,7 @@ async fn link(connector: &Connector, url: &TrackerUrl, swarm: InfoHash) -> Resul
                 Received::Text(text) if Notice::parse(&text) == Some(Notice::Paired) => {
                     return Ok(());
                 }
-                Received::Closed(reason) => return Err(reason),
+                Received::Closed(ended) => return Err(ended.reason),
                 _ => {}
             }
         }
@@ -98,20 +99,23 @@ async fn count(socket: &mut Socket, swarm: InfoHash) -> Result<(u32, bool), Stri
         let text = match socket.receive().await {
             Received::Text(text) => text,
             Received::Binary(_) | Received::Other => continue,
-            Received::Closed(reason) => return Err(reason),
+            Received::Closed(ended) => return Err(ended.reason),
         };
-        match ServerMessage::decode(&text) {
-            Ok(ServerMessage::Announced {
-                complete,
-                incomplete,
-                ..
-            }) => {
+        match TrackerMessage::decode(&text) {
+            Ok(TrackerMessage::Standard(
+                ServerMessage::Announced {
+                    complete,
+                    incomplete,
+                    ..
+                },
+                extensions,
+            )) => {
                 break (
                     complete.saturating_add(incomplete),
-                    fallback::read(&text).is_some(),
+                    extensions.fallback.is_some(),
                 );
             }
-            Ok(ServerMessage::Failure { reason, .. }) => {
+            Ok(TrackerMessage::Refused(reason, _)) => {
                 return Err(format!("it refuses the topic: {reason}"));
             }
             _ => {}

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use easypeers_proto::InfoHash;
+use easypeers_proto::tracker::refusal::TOKEN_FOR_ANOTHER_ROOM;
 
 use super::Session;
 use super::reply::Target;
@@ -16,7 +17,7 @@ impl Session {
     pub(super) fn is_granted(&self, connection: &Arc<Connection>, info_hash: InfoHash) -> bool {
         let is_granted = connection.grant().covers(&info_hash);
         if !is_granted {
-            let text = "your access token is not for this infohash";
+            let text = TOKEN_FOR_ANOTHER_ROOM;
             let target = Target::announce(info_hash);
             (self.state).refuse(connection, target, Refused::Token, text.into());
         }

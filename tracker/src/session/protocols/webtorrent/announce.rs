@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::limits::MAX_OFFERS;
-use easypeers_proto::tracker::{Announce, Event, ServerMessage, hints};
+use easypeers_proto::tracker::extensions::AnnounceExtensions;
+use easypeers_proto::tracker::{Announce, Event, ServerMessage};
 use tokio::time::Instant;
 
 use super::Session;
@@ -53,15 +54,6 @@ struct Accepted {
     allocation: Option<OfferAllocation>,
 }
 
-/// Whether an announce begins as those of Easypeers do. Release 0.1.0 announces only as often as its option
-/// `timeout` says, whatever the interval is, so it must not expire. It has a socket for each swarm, and
-/// closes that socket when it leaves.
-fn is_from_easypeers(text: &str) -> bool {
-    let rest = text.strip_prefix(r#"{"numwant":"#).unwrap_or_default();
-    let rest = rest.trim_start_matches(|c: char| c.is_ascii_digit());
-    rest.starts_with(r#","uploaded":0,"downloaded":0,"left":null,"#)
-}
-
 impl Session {
     /// Handles the announce in `text`. `claim` is what it has waited with, if another connection had
     /// its peer id.
@@ -69,6 +61,7 @@ impl Session {
         &mut self,
         connection: &Arc<Connection>,
         announce: &Announce<'_>,
+        extensions: AnnounceExtensions,
         now_ms: u64,
         text: &str,
         claim: Option<PendingClaim<Arc<Connection>>>,
@@ -116,7 +109,8 @@ impl Session {
             dead: None,
         };
         CHOSEN.with_borrow_mut(|chosen| {
-            let Some(mut accepted) = self.join(announce, &request, text, claim, chosen) else {
+            let Some(mut accepted) = self.join(announce, extensions, &request, text, claim, chosen)
+            else {
                 return;
             };
             let is_up = state.node().is_some_and(|node| node.is_up());
@@ -145,7 +139,7 @@ impl Session {
                 }
             }
             state.metrics.announces.inc(event);
-            self.respond_or_hold(&request, text, interval, &accepted, others.as_mut());
+            self.respond_or_hold(&request, extensions, interval, &accepted, others.as_mut());
             let elsewhere = accepted.allocation.as_ref().zip(others.as_ref());
             self.relay_offers(
                 connection,
@@ -172,7 +166,7 @@ impl Session {
     fn respond_or_hold(
         &self,
         request: &Request<'_, Arc<Connection>>,
-        text: &str,
+        extensions: AnnounceExtensions,
         interval: u32,
         accepted: &Accepted,
         others: Option<&mut Others>,
@@ -186,9 +180,12 @@ impl Session {
             interval,
             counts,
             is_new_follower: state.store.get().is_some()
-                && hints::is_asked(text)
+                && extensions.follow
                 && state.followers.add(request.info_hash, request.connection),
-            asked: state.asked(text, accepted.joined, unread.is_some(), now_ms),
+            asked: AnnounceExtensions {
+                user: extensions.user && accepted.joined,
+                ..extensions
+            },
         };
         match state.node().zip(unread) {
             Some((node, others)) if node.hold_response(response, now_ms) => {
@@ -246,6 +243,7 @@ impl Session {
     fn join(
         &mut self,
         announce: &Announce<'_>,
+        extensions: AnnounceExtensions,
         request: &Request<'_, Arc<Connection>>,
         text: &str,
         claim: Option<PendingClaim<Arc<Connection>>>,
@@ -287,7 +285,10 @@ impl Session {
                 let after = self.client.peer_count();
                 if joined {
                     connection.count_peers(before, after);
-                    connection.set_keeps_peer(after == 1 && is_from_easypeers(text));
+                    // Easypeers 0.1.0 announces only as often as its option `timeout` says, so its peer must
+                    // not expire. It has one socket for each swarm, and closes that socket when it leaves.
+                    let may_be_easypeers = extensions.has_no_torrent && announce.numwant.is_some();
+                    connection.set_keeps_peer(after == 1 && may_be_easypeers);
                 }
                 if changed {
                     self.state.counts_changed(info_hash);

@@ -33,8 +33,17 @@ impl Session {
                     continue;
                 }
                 let text = claim.text.clone();
-                if let Ok(ClientMessage::Announce(announce)) = ClientMessage::decode(&text) {
-                    self.announce(connection, &announce, now_ms, &text, Some(claim));
+                if let Ok((ClientMessage::Announce(announce), extensions)) =
+                    ClientMessage::decode_extended(&text)
+                {
+                    self.announce(
+                        connection,
+                        &announce,
+                        extensions,
+                        now_ms,
+                        &text,
+                        Some(claim),
+                    );
                 }
             }
             self.weigh(connection);

@@ -4,12 +4,13 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use easypeers_proto::tracker::extensions::ResponseExtensions;
 use easypeers_proto::tracker::{
-    Action, ClientMessage, DecodeError, ServerMessage, anonymous, fallback, starting,
+    Action, ClientMessage, DecodeError, ServerMessage, refusal, starting,
 };
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 
-use crate::cluster::state::held_responses::{Asked, Response};
+use crate::cluster::state::held_responses::Response;
 use crate::session::connection::Connection;
 use crate::session::followers::Followers;
 use crate::session::state::TrackerState;
@@ -78,13 +79,14 @@ impl TrackerState {
         tracing::debug!(connection = connection.id(), ?refused);
         let refusal = Refusal::new(refused.label(), &*reason).about(target.info_hash);
         self.on_refusal_of(connection, &refusal);
-        self.fail(connection, target, reason);
+        self.fail(connection, target, refused.label(), reason);
     }
 
     pub(super) fn fail(
         &self,
         connection: &Arc<Connection>,
         target: Target<'_>,
+        code: &str,
         reason: Cow<'_, str>,
     ) {
         let known = target.info_hash.map(|info_hash| {
@@ -94,34 +96,17 @@ impl TrackerState {
         });
         let info_hash = target.echo.or(known.as_deref());
         let action = target.action;
-        self.send(
-            connection,
-            &ServerMessage::Failure {
-                action,
-                info_hash,
-                reason,
-            },
-        );
+        let message = ServerMessage::Failure {
+            action,
+            info_hash,
+            reason,
+        };
+        let extend = |json: &mut Vec<u8>| refusal::append_code(json, code);
+        self.send_by(connection, &message, extend, Connection::send);
     }
 
     pub(crate) fn send(&self, connection: &Connection, message: &ServerMessage<'_>) -> bool {
         self.send_by(connection, message, |_| {}, Connection::send)
-    }
-
-    /// Which extra fields the text of an announce asks for. It is searched only for those that the response could have.
-    pub(super) fn asked(
-        &self,
-        announce: &str,
-        has_joined: bool,
-        may_wait: bool,
-        now_ms: u64,
-    ) -> Asked {
-        Asked {
-            user: has_joined && anonymous::is_asked(announce),
-            fallback: self.fallback.get().is_some() && fallback::is_asked(announce),
-            starting: (may_wait || self.starting_for_ms(now_ms) > 0)
-                && starting::is_asked(announce),
-        }
     }
 
     /// For how much longer the counts may lack peers that are reconnecting.
@@ -146,18 +131,14 @@ impl TrackerState {
             complete: response.counts.0.saturating_add(elsewhere.0),
             incomplete: response.counts.1.saturating_add(elsewhere.1),
         };
-        let extend = |json: &mut Vec<u8>| {
-            if let Some(offered) = self.fallback.get().filter(|_| response.asked.fallback) {
-                fallback::tell(json, offered.nodes.tracker());
-            }
-            if response.asked.user && connection.grant().user().is_none() {
-                anonymous::tell(json);
-            }
-            // Released peers find this field only at the end.
-            if let (true, left_ms @ 1..) = (response.asked.starting, self.starting_for_ms(now_ms)) {
-                starting::tell(json, left_ms);
-            }
+        let asked = response.asked;
+        let fallback = self.fallback.get().filter(|_| asked.fallback);
+        let extensions = ResponseExtensions {
+            fallback: fallback.map(|it| it.nodes.tracker()),
+            anonymous: asked.user && connection.grant().user().is_none(),
+            starting_ms: Some(self.starting_for_ms(now_ms)).filter(|ms| asked.starting && *ms > 0),
         };
+        let extend = |json: &mut Vec<u8>| extensions.append_to(json);
         self.send_by(connection, &message, extend, Connection::send);
         if response.is_new_follower {
             Followers::greet(response.info_hash, connection);

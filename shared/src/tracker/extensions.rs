@@ -1,0 +1,136 @@
+//! The fields and messages that Easypeers adds to the WebTorrent dialect.
+//!
+//! They are decoded in the same pass as the rest of a message. White space and the order of keys do not matter, and a
+//! field of the wrong type counts as absent. Releases up to 0.1.5 search the text instead, so the encoders must keep
+//! writing exactly these bytes.
+
+use std::borrow::Cow;
+
+use super::hints::{self, Prefix};
+use super::refusal::RefusalCode;
+use super::server::{Fields, ServerMessage, ServerMessageError};
+use super::{fallback, starting};
+use crate::json;
+
+/// What an announce says beyond the WebTorrent dialect. Other trackers ignore it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct AnnounceExtensions {
+    /// Asks whether the tracker offers the WebSocket [`fallback`].
+    pub fallback: bool,
+    /// Asks whether the tracker is still [`starting`].
+    pub starting: bool,
+    /// Asks whether the tracker has verified the connection's user. A tracker without a token key ignores the token
+    /// of a pass, so logins seem to work although nobody can be removed.
+    pub user: bool,
+    /// Asks for [`hints`] about the swarm's documents.
+    pub follow: bool,
+    /// `uploaded` and `downloaded` are 0 and `left` is null, as in every announce of Easypeers. This is only decoded,
+    /// because the announce itself writes those fields.
+    pub has_no_torrent: bool,
+}
+
+impl AnnounceExtensions {
+    /// Adds the fields to the JSON of an announce.
+    pub fn append_to(self, announce: &mut String) {
+        if self.fallback {
+            fallback::ask(announce);
+        }
+        if self.starting {
+            starting::ask(announce);
+        }
+        if self.user {
+            announce.pop();
+            announce.push_str(",\"user\":true}");
+        }
+        if self.follow {
+            hints::ask(announce);
+        }
+    }
+}
+
+/// The tracker's answers to [`AnnounceExtensions`]. A client that has not asked never gets them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ResponseExtensions {
+    /// The tracker's name, if it offers the fallback.
+    pub fallback: Option<[u8; 8]>,
+    /// The tracker knows no user for this connection.
+    pub anonymous: bool,
+    /// The milliseconds for which the tracker is still starting.
+    pub starting_ms: Option<u64>,
+}
+
+impl ResponseExtensions {
+    /// Adds the fields to the JSON of a response.
+    pub fn append_to(self, response: &mut Vec<u8>) {
+        if let Some(name) = self.fallback {
+            fallback::tell(response, name);
+        }
+        if self.anonymous {
+            response.pop();
+            response.extend_from_slice(b",\"anonymous\":true}");
+        }
+        // Released peers find this field only at the end.
+        if let Some(left_ms) = self.starting_ms {
+            starting::tell(response, left_ms);
+        }
+    }
+}
+
+/// Any message that a tracker sends to a peer.
+#[derive(Debug, Clone)]
+pub enum TrackerMessage<'a> {
+    /// A message of the WebTorrent dialect other than a failure. The extensions only have a meaning for the response
+    /// to an announce.
+    Standard(ServerMessage<'a>, ResponseExtensions),
+    /// A failure, with its text for people and its code.
+    Refused(Cow<'a, str>, Option<RefusalCode>),
+    /// These documents have changed. An empty list stands for all.
+    Changed(Vec<Prefix>),
+    /// Removals of users, as JWTs that are separated by spaces and not verified yet.
+    Removed(Cow<'a, str>),
+}
+
+impl<'a> TrackerMessage<'a> {
+    /// Decodes one message.
+    ///
+    /// # Errors
+    /// [`ServerMessageError`], if the text is none of these messages.
+    pub fn decode(text: &'a str) -> Result<Self, ServerMessageError> {
+        use ServerMessageError::Field;
+        let fields = Fields::read(text)?;
+        match fields.action.and_then(json::text).as_deref() {
+            Some("changed") => {
+                let documents = fields.documents.and_then(hints::decode);
+                documents.map(Self::Changed).ok_or(Field("documents"))
+            }
+            Some("removed") => {
+                let removals = fields.removals.and_then(json::text);
+                removals.map(Self::Removed).ok_or(Field("removals"))
+            }
+            _ => Ok(Self::extend(ServerMessage::from_fields(&fields)?, &fields)),
+        }
+    }
+
+    fn extend(message: ServerMessage<'a>, fields: &Fields<'a>) -> Self {
+        if let ServerMessage::Failure { reason, .. } = message {
+            let code = fields.code.and_then(json::text);
+            let code = RefusalCode::of_failure(code.as_deref(), &reason);
+            return Self::Refused(reason, code);
+        }
+        let extensions = ResponseExtensions {
+            fallback: fields.fallback.and_then(fallback::decode),
+            anonymous: json::is_true(fields.anonymous),
+            starting_ms: fields.starting.and_then(starting::decode),
+        };
+        Self::Standard(message, extensions)
+    }
+}
+
+/// The JSON of [`TrackerMessage::Removed`]. A JWT needs no escaping.
+#[must_use]
+pub fn write_removals(jwts: &[&str]) -> String {
+    format!(r#"{{"action":"removed","removals":"{}"}}"#, jwts.join(" "))
+}
+
+#[cfg(test)]
+mod tests;
