@@ -10,7 +10,7 @@ use easypeers_proto::{InfoHash, PeerId};
 use crate::model::TrackerUrl;
 use crate::rt::{self, Clock};
 use crate::socket::{CONNECT_TIMEOUT, Connector, Received, Socket};
-use crate::tracker::task;
+use crate::tracker::task::outgoing;
 
 /// Time for the answer to the announce.
 const ANSWER: Duration = Duration::from_secs(10);
@@ -82,7 +82,7 @@ async fn link(connector: &Connector, url: &TrackerUrl, swarm: InfoHash) -> Resul
 async fn count(socket: &mut Socket, swarm: InfoHash) -> Result<(u32, bool), String> {
     let peer_id = PeerId::new(rt::random());
     let announce = |event| {
-        task::json(&ClientMessage::Announce(Announce {
+        outgoing::json(&ClientMessage::Announce(Announce {
             info_hash: swarm,
             peer_id,
             event,

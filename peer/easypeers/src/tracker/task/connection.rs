@@ -1,0 +1,193 @@
+//! Serves one open connection: waits for messages, commands and timers, and decides when the connection ends.
+
+use std::time::Duration;
+
+use easypeers_core::schedule::Deficit;
+use easypeers_core::time::Mono;
+use easypeers_proto::tracker::extensions::TrackerMessage;
+use easypeers_proto::tracker::refusal::RefusalCode;
+use easypeers_proto::tracker::{Event, ServerMessage};
+use easypeers_proto::wire::sdp::own_hosts;
+
+use super::liveness::{ANSWER, Signs};
+use super::{Left, Task};
+use crate::rt;
+use crate::socket::{ACCESS_REFUSED, Ended, Received, Socket};
+use crate::tracker::{Command, STOP, TrackerEvent};
+
+/// How often a peer that waits alone checks that its device still has the same address. No link would show a change of network.
+const WATCH: Duration = Duration::from_secs(2);
+
+/// Time for the reply to the first announce of a connection. aquatic_ws ignores an id that another connection holds, and
+/// frees it when either of them closes. A peer that was just cut off waits only [`ANSWER`].
+const FIRST_REPLY: Duration = Duration::from_secs(45);
+
+/// Time for a tracker to take one message.
+const SEND: Duration = Duration::from_secs(10);
+
+/// After this many announces without a response, a failure means that the tracker has stopped serving the room.
+const REFUSED_ANNOUNCES: u8 = 3;
+
+/// A token that has lasted this long is renewed at once, and the application hears nothing of it.
+const SHORTEST_TOKEN: Duration = Duration::from_secs(1);
+
+impl Task {
+    /// Serves an open connection. Returns why it ended.
+    pub(super) async fn serve(&mut self, socket: &mut Socket) -> Result<String, Left> {
+        self.joined = false;
+        self.is_new_connection = true;
+        self.unanswered = 0;
+        self.is_evicting = false;
+        self.reply_by = None;
+        (self.may_be_starting, self.started_at) = (true, None);
+        let now = self.clock.now();
+        self.schedule.connected(now);
+        if self.is_prepared {
+            self.schedule.asked(now);
+        }
+        self.tell(TrackerEvent::Connected(self.id)).await?;
+        let (mut signs, mut was_served) = (Signs::new(now), false);
+        loop {
+            let deficit = self.schedule.deficit();
+            let wake = (self.schedule.due())
+                .min(signs.ping_at(deficit))
+                .min(signs.ends_at(deficit))
+                .min(self.reply_by.unwrap_or(Mono::MAX))
+                .min(self.started_at.unwrap_or(Mono::MAX))
+                .saturating_sub(self.clock.now());
+            let watches_address = deficit == Deficit::Alone && socket.local_address().is_some();
+            let wake = wake.min(if watches_address { WATCH } else { wake });
+            let (mut ping, mut before) = (false, None);
+            let message = tokio::select! {
+                received = socket.receive() => {
+                    signs.hear(self.clock.now());
+                    match received {
+                        Received::Text(text) => {
+                            let message = TrackerMessage::decode(&text);
+                            // Only a new connection can bring another token.
+                            if let Ok(TrackerMessage::Refused(reason, Some(RefusalCode::TokenForAnotherRoom))) = &message
+                                && self.has_token
+                            {
+                                return Ok([ACCESS_REFUSED, reason].concat());
+                            }
+                            was_served |= !self.is_evicting
+                                && matches!(message, Ok(TrackerMessage::Standard(ServerMessage::Announced { .. }, _)));
+                            // A failure does not say what it is about. The first announce of a new connection will show that.
+                            if let Ok(TrackerMessage::Refused(reason, _)) = &message
+                                && was_served
+                                && self.unanswered >= REFUSED_ANNOUNCES
+                            {
+                                return Ok(reason.to_string());
+                            }
+                            if let Some(event) = self.on_message(message) {
+                                self.tell(event).await?;
+                            }
+                        }
+                        Received::Binary(_) | Received::Other => {}
+                        Received::Closed(Ended { reason, code, .. }) => {
+                            let has_lasted = self.clock.now() >= now + SHORTEST_TOKEN;
+                            self.is_stale = self.has_token && code == Some(RefusalCode::TokenExpired) && has_lasted;
+                            return Ok(reason);
+                        }
+                    }
+                    None
+                }
+                command = self.commands.recv() => {
+                    let command = command.ok_or(Left)?;
+                    if matches!(command, Command::Refresh(true)) && self.joined {
+                        self.is_stale = true;
+                        return Ok(self.cut_off("this device has slept"));
+                    }
+                    if self.is_premature(&command, socket) {
+                        self.tell(TrackerEvent::Due(self.id)).await?;
+                        continue;
+                    }
+                    if !self.joined && matches!(command, Command::Announce(_)) {
+                        before = self.prepare_joining();
+                    }
+                    self.note(&command);
+                    signs.note_sent(self.clock.now(), &command);
+                    self.message(command)
+                }
+                () = rt::sleep(wake) => {
+                    let now = self.clock.now();
+                    if now >= signs.ends_at(deficit) {
+                        return Ok(self.cut_off("it fell silent"));
+                    }
+                    if self.reply_by.is_some_and(|by| now >= by) {
+                        return Ok(self.cut_off("it ignores this peer's announce"));
+                    }
+                    if self.started_at.take_if(|at| *at <= now).is_some() || now >= self.schedule.due() {
+                        self.schedule.asked(now);
+                        self.tell(TrackerEvent::Due(self.id)).await?;
+                    }
+                    ping = now >= signs.ping_at(deficit);
+                    None
+                }
+            };
+            // Nothing can arrive there any more, and the system would try for minutes.
+            if (message.is_some() || watches_address) && socket.is_stranded() {
+                return Ok(self.cut_off("this device has another address now"));
+            }
+            let sent = async {
+                if ping {
+                    signs.pinged = self.clock.now();
+                    socket.ping(|| self.scrape()).await?;
+                }
+                for message in [before, message].into_iter().flatten() {
+                    socket.send(message).await?;
+                }
+                Ok(())
+            };
+            match rt::timeout(SEND, sent).await {
+                Some(Ok(())) => {}
+                Some(Err(error)) => return Ok(error),
+                None => return Ok(self.cut_off("it does not read")),
+            }
+        }
+    }
+
+    /// Whether this is the prepared announce, and its offers lack the address that has reached the tracker since. The
+    /// driver has then heard of the connection, and made better offers if it can.
+    fn is_premature(&mut self, command: &Command, socket: &Socket) -> bool {
+        let (Command::Announce(offers), Some(address)) = (command, socket.local_address()) else {
+            return false;
+        };
+        let lacks_it = |sdp: &str| {
+            sdp.contains("\na=candidate:") && own_hosts(sdp).iter().all(|own| own.ip() != address)
+        };
+        std::mem::take(&mut self.is_prepared) && offers.iter().any(|(_, sdp)| lacks_it(sdp))
+    }
+
+    /// The first announce of a connection is about to be sent. Returns a message to send before it: npm's
+    /// bittorrent-tracker keeps sending to an id's old connection until that id has stopped.
+    fn prepare_joining(&mut self) -> Option<String> {
+        self.is_evicting = std::mem::take(&mut self.was_cut_off);
+        let patience = if self.is_evicting {
+            ANSWER
+        } else {
+            FIRST_REPLY
+        };
+        self.reply_by = Some(self.clock.now() + patience);
+        self.unanswered = self.is_evicting.into();
+        self.is_evicting.then(|| self.announce(Event::Stopped, &[]))
+    }
+
+    /// Gives the connection up for this reason.
+    fn cut_off(&mut self, reason: &str) -> String {
+        self.was_cut_off |= self.joined;
+        reason.to_owned()
+    }
+
+    /// Leaves the swarm and the tracker.
+    pub(super) async fn leave(&self, socket: &mut Socket) {
+        let farewell = async {
+            if self.joined {
+                let stopped = self.announce(Event::Stopped, &[]);
+                let _ = socket.send(stopped).await;
+            }
+            socket.close().await;
+        };
+        rt::timeout(STOP, farewell).await;
+    }
+}

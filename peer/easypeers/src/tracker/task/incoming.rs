@@ -1,0 +1,158 @@
+//! Turns the tracker's messages into events for the driver.
+
+use std::time::Duration;
+
+use easypeers_proto::json::Json;
+use easypeers_proto::tracker::extensions::{ResponseExtensions, TrackerMessage};
+use easypeers_proto::tracker::refusal::RefusalCode;
+use easypeers_proto::tracker::{ServerMessage, ServerMessageError};
+
+use super::{Task, printable};
+use crate::link::websocket::{Fallback, Refusal};
+use crate::tracker::TrackerEvent;
+
+/// How long the reply to `started` may take after the reply to the `stopped` that was sent with it.
+const SECOND_REPLY: Duration = Duration::from_secs(1);
+
+/// Time between two reasons. Each becomes an event, and thousands of them would push out messages.
+const BETWEEN_REASONS: Duration = Duration::from_secs(1);
+
+impl Task {
+    /// Handles a message from the tracker. Returns the event for the driver, if there is one.
+    pub(super) fn on_message(
+        &mut self,
+        message: Result<TrackerMessage<'_>, ServerMessageError>,
+    ) -> Option<TrackerEvent> {
+        let tracker = self.id;
+        match message {
+            Ok(TrackerMessage::Standard(message, extensions)) => {
+                self.on_standard(&message, extensions)
+            }
+            Ok(TrackerMessage::Refused(reason, code)) => self.on_failure(&reason, code),
+            Ok(TrackerMessage::Changed(documents)) => {
+                Some(TrackerEvent::Changed(tracker, documents))
+            }
+            Ok(TrackerMessage::Removed(removals)) => {
+                Some(TrackerEvent::Removed(tracker, removals.into_owned()))
+            }
+            Err(error) => {
+                self.reply_by = None;
+                let tracker = tracker.index();
+                tracing::debug!(
+                    error = printable(&error.to_string()),
+                    tracker,
+                    "message not understood"
+                );
+                None
+            }
+        }
+    }
+
+    fn on_standard(
+        &mut self,
+        message: &ServerMessage<'_>,
+        extensions: ResponseExtensions,
+    ) -> Option<TrackerEvent> {
+        let tracker = self.id;
+        // A browser pings with a scrape, which a tracker answers even if it ignores our id.
+        if !matches!(message, ServerMessage::Scraped(_)) {
+            self.reply_by = None;
+        }
+        let is_evicting = matches!(message, ServerMessage::Announced { .. })
+            && std::mem::take(&mut self.is_evicting);
+        Some(match *message {
+            ServerMessage::Announced {
+                info_hash,
+                interval,
+                complete,
+                incomplete,
+            } if info_hash == self.info_hash => {
+                self.unanswered = self.unanswered.checked_sub(1)?;
+                self.schedule.interval(Duration::from_secs(interval.into()));
+                self.on_accepted(extensions.anonymous);
+                self.note_fallback(extensions.fallback);
+                if is_evicting {
+                    // The reply to `stopped` does not count this peer, so a room of two would look empty. Some trackers
+                    // send no such reply, and then this was the only one. Announce again unless a second one follows.
+                    self.started_at = Some(self.clock.now() + SECOND_REPLY);
+                    return None;
+                }
+                let left = extensions.starting_ms.filter(|_| self.may_be_starting);
+                self.may_be_starting = left.is_some();
+                self.started_at = left.map(|it| self.clock.now() + Duration::from_millis(it));
+                TrackerEvent::Announced {
+                    tracker,
+                    is_starting: left.is_some(),
+                    complete,
+                    incomplete,
+                }
+            }
+            ServerMessage::Offer {
+                info_hash,
+                peer_id: peer,
+                offer_id,
+                offer,
+            } if info_hash == self.info_hash => TrackerEvent::Offer {
+                tracker,
+                peer,
+                offer_id,
+                sdp: sdp(offer)?,
+            },
+            ServerMessage::Answer {
+                info_hash,
+                peer_id: peer,
+                offer_id,
+                answer,
+            } if info_hash == self.info_hash => TrackerEvent::Answer {
+                tracker,
+                peer,
+                offer_id,
+                sdp: sdp(answer)?,
+            },
+            _ => return None,
+        })
+    }
+
+    /// Records that links can go through this tracker, if it has given a new name for that.
+    fn note_fallback(&self, name: Option<[u8; 8]>) {
+        let known = self.routes.fallback(self.id).map(|it| it.id);
+        if let Some(id) = name.filter(|id| Some(*id) != known) {
+            let fallback = Fallback {
+                id,
+                url: self.signed_url.clone(),
+                info_hash: self.info_hash,
+                connector: self.connector.clone(),
+                refusal: Refusal::default(),
+                connect_time: self.connect_time,
+            };
+            self.routes.set_fallback(self.id, fallback);
+        }
+    }
+
+    fn on_failure(&mut self, reason: &str, code: Option<RefusalCode>) -> Option<TrackerEvent> {
+        self.reply_by = None;
+        // Our tracker lets only the holder of an id stop. It checks the old connection when we announce.
+        let is_expected =
+            std::mem::take(&mut self.is_evicting) && code == Some(RefusalCode::PeerIdInUse);
+        let now = self.clock.now();
+        if is_expected || now < self.next_reason {
+            return None;
+        }
+        self.next_reason = now + BETWEEN_REASONS;
+        Some(TrackerEvent::Failure {
+            tracker: self.id,
+            reason: printable(reason),
+            code,
+        })
+    }
+}
+
+/// The SDP in the JSON of an `RTCSessionDescription`.
+fn sdp(json: Json<'_>) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Description {
+        sdp: String,
+    }
+    let description: Description = serde_json::from_str(json.get()).ok()?;
+    Some(description.sdp)
+}

@@ -1,0 +1,118 @@
+//! Decides when to ping a tracker, and when its connection counts as dead.
+
+use std::time::Duration;
+
+use easypeers_core::schedule::Deficit;
+use easypeers_core::time::Mono;
+
+use crate::tracker::Command;
+
+/// A connection is dead when nothing was heard for this long, in which three pings are sent.
+const SILENCE: Duration = Duration::from_secs(150);
+
+const PING: Duration = Duration::from_secs(50);
+
+/// A peer that has lost its links can't wait that long: its own network may have changed. Trackers answer an
+/// announce. Without an answer after this time it gets a ping, and after as long again the connection is dead.
+pub(super) const ANSWER: Duration = Duration::from_secs(5);
+
+/// The latest signs of life of one connection.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Signs {
+    heard: Mono,
+    pub(super) pinged: Mono,
+    /// The first announce since something was heard.
+    announced: Option<Mono>,
+    /// The driver suspects the connection, and nothing was heard since.
+    is_suspect: bool,
+}
+
+impl Signs {
+    pub(super) const fn new(now: Mono) -> Self {
+        Self {
+            heard: now,
+            pinged: now,
+            announced: None,
+            is_suspect: false,
+        }
+    }
+
+    pub(super) fn hear(&mut self, now: Mono) {
+        self.heard = now;
+        (self.announced, self.is_suspect) = (None, false);
+    }
+
+    /// Trackers reply to announces only.
+    pub(super) fn note_sent(&mut self, now: Mono, command: &Command) {
+        if matches!(command, Command::Announce(_)) {
+            self.announced.get_or_insert(now);
+        }
+        self.is_suspect |= matches!(command, Command::Check);
+    }
+
+    /// Whether an announce without a reply soon ends the connection.
+    fn is_urgent(&self, deficit: Deficit) -> bool {
+        self.is_suspect || deficit.is_urgent()
+    }
+
+    /// When the next ping is due.
+    pub(super) fn ping_at(&self, deficit: Deficit) -> Mono {
+        let regular = self.pinged + PING;
+        match self.announced {
+            Some(at) if self.is_urgent(deficit) && self.pinged < at => regular.min(at + ANSWER),
+            _ => regular,
+        }
+    }
+
+    /// When the connection is dead, unless something is heard.
+    pub(super) fn ends_at(&self, deficit: Deficit) -> Mono {
+        let silent = self.heard + SILENCE;
+        match self.announced {
+            Some(at) if self.is_urgent(deficit) => silent.min(at + 2 * ANSWER),
+            _ => silent,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use easypeers_proto::{OfferId, PeerId};
+
+    use super::*;
+
+    const fn s(seconds: u64) -> Mono {
+        Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn a_peer_without_links_soon_gives_up_a_tracker_that_does_not_answer() {
+        let mut signs = Signs::new(s(0));
+        assert_eq!(signs.ping_at(Deficit::Isolated), s(50));
+        let answer = Command::Answer {
+            to: PeerId::new([1; 20]),
+            offer_id: OfferId::new([2; 20]),
+            sdp: String::new(),
+        };
+        signs.note_sent(s(1), &answer);
+        assert_eq!(signs.ends_at(Deficit::Isolated), s(150), "it gets no reply");
+        signs.note_sent(s(10), &Command::Announce(Vec::new()));
+        for patient in [Deficit::None, Deficit::Some] {
+            assert_eq!(
+                (signs.ping_at(patient), signs.ends_at(patient)),
+                (s(50), s(150))
+            );
+        }
+        let urgent = Deficit::Isolated;
+        assert_eq!(
+            (signs.ping_at(urgent), signs.ends_at(urgent)),
+            (s(15), s(20))
+        );
+        signs.pinged = s(15);
+        assert_eq!(
+            (signs.ping_at(urgent), signs.ends_at(urgent)),
+            (s(65), s(20))
+        );
+        signs.hear(s(16));
+        assert_eq!(signs.ends_at(urgent), s(166));
+    }
+}

@@ -1,0 +1,183 @@
+//! Opens one connection after another, with a growing delay after each failure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use easypeers_core::schedule::Backoff;
+use easypeers_proto::tracker::starting;
+use rand::RngExt;
+
+use super::{Left, Task, printable};
+use crate::rt::{self, Clock};
+use crate::socket::{CONNECT_TIMEOUT, Ended};
+use crate::tracker::{Command, TrackerEvent, Wish, Wishes};
+
+/// Pause between attempts while no tracker can be reached for lack of a network. They put no load on a tracker.
+const OFFLINE_PAUSE: Duration = Duration::from_secs(1);
+
+/// Longest pause between attempts of a peer that speaks for its room. It is back while the tracker still says that it is starting.
+const EAGER_PAUSE: Duration = Duration::from_millis(starting::MILLISECONDS * 2 / 3);
+
+/// The longest time that a connection gets to open. Four round trips of 3 s do not fit into the usual
+/// time, so the time doubles after an attempt that has used it up.
+const LONGEST_CONNECT: Duration = Duration::from_secs(20);
+
+/// After a connection that lasted this long, the next pause is short again.
+const GOOD: Duration = Duration::from_secs(30);
+
+/// Longest time that a tracker can keep a peer away with `Retry-After`. By then it has more room, or the
+/// peer should ask why not.
+const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
+
+/// A token that a link has fetched serves the next connection too, if it is no older than this.
+const FRESH_TOKEN: Duration = Duration::from_secs(10);
+
+impl Task {
+    pub(in crate::tracker) async fn run(mut self, wishes: &mut Wishes) {
+        // The offers of the first announce are made while the tracker is being connected to.
+        if self.tell(TrackerEvent::Due(self.id)).await.is_err() {
+            return;
+        }
+        self.is_prepared = true;
+        let mut backoff = Backoff::default();
+        let (mut told_offline, mut was_refused) = (None, false);
+        loop {
+            let since = self.clock.now();
+            let ended = match self.connection(wishes).await {
+                Ok(ended) => ended,
+                Err(Left) => return,
+            };
+            self.routes.remove(self.id);
+            self.is_prepared = false;
+            // After its restart, a tracker refuses all earlier passes. So only the refusal of a new one is a failure.
+            was_refused = !was_refused && self.renews_pass(&ended);
+            if was_refused {
+                continue;
+            }
+            if std::mem::take(&mut self.is_stale) {
+                backoff.reset();
+                continue;
+            }
+            if self.clock.now().saturating_sub(since) > GOOD {
+                backoff.reset();
+            }
+            let is_resting = matches!(*wishes.borrow_and_update(), Wish::Rest(_));
+            let is_offline = ended.is_offline && self.routes.is_empty() && !is_resting;
+            let retry_in = (!is_resting).then(|| {
+                if is_offline {
+                    return OFFLINE_PAUSE;
+                }
+                let random: f64 = rand::rng().random();
+                // Peers that were refused together must not return together.
+                let asked =
+                    (ended.retry_after.min(LONGEST_RETRY_AFTER)).mul_f64(1.0 + random / 4.0);
+                let pause = backoff.next(self.schedule.deficit(), random);
+                asked.max(self.shortened(pause))
+            });
+            let may_hurry = ended.retry_after.is_zero();
+            let lost = TrackerEvent::Lost {
+                tracker: self.id,
+                error: printable(&ended.reason),
+                code: ended.code,
+                retry_in,
+            };
+            let is_news = !is_offline || told_offline.as_ref() != Some(&ended.reason);
+            told_offline = is_offline.then_some(ended.reason);
+            if (is_news && self.tell(lost).await.is_err())
+                || self.pause(retry_in, may_hurry, wishes).await.is_err()
+            {
+                return;
+            }
+        }
+    }
+
+    /// One connection, from connecting to its end. Returns why it ended.
+    async fn connection(&mut self, wishes: &mut Wishes) -> Result<Ended, Left> {
+        let connect = async {
+            let signed = self
+                .signed_url
+                .get(self.signed.as_ref(), FRESH_TOKEN)
+                .await?;
+            let url = Arc::clone(&self.signed.insert(signed).url);
+            let clock = Clock::start();
+            let connected = self.connector.connect(&url, self.patience).await;
+            self.connect_time = clock.now();
+            self.patience = (2 * self.connect_time).clamp(CONNECT_TIMEOUT, LONGEST_CONNECT);
+            if let Err(ended) = connected {
+                return Err(self.connector.explain(&url, ended).await);
+            }
+            connected
+        };
+        let connected = tokio::select! {
+            biased;
+            why = unwanted(wishes) => return why.map(|why| why.to_owned().into()),
+            connected = connect => connected,
+        };
+        let mut socket = match connected {
+            Ok(socket) => socket,
+            Err(ended) => return Ok(ended),
+        };
+        self.routes.add(self.id, socket.local_address());
+        let why = tokio::select! {
+            served = self.serve(&mut socket) => match served {
+                Ok(error) => return Ok(error.into()),
+                Err(Left) => Err(Left),
+            },
+            why = unwanted(wishes) => why,
+        };
+        self.leave(&mut socket).await;
+        why.map(|why| why.to_owned().into())
+    }
+
+    /// Waits for `time`, or until the driver wants something else. Notes commands that outlast a
+    /// connection and drops the others.
+    async fn pause(
+        &mut self,
+        time: Option<Duration>,
+        may_hurry: bool,
+        wishes: &mut Wishes,
+    ) -> Result<(), Left> {
+        let began = self.clock.now();
+        loop {
+            let pause = time.unwrap_or_default();
+            // The peer may come to speak for its room during the pause.
+            let pause = if may_hurry {
+                self.shortened(pause)
+            } else {
+                pause
+            };
+            tokio::select! {
+                () = rt::sleep((began + pause).saturating_sub(self.clock.now())), if time.is_some() => return Ok(()),
+                said = wishes.changed() => {
+                    said.map_err(|_| Left)?;
+                    match *wishes.borrow_and_update() {
+                        Wish::Use => return Ok(()),
+                        Wish::Rest(_) if time.is_some() => return Ok(()),
+                        Wish::Rest(_) => {}
+                        Wish::Leave => return Err(Left),
+                    }
+                }
+                command = self.commands.recv() => match command.ok_or(Left)? {
+                    Command::Refresh(_) | Command::Check if time.is_some() && may_hurry => return Ok(()),
+                    command => self.note(&command),
+                },
+            }
+        }
+    }
+
+    fn shortened(&self, pause: Duration) -> Duration {
+        match self.is_eager {
+            true => pause.min(EAGER_PAUSE),
+            false => pause,
+        }
+    }
+}
+
+/// Returns why the tracker is not wanted for now, or fails when the task should leave or the handle is
+/// gone.
+async fn unwanted(wishes: &mut Wishes) -> Result<&'static str, Left> {
+    match wishes.wait_for(|wish| *wish != Wish::Use).await.as_deref() {
+        Ok(Wish::Rest(why)) => Ok(why),
+        _ => Err(Left),
+    }
+}
