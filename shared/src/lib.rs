@@ -25,6 +25,8 @@ pub mod bencode;
 pub mod cluster;
 #[cfg(feature = "peer")]
 pub mod crypto;
+#[cfg(all(test, feature = "peer"))]
+mod crypto_vectors;
 pub mod http;
 pub mod ice;
 pub mod id;
@@ -33,9 +35,13 @@ pub mod limits;
 #[cfg(feature = "peer")]
 pub mod nickname;
 pub mod rate;
+#[cfg(feature = "peer")]
+mod sdp_attribute;
 #[doc(hidden)]
 pub mod store;
 pub mod tracker;
+#[cfg(feature = "peer")]
+mod varint;
 #[cfg(feature = "peer")]
 pub mod wire;
 

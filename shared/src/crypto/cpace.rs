@@ -15,7 +15,7 @@ use sha2::{Digest, Sha512};
 use zeroize::Zeroizing;
 
 use super::admission::Role;
-use crate::wire::varint;
+use crate::varint;
 
 /// Length of a share in bytes.
 pub const SHARE_LEN: usize = 32;

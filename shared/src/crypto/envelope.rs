@@ -27,7 +27,7 @@ use sha1::{Digest, Sha1};
 
 use super::{Identity, PublicKeys, RecentKeys, Signature};
 use crate::id::ID_LEN;
-use crate::wire::varint::{self, ReadError, Reader};
+use crate::varint::{self, ReadError, Reader};
 use crate::{MessageId, PeerId};
 
 /// The version of the envelope.
@@ -384,14 +384,12 @@ impl<'a> Envelope<'a> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::wire::frame::{Frame, Gossip, Pushed};
-    use crate::wire::stream::write_extended;
 
-    fn draft(payload: &[u8]) -> Draft<'_> {
+    pub(crate) fn draft(payload: &[u8]) -> Draft<'_> {
         Draft {
             kind: Kind::Broadcast,
             content: Content::Binary,
@@ -552,25 +550,6 @@ mod tests {
         text.content = Content::Text;
         let error = Envelope::decode(&text.sign(&identity)).unwrap_err();
         assert_eq!(error, EnvelopeError::NotUtf8);
-    }
-
-    /// A 12-byte text must take at most 300 bytes on the stream, headers included.
-    #[test]
-    fn a_short_text_is_cheap() {
-        let identity = Identity::from_seed(&[1; 32]);
-        let envelope = draft(b"hello, world").sign(&identity);
-        let mut frame = Vec::new();
-        Frame::from(Gossip {
-            hops: 3,
-            pushed: Pushed::Flood,
-            has: vec![PeerId::new([1; 20]); 6],
-            envelope: envelope.into(),
-        })
-        .encode(&mut frame);
-        let mut stream = Vec::new();
-        write_extended(1, &frame, &mut stream).unwrap();
-        println!("{} bytes", stream.len());
-        assert!(stream.len() <= 300);
     }
 
     proptest! {

@@ -4,7 +4,10 @@
 use blake3::Hasher;
 use blake3::hazmat::{HasherExt, Mode, merge_subtrees_non_root, merge_subtrees_root};
 
-use crate::wire::file::{CHUNK, Hash};
+/// The size of every chunk but the last. It is a power of two, so a chunk is a subtree of BLAKE3.
+pub(crate) const CHUNK: usize = 256 << 10;
+
+type Hash = [u8; 32];
 
 /// The first chunks of a file.
 #[derive(Debug)]

@@ -6,7 +6,7 @@
 
 use sha2::{Digest, Sha256};
 
-use crate::wire::varint::{self, Reader};
+use crate::varint::{self, Reader};
 
 /// Size of a chunk in bytes. Every browser can send this much in one data channel message.
 pub const CHUNK: usize = 16 << 10;

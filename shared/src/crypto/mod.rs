@@ -39,9 +39,8 @@ pub mod place;
 pub mod record;
 pub mod seal;
 pub mod secret;
+pub(crate) mod share_attribute;
 pub mod topic;
-#[cfg(test)]
-mod vectors;
 
 pub use identity::{Identity, PublicKeys, RecentKeys, Signature};
 pub use secret::Secret;
@@ -52,7 +51,7 @@ use sha2::Sha256;
 use zeroize::Zeroizing;
 
 /// HMAC-SHA256 (RFC 2104) with a 32-byte key over `parts`, one after another.
-fn hmac_sha256(key: &[u8; 32], parts: &[&[u8]]) -> Hmac<Sha256> {
+pub(crate) fn hmac_sha256(key: &[u8; 32], parts: &[&[u8]]) -> Hmac<Sha256> {
     // The key is shorter than a block. RFC 2104 pads it with zeros, which this does here.
     let mut block = Zeroizing::new([0; 64]);
     block[..32].copy_from_slice(key);

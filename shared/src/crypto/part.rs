@@ -2,7 +2,7 @@
 //! part and the number of parts (LEB128), and the bytes of the part. The bytes of all parts in order are
 //! the message.
 
-use crate::wire::varint::{self, Reader};
+use crate::varint::{self, Reader};
 
 /// Largest number of parts of one message. The largest message takes 342 parts of 48 KiB.
 pub const MAX_PARTS: u32 = 512;

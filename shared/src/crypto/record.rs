@@ -16,7 +16,7 @@ use std::sync::Arc;
 use super::key::Key;
 use super::pass::{MAX_JWT, Pass};
 use super::{Identity, PublicKeys, Signature};
-use crate::wire::varint::{self, ReadError, Reader};
+use crate::varint::{self, ReadError, Reader};
 use crate::{InfoHash, PeerId};
 
 /// The longest name, in bytes.

@@ -6,9 +6,9 @@
 
 use super::admission::Role;
 use super::cpace::{Exchange, Generator, ShareError};
+use super::share_attribute::{read_share, share_line};
 use super::topic::TopicError;
 use super::{TopicKey, hkdf_sha256};
-use crate::wire::description::{read_share, share_line};
 use crate::{InfoHash, PeerId};
 
 const LINK_LABEL: &[u8] = b"easypeers/2 topic key of a link";

@@ -71,7 +71,7 @@ impl TopicKey {
         Self(bytes)
     }
 
-    pub(super) fn as_bytes(&self) -> &[u8; 32] {
+    pub(crate) fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
 
@@ -81,7 +81,7 @@ impl TopicKey {
     ///
     /// Nothing may be proved under it to a stranger, who could test passwords with that. Links use keys
     /// that [`Secret`](super::Secret) makes from it.
-    pub(super) fn from_password(password: &str, info_hash: &InfoHash) -> Result<Self, TopicError> {
+    pub(crate) fn from_password(password: &str, info_hash: &InfoHash) -> Result<Self, TopicError> {
         if password.is_empty() {
             return Err(TopicError::EmptyPassword);
         }
@@ -116,7 +116,7 @@ impl TopicKey {
     }
 
     /// HMAC-SHA256 over bytes, which must start with a label of their purpose.
-    pub(super) fn mac(&self, labelled: &[u8]) -> [u8; MAC_LEN] {
+    pub(crate) fn mac(&self, labelled: &[u8]) -> [u8; MAC_LEN] {
         hmac_sha256(&self.0, &[labelled])
             .finalize()
             .into_bytes()

@@ -13,16 +13,14 @@
 
 use crate::crypto::PublicKeys;
 use crate::crypto::admission::{NONCE_LEN, WIRE_VERSION};
-use crate::crypto::cpace::{Share, ShareError};
+pub use crate::crypto::share_attribute::{read_share, share_line};
+use crate::sdp_attribute::{Repeated, bytes, only_value};
 
 /// How the names of all our attributes start.
 pub(super) const PREFIX: &str = "easypeers";
 
 /// The name of the attribute that introduces a member.
 const HELLO: &str = PREFIX;
-
-/// The name of the attribute with a share.
-const SHARE: &str = "easypeers-cpace";
 
 /// The name of the attribute with a DTLS cookie.
 const COOKIE: &str = "easypeers-cookie";
@@ -111,24 +109,6 @@ impl Hello {
     }
 }
 
-/// The line of this share, to be appended to a description.
-#[must_use]
-pub fn share_line(share: &Share) -> String {
-    let digits = hex::encode(share.as_bytes());
-    format!("a={SHARE}:{digits}\r\n")
-}
-
-/// Reads the share of a description. `None` if it has none.
-///
-/// # Errors
-/// [`ShareError`], if the line is malformed, there is more than one, or the share is not valid.
-pub fn read_share(sdp: &str) -> Result<Option<Share>, ShareError> {
-    let value = only_value(sdp, SHARE).map_err(|Repeated| ShareError)?;
-    value
-        .map(|value| Share::decode(bytes(value).ok_or(ShareError)?))
-        .transpose()
-}
-
 /// The line of this cookie, to be appended to a description.
 #[must_use]
 pub fn cookie_line(cookie: &Cookie) -> String {
@@ -141,34 +121,10 @@ pub fn read_cookie(sdp: &str) -> Option<Cookie> {
     bytes(only_value(sdp, COOKIE).ok()??)
 }
 
-/// A description has an attribute twice.
-pub(super) struct Repeated;
-
-/// The value of an attribute that a description may have once.
-pub(super) fn only_value<'a>(sdp: &'a str, name: &str) -> Result<Option<&'a str>, Repeated> {
-    let mut values = sdp.lines().filter_map(|line| {
-        let attribute = line.strip_prefix("a=")?;
-        let (found, value) = attribute.split_once(':').unwrap_or((attribute, ""));
-        (found == name).then_some(value)
-    });
-    let value = values.next();
-    match values.next() {
-        Some(_) => Err(Repeated),
-        None => Ok(value),
-    }
-}
-
 /// A number of 1 to 3 decimal digits.
 fn number(digits: &str) -> Option<u8> {
     let is_number = digits.bytes().all(|digit| digit.is_ascii_digit());
     is_number.then(|| digits.parse().ok())?
-}
-
-/// Lowercase hexadecimal digits of this many bytes.
-pub(super) fn bytes<const N: usize>(digits: &str) -> Option<[u8; N]> {
-    let mut bytes = [0; N];
-    let is_upper = digits.bytes().any(|digit| digit.is_ascii_uppercase());
-    (!is_upper && hex::decode_to_slice(digits, &mut bytes).is_ok()).then_some(bytes)
 }
 
 #[cfg(test)]
@@ -177,7 +133,8 @@ mod tests {
 
     use super::*;
     use crate::crypto::Identity;
-    use crate::crypto::cpace::{Exchange, Generator, SHARE_LEN};
+    use crate::crypto::cpace::{Exchange, Generator, SHARE_LEN, Share, ShareError};
+    use crate::crypto::share_attribute::SHARE;
 
     const SDP: &str = "v=0\r\nm=application 9 UDP/DTLS/SCTP webrtc-datachannel\r\na=mid:0\r\n";
 

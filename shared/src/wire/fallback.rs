@@ -1,7 +1,7 @@
 //! What two peers say to each other about the WebSocket fallback: one line in their session
 //! descriptions, and the records of a link inside its encryption.
 
-use super::description::{bytes, only_value};
+use crate::sdp_attribute::{bytes, only_value};
 
 /// The name of the attribute.
 const ATTRIBUTE: &str = "easypeers-fallback";

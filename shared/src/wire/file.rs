@@ -4,10 +4,10 @@
 //! A message is a byte for its kind and then its fields. Unknown kinds are skipped, and so are bytes after the last field.
 
 use super::item::{ItemError, MAX_NAME};
-use super::varint::{self, ReadError, Reader};
+use crate::varint::{self, ReadError, Reader};
 
-/// Bytes of every chunk but the last. A power of two, so a chunk is a subtree of BLAKE3.
-pub const CHUNK: usize = 256 << 10;
+/// Bytes of every chunk but the last: 256 KiB.
+pub const CHUNK: usize = crate::crypto::file_tree::CHUNK;
 
 /// Chunks that a sender may be ahead of what the receiver has written: 16 MiB, or 100 MB/s at 150 ms.
 pub const WINDOW: u64 = 64;

@@ -14,7 +14,7 @@
 
 use sha1::{Digest, Sha1};
 
-use super::varint::{self, ReadError, Reader};
+use crate::varint::{self, ReadError, Reader};
 
 /// The longest name of a channel or handler, and the longest media type, in bytes.
 pub const MAX_NAME: usize = 255;

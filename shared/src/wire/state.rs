@@ -9,8 +9,8 @@
 //! | author | 20 |
 //! | value | length and UTF-8: JSON, or empty if the key is deleted |
 
-use super::varint::{self, ReadError, Reader};
 use crate::PeerId;
+use crate::varint::{self, ReadError, Reader};
 
 /// The first byte of a list of writes.
 pub const FORMAT: u8 = 1;

@@ -8,7 +8,7 @@ use crate::crypto::Identity;
 use crate::crypto::kept::{DocumentKeys, Kind};
 use crate::crypto::record::Record;
 use crate::store::{Action, Request};
-use crate::wire::varint::Reader;
+use crate::varint::Reader;
 
 fn keys(seed: u8) -> [Arc<Key>; 2] {
     let edit: Key = Key::edit_text(&[seed; 32]).parse().unwrap();

@@ -3,8 +3,6 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::crypto::Identity;
-use crate::crypto::record::{MAX_NAME, MAX_PROFILE, Record};
-use crate::wire::frame::{Addition, Frame, MAX_RECORDS, Members};
 
 const ADDRESS: PeerId = PeerId::new([7; 20]);
 
@@ -15,7 +13,7 @@ fn vector(name: &str) -> Value {
     all[name].clone()
 }
 
-fn room() -> InfoHash {
+pub(crate) fn room() -> InfoHash {
     InfoHash::of_topic("a topic")
 }
 
@@ -24,14 +22,14 @@ fn login(text: &Value) -> Result<Login, PassError> {
 }
 
 /// The writer's pass with one other claim.
-fn pass_with(claim: &str, value: Value) -> Result<Arc<Pass>, PassError> {
+pub(crate) fn pass_with(claim: &str, value: Value) -> Result<Arc<Pass>, PassError> {
     let claims = jwt::claims(vector("writer")["pass"].as_str().unwrap());
     let mut claims: Value = claims.unwrap().parse().unwrap();
     claims[claim] = value;
     Pass::parse(&sign(&Identity::from_seed(&[1; 32]), &claims))
 }
 
-fn user_of_size(bytes: usize) -> Value {
+pub(crate) fn user_of_size(bytes: usize) -> Value {
     json!({"id": "x".repeat(bytes - r#"{"id":""}"#.len())})
 }
 
@@ -117,30 +115,6 @@ fn claims_out_of_their_range_are_refused() {
     ] {
         assert_eq!(pass_with(claim, value), Err(expected), "{claim}");
     }
-}
-
-#[test]
-fn a_frame_holds_half_as_many_of_the_largest_records_with_passes() {
-    let pass = pass_with("user", user_of_size(MAX_USER)).unwrap();
-    let (name, profile) = ("n".repeat(MAX_NAME), "1".repeat(MAX_PROFILE));
-    let (identity, about) = (Identity::from_seed(&[2; 32]), Some((&*name, &*profile)));
-    let record = Record::sign_with_pass(
-        &identity,
-        &room(),
-        u64::MAX,
-        about,
-        Some([0; 64]),
-        Some(pass),
-    );
-    let record = Arc::new(record);
-    let frame = Addition::from(Members {
-        records: vec![record; MAX_RECORDS / 2],
-        ..Members::default()
-    });
-    let mut bytes = Vec::new();
-    frame.encode(&mut bytes);
-    assert!(bytes.len() <= Frame::LONGEST);
-    assert_eq!(Addition::decode(&bytes), Ok(Some(frame)));
 }
 
 proptest! {

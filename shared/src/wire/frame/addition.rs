@@ -9,8 +9,8 @@ use super::{
     Direct, FrameError, FrameFields, HEADER_LEN, Index, Latest, Members, Missed, Mute, Passes,
     Present, Receipt, Roster, Summary, Tree, U64_LEN, write_numbers,
 };
+use crate::varint::Reader;
 use crate::wire::frame::extra::{Extra, Progress};
-use crate::wire::varint::Reader;
 
 macro_rules! additions {
     ($($(#[$doc:meta])* $kind:ident),* $(,)?) => {

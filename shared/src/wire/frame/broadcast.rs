@@ -12,7 +12,7 @@ use super::{
 use crate::crypto::manifest::CHUNK;
 use crate::crypto::place::Lane;
 use crate::id::ID_LEN;
-use crate::wire::varint::{self, Reader};
+use crate::varint::{self, Reader};
 use crate::{MessageId, PeerId};
 
 /// GOSSIP: a broadcast.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, read_rest, write_numbers};
 use crate::crypto::envelope::{Content, MAX_PAYLOAD};
 use crate::crypto::part::MAX_PARTS;
-use crate::wire::varint::Reader;
+use crate::varint::Reader;
 
 /// A flag of DIRECT: the message is text.
 const TEXT: u8 = 1;

@@ -3,8 +3,8 @@
 //! The connections of a link end together. A *round* lasts from one such end to the next, and frames of an earlier round mean nothing.
 
 use super::{FrameError, FrameFields, HEADER_LEN, U64_LEN, read_rest, write_numbers};
+use crate::varint::Reader;
 use crate::wire::sdp::MAX_SDP;
-use crate::wire::varint::Reader;
 
 /// What an [`Extra`] does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

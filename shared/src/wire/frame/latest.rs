@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use super::{FrameError, FrameFields, HEADER_LEN, read_list, read_rest, write_numbers};
+use crate::varint::Reader;
 use crate::wire::item::{Item, ItemKind};
-use crate::wire::varint::Reader;
 
 /// A flag: the values are for the receiver alone.
 const DIRECT: u8 = 1;

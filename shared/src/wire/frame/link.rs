@@ -7,7 +7,7 @@ use super::{
 use crate::PeerId;
 use crate::crypto::admission::Proof;
 use crate::id::ID_LEN;
-use crate::wire::varint::Reader;
+use crate::varint::Reader;
 
 /// AUTH, the first frame of both sides: proves the sender's identity and that it knows the topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use crate::PeerId;
 use crate::crypto::pass::MAX_JWT;
 use crate::crypto::record::{self, Record};
 use crate::id::ID_LEN;
-use crate::wire::varint::Reader;
+use crate::varint::Reader;
 
 /// Members that a list holds, without its owner.
 pub const MAX_MEMBERS: usize = 2000;

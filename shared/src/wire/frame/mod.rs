@@ -46,8 +46,8 @@ pub use tree::{Prefix, Summary, Tree};
 
 use std::sync::Arc;
 
-use super::varint::{self, ReadError, Reader};
 use crate::id::{ID_LEN, Id};
+use crate::varint::{self, ReadError, Reader};
 
 /// Bytes of an envelope or a sealed message: the largest message, 64 KiB, and what is around it.
 pub const MAX_BODY: usize = (64 << 10) + 1024;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{FLOODED, FrameError, FrameFields, HEADER_LEN, MAX_BODY, read_rest, write_bytes};
 use crate::crypto::PublicKeys;
 use crate::id::ID_LEN;
-use crate::wire::varint::Reader;
+use crate::varint::Reader;
 use crate::{MessageId, PeerId};
 
 /// ROUTE: a sealed message on its way to its receiver.

@@ -7,7 +7,7 @@ use super::{
     list_len, read_ids, read_list, read_rest, write_bytes, write_ids,
 };
 use crate::id::ID_LEN;
-use crate::wire::varint::{self, Reader};
+use crate::varint::{self, Reader};
 use crate::{MessageId, PeerId};
 
 /// LINK_REQUEST: walks through the mesh until it finds a member for its purpose.

@@ -3,7 +3,7 @@
 use super::{
     FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, list_len, read_list, write_numbers,
 };
-use crate::wire::varint::Reader;
+use crate::varint::Reader;
 
 /// The first 4 bytes of an address or of a message's id.
 pub type Prefix = [u8; 4];

@@ -3,17 +3,17 @@
 
 use serde_json::Value;
 
-use super::admission::{Party, Role, Transcript};
-use super::envelope::{Content, Draft, Envelope, Kind, bridged_id};
-use super::manifest::{CHUNK, Manifest};
-use super::part::Part;
-use super::{Identity, Secret, TopicKey, hmac_sha256, seal};
+use crate::crypto::admission::{Party, Role, Transcript};
+use crate::crypto::envelope::{Content, Draft, Envelope, Kind, bridged_id};
+use crate::crypto::manifest::{CHUNK, Manifest};
+use crate::crypto::part::Part;
+use crate::crypto::{Identity, Secret, TopicKey, hmac_sha256, seal};
 use crate::wire::description::Hello;
 use crate::wire::frame::{Auth, Frame};
 use crate::{InfoHash, PeerId};
 
 fn vectors() -> Value {
-    serde_json::from_str(include_str!("../../vectors/crypto.json")).unwrap()
+    serde_json::from_str(include_str!("../vectors/crypto.json")).unwrap()
 }
 
 fn text(value: &Value) -> &str {

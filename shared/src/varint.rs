@@ -1,6 +1,11 @@
 //! The numbers of the peer protocol: unsigned LEB128, seven bits a byte, lowest bits first, in the
 //! shortest form. Also a reader of fields, which never reads past the end.
 
+#![cfg_attr(
+    not(test),
+    warn(clippy::arithmetic_side_effects, clippy::indexing_slicing)
+)]
+
 use crate::{MessageId, PeerId};
 
 /// Why a field cannot be read.
