@@ -1,7 +1,13 @@
-//! Limits for each client address: open WebSockets, open HTTP sockets, how many WebSockets and requests are new
-//! in a second, how many messages all its WebSockets send, and how many offers are relayed for them. For IPv6 that
-//! is a /64, and a /48 counts as eight of them. An IPv4 address counts as such even if it is mapped into IPv6.
-//! Loopback has no limits, because behind a reverse proxy on this host all clients would count as one.
+//! Limits for each IP address, so that opening more connections does not give a client more of the tracker.
+//!
+//! An address has a limit on its open sockets, and rate limits on upgrades, fallback links, HTTP requests,
+//! messages and relayed offers. Each open socket holds a [`Slot`], through which its messages are charged.
+//!
+//! One IPv6 user has many addresses, so a whole /64 counts as one address. Its /48 is charged too, and has
+//! eight times the limits. For example, `2001:db8:1:2::9` is charged to `2001:db8:1:2::/64` and to
+//! `2001:db8:1::/48`, and is refused if either is at its limit. An IPv4-mapped address counts as IPv4.
+//!
+//! Loopback has no limits, because all clients behind a reverse proxy on this machine would share them.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
@@ -15,58 +21,57 @@ use super::allowance::MessageRate;
 use crate::settings::Settings;
 use crate::settings::networks::Networks;
 
-/// Seconds' worth of upgrades that a client may make at once.
+/// The burst of upgrades, fallback links and HTTP requests, in seconds of their rates.
 const UPGRADE_BURST: f32 = 10.0;
 
-/// Links through the tracker that one client may have: six, and two more while it exchanges neighbours.
+/// The fallback links that one peer needs: six, and two more while it exchanges neighbours.
 pub(crate) const LINKS_PER_CLIENT: usize = 8;
 
-/// HTTP requests that a client may send for each upgrade. A browser that opens the page asks for about
-/// ten files.
+/// The rate of HTTP requests, as a multiple of the rate of upgrades. The demo page loads about ten files.
 const REQUESTS_PER_UPGRADE: f32 = 10.0;
 
-/// Messages that all connections of an address may send, for each that one of them may. A thousand clients
-/// of one campus send a hundred a second, and 11,000 when all return at once.
+/// The message rate of an address, as a multiple of the rate of one connection. A thousand clients behind
+/// one address send a hundred messages a second, and 11,000 when they all reconnect at once.
 const CONNECTIONS_AT_FULL_RATE: u32 = 10;
 
-/// Peers that a site may have in all swarms, for each connection that one address may have. A campus of a
-/// thousand clients has sixty torrents each.
+/// A site may announce this many peers for each connection that `--max-connections-per-address` allows.
+/// By default, that suffices for a thousand clients with sixty torrents each.
 const PEERS_PER_CONNECTION: usize = 60;
 
-/// Sockets that a tracker with all its `--max-connections` still takes, to answer HTTP requests.
+/// The sockets that are accepted beyond `--max-connections`, so that a full tracker still answers HTTP requests.
 pub(crate) const HTTP_RESERVE: usize = 224;
 
-/// As many of these are for this host alone, where health checks come from.
+/// This many of the reserved sockets are kept for this machine, where health checks come from.
 pub(crate) const LOCAL_RESERVE: usize = 16;
 
-/// The part of all sockets that one address may use for HTTP. It takes more than a few addresses to
-/// keep others out.
+/// One address may use all sockets divided by this number for HTTP, so a few addresses cannot lock others out.
 const HTTP_SHARE: usize = 8;
-/// How many clients an IPv6 /48 counts as. It has 65,536 networks of /64, and some rented servers come
-/// with one.
+
+/// An IPv6 /48 has the limits of this many addresses. It contains 65,536 /64 networks, and some rented
+/// servers come with a whole /48.
 const SITE_CLIENTS: usize = 8;
 
-/// What counts as one client.
+/// The source of traffic that usage is charged to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Client {
-    /// An IPv4 address, or the first address of an IPv6 network.
+pub(crate) enum Source {
+    /// An IPv4 address, or the first address of an IPv6 /64.
     Address(IpAddr),
-    /// A connection from loopback. A proxy on this host may hide many clients behind that address.
+    /// A connection from loopback. A proxy on this machine may hide many clients behind that address.
     Connection(u64),
-    /// The first 48 bits of an IPv6 address, which count as [`SITE_CLIENTS`].
+    /// The first 48 bits of an IPv6 address.
     Site([u16; 3]),
 }
 
-impl Client {
-    /// The client of a connection.
+impl Source {
+    /// The source of the connection with this address and id.
     pub(crate) fn new(address: IpAddr, connection: u64) -> Self {
         match address.to_canonical().is_loopback() {
             true => Self::Connection(connection),
-            false => Self::of(address),
+            false => Self::of_address(address),
         }
     }
 
-    fn site(address: IpAddr) -> Option<Self> {
+    fn of_ipv6_site(address: IpAddr) -> Option<Self> {
         let IpAddr::V6(address) = address.to_canonical() else {
             return None;
         };
@@ -74,19 +79,19 @@ impl Client {
         Some(Self::Site([a, b, c]))
     }
 
-    fn size(self) -> usize {
+    fn limit_multiplier(self) -> usize {
         match self {
             Self::Site(_) => SITE_CLIENTS,
             Self::Address(_) | Self::Connection(_) => 1,
         }
     }
 
-    fn rate(self, Rate { per_second, burst }: Rate) -> Rate {
-        let size = self.size() as f32;
-        Rate::new(per_second * size, burst * size)
+    fn scale(self, Rate { per_second, burst }: Rate) -> Rate {
+        let multiplier = self.limit_multiplier() as f32;
+        Rate::new(per_second * multiplier, burst * multiplier)
     }
 
-    fn of(address: IpAddr) -> Self {
+    fn of_address(address: IpAddr) -> Self {
         Self::Address(match address.to_canonical() {
             v4 @ IpAddr::V4(_) => v4,
             IpAddr::V6(v6) => {
@@ -106,18 +111,19 @@ pub(crate) enum Phase {
     WebSocket,
 }
 
-/// What all connections of a site have together: of an IPv4 address, or of a /48.
+/// Totals over all connections of a site, which is an IPv4 address or an IPv6 /48.
 #[derive(Debug, Default)]
 pub(crate) struct SiteTotals {
-    /// Bytes that they draw on the [`Budget`](super::budget::Budget).
+    /// The buffered bytes that count against the [`Budget`](super::budget::Budget).
     pub(crate) buffered: AtomicI64,
-    /// Peers that they announced and did not stop.
+    /// The peers that are in swarms now.
     peers: AtomicUsize,
 }
 
+/// The open sockets and the token buckets of one [`Source`].
 #[derive(Debug)]
-struct Use {
-    /// By [`Phase`].
+struct Usage {
+    /// Indexed by [`Phase`].
     open: [usize; 2],
     upgrades: TokenBucket,
     links: TokenBucket,
@@ -127,11 +133,11 @@ struct Use {
     totals: Arc<SiteTotals>,
 }
 
-/// See the module.
+/// The configured limits, and the usage of every address that was active recently.
 #[derive(Debug)]
 pub(crate) struct AddressLimits {
-    clients: DashMap<Client, Use>,
-    /// By [`Phase`].
+    usage: DashMap<Source, Usage>,
+    /// Indexed by [`Phase`].
     max_open: [usize; 2],
     max_peers: usize,
     upgrade_rate: Rate,
@@ -139,44 +145,45 @@ pub(crate) struct AddressLimits {
     request_rate: Rate,
     message_rate: Rate,
     offer_rate: Rate,
-    trusted: Networks,
+    trusted_proxies: Networks,
 }
 
-/// One of the connections that an address may have. Dropping it makes room for another.
+/// Counts one open socket against its address's limit until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Slot {
-    addresses: Arc<AddressLimits>,
-    client: Client,
+    limits: Arc<AddressLimits>,
+    source: Source,
     phase: Phase,
     totals: Arc<SiteTotals>,
-    /// The same for its /48.
+    /// For an IPv6 address, the slot that the socket also holds in its /48.
     site: Option<Box<Self>>,
 }
 
 impl Slot {
-    /// Whether the address may send this many messages more. If so, they are counted.
+    /// Charges messages to the address's rate limit. Returns false if that limit is used up.
     pub(crate) fn may_send(&self, now_ms: u64, messages: f32) -> bool {
-        let rate = self.addresses.message_rate;
-        self.charge(now_ms, messages, rate, |used| &mut used.messages)
+        let rate = self.limits.message_rate;
+        self.charge(now_ms, messages, rate, |usage| &mut usage.messages)
     }
 
-    /// The same for the offers of an announce, which are to be relayed.
+    /// Charges offers to the address's rate limit. Returns false if they must not be relayed.
     pub(crate) fn may_relay(&self, now_ms: u64, offers: f32) -> bool {
-        let rate = self.addresses.offer_rate;
-        self.charge(now_ms, offers, rate, |used| &mut used.offers)
+        let rate = self.limits.offer_rate;
+        self.charge(now_ms, offers, rate, |usage| &mut usage.offers)
     }
 
     pub(crate) fn totals(&self) -> &Arc<SiteTotals> {
         &self.site.as_deref().unwrap_or(self).totals
     }
 
-    /// Whether a connection with this many peers may not add more, because its site has too many.
-    pub(crate) fn has_all_peers(&self, peers: usize) -> bool {
-        let in_all = self.totals().peers.load(Ordering::Relaxed);
-        peers >= PEERS_PER_CONNECTION && in_all >= self.addresses.max_peers
+    /// Whether a connection with this many peers may not add more, because its site has too many. A connection
+    /// with few peers is exempt, so one client cannot lock out the others of its site.
+    pub(crate) fn is_at_peer_limit(&self, peers: usize) -> bool {
+        let site_peers = self.totals().peers.load(Ordering::Relaxed);
+        peers >= PEERS_PER_CONNECTION && site_peers >= self.limits.max_peers
     }
 
-    /// The connection had `before` peers and now has `after`.
+    /// Updates the site's total when the connection's number of peers changes.
     pub(crate) fn count_peers(&self, before: usize, after: usize) {
         let change = after.wrapping_sub(before);
         self.totals().peers.fetch_add(change, Ordering::Relaxed);
@@ -187,30 +194,30 @@ impl Slot {
         now_ms: u64,
         tokens: f32,
         rate: Rate,
-        bucket: fn(&mut Use) -> &mut TokenBucket,
+        bucket: fn(&mut Usage) -> &mut TokenBucket,
     ) -> bool {
         let now = Duration::from_millis(now_ms);
-        let used = self.addresses.clients.get_mut(&self.client);
-        let has_any = used.is_none_or(|mut used| {
-            bucket(&mut used).charge_if_any(now, self.client.rate(rate), tokens)
+        let usage = self.limits.usage.get_mut(&self.source);
+        let has_tokens = usage.is_none_or(|mut usage| {
+            bucket(&mut usage).charge_if_any(now, self.source.scale(rate), tokens)
         });
-        let site = self.site.as_ref().filter(|_| has_any);
-        has_any && site.is_none_or(|site| site.charge(now_ms, tokens, rate, bucket))
+        let site = self.site.as_ref().filter(|_| has_tokens);
+        has_tokens && site.is_none_or(|site| site.charge(now_ms, tokens, rate, bucket))
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        if let Some(mut client) = self.addresses.clients.get_mut(&self.client) {
-            let open = &mut client.open[self.phase as usize];
+        if let Some(mut source) = self.limits.usage.get_mut(&self.source) {
+            let open = &mut source.open[self.phase as usize];
             *open = open.saturating_sub(1);
         }
     }
 }
 
-/// The address has as many connections as it may.
+/// The address or its /48 has reached its limit of open sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct TooMany;
+pub(crate) struct TooManySockets;
 
 impl AddressLimits {
     pub(crate) fn new(settings: &Settings) -> Self {
@@ -219,25 +226,25 @@ impl AddressLimits {
         let requests = upgrades * REQUESTS_PER_UPGRADE;
         let messages = settings.max_messages_per_second;
         let messages = MessageRate::new(messages.saturating_mul(CONNECTIONS_AT_FULL_RATE));
-        let most = settings.max_connections_per_address;
+        let limit = settings.max_connections_per_address;
         let share = (settings.max_connections + HTTP_RESERVE) / HTTP_SHARE;
         Self {
-            clients: DashMap::new(),
-            max_open: [most.min(share), most],
-            // One connection always has its own limit.
-            max_peers: (most.saturating_mul(PEERS_PER_CONNECTION))
+            usage: DashMap::new(),
+            max_open: [limit.min(share), limit],
+            // A single connection must be able to reach `--max-swarms-per-connection`.
+            max_peers: (limit.saturating_mul(PEERS_PER_CONNECTION))
                 .max(settings.max_swarms_per_connection),
             upgrade_rate: Rate::new(upgrades, upgrades * UPGRADE_BURST),
             link_rate: Rate::new(links, links * UPGRADE_BURST),
             request_rate: Rate::new(requests, requests * UPGRADE_BURST),
             message_rate: messages.into(),
             offer_rate: messages.offers(),
-            trusted: Networks::new(&settings.trusted_proxy),
+            trusted_proxies: Networks::new(&settings.trusted_proxy),
         }
     }
 
     pub(crate) fn is_trusted(&self, address: IpAddr) -> bool {
-        self.trusted.contains(address)
+        self.trusted_proxies.contains(address)
     }
 
     /// Counts one more connection. `Ok(None)` means that the address has no limit, `Err` that it
@@ -247,36 +254,36 @@ impl AddressLimits {
         address: IpAddr,
         phase: Phase,
         now_ms: u64,
-    ) -> Result<Option<Slot>, TooMany> {
+    ) -> Result<Option<Slot>, TooManySockets> {
         let is_proxy = phase == Phase::Http && self.is_trusted(address);
         if is_proxy || address.to_canonical().is_loopback() {
             return Ok(None);
         }
-        let site = Client::site(address);
-        let site = site.map(|site| self.count(site, phase, None, now_ms));
+        let site = Source::of_ipv6_site(address);
+        let site = site.map(|site| self.take_slot(site, phase, None, now_ms));
         let site = site.transpose()?.map(Box::new);
-        let slot = self.count(Client::of(address), phase, site, now_ms)?;
+        let slot = self.take_slot(Source::of_address(address), phase, site, now_ms)?;
         Ok(Some(slot))
     }
 
-    fn count(
+    fn take_slot(
         self: &Arc<Self>,
-        client: Client,
+        source: Source,
         phase: Phase,
         site: Option<Box<Slot>>,
         now_ms: u64,
-    ) -> Result<Slot, TooMany> {
-        let mut entry = self.entry(client, now_ms);
+    ) -> Result<Slot, TooManySockets> {
+        let mut entry = self.entry(source, now_ms);
         let open = &mut entry.open[phase as usize];
-        if *open >= self.max_open(client, phase) {
+        if *open >= self.max_open(source, phase) {
             // Dropping the site's slot locks the table again.
             drop(entry);
-            return Err(TooMany);
+            return Err(TooManySockets);
         }
         *open += 1;
         Ok(Slot {
-            addresses: Arc::clone(self),
-            client,
+            limits: Arc::clone(self),
+            source,
             phase,
             totals: Arc::clone(&entry.totals),
             site,
@@ -288,15 +295,15 @@ impl AddressLimits {
         if address.to_canonical().is_loopback() {
             return true;
         }
-        self.take_token(address, now_ms, self.upgrade_rate, |used| {
-            &mut used.upgrades
+        self.take_token(address, now_ms, self.upgrade_rate, |usage| {
+            &mut usage.upgrades
         })
     }
 
     /// Whether the address may open one more socket of a fallback link now.
     pub(crate) fn may_link(&self, address: IpAddr, now_ms: u64) -> bool {
         address.to_canonical().is_loopback()
-            || self.take_token(address, now_ms, self.link_rate, |used| &mut used.links)
+            || self.take_token(address, now_ms, self.link_rate, |usage| &mut usage.links)
     }
 
     /// Whether the address may send one more HTTP request now.
@@ -304,8 +311,8 @@ impl AddressLimits {
         if address.to_canonical().is_loopback() {
             return true;
         }
-        self.take_token(address, now_ms, self.request_rate, |used| {
-            &mut used.requests
+        self.take_token(address, now_ms, self.request_rate, |usage| {
+            &mut usage.requests
         })
     }
 
@@ -314,49 +321,53 @@ impl AddressLimits {
         address: IpAddr,
         now_ms: u64,
         rate: Rate,
-        bucket: impl Fn(&mut Use) -> &mut TokenBucket,
+        bucket: impl Fn(&mut Usage) -> &mut TokenBucket,
     ) -> bool {
         let now = Duration::from_millis(now_ms);
-        let take = |client: Client| {
-            let mut entry = self.entry(client, now_ms);
-            bucket(&mut entry).take(now, client.rate(rate))
+        let take = |source: Source| {
+            let mut entry = self.entry(source, now_ms);
+            bucket(&mut entry).take(now, source.scale(rate))
         };
-        // The site last: a client that is refused does not use up what others there have.
-        take(Client::of(address)) && Client::site(address).is_none_or(take)
+        // The /48 is charged last, so that a refused address does not use up the tokens of its neighbours.
+        take(Source::of_address(address)) && Source::of_ipv6_site(address).is_none_or(take)
     }
 
-    fn max_open(&self, client: Client, phase: Phase) -> usize {
-        let most = self.max_open[phase as usize];
-        match (client, phase) {
-            // Two shares: no single site keeps others out either.
-            (Client::Site(_), Phase::Http) => most.saturating_mul(2),
-            _ => most.saturating_mul(client.size()),
+    fn max_open(&self, source: Source, phase: Phase) -> usize {
+        let limit = self.max_open[phase as usize];
+        match (source, phase) {
+            // Eight times the limit could be all HTTP sockets, so a /48 gets only twice as many.
+            (Source::Site(_), Phase::Http) => limit.saturating_mul(2),
+            _ => limit.saturating_mul(source.limit_multiplier()),
         }
     }
 
-    fn entry(&self, client: Client, now_ms: u64) -> dashmap::mapref::one::RefMut<'_, Client, Use> {
+    fn entry(
+        &self,
+        source: Source,
+        now_ms: u64,
+    ) -> dashmap::mapref::one::RefMut<'_, Source, Usage> {
         let now = Duration::from_millis(now_ms);
-        self.clients.entry(client).or_insert_with(|| Use {
+        self.usage.entry(source).or_insert_with(|| Usage {
             open: [0; 2],
-            upgrades: TokenBucket::full(now, client.rate(self.upgrade_rate)),
-            links: TokenBucket::full(now, client.rate(self.link_rate)),
-            requests: TokenBucket::full(now, client.rate(self.request_rate)),
-            messages: TokenBucket::full(now, client.rate(self.message_rate)),
-            offers: TokenBucket::full(now, client.rate(self.offer_rate)),
+            upgrades: TokenBucket::full(now, source.scale(self.upgrade_rate)),
+            links: TokenBucket::full(now, source.scale(self.link_rate)),
+            requests: TokenBucket::full(now, source.scale(self.request_rate)),
+            messages: TokenBucket::full(now, source.scale(self.message_rate)),
+            offers: TokenBucket::full(now, source.scale(self.offer_rate)),
             totals: Arc::default(),
         })
     }
 
     /// Forgets addresses without connections once their burst is available again.
-    pub(crate) fn tidy(&self, now_ms: u64) {
+    pub(crate) fn forget_idle(&self, now_ms: u64) {
         let now = Duration::from_millis(now_ms);
-        self.clients.retain(|client, used| {
-            used.open != [0; 2]
-                || !(used.upgrades).is_full(now, client.rate(self.upgrade_rate))
-                || !(used.links).is_full(now, client.rate(self.link_rate))
-                || !(used.requests).is_full(now, client.rate(self.request_rate))
-                || !(used.messages).is_full(now, client.rate(self.message_rate))
-                || !(used.offers).is_full(now, client.rate(self.offer_rate))
+        self.usage.retain(|source, usage| {
+            usage.open != [0; 2]
+                || !(usage.upgrades).is_full(now, source.scale(self.upgrade_rate))
+                || !(usage.links).is_full(now, source.scale(self.link_rate))
+                || !(usage.requests).is_full(now, source.scale(self.request_rate))
+                || !(usage.messages).is_full(now, source.scale(self.message_rate))
+                || !(usage.offers).is_full(now, source.scale(self.offer_rate))
         });
     }
 }
@@ -442,7 +453,7 @@ mod tests {
                 assert!(addresses.may_upgrade(text.parse().unwrap(), 0));
             }
         }
-        assert!(addresses.clients.is_empty());
+        assert!(addresses.usage.is_empty());
     }
 
     #[test]
@@ -452,8 +463,8 @@ mod tests {
             ..Settings::default()
         }));
         let take = |text: &str, phase| addresses.take(text.parse().unwrap(), phase, 0);
-        let most = (16 + HTTP_RESERVE) / 8;
-        let held: Vec<_> = (0..most)
+        let limit = (16 + HTTP_RESERVE) / 8;
+        let held: Vec<_> = (0..limit)
             .map(|_| take("192.0.2.1", Phase::Http).unwrap())
             .collect();
         assert!(take("192.0.2.1", Phase::Http).is_err());
@@ -473,10 +484,10 @@ mod tests {
                 .count(),
             10
         );
-        addresses.tidy(5_000);
-        assert_eq!(addresses.clients.len(), 1);
-        addresses.tidy(11_000);
-        assert!(addresses.clients.is_empty());
+        addresses.forget_idle(5_000);
+        assert_eq!(addresses.usage.len(), 1);
+        addresses.forget_idle(11_000);
+        assert!(addresses.usage.is_empty());
     }
 
     #[test]

@@ -7,7 +7,7 @@ use indexmap::map::Entry;
 use indexmap::{IndexMap, IndexSet};
 use rand::{Rng, RngExt};
 
-use super::address_limits::Client;
+use super::address_limits::Source;
 use super::role::{Among, Role};
 
 /// The unit among which resources are shared fairly. One client can have any number of connections and peer
@@ -21,16 +21,16 @@ pub(crate) enum Site {
     Single(u64),
 }
 
-impl From<Client> for Site {
-    fn from(client: Client) -> Self {
-        match client {
-            Client::Address(IpAddr::V4(address)) => Self::V4(address),
-            Client::Address(IpAddr::V6(address)) => {
+impl From<Source> for Site {
+    fn from(source: Source) -> Self {
+        match source {
+            Source::Address(IpAddr::V4(address)) => Self::V4(address),
+            Source::Address(IpAddr::V6(address)) => {
                 let [a, b, c, ..] = address.segments();
                 Self::V6([a, b, c])
             }
-            Client::Site(site) => Self::V6(site),
-            Client::Connection(connection) => Self::Single(connection),
+            Source::Site(site) => Self::V6(site),
+            Source::Connection(connection) => Self::Single(connection),
         }
     }
 }
@@ -167,8 +167,8 @@ mod tests {
 
     #[test]
     fn a_site_is_an_ipv4_address_an_ipv6_48_or_a_connection_of_this_host() {
-        let client = |text: &str, connection| Client::new(text.parse().unwrap(), connection);
-        let site = |text, connection| Site::from(client(text, connection));
+        let source = |text: &str, connection| Source::new(text.parse().unwrap(), connection);
+        let site = |text, connection| Site::from(source(text, connection));
         assert_eq!(site("192.0.2.1", 1), site("::ffff:192.0.2.1", 2));
         assert_ne!(site("192.0.2.1", 1), site("192.0.2.2", 1));
         assert_eq!(site("2001:db8:1::1", 1), site("2001:db8:1:ffff::1", 2));

@@ -70,7 +70,7 @@ async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken
             state.metrics.swarms_gave_way.inc_by(gave_way);
             let changed = expired.changed.into_iter();
             changed.for_each(|info_hash| state.counts_changed(info_hash));
-            state.addresses.tidy(now_ms);
+            state.addresses.forget_idle(now_ms);
             if let Some(relay) = state.relay.get() {
                 relay.report(&state.usage, now_ms);
             }

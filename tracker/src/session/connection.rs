@@ -11,7 +11,7 @@ use easypeers_proto::InfoHash;
 use rustls::ServerConnection;
 
 use crate::clock::Clock;
-use crate::core::address_limits::{Client, Slot};
+use crate::core::address_limits::{Slot, Source};
 use crate::core::budget::{Account, FREE};
 use crate::core::introductions::{Introductions, Room};
 use crate::core::members::Handle;
@@ -104,7 +104,7 @@ impl Handle for Arc<Connection> {
     }
 
     fn site(&self) -> Site {
-        self.client().into()
+        self.source().into()
     }
 }
 
@@ -143,8 +143,8 @@ impl Connection {
     }
 
     /// Whose connection it is, for limits on all that one client has.
-    pub(crate) fn client(&self) -> Client {
-        Client::new(self.visit().address(), self.id())
+    pub(crate) fn source(&self) -> Source {
+        Source::new(self.visit().address(), self.id())
     }
 
     /// The client's IP address and origin.
@@ -201,9 +201,9 @@ impl Connection {
     }
 
     /// Whether this connection, which has `peers`, may not add more, because its site has too many.
-    pub(super) fn site_has_all_peers(&self, peers: usize) -> bool {
+    pub(super) fn site_is_at_peer_limit(&self, peers: usize) -> bool {
         let slot = self.identity.slot.as_ref();
-        slot.is_some_and(|slot| slot.has_all_peers(peers))
+        slot.is_some_and(|slot| slot.is_at_peer_limit(peers))
     }
 
     /// This connection had `before` peers and now has `after`.
@@ -273,7 +273,7 @@ impl Connection {
     pub(crate) fn as_offerer(&self) -> Offerer {
         Offerer {
             connection: self.id(),
-            site: self.client().into(),
+            site: self.source().into(),
         }
     }
 

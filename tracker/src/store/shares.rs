@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::model::Failure;
-use crate::core::address_limits::Client;
+use crate::core::address_limits::Source;
 use crate::core::site::Site;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -51,7 +51,7 @@ struct Used {
 
 /// `None` for loopback, which has no limits of its own.
 pub(super) fn site_of(address: IpAddr) -> Option<Site> {
-    Some(Client::new(address, 0).into()).filter(|site| !matches!(site, Site::Single(_)))
+    Some(Source::new(address, 0).into()).filter(|site| !matches!(site, Site::Single(_)))
 }
 
 impl Shares {

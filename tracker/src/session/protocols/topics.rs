@@ -170,7 +170,7 @@ impl Session {
         } else if before >= self.state.settings.max_swarms_per_connection {
             let reason = "too many topics on one connection";
             return Err(Fault::Limit(Refused::ConnectionSwarmLimit, reason));
-        } else if connection.site_has_all_peers(before) {
+        } else if connection.site_is_at_peer_limit(before) {
             let reason = "too many topics from your address";
             return Err(Fault::Limit(Refused::AddressSwarmLimit, reason));
         }

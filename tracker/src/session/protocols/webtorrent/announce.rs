@@ -234,7 +234,9 @@ impl Session {
                 "too many swarms on one connection",
             ))
         } else {
-            connection.site_has_all_peers(peers).then_some(SITE_IS_FULL)
+            connection
+                .site_is_at_peer_limit(peers)
+                .then_some(SITE_IS_FULL)
         }
     }
 
