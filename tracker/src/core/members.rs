@@ -65,12 +65,12 @@ pub(crate) struct Swarm<C> {
 /// A node's weight when a cluster distributes a swarm's offers among its nodes. It is the number of
 /// receivers, but in a big swarm only a few of each [`Site`] count.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Shares {
+pub(crate) struct DrawWeights {
     pub(crate) complete: u32,
     pub(crate) incomplete: u32,
 }
 
-impl Shares {
+impl DrawWeights {
     /// The weight of one group of receivers.
     pub(crate) fn among(self, among: Among) -> u32 {
         match among {
@@ -291,14 +291,14 @@ impl<C: Handle> Swarm<C> {
 
     /// This node's weight in the swarm. Counting by site never reduces a role's weight below
     /// [`MAX_SMALL_SWARM`].
-    pub(crate) fn shares(&self) -> Shares {
+    pub(crate) fn weights(&self) -> DrawWeights {
         let of = |role, peers: &IndexMap<PeerId, Peer<C>>| {
             let counted = self.by_site.as_ref().map(|by_site| by_site.counted(role));
             counted.map_or(peers.len(), |counted| {
                 counted.max(peers.len().min(MAX_SMALL_SWARM))
             }) as u32
         };
-        Shares {
+        DrawWeights {
             complete: of(Role::Complete, &self.complete),
             incomplete: of(Role::Incomplete, &self.incomplete),
         }
@@ -307,7 +307,7 @@ impl<C: Handle> Swarm<C> {
     /// This node's weight for one group of receivers, not counting `except`.
     pub(crate) fn eligible(&self, except: &PeerId, among: Among) -> usize {
         let is_among = self.place(except, among).is_some();
-        self.shares().among(among) as usize - usize::from(is_among)
+        self.weights().among(among) as usize - usize::from(is_among)
     }
 
     /// Appends up to `count` distinct random peers other than `except` to `chosen`, in random order. In a

@@ -12,7 +12,7 @@ use easypeers_proto::{InfoHash, PeerId};
 use rand::Rng;
 
 use super::founders::{Founders, Full};
-use super::members::{Change, Handle, Shares, Swarm};
+use super::members::{Change, DrawWeights, Handle, Swarm};
 use super::offer_allocation::OfferAllocation;
 use super::role::{Among, Presence, Role};
 
@@ -48,7 +48,7 @@ pub(crate) struct Request<'a, H> {
     pub(crate) dead: Option<&'a H>,
 }
 
-/// Peers of a swarm on other nodes that offers may go to, in [`Shares`].
+/// Peers of a swarm on other nodes that offers may go to, in [`DrawWeights`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Elsewhere {
     pub(crate) all: u64,
@@ -110,7 +110,7 @@ pub(crate) struct Expired<H> {
     /// The connection of each peer that has expired.
     pub(crate) peers: Vec<H>,
     /// How many swarms were evicted because the tracker is nearly full.
-    pub(crate) gave_way: usize,
+    pub(crate) evicted: usize,
     /// Swarms whose counts changed.
     pub(crate) changed: Vec<InfoHash>,
 }
@@ -261,9 +261,9 @@ impl<H: Handle> Swarms<H> {
     }
 
     /// How many peers of a swarm count when offers are shared out among nodes.
-    pub(crate) fn shares(&self, info_hash: &InfoHash) -> Shares {
+    pub(crate) fn weights(&self, info_hash: &InfoHash) -> DrawWeights {
         let swarm = self.map.get(info_hash);
-        swarm.map(|swarm| swarm.shares()).unwrap_or_default()
+        swarm.map(|swarm| swarm.weights()).unwrap_or_default()
     }
 
     /// The `count` swarms with most peers, the largest first.
@@ -293,7 +293,7 @@ impl<H: Handle> Swarms<H> {
     ) -> Expired<H> {
         let mut expired = Expired {
             peers: Vec::new(),
-            gave_way: 0,
+            evicted: 0,
             changed: Vec::new(),
         };
         let mut surplus = self.founders().surplus();
@@ -305,7 +305,7 @@ impl<H: Handle> Swarms<H> {
             {
                 *left -= 1;
                 gives_way = true;
-                expired.gave_way += 1;
+                expired.evicted += 1;
             }
             let (complete, incomplete) = swarm.expire(|peer| {
                 let is_kept = || peer.connection.keeps_peer() && !peer.connection.has_ended();

@@ -66,8 +66,8 @@ async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken
             for connection in expired.peers {
                 connection.request_peer_check();
             }
-            let gave_way = expired.gave_way as u64;
-            state.metrics.swarms_gave_way.inc_by(gave_way);
+            let evicted = expired.evicted as u64;
+            state.metrics.swarms_evicted.inc_by(evicted);
             let changed = expired.changed.into_iter();
             changed.for_each(|info_hash| state.counts_changed(info_hash));
             state.addresses.forget_idle(now_ms);

@@ -4,9 +4,9 @@
 //! the disk. No thread that serves connections ever waits for the disk.
 
 mod model;
+mod quotas;
 #[cfg(feature = "redis")]
 mod redis;
-mod shares;
 mod sqlite;
 
 use std::net::IpAddr;
@@ -24,13 +24,13 @@ use self::model::{
     DOCUMENT_OVERHEAD, Database, Key, Later, Load, Loaded, RECORD_OVERHEAD, REDIS_CLUSTER, Totals,
     Write,
 };
-use self::shares::{FREE, Shares, site_of};
+use self::quotas::{FREE, SiteQuotas, site_of};
 use crate::clock::{Clock, unix_s};
 use crate::settings::{StoreAddress, StoreSettings};
 use crate::telemetry::metrics::{StoreAction, StoreMetrics};
 
 pub(crate) use self::model::{Failure, Id, Summary};
-pub(crate) use self::shares::Lease;
+pub(crate) use self::quotas::Lease;
 pub(crate) use self::sqlite::file::is_store;
 
 /// A database that takes longer counts as failed. The client tries again.
@@ -99,7 +99,7 @@ impl<'a> Order<'a> {
 pub(crate) struct Store {
     database: Box<dyn Database>,
     settings: StoreSettings,
-    shares: Arc<Shares>,
+    quotas: Arc<SiteQuotas>,
     metrics: Arc<StoreMetrics>,
     clock: Clock,
     /// The last fault in the log, and when it was written.
@@ -189,11 +189,11 @@ impl Store {
             return Ok(None);
         };
         metrics.limit.set(settings.store_max_size as i64);
-        let shares = Shares::new(settings.store_max_per_address, settings.store_max_document);
+        let quotas = SiteQuotas::new(settings.store_max_per_address, settings.store_max_document);
         Ok(Some(Self {
             database: open(address)?,
             settings: settings.clone(),
-            shares: Arc::new(shares),
+            quotas: Arc::new(quotas),
             metrics: Arc::clone(metrics),
             clock,
             logged: Mutex::default(),
@@ -207,7 +207,7 @@ impl Store {
     }
 
     pub(crate) fn lease(&self, client: IpAddr) -> Lease {
-        Lease::new(Arc::clone(&self.shares), site_of(client))
+        Lease::new(Arc::clone(&self.quotas), site_of(client))
     }
 
     /// Serves the `order` that was decoded from `body`. The lease lasts as long as the record or the answer.
@@ -290,12 +290,12 @@ impl Store {
     async fn write(&self, mut write: Write, lease: Lease) -> Result<Bytes, Failure> {
         let (site, start) = (lease.site, self.clock.elapsed());
         let most = write.record.len() as u64 + RECORD_OVERHEAD + DOCUMENT_OVERHEAD;
-        let taken = self.shares.take(site, most, start);
+        let taken = self.quotas.take(site, most, start);
         write.max_growth = taken;
         write.record = Leased::bytes(write.record, lease);
         let written = self.ask(self.database.write(write)).await;
         let growth = written.as_ref().map_or(0, |written| written.growth);
-        self.shares.give_back(site, taken.saturating_sub(growth));
+        self.quotas.give_back(site, taken.saturating_sub(growth));
         let answer = Answer {
             wants_snapshot: written?.length.wants_snapshot(),
             ..Answer::default()
@@ -334,7 +334,7 @@ impl Store {
                         tracing::info!(documents, bytes, "the store is open");
                     }
                 }
-                self.shares.sweep(self.clock.elapsed());
+                self.quotas.sweep(self.clock.elapsed());
                 sleep(LOOK).await;
             }
         };

@@ -178,7 +178,7 @@ pub(crate) struct Metrics {
     pub(crate) topics: IntGauge,
     pub(crate) short_of_cpu: IntGauge,
     pub(crate) peers_expired: IntCounter,
-    pub(crate) swarms_gave_way: IntCounter,
+    pub(crate) swarms_evicted: IntCounter,
     pub(crate) peer_ids_taken_over: IntCounter,
     pub(crate) outbox_messages: IntGauge,
     pub(crate) buffered_bytes: IntGauge,
@@ -343,7 +343,7 @@ impl Metrics {
             topics: b.gauge("topics", "Topics of y-webrtc and Trystero with a subscriber."),
             short_of_cpu: b.gauge("short_of_cpu", "1 while the tracker is so busy that new clients get no compression."),
             peers_expired: b.counter("peers_expired_total", "Peers removed because they stopped announcing."),
-            swarms_gave_way: b.counter(
+            swarms_evicted: b.counter(
                 "swarms_gave_way_total",
                 "Swarms of one peer removed because the tracker was over 90 % full.",
             ),

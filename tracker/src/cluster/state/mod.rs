@@ -340,7 +340,7 @@ impl Node {
     ) -> usize {
         let groups = Among::in_order(offers.incomplete_only).iter();
         let mut draws: Vec<_> = groups
-            .map(|&among| WeightedDraw::new(parts.iter().map(|part| part.shares.among(among))))
+            .map(|&among| WeightedDraw::new(parts.iter().map(|part| part.weights.among(among))))
             .collect();
         let mut batches = vec![Vec::new(); parts.len()];
         let mut left_over = 0;

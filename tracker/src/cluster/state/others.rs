@@ -54,7 +54,7 @@ impl Others {
     pub(crate) fn elsewhere(&self) -> Elsewhere {
         let sum = |among| {
             let parts = self.parts.iter();
-            parts.map(|part| u64::from(part.shares.among(among))).sum()
+            parts.map(|part| u64::from(part.weights.among(among))).sum()
         };
         match self.freshness {
             ViewFreshness::Away => Elsewhere {

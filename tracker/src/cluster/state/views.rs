@@ -6,7 +6,7 @@ use dashmap::DashMap;
 use easypeers_proto::InfoHash;
 use easypeers_proto::cluster::NodeId;
 
-use crate::core::members::Shares;
+use crate::core::members::DrawWeights;
 
 /// How long a view is good enough to send offers to other nodes.
 pub(crate) const FRESH_MS: u64 = 10_000;
@@ -25,7 +25,7 @@ pub(crate) struct Part {
     pub(crate) complete: u32,
     pub(crate) incomplete: u32,
     /// How many of them count when offers are shared out among nodes.
-    pub(crate) shares: Shares,
+    pub(crate) weights: DrawWeights,
 }
 
 /// What was read of one swarm.
@@ -102,7 +102,7 @@ mod tests {
         node: NodeId::new(1),
         complete: 1,
         incomplete: 2,
-        shares: Shares {
+        weights: DrawWeights {
             complete: 1,
             incomplete: 2,
         },

@@ -269,18 +269,18 @@ fn a_crowd_that_left_gives_its_memory_back() {
 
 #[test]
 fn a_site_has_four_shares_of_a_big_swarm() {
-    let shares = |complete, incomplete| Shares {
+    let weights = |complete, incomplete| DrawWeights {
         complete,
         incomplete,
     };
-    assert_eq!(swarm(3, 2).shares(), shares(2, 3));
+    assert_eq!(swarm(3, 2).weights(), weights(2, 3));
     let mut swarm = swarm(30, 20);
-    assert_eq!(swarm.shares(), shares(20, 30));
+    assert_eq!(swarm.weights(), weights(20, 30));
     for number in 0..500 {
         let connection = CAMPUS + number;
         swarm.announce(id(connection), &connection, LEECH, 0);
     }
-    assert_eq!(swarm.shares(), shares(20, 34));
+    assert_eq!(swarm.weights(), weights(20, 34));
     assert_eq!(swarm.eligible(&id(0), Among::All), 53);
     assert_eq!(swarm.eligible(&id(0), Among::Leechers), 33);
     assert_eq!(swarm.eligible(&id(0), Among::Seeders), 20);
@@ -288,13 +288,13 @@ fn a_site_has_four_shares_of_a_big_swarm() {
         let connection = CAMPUS + number;
         swarm.remove(&id(connection), &connection);
     }
-    assert_eq!(swarm.shares(), shares(20, 32));
+    assert_eq!(swarm.weights(), weights(20, 32));
     // Offers must find receivers where all peers are of one site.
     let mut campus = Swarm::new(Site::Single(0));
     for number in CAMPUS..CAMPUS + 100 {
         campus.announce(id(number), &number, LEECH, 0);
     }
-    assert_eq!(campus.shares(), shares(0, 16));
+    assert_eq!(campus.weights(), weights(0, 16));
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::cluster::model::{Entries, Relay, RelayError, Write};
 use crate::cluster::state::views::Part;
 use crate::cluster::state::wanted::{Taken, WaitingOffers};
 use crate::cluster::state::{MAX_VOID, Node, lock};
-use crate::core::members::Shares;
+use crate::core::members::DrawWeights;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::{FrameDropped, Kind, OfferDropped, Operation};
 
@@ -49,13 +49,13 @@ impl Node {
     fn entry(&self, state: &TrackerState, info_hash: InfoHash) -> Write {
         let now_ms = state.clock.now_ms();
         let counts = state.swarms.scrape(info_hash);
-        let shares = state.swarms.shares(&info_hash);
+        let weights = state.swarms.weights(&info_hash);
         let expires_s = self.directory_s(now_ms) + self.keep_ms / 1000;
         let counts = (counts.complete + counts.incomplete > 0).then(|| Counts {
             complete: counts.complete,
             incomplete: counts.incomplete,
-            complete_shares: shares.complete,
-            incomplete_shares: shares.incomplete,
+            complete_shares: weights.complete,
+            incomplete_shares: weights.incomplete,
             expires_s: u32::try_from(expires_s).unwrap_or(u32::MAX),
         });
         Write {
@@ -120,7 +120,7 @@ impl Node {
                     node,
                     complete: counts.complete,
                     incomplete: counts.incomplete,
-                    shares: Shares {
+                    weights: DrawWeights {
                         complete: counts.complete_shares,
                         incomplete: counts.incomplete_shares,
                     },

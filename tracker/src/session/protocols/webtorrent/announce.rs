@@ -103,7 +103,7 @@ impl Session {
             receivers,
             elsewhere: others.as_ref().map(Others::elsewhere),
             now_ms,
-            // A swarm that gave way to others is founded again.
+            // A swarm that was evicted is founded again.
             known_only: self.limit_reached(connection, announce).is_some()
                 && !self.client.has_peer(info_hash, peer_id),
             dead: None,

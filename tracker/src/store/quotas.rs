@@ -33,7 +33,7 @@ const MAX_SITES: usize = 200_000;
 
 /// See the module.
 #[derive(Debug)]
-pub(super) struct Shares {
+pub(super) struct SiteQuotas {
     per_day: u64,
     memory_per_site: u64,
     used: Mutex<Used>,
@@ -54,7 +54,7 @@ pub(super) fn site_of(address: IpAddr) -> Option<Site> {
     Some(Source::new(address, 0).into()).filter(|site| !matches!(site, Site::Single(_)))
 }
 
-impl Shares {
+impl SiteQuotas {
     pub(super) fn new(per_day: u64, max_document: u64) -> Self {
         Self {
             per_day,
@@ -105,16 +105,16 @@ impl Shares {
 /// The memory of one request. Dropping it makes room for others.
 #[derive(Debug)]
 pub(crate) struct Lease {
-    shares: Arc<Shares>,
+    quotas: Arc<SiteQuotas>,
     pub(super) site: Option<Site>,
     /// Above [`FREE`].
     bytes: u64,
 }
 
 impl Lease {
-    pub(super) fn new(shares: Arc<Shares>, site: Option<Site>) -> Self {
+    pub(super) fn new(quotas: Arc<SiteQuotas>, site: Option<Site>) -> Self {
         Self {
-            shares,
+            quotas,
             site,
             bytes: 0,
         }
@@ -123,11 +123,11 @@ impl Lease {
     /// Like [`grow_to`](Self::grow_to), but waits for other requests to end. It gives its own memory
     /// back first, so two that wait never block each other.
     pub(super) async fn wait_for(&mut self, bytes: u64) -> Result<(), Failure> {
-        let shares = Arc::clone(&self.shares);
-        *self = Self::new(Arc::clone(&shares), self.site);
+        let quotas = Arc::clone(&self.quotas);
+        *self = Self::new(Arc::clone(&quotas), self.site);
         let grown = async {
             loop {
-                let freed = shares.freed.notified();
+                let freed = quotas.freed.notified();
                 if self.grow_to(bytes).is_ok() {
                     return;
                 }
@@ -143,7 +143,7 @@ impl Lease {
         if more == 0 {
             return Ok(());
         }
-        let (mut used, most) = (self.shares.used(), self.shares.memory_per_site);
+        let (mut used, most) = (self.quotas.used(), self.quotas.memory_per_site);
         let of_site = self
             .site
             .map(|site| used.memory.get(&site).copied().unwrap_or(0) + more);
@@ -162,7 +162,7 @@ impl Drop for Lease {
         if self.bytes == 0 {
             return;
         }
-        let mut used = self.shares.used();
+        let mut used = self.quotas.used();
         used.all_memory -= self.bytes;
         if let Some(site) = self.site
             && let Some(held) = used.memory.remove(&site)
@@ -170,7 +170,7 @@ impl Drop for Lease {
         {
             used.memory.insert(site, held - self.bytes);
         }
-        self.shares.freed.notify_waiters();
+        self.quotas.freed.notify_waiters();
     }
 }
 
@@ -184,54 +184,54 @@ mod tests {
 
     #[test]
     fn an_allowance_comes_back_within_a_day() {
-        let shares = Shares::new(1000, 0);
-        assert_eq!(shares.take(site(1), 700, DAY), 700);
-        assert_eq!(shares.take(site(1), 700, DAY), 300);
-        assert_eq!(shares.take(site(2), 700, DAY), 700);
-        assert_eq!(shares.take(site_of([127, 0, 0, 1].into()), 5000, DAY), 5000);
-        shares.give_back(site(1), 100);
-        assert_eq!(shares.take(site(1), 700, DAY + DAY / 2), 600);
-        shares.sweep(DAY * 2);
-        assert_eq!(shares.used().paid_until.len(), 1);
-        assert_eq!(shares.take(site(1), 5000, DAY * 9), 1000);
+        let quotas = SiteQuotas::new(1000, 0);
+        assert_eq!(quotas.take(site(1), 700, DAY), 700);
+        assert_eq!(quotas.take(site(1), 700, DAY), 300);
+        assert_eq!(quotas.take(site(2), 700, DAY), 700);
+        assert_eq!(quotas.take(site_of([127, 0, 0, 1].into()), 5000, DAY), 5000);
+        quotas.give_back(site(1), 100);
+        assert_eq!(quotas.take(site(1), 700, DAY + DAY / 2), 600);
+        quotas.sweep(DAY * 2);
+        assert_eq!(quotas.used().paid_until.len(), 1);
+        assert_eq!(quotas.take(site(1), 5000, DAY * 9), 1000);
     }
 
     #[tokio::test(start_paused = true)]
     async fn two_hundred_loads_of_a_megabyte_from_one_address_wait_for_their_turns() {
-        let (shares, mut loads) = (Arc::new(Shares::new(1000, 0)), Vec::new());
+        let (quotas, mut loads) = (Arc::new(SiteQuotas::new(1000, 0)), Vec::new());
         for _ in 0..200 {
-            let mut lease = Lease::new(Arc::clone(&shares), site(1));
+            let mut lease = Lease::new(Arc::clone(&quotas), site(1));
             loads.push(tokio::spawn(async move {
                 lease.wait_for(1_000_000).await.unwrap();
                 // The client reads 400 kB a second.
                 tokio::time::sleep(Duration::from_millis(2500)).await;
             }));
             tokio::time::sleep(Duration::from_millis(25)).await;
-            assert!(shares.used().all_memory <= shares.memory_per_site);
+            assert!(quotas.used().all_memory <= quotas.memory_per_site);
         }
         for load in loads {
             load.await.unwrap();
         }
 
         // A load whose turn never comes is refused.
-        let mut leases = [1, 1].map(|last| Lease::new(Arc::clone(&shares), site(last)));
-        leases[0].grow_to(shares.memory_per_site).unwrap();
+        let mut leases = [1, 1].map(|last| Lease::new(Arc::clone(&quotas), site(last)));
+        leases[0].grow_to(quotas.memory_per_site).unwrap();
         assert_eq!(leases[1].wait_for(1_000_000).await, Err(Failure::Busy));
     }
 
     #[test]
     fn large_requests_of_some_sites_leave_room_for_others_and_for_edits() {
-        let shares = Arc::new(Shares::new(1000, 0));
+        let quotas = Arc::new(SiteQuotas::new(1000, 0));
         let lease = |last, bytes| {
-            let mut lease = Lease::new(Arc::clone(&shares), site(last));
+            let mut lease = Lease::new(Arc::clone(&quotas), site(last));
             lease.grow_to(bytes).map(|()| lease)
         };
-        let most = shares.memory_per_site + FREE;
+        let most = quotas.memory_per_site + FREE;
         let mut held = vec![lease(1, most).unwrap()];
         assert_eq!(lease(1, FREE + 1).err(), Some(Failure::Busy));
         held.extend([2, 3, 4].map(|last| lease(last, most).unwrap()));
         assert!(lease(5, FREE + 1).is_err() && lease(1, FREE).is_ok());
         drop(held);
-        assert!(shares.used().memory.is_empty() && lease(1, most).is_ok());
+        assert!(quotas.used().memory.is_empty() && lease(1, most).is_ok());
     }
 }
