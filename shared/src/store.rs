@@ -21,7 +21,7 @@ pub const WRITER_LEN: usize = 32 + 64;
 pub const REQUEST_HEAD: usize = 105;
 
 /// Bytes of an answer before its records.
-const ANSWER_HEAD: usize = 9;
+const ANSWER_HEADER_LEN: usize = 9;
 
 /// The action of a request that erases its document. [`Action`] cannot gain a variant without breaking programs that match on it.
 /// Apart from this byte, such a request is a load from [`START`].
@@ -215,7 +215,7 @@ impl<'a> Answer<'a> {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let sizes = self.records.iter().map(|(_, record)| 20 + record.len());
-        let mut body = Vec::with_capacity(ANSWER_HEAD + sizes.sum::<usize>());
+        let mut body = Vec::with_capacity(ANSWER_HEADER_LEN + sizes.sum::<usize>());
         body.extend(MAGIC);
         body.push(u8::from(self.is_whole) | u8::from(self.wants_snapshot) << 1);
         body.extend((self.records.len() as u32).to_be_bytes());

@@ -22,7 +22,7 @@ pub use self::pem::PemFile;
 pub use self::secrets::is_public;
 
 /// The most that is read from a pipe or a device, which may never end. Over a million infohashes fit.
-const MAX_STREAM: u64 = 64 << 20;
+const MAX_STREAM_BYTES: u64 = 64 << 20;
 
 /// The largest file of settings or keys, in MiB. Half a million IPv6 addresses fit.
 const MAX_FILE_MIB: u64 = 32;
@@ -31,7 +31,7 @@ const MAX_FILE_MIB: u64 = 32;
 const MAX_LIST_MIB: u64 = 256;
 
 /// The byte order mark.
-const MARK: char = '\u{feff}';
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// The text of a file. It is wiped from memory when dropped.
 pub struct Text {
@@ -114,7 +114,7 @@ fn read_up_to(path: &Path, max_mib: u64) -> io::Result<Zeroizing<Vec<u8>>> {
     // Reserved at once, because a vector that grows leaves copies of a secret in memory.
     let mut bytes = Zeroizing::new(Vec::new());
     bytes.try_reserve(usize::try_from(length).unwrap_or(usize::MAX))?;
-    let most = length + MAX_STREAM;
+    let most = length + MAX_STREAM_BYTES;
     if file.take(most).read_to_end(&mut bytes)? as u64 == most {
         return Err(io::Error::other(
             "it has not ended after 64 MiB; name a file, not a device",
@@ -193,7 +193,7 @@ impl Text {
             RawLine {
                 number,
                 // Files that were joined with `cat` have a mark each.
-                text: valid.trim_matches(|c: char| c.is_whitespace() || c == MARK),
+                text: valid.trim_matches(|c: char| c.is_whitespace() || c == BYTE_ORDER_MARK),
                 is_text: valid.len() == bytes.len() && !valid.contains('\0'),
             }
         });

@@ -12,7 +12,7 @@ use easypeers_proto::http;
 pub const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The most that is read of an answer, in bytes. Only its first line counts.
-const MAX_ANSWER: u64 = 4096;
+const MAX_RESPONSE_BYTES: u64 = 4096;
 
 /// The address at which a program that listens on `ip` is reached from its own machine: loopback
 /// for `0.0.0.0` and `::`.
@@ -49,7 +49,7 @@ pub fn connect(address: SocketAddr, or_ipv4: bool) -> io::Result<TcpStream> {
 pub fn status_line(stream: &mut (impl Read + Write)) -> io::Result<String> {
     stream.write_all(http::get("localhost", "/healthz").as_bytes())?;
     let mut answer = Vec::new();
-    let ended = stream.take(MAX_ANSWER).read_to_end(&mut answer);
+    let ended = stream.take(MAX_RESPONSE_BYTES).read_to_end(&mut answer);
     // A TLS connection may end without a notice. Then what arrived before counts.
     if answer.is_empty() {
         ended?;

@@ -16,9 +16,9 @@ use super::Signature;
 static BASE: LazyLock<Multiples> = LazyLock::new(|| Multiples::of(ED25519_BASEPOINT_POINT));
 
 /// A scalar is below 2^253. It is read as this many pairs of digits of 6 bits, which run from -32 to 31.
-const PAIRS: usize = 22;
-const BITS: usize = 6;
-const HALF: usize = 1 << (BITS - 1);
+const DIGIT_PAIRS: usize = 22;
+const DIGIT_BITS: usize = 6;
+const HALF_RADIX: usize = 1 << (DIGIT_BITS - 1);
 
 /// For each pair of digits, its weight times 1 to 32 times a point: 110 KiB.
 #[derive(Debug)]
@@ -31,15 +31,17 @@ fn times_64(point: EdwardsPoint) -> EdwardsPoint {
 /// The digit at this place, from 0 to 63.
 fn digit(scalar: &Scalar, place: usize) -> usize {
     let byte = |at: usize| scalar.as_bytes().get(at).copied().unwrap_or(0);
-    let (at, shift) = (place * BITS / 8, place * BITS % 8);
-    usize::from(u16::from_le_bytes([byte(at), byte(at + 1)]) >> shift) % (2 * HALF)
+    let (at, shift) = (place * DIGIT_BITS / 8, place * DIGIT_BITS % 8);
+    usize::from(u16::from_le_bytes([byte(at), byte(at + 1)]) >> shift) % (2 * HALF_RADIX)
 }
 
 impl Multiples {
     fn of(mut weight: EdwardsPoint) -> Self {
-        let mut all = Vec::with_capacity(PAIRS * HALF);
-        for _ in 0..PAIRS {
-            all.extend(std::iter::successors(Some(weight), |it| Some(it + weight)).take(HALF));
+        let mut all = Vec::with_capacity(DIGIT_PAIRS * HALF_RADIX);
+        for _ in 0..DIGIT_PAIRS {
+            all.extend(
+                std::iter::successors(Some(weight), |it| Some(it + weight)).take(HALF_RADIX),
+            );
             weight = times_64(times_64(weight));
         }
         Self(all)
@@ -48,13 +50,13 @@ impl Multiples {
     /// Adds the point times the low digit of each pair to the first sum, and times the high digit to the second.
     fn add_to(&self, sums: &mut [EdwardsPoint; 2], scalar: &Scalar) {
         let mut carry = 0;
-        for place in 0..2 * PAIRS {
-            let (sum, row) = (&mut sums[place % 2], &self.0[place / 2 * HALF..]);
+        for place in 0..2 * DIGIT_PAIRS {
+            let (sum, row) = (&mut sums[place % 2], &self.0[place / 2 * HALF_RADIX..]);
             let digit = digit(scalar, place) + carry;
-            carry = usize::from(digit >= HALF);
+            carry = usize::from(digit >= HALF_RADIX);
             match digit {
-                1..HALF => *sum += &row[digit - 1],
-                HALF..64 => *sum -= &row[63 - digit],
+                1..HALF_RADIX => *sum += &row[digit - 1],
+                HALF_RADIX..64 => *sum -= &row[63 - digit],
                 _ => {}
             }
         }

@@ -23,11 +23,11 @@ pub const PUBLIC_KEYS_LEN: usize = 64;
 /// Length of an Ed25519 signature in bytes.
 pub const SIGNATURE_LEN: usize = 64;
 
-/// Keys that are kept decoded. Then it starts anew.
-const RECENT_KEYS: usize = 64;
+/// The most decoded keys in the cache. A full cache is emptied.
+const MAX_RECENT_KEYS: usize = 64;
 
 /// Signatures after which a key gets tables. These take 110 KiB.
-const BUSY: u8 = 16;
+const SIGNATURES_BEFORE_TABLES: u8 = 16;
 
 const TEXT_PREFIX: &str = "easypeers-identity-1:";
 const SIGNING_LABEL: &[u8] = b"easypeers/2 identity ed25519";
@@ -213,7 +213,7 @@ impl RecentKeys {
     fn decode(&mut self, bytes: &[u8; 32]) -> Option<&RecentKey> {
         let Some(at) = self.0.iter().position(|(key, ..)| key.as_bytes() == bytes) else {
             let key = VerifyingKey::from_bytes(bytes).ok()?;
-            if self.0.len() == RECENT_KEYS {
+            if self.0.len() == MAX_RECENT_KEYS {
                 self.0.clear();
             }
             self.0.push((key, 0, None));
@@ -221,7 +221,7 @@ impl RecentKeys {
         };
         let (key, uses, busy) = &mut self.0[at];
         *uses = uses.saturating_add(1);
-        if *uses == BUSY {
+        if *uses == SIGNATURES_BEFORE_TABLES {
             *busy = BusyKey::new(*key);
         }
         self.0.get(at)
@@ -282,7 +282,7 @@ mod tests {
     #[test]
     fn a_decoded_key_is_never_taken_for_another() {
         let mut recent = RecentKeys::default();
-        let identities: Vec<_> = (0..3 * RECENT_KEYS as u8)
+        let identities: Vec<_> = (0..3 * MAX_RECENT_KEYS as u8)
             .map(|seed| Identity::from_seed(&[seed; 32]))
             .collect();
         for _ in 0..2 {
@@ -293,7 +293,7 @@ mod tests {
                 assert!(fits(one.public()));
                 assert_eq!(fits(other.public()), one.address() == other.address());
                 assert!(!fits(&PublicKeys::new([0xff; 64])));
-                assert!(recent.0.len() <= RECENT_KEYS);
+                assert!(recent.0.len() <= MAX_RECENT_KEYS);
             }
         }
     }

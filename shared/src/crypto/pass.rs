@@ -23,7 +23,7 @@ pub const MAX_LIFETIME_MS: u64 = 3_600_000;
 pub const MAX_USER: usize = 512;
 
 /// The longest text of a login, in bytes.
-const MAX_LOGIN: usize = 8 << 10;
+const MAX_LOGIN_BYTES: usize = 8 << 10;
 
 /// Why a text is not a usable pass. The message never quotes the text, which has secrets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -205,7 +205,7 @@ impl Login {
         if text.trim_start().starts_with('<') {
             return Err(HTML);
         }
-        let fields = (text.len() <= MAX_LOGIN).then(|| Object::parse(text));
+        let fields = (text.len() <= MAX_LOGIN_BYTES).then(|| Object::parse(text));
         let is_known = |it: &Object<'_>| it.raw("version").is_some_and(|it| it.get() == "1");
         let fields = fields.flatten().filter(is_known).ok_or(NO_LOGIN)?;
         let text = |name| fields.text(name).ok_or(NO_LOGIN);

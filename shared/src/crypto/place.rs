@@ -21,7 +21,7 @@ const ORDERED: [u8; 4] = *b"ep2o";
 const LATEST: [u8; 4] = *b"ep2l";
 
 /// The unit of an age, in milliseconds.
-const AGE_MS: u64 = 10;
+const AGE_UNIT_MS: u64 = 10;
 
 /// Broadcasts of one author that have an order among themselves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -94,7 +94,7 @@ impl Place {
         }
         (tag == lane.tag(false)).then(|| Self::Ordered {
             distance: u16::from_be_bytes([e, f]),
-            age_ms: u64::from(u16::from_be_bytes([g, h])) * AGE_MS,
+            age_ms: u64::from(u16::from_be_bytes([g, h])) * AGE_UNIT_MS,
         })
     }
 }
@@ -126,7 +126,8 @@ impl Places {
         if let Some((last, last_ms)) = self.replace(lane, (sequence, time_ms))
             && let Ok(distance) = u16::try_from(sequence.saturating_sub(last))
         {
-            let age = u16::try_from(time_ms.saturating_sub(last_ms) / AGE_MS).unwrap_or(u16::MAX);
+            let age =
+                u16::try_from(time_ms.saturating_sub(last_ms) / AGE_UNIT_MS).unwrap_or(u16::MAX);
             nonce[4..6].copy_from_slice(&distance.to_be_bytes());
             nonce[6..].copy_from_slice(&age.to_be_bytes());
         }

@@ -21,7 +21,7 @@ pub const MAX_SDP: usize = 16 * 1024;
 pub const MAX_CANDIDATES: usize = 32;
 
 /// Most candidates in our own descriptions. Four offers then fit into the 16 KiB that some trackers take.
-const OWN_CANDIDATES: usize = 20;
+const MAX_OWN_CANDIDATES: usize = 20;
 
 /// Why a session description was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -54,14 +54,14 @@ pub enum SdpError {
 }
 
 /// Smallest limit for messages that is accepted. With less, headers would cost more than data.
-const MIN_MESSAGE: u64 = 1024;
+const MIN_MESSAGE_LIMIT: u64 = 1024;
 
 /// The limit of a peer that does not name one (RFC 8841, section 6.1).
-const DEFAULT_MESSAGE: u64 = 64 * 1024;
+const DEFAULT_MESSAGE_LIMIT: u64 = 64 * 1024;
 
 /// The attributes that the native stack knows. A browser knows more, and ignores the rest by itself.
 #[cfg(not(target_family = "wasm"))]
-const KNOWN: [&str; 16] = [
+const KNOWN_ATTRIBUTES: [&str; 16] = [
     "candidate",
     "dcmap",
     "end-of-candidates",
@@ -238,7 +238,7 @@ impl Reading {
             _ => {}
         }
         #[cfg(not(target_family = "wasm"))]
-        let is_known = KNOWN.contains(&name);
+        let is_known = KNOWN_ATTRIBUTES.contains(&name);
         #[cfg(target_family = "wasm")]
         let is_known = true;
         Ok(is_known && !name.starts_with(PREFIX))
@@ -257,9 +257,9 @@ impl Reading {
             (None, Kind::Offer) => Setup::ActPass,
             (None, Kind::Answer) => Setup::Active,
         };
-        let max_message = match self.max_message.unwrap_or(DEFAULT_MESSAGE) {
+        let max_message = match self.max_message.unwrap_or(DEFAULT_MESSAGE_LIMIT) {
             0 => usize::MAX,
-            size if size < MIN_MESSAGE => return Err(SdpError::Attribute),
+            size if size < MIN_MESSAGE_LIMIT => return Err(SdpError::Attribute),
             size => usize::try_from(size).unwrap_or(usize::MAX),
         };
         Ok(Description {
@@ -447,7 +447,7 @@ pub fn best_candidates(sdp: &str, rank: impl Fn(&str) -> usize) -> String {
         keys.insert(at, key);
         all.insert(at, (candidate, line));
     }
-    while all.len() > OWN_CANDIDATES {
+    while all.len() > MAX_OWN_CANDIDATES {
         let kinds = || {
             all.iter()
                 .map(|(one, _)| (one.udp, one.kind, one.address.contains(':')))

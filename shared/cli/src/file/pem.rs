@@ -4,13 +4,13 @@ use std::io;
 
 use zeroize::Zeroizing;
 
-use super::secrets::LITERAL;
+use super::secrets::LITERAL_MARKER;
 use super::{Line, Text, line_error};
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
 
-const DER: &str = "it is binary, and PEM is needed; convert it with `openssl x509 -inform der`, \
+const DER_ADVICE: &str = "it is binary, and PEM is needed; convert it with `openssl x509 -inform der`, \
     `openssl pkey -inform der` or `openssl pkcs12 -nodes`";
 
 /// A file with PEM blocks, and what else it has.
@@ -45,8 +45,10 @@ impl Text {
         // The last line of the open block, and the number of its first one.
         let mut open: Option<(String, usize)> = None;
         for line in self.lines() {
-            let is_secret =
-                std::mem::replace(&mut is_literal, open.is_none() && line.text == LITERAL);
+            let is_secret = std::mem::replace(
+                &mut is_literal,
+                open.is_none() && line.text == LITERAL_MARKER,
+            );
             let part = |text| Line {
                 number: line.number,
                 text,
@@ -91,7 +93,7 @@ impl Text {
         match open {
             // DER begins with the tag of a SEQUENCE.
             None if strict.is_empty() && self.bytes.starts_with(b"0") && self.is_binary() => {
-                Err(io::Error::other(DER))
+                Err(io::Error::other(DER_ADVICE))
             }
             None => Ok(PemFile {
                 strict,

@@ -6,10 +6,10 @@ use std::io;
 use super::{Line, RawLine, Text};
 
 /// The line after this one is a secret, whatever it looks like.
-pub(super) const LITERAL: &str = "secret:";
+pub(super) const LITERAL_MARKER: &str = "secret:";
 
 /// Parts of public keys in the formats of OpenSSH, RFC 4716, PGP and PEM, and of the DER in them.
-const PUBLIC: [&str; 11] = [
+const PUBLIC_KEY_MARKERS: [&str; 11] = [
     "PUBLIC KEY",
     "BEGIN CERTIFICATE",
     "ssh-ed25519 ",
@@ -37,7 +37,9 @@ impl Text {
         let mut words: Option<Line<'_>> = None;
         let mut lines = self.lines();
         while let Some(line) = lines.next() {
-            let literal = (line.text == LITERAL).then(|| lines.next()).flatten();
+            let literal = (line.text == LITERAL_MARKER)
+                .then(|| lines.next())
+                .flatten();
             let is_literal = literal.is_some();
             let line = literal.unwrap_or(line);
             if !is_literal && line.is_surely_comment(least) {
@@ -89,12 +91,12 @@ impl RawLine<'_> {
 pub fn is_public(text: &str) -> bool {
     // A JSON Web Key, unless it holds a secret (RFC 7518, section 6.1).
     let is_jwk = text.contains("\"kty\"") && !text.contains("\"oct\"");
-    is_jwk || PUBLIC.iter().any(|part| text.contains(part))
+    is_jwk || PUBLIC_KEY_MARKERS.iter().any(|part| text.contains(part))
 }
 
 fn ambiguous(line: Line<'_>, why: &str, cure: &str) -> io::Error {
     line.error(&format!(
         "{why}, so it may be a comment or a secret; for a comment, {cure}; if the whole line is the \
-         secret, put the line `{LITERAL}` above it"
+         secret, put the line `{LITERAL_MARKER}` above it"
     ))
 }

@@ -82,7 +82,7 @@ fn each_fault_of_a_login_has_its_own_message() {
     );
     for (field, value, expected) in [
         ("version", json!(2), Some(NO_LOGIN)),
-        ("token", json!("x".repeat(MAX_LOGIN)), Some(NO_LOGIN)),
+        ("token", json!("x".repeat(MAX_LOGIN_BYTES)), Some(NO_LOGIN)),
         ("key", vector("viewer")["key"].clone(), Some(BAD_KEY)),
         ("pass", vector("viewer")["pass"].clone(), Some(BAD_KEY)),
         ("issuers", json!(["11".repeat(32)]), Some(BAD_SIGNATURE)),

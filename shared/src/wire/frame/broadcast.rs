@@ -30,8 +30,8 @@ pub struct Gossip {
 }
 
 impl Gossip {
-    const RENEWED: u8 = 4;
-    const SHORT: u8 = 8;
+    const FLAG_RENEWED: u8 = 4;
+    const FLAG_SHORT: u8 = 8;
 
     /// Bytes of a short address.
     const SHORT_LEN: usize = 4;
@@ -61,14 +61,14 @@ impl FrameFields for Gossip {
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
             hops: reader.u8()?,
-            pushed: match flags & (FLOODED | PULLED | Self::RENEWED) {
+            pushed: match flags & (FLOODED | PULLED | Self::FLAG_RENEWED) {
                 0 => Pushed::Tree,
                 FLOODED => Pushed::Flood,
                 PULLED => Pushed::Pulled,
-                Self::RENEWED => Pushed::Renewed,
+                Self::FLAG_RENEWED => Pushed::Renewed,
                 _ => return Err(FrameError::Unknown),
             },
-            has: match flags & Self::SHORT {
+            has: match flags & Self::FLAG_SHORT {
                 0 => read_ids(reader, MAX_HAS)?,
                 _ => read_list(reader, MAX_HAS, Self::SHORT_LEN, |reader| {
                     reader.take(Self::SHORT_LEN).map(Self::padded)
@@ -83,9 +83,9 @@ impl FrameFields for Gossip {
             Pushed::Tree => 0,
             Pushed::Flood => FLOODED,
             Pushed::Pulled => PULLED,
-            Pushed::Renewed => Self::RENEWED,
+            Pushed::Renewed => Self::FLAG_RENEWED,
         };
-        pushed | if self.is_short() { Self::SHORT } else { 0 }
+        pushed | if self.is_short() { Self::FLAG_SHORT } else { 0 }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -192,7 +192,7 @@ pub struct Digest {
 }
 
 impl Digest {
-    const REPLY: u8 = 1;
+    const FLAG_REPLY: u8 = 1;
 }
 
 impl FrameFields for Digest {
@@ -206,13 +206,13 @@ impl FrameFields for Digest {
             to_ms: reader.u64()?,
             count: reader.u32()?,
             xor_hash: u64::from_be_bytes(reader.array()?),
-            reply: flags & Self::REPLY != 0,
+            reply: flags & Self::FLAG_REPLY != 0,
             ids: read_ids(reader, MAX_DIGEST)?,
         })
     }
 
     fn flags(&self) -> u8 {
-        if self.reply { Self::REPLY } else { 0 }
+        if self.reply { Self::FLAG_REPLY } else { 0 }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -255,7 +255,7 @@ pub struct Mute {
 }
 
 impl Mute {
-    const ON: u8 = 1;
+    const FLAG_ON: u8 = 1;
 
     /// A frame with these fields.
     #[must_use]
@@ -271,12 +271,12 @@ impl FrameFields for Mute {
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self::new(
             PeerId::new(reader.array()?),
-            flags & Self::ON != 0,
+            flags & Self::FLAG_ON != 0,
         ))
     }
 
     fn flags(&self) -> u8 {
-        if self.on { Self::ON } else { 0 }
+        if self.on { Self::FLAG_ON } else { 0 }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

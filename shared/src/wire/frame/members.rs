@@ -21,7 +21,7 @@ pub const MAX_RECORDS: usize = 40;
 const MAX_ENTRIES: usize = MAX_MEMBERS + 1;
 
 /// A flag of MEMBERS: pass it on. A flag of PRESENT: a roll call begins.
-const SPREAD: u8 = 1;
+const FLAG_SPREAD: u8 = 1;
 
 /// MEMBERS: records, and reports of lost members.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl FrameFields for Members {
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
-            is_news: flags & SPREAD != 0,
+            is_news: flags & FLAG_SPREAD != 0,
             records: read_list(reader, MAX_RECORDS, 128, |it| {
                 Record::read(it).map(Arc::new)
             })?,
@@ -54,7 +54,7 @@ impl FrameFields for Members {
     }
 
     fn flags(&self) -> u8 {
-        if self.is_news { SPREAD } else { 0 }
+        if self.is_news { FLAG_SPREAD } else { 0 }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -138,13 +138,13 @@ impl FrameFields for Present {
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
-            is_call: flags & SPREAD != 0,
+            is_call: flags & FLAG_SPREAD != 0,
             prefixes: read_list(reader, MAX_ENTRIES, 4, |it| it.array())?,
         })
     }
 
     fn flags(&self) -> u8 {
-        if self.is_call { SPREAD } else { 0 }
+        if self.is_call { FLAG_SPREAD } else { 0 }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

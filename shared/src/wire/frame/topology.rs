@@ -28,8 +28,8 @@ pub struct LinkRequest {
 }
 
 impl LinkRequest {
-    const TO: u8 = 1;
-    const ALONG: u8 = 2;
+    const FLAG_TO: u8 = 1;
+    const FLAG_ALONG: u8 = 2;
 }
 
 impl FrameFields for LinkRequest {
@@ -43,10 +43,10 @@ impl FrameFields for LinkRequest {
             hops: reader.u8()?,
             purpose: Purpose::from_number(reader.u8()?).ok_or(FrameError::Unknown)?,
             missing: reader.u32()?,
-            target: match flags & (Self::TO | Self::ALONG) {
+            target: match flags & (Self::FLAG_TO | Self::FLAG_ALONG) {
                 0 => WalkTarget::Random,
-                Self::TO => WalkTarget::To(reader.peer_id()?),
-                Self::ALONG => WalkTarget::Along(reader.message_id()?),
+                Self::FLAG_TO => WalkTarget::To(reader.peer_id()?),
+                Self::FLAG_ALONG => WalkTarget::Along(reader.message_id()?),
                 _ => return Err(FrameError::Unknown),
             },
         })
@@ -55,8 +55,8 @@ impl FrameFields for LinkRequest {
     fn flags(&self) -> u8 {
         match self.target {
             WalkTarget::Random => 0,
-            WalkTarget::To(_) => Self::TO,
-            WalkTarget::Along(_) => Self::ALONG,
+            WalkTarget::To(_) => Self::FLAG_TO,
+            WalkTarget::Along(_) => Self::FLAG_ALONG,
         }
     }
 

@@ -75,7 +75,7 @@ impl Summary {
     /// Broadcasts in one frame.
     pub const MAX_IDS: usize = 1000;
 
-    const ASKS: u8 = 1;
+    const FLAG_ASKS: u8 = 1;
 
     /// A frame with these fields.
     #[must_use]
@@ -90,11 +90,11 @@ impl FrameFields for Summary {
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         let ids = read_prefixes(reader, Self::MAX_IDS)?;
-        Ok(Self::new(ids, flags & Self::ASKS != 0))
+        Ok(Self::new(ids, flags & Self::FLAG_ASKS != 0))
     }
 
     fn flags(&self) -> u8 {
-        if self.asks { Self::ASKS } else { 0 }
+        if self.asks { Self::FLAG_ASKS } else { 0 }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

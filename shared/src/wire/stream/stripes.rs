@@ -17,11 +17,11 @@ pub const LONGEST: usize = 16 << 10;
 /// A sender adds no frame while this many bytes are unconfirmed. It counts at least 256 for each frame.
 pub const WINDOW: usize = 4 << 20;
 
-const HEADER: usize = 16;
+const HEADER_LEN: usize = 16;
 
 /// Bytes and stripes that a receiver holds at most: a window, and the headers and the frame that exceed it.
-const HELD_BYTES: usize = WINDOW + WINDOW / 4;
-const HELD: usize = HELD_BYTES / 256;
+const MAX_HELD_BYTES: usize = WINDOW + WINDOW / 4;
+const MAX_HELD_STRIPES: usize = MAX_HELD_BYTES / 256;
 
 /// Cuts frames into stripes.
 #[derive(Debug, Default)]
@@ -45,12 +45,16 @@ impl Cutter {
     /// Whether the next stripe has its full length.
     #[must_use]
     pub const fn is_full(&self) -> bool {
-        self.bytes.len().saturating_sub(self.at) >= LONGEST - HEADER
+        self.bytes.len().saturating_sub(self.at) >= LONGEST - HEADER_LEN
     }
 
     /// The next stripe, if any bytes wait.
     pub fn cut(&mut self) -> Option<Vec<u8>> {
-        let bytes = self.bytes.get(self.at..)?.chunks(LONGEST - HEADER).next()?;
+        let bytes = self
+            .bytes
+            .get(self.at..)?
+            .chunks(LONGEST - HEADER_LEN)
+            .next()?;
         let stripe = [&self.number.to_be_bytes(), &self.after.to_be_bytes(), bytes].concat();
         self.at = self.at.saturating_add(bytes.len());
         self.number = self.number.saturating_add(1);
@@ -86,14 +90,16 @@ impl Joiner {
     /// [`LaneError::Stripe`] if it is too short or too long, came before, or is beyond the window. The connections are to be closed.
     pub fn push(&mut self, stripe: Vec<u8>) -> Result<(), LaneError> {
         let (number, ..) = parts(&stripe).ok_or(LaneError::Stripe)?;
-        let at = number.checked_sub(self.next).filter(|at| *at < HELD as u64);
+        let at = number
+            .checked_sub(self.next)
+            .filter(|at| *at < MAX_HELD_STRIPES as u64);
         let at = at.ok_or(LaneError::Stripe)? as usize;
         if at >= self.held.len() {
             self.held.resize(at.saturating_add(1), Vec::new());
         }
         self.bytes = self.bytes.saturating_add(stripe.len());
         let place = self.held.get_mut(at);
-        let place = place.filter(|place| place.is_empty() && self.bytes <= HELD_BYTES);
+        let place = place.filter(|place| place.is_empty() && self.bytes <= MAX_HELD_BYTES);
         *place.ok_or(LaneError::Stripe)? = stripe;
         Ok(())
     }
@@ -171,7 +177,7 @@ mod tests {
 
     #[test]
     fn stripes_that_no_sender_makes_are_refused() {
-        let far = [stripe(HELD as u64, 17), stripe(u64::MAX, 17)];
+        let far = [stripe(MAX_HELD_STRIPES as u64, 17), stripe(u64::MAX, 17)];
         let others = [stripe(0, 16), stripe(0, LONGEST + 1), stripe(1, 17)];
         for bad in far.into_iter().chain(others) {
             let mut joiner = Joiner::default();
@@ -180,7 +186,7 @@ mod tests {
         }
         let mut joiner = Joiner::default();
         let held = (1..).take_while(|number| joiner.push(stripe(*number, LONGEST)).is_ok());
-        assert_eq!(held.count(), HELD_BYTES / LONGEST);
+        assert_eq!(held.count(), MAX_HELD_BYTES / LONGEST);
     }
 
     #[test]

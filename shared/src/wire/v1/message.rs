@@ -27,13 +27,13 @@ use crate::{PeerId, bencode};
 pub const MAX_JSON: usize = 80 << 10;
 
 /// Bytes in which we look for the colon. A correct prefix takes 6 with its colon.
-const MAX_PREFIX: usize = 32;
+const MAX_PREFIX_BYTES: usize = 32;
 
 /// Objects and arrays inside each other. A message of Easypeers 1 needs 4, and unknown keys may need more.
 const MAX_DEPTH: usize = 32;
 
 /// Bytes of an id. Those of Easypeers 1 take about 60.
-const MAX_ID: usize = 128;
+const MAX_ID_BYTES: usize = 128;
 
 /// Addresses in `has`, 43 bytes each. The list holds the author's links and one address for each hop of the
 /// copy, so a hundred would be many.
@@ -101,10 +101,10 @@ impl<'a> Message<'a> {
     /// # Errors
     /// [`MessageError`]. Easypeers 1 drops such a message silently and keeps the link.
     pub fn decode(payload: &'a [u8]) -> Result<Self, MessageError> {
-        let prefix = payload.iter().take(MAX_PREFIX);
+        let prefix = payload.iter().take(MAX_PREFIX_BYTES);
         let prefix = prefix.take_while(|byte| **byte != b':').count();
         let json = match payload.get(prefix..) {
-            Some([b':', json @ ..]) if prefix < MAX_PREFIX => json,
+            Some([b':', json @ ..]) if prefix < MAX_PREFIX_BYTES => json,
             _ => return Err(MessageError::Prefix),
         };
         if json.len() > MAX_JSON {
@@ -120,7 +120,7 @@ impl<'a> Message<'a> {
         let fields = json::fields(json, ["id", "has", "message", "from", "to", "certificate"]);
         let [id, has, message, from, to, certificate] = fields.ok_or(MessageError::Json)?;
         let id = id.and_then(json::text).ok_or(MessageError::Id)?;
-        if id.len() > MAX_ID {
+        if id.len() > MAX_ID_BYTES {
             return Err(MessageError::Id);
         }
         let text = message.and_then(json::text).ok_or(MessageError::NotText)?;

@@ -5,10 +5,10 @@ use super::number::{Number, bits, from_bytes, is_odd, power, small};
 
 /// Rounds of Miller-Rabin. A random composite of 64 bits or more survives 24 rounds with a probability far
 /// below 2^-48.
-const ROUNDS: usize = 24;
+const MILLER_RABIN_ROUNDS: usize = 24;
 
 /// Divisors that are tried first. They sort out three quarters of the odd candidates.
-const SMALL: [u32; 24] = [
+const SMALL_PRIMES: [u32; 24] = [
     3, 5, 7, 11, 13, 17, 19, 23, 29, 31, 37, 41, 43, 47, 53, 59, 61, 67, 71, 73, 79, 83, 89, 97,
 ];
 
@@ -45,7 +45,7 @@ pub(super) fn prime(length: u64, other: &Number, fill: &mut dyn FnMut(&mut [u8])
 
 /// Whether an odd number above 100 is (almost certainly) prime.
 fn is_prime(number: &Number, fill: &mut dyn FnMut(&mut [u8])) -> bool {
-    if SMALL
+    if SMALL_PRIMES
         .iter()
         .any(|&divisor| number % small(divisor) == small(0))
     {
@@ -58,7 +58,7 @@ fn is_prime(number: &Number, fill: &mut dyn FnMut(&mut [u8])) -> bool {
         odd = &odd / small(2);
         twos += 1;
     }
-    (0..ROUNDS).all(|_| {
+    (0..MILLER_RABIN_ROUNDS).all(|_| {
         let base = below(&(number - small(3)), fill) + small(2);
         let mut witness = power(&base, &odd, number);
         if witness == one || witness == minus_one {
