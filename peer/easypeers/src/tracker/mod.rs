@@ -57,17 +57,17 @@ pub const PUBLIC_TRACKERS: [&str; 4] = [
 pub(crate) const DEFAULT_STUN: &str = "stun:stun.l.google.com:19302";
 
 /// Commands that wait for one tracker's task.
-const COMMANDS: usize = 64;
+const MAX_QUEUED_COMMANDS: usize = 64;
 
 /// Events of all trackers that wait for the driver.
-const EVENTS: usize = 256;
+const MAX_QUEUED_EVENTS: usize = 256;
 
 /// Most STUN and TURN servers taken from a tracker, and most URLs of each. Every connection contacts
 /// all of them, so the tracker must not choose how many.
-const ICE_SERVERS: usize = 8;
+const MAX_ICE_SERVERS: usize = 8;
 
-/// Time to say goodbye.
-const STOP: Duration = Duration::from_secs(1);
+/// How long it may take to leave the swarm and close the connection.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why a tracker is not connected while trackers are switched off.
 const SWITCHED_OFF: &str = "switched off here";
@@ -211,12 +211,12 @@ impl Trackers {
         peer_id: PeerId,
         timeout: Duration,
     ) -> (Self, mpsc::Receiver<TrackerEvent>) {
-        let (events, receiver) = mpsc::channel(EVENTS);
+        let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
         let (alive, ended) = mpsc::channel(1);
         let connector = Connector::new();
         let routes = Routes::default();
         let tasks = urls.iter().enumerate().map(|(index, url)| {
-            let (sender, commands) = mpsc::channel(COMMANDS);
+            let (sender, commands) = mpsc::channel(MAX_QUEUED_COMMANDS);
             let (wish, mut wishes) = watch::channel(Wish::Use);
             let task = Task {
                 id: TrackerId::new(index),
@@ -373,7 +373,7 @@ impl Trackers {
         for task in &self.tasks {
             task.wish.send_replace(Wish::Leave);
         }
-        rt::timeout(STOP, self.ended.recv()).await;
+        rt::timeout(LEAVE_TIMEOUT, self.ended.recv()).await;
     }
 }
 
@@ -413,9 +413,9 @@ pub(crate) async fn ice_servers(
     let Some(mut servers) = file.and_then(|file| named_servers(&file)) else {
         return Some(None);
     };
-    servers.truncate(ICE_SERVERS);
+    servers.truncate(MAX_ICE_SERVERS);
     for server in &mut servers {
-        server.urls.truncate(ICE_SERVERS);
+        server.urls.truncate(MAX_ICE_SERVERS);
     }
     Some(Some(servers))
 }

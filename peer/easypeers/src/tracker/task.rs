@@ -26,7 +26,7 @@ use crate::socket::Connector;
 use crate::text::visible;
 
 /// Characters of a tracker's reason that are kept. People read them.
-const REASON: usize = 200;
+const MAX_REASON_CHARS: usize = 200;
 
 pub(super) struct Task {
     pub(super) id: TrackerId,
@@ -96,7 +96,7 @@ impl Task {
 fn printable(text: &str) -> String {
     let end = text
         .char_indices()
-        .nth(REASON)
+        .nth(MAX_REASON_CHARS)
         .map_or(text.len(), |(end, _)| end);
     visible(&text[..end]).into_owned()
 }

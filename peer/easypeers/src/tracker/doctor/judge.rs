@@ -9,10 +9,11 @@ use super::visit::Visit;
 use super::{Finding, Verdict};
 
 /// Seconds by which a clock may differ before peers warn, and before they refuse messages.
-const CLOCK_WARNING: u64 = 60;
-const CLOCK_LIMIT: u64 = 300;
+const CLOCK_SKEW_WARNING_S: u64 = 60;
+const MAX_CLOCK_SKEW_S: u64 = 300;
 
-const GET_RELAY: &str = "Start the tracker with --turn, or name a TURN server with --ice-server.";
+const RELAY_ADVICE: &str =
+    "Start the tracker with --turn, or name a TURN server with --ice-server.";
 
 #[derive(Debug, Default)]
 pub(super) struct Seen {
@@ -134,7 +135,7 @@ fn clock(seen: &Seen) -> Finding {
         );
     };
     let seconds = ahead.unsigned_abs();
-    if seconds <= CLOCK_WARNING {
+    if seconds <= CLOCK_SKEW_WARNING_S {
         return Finding::new("clock", Verdict::Ok, "It agrees with the tracker's.");
     }
     let side = if ahead > 0 { "ahead of" } else { "behind" };
@@ -142,7 +143,7 @@ fn clock(seen: &Seen) -> Finding {
         "It is {} min {side} the tracker's. Peers refuse messages that are more than 5 min off.",
         (seconds + 30) / 60
     );
-    Finding::new("clock", fault(seconds <= CLOCK_LIMIT), text)
+    Finding::new("clock", fault(seconds <= MAX_CLOCK_SKEW_S), text)
         .advise("Turn on automatic time on the machine that is wrong, and check its time zone.")
 }
 
@@ -181,7 +182,7 @@ fn udp(seen: &Seen) -> Finding {
             Verdict::Warning,
             "There is no STUN server, so peers behind different NATs cannot use WebRTC.".into(),
         )
-        .advise(GET_RELAY),
+        .advise(RELAY_ADVICE),
         None if seen.bindings.iter().all(|binding| binding.server.is_none()) => {
             found(fault(seen.has_relay()), format!("No address was found for {silent}."))
                 .advise("Check the name, and this machine's DNS.")
@@ -246,7 +247,7 @@ fn nat(seen: &Seen) -> Finding {
         let finding = found(fault(seen.has_relay()), text);
         match seen.has_relay() {
             true => finding,
-            false => finding.advise(GET_RELAY),
+            false => finding.advise(RELAY_ADVICE),
         }
     } else if answers.iter().all(|(server, ..)| server.ip() == first.ip()) {
         found(
@@ -301,7 +302,7 @@ fn no_relay(seen: &Seen) -> Finding {
             Verdict::Failed,
             "There is no TURN relay, and --relay-only needs one.",
         )
-        .advise(GET_RELAY)
+        .advise(RELAY_ADVICE)
     } else if seen.is_local {
         found(
             Verdict::Ok,
@@ -309,7 +310,7 @@ fn no_relay(seen: &Seen) -> Finding {
         )
     } else {
         let text = "There is no TURN relay. Peers behind strict firewalls or symmetric NATs cannot use WebRTC.";
-        found(Verdict::Warning, text).advise(GET_RELAY)
+        found(Verdict::Warning, text).advise(RELAY_ADVICE)
     }
 }
 

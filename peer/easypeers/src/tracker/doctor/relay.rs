@@ -11,10 +11,10 @@ use crate::link::{IceServer, LinkError, LinkOptions, Transport, UdpPorts};
 use crate::model::{Options, TrackerUrl};
 
 /// Relays tried at once. A server limits the allocations of one address.
-const AT_ONCE: usize = 3;
+const MAX_CONCURRENT_RELAYS: usize = 3;
 
 /// Time for the link, once both ends have their allocation.
-const OPEN: Duration = Duration::from_secs(15);
+const LINK_OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Why a relay is of no use.
 #[derive(Debug, Clone)]
@@ -43,7 +43,10 @@ pub(super) async fn try_all(
             tries.push(async move { (url.clone(), Box::pin(link(alone, options)).await) });
         }
     }
-    stream::iter(tries).buffered(AT_ONCE).collect().await
+    stream::iter(tries)
+        .buffered(MAX_CONCURRENT_RELAYS)
+        .collect()
+        .await
 }
 
 async fn link(server: IceServer, options: &Options) -> Result<(), Trouble> {
@@ -67,7 +70,8 @@ async fn link(server: IceServer, options: &Options) -> Result<(), Trouble> {
     let offer = transport.offer().await.map_err(trouble)?;
     let answer = transport.answer(offer.sdp()).await.map_err(trouble)?;
     let sdp = answer.sdp().to_owned();
-    let Ok(Ok((one, other))) = timeout(OPEN, try_join(offer.open(&sdp), answer.open())).await
+    let Ok(Ok((one, other))) =
+        timeout(LINK_OPEN_TIMEOUT, try_join(offer.open(&sdp), answer.open())).await
     else {
         return Err(Trouble::NoTraffic);
     };

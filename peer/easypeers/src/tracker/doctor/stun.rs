@@ -14,11 +14,11 @@ use tokio::time::{interval, timeout};
 
 use crate::model::{IceServer, Options};
 
-/// Time for a name, and then for all answers.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout for the DNS lookup, and then again for all responses.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time between two requests to a server that has not answered. The RFC's first one.
-const AGAIN: Duration = Duration::from_millis(500);
+const RETRANSMIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// What one address of a server said.
 #[derive(Debug, Clone)]
@@ -61,11 +61,11 @@ pub(super) async fn ask(servers: &[IceServer], options: &Options) -> Vec<Binding
     // A family that cannot be used leaves its servers without an answer.
     let _ = join(
         timeout(
-            PATIENCE,
+            QUERY_TIMEOUT,
             exchange(from(Ipv4Addr::UNSPECIFIED.into()), &mut all),
         ),
         timeout(
-            PATIENCE,
+            QUERY_TIMEOUT,
             exchange(from(Ipv6Addr::UNSPECIFIED.into()), &mut v6),
         ),
     )
@@ -76,7 +76,7 @@ pub(super) async fn ask(servers: &[IceServer], options: &Options) -> Vec<Binding
 
 /// One for each family that the name has.
 async fn resolve(name: String) -> Vec<Binding> {
-    let found = timeout(PATIENCE, lookup_host(name.clone())).await;
+    let found = timeout(QUERY_TIMEOUT, lookup_host(name.clone())).await;
     let mut servers: Vec<_> = found.into_iter().flatten().flatten().collect();
     servers.sort_by_key(SocketAddr::is_ipv6);
     servers.dedup_by_key(|server| server.is_ipv6());
@@ -108,7 +108,7 @@ async fn exchange(from: IpAddr, bindings: &mut [Binding]) -> io::Result<()> {
             open.push((request, server, binding));
         }
     }
-    let (mut ticks, mut datagram) = (interval(AGAIN), vec![0; 1500]);
+    let (mut ticks, mut datagram) = (interval(RETRANSMIT_INTERVAL), vec![0; 1500]);
     while !open.is_empty() {
         tokio::select! {
             _ = ticks.tick() => for (request, server, _) in &open {

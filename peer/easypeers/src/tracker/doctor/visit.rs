@@ -13,7 +13,7 @@ use crate::socket::{CONNECT_TIMEOUT, Connector, Received, Socket};
 use crate::tracker::task::outgoing;
 
 /// Time for the answer to the announce.
-const ANSWER: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub(super) struct Visit {
@@ -37,7 +37,7 @@ pub(super) async fn visit(url: &TrackerUrl, swarm: InfoHash) -> Visit {
             };
         }
     };
-    let answer = rt::timeout(ANSWER, Box::pin(count(&mut socket, swarm))).await;
+    let answer = rt::timeout(RESPONSE_TIMEOUT, Box::pin(count(&mut socket, swarm))).await;
     let silent = || Err("it opens a WebSocket but does not answer an announce".to_owned());
     drop(socket);
     let date = connector.date(url).await;
@@ -61,7 +61,7 @@ async fn link(connector: &Connector, url: &TrackerUrl, swarm: InfoHash) -> Resul
     let open = || connector.connect(&url, CONNECT_TIMEOUT);
     let mut one = open().await.map_err(|ended| ended.reason)?;
     let mut other = open().await.map_err(|ended| ended.reason)?;
-    let paired = rt::timeout(ANSWER, async {
+    let paired = rt::timeout(RESPONSE_TIMEOUT, async {
         loop {
             match one.receive().await {
                 Received::Text(text) if Notice::parse(&text) == Some(Notice::Paired) => {

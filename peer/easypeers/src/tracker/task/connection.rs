@@ -9,27 +9,27 @@ use easypeers_proto::tracker::refusal::RefusalCode;
 use easypeers_proto::tracker::{Event, ServerMessage};
 use easypeers_proto::wire::sdp::own_hosts;
 
-use super::liveness::{ANSWER, Signs};
+use super::liveness::{Signs, URGENT_REPLY_TIMEOUT};
 use super::{Left, Task};
 use crate::rt;
 use crate::socket::{ACCESS_REFUSED, Ended, Received, Socket};
-use crate::tracker::{Command, STOP, TrackerEvent};
+use crate::tracker::{Command, LEAVE_TIMEOUT, TrackerEvent};
 
 /// How often a peer that waits alone checks that its device still has the same address. No link would show a change of network.
-const WATCH: Duration = Duration::from_secs(2);
+const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Time for the reply to the first announce of a connection. aquatic_ws ignores an id that another connection holds, and
-/// frees it when either of them closes. A peer that was just cut off waits only [`ANSWER`].
-const FIRST_REPLY: Duration = Duration::from_secs(45);
+/// frees it when either of them closes. A peer that was just cut off waits only [`URGENT_REPLY_TIMEOUT`].
+const FIRST_REPLY_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Time for a tracker to take one message.
-const SEND: Duration = Duration::from_secs(10);
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// After this many announces without a response, a failure means that the tracker has stopped serving the room.
-const REFUSED_ANNOUNCES: u8 = 3;
+const MAX_UNANSWERED_ANNOUNCES: u8 = 3;
 
 /// A token that has lasted this long is renewed at once, and the application hears nothing of it.
-const SHORTEST_TOKEN: Duration = Duration::from_secs(1);
+const MIN_TOKEN_LIFETIME: Duration = Duration::from_secs(1);
 
 impl Task {
     /// Serves an open connection. Returns why it ended.
@@ -56,7 +56,11 @@ impl Task {
                 .min(self.started_at.unwrap_or(Mono::MAX))
                 .saturating_sub(self.clock.now());
             let watches_address = deficit == Deficit::Alone && socket.local_address().is_some();
-            let wake = wake.min(if watches_address { WATCH } else { wake });
+            let wake = wake.min(if watches_address {
+                ADDRESS_CHECK_INTERVAL
+            } else {
+                wake
+            });
             let (mut ping, mut before) = (false, None);
             let message = tokio::select! {
                 received = socket.receive() => {
@@ -75,7 +79,7 @@ impl Task {
                             // A failure does not say what it is about. The first announce of a new connection will show that.
                             if let Ok(TrackerMessage::Refused(reason, _)) = &message
                                 && was_served
-                                && self.unanswered >= REFUSED_ANNOUNCES
+                                && self.unanswered >= MAX_UNANSWERED_ANNOUNCES
                             {
                                 return Ok(reason.to_string());
                             }
@@ -85,7 +89,7 @@ impl Task {
                         }
                         Received::Binary(_) | Received::Other => {}
                         Received::Closed(Ended { reason, code, .. }) => {
-                            let has_lasted = self.clock.now() >= now + SHORTEST_TOKEN;
+                            let has_lasted = self.clock.now() >= now + MIN_TOKEN_LIFETIME;
                             self.is_stale = self.has_token && code == Some(RefusalCode::TokenExpired) && has_lasted;
                             return Ok(reason);
                         }
@@ -139,7 +143,7 @@ impl Task {
                 }
                 Ok(())
             };
-            match rt::timeout(SEND, sent).await {
+            match rt::timeout(SEND_TIMEOUT, sent).await {
                 Some(Ok(())) => {}
                 Some(Err(error)) => return Ok(error),
                 None => return Ok(self.cut_off("it does not read")),
@@ -164,9 +168,9 @@ impl Task {
     fn prepare_joining(&mut self) -> Option<String> {
         self.is_evicting = std::mem::take(&mut self.was_cut_off);
         let patience = if self.is_evicting {
-            ANSWER
+            URGENT_REPLY_TIMEOUT
         } else {
-            FIRST_REPLY
+            FIRST_REPLY_TIMEOUT
         };
         self.reply_by = Some(self.clock.now() + patience);
         self.unanswered = self.is_evicting.into();
@@ -188,6 +192,6 @@ impl Task {
             }
             socket.close().await;
         };
-        rt::timeout(STOP, farewell).await;
+        rt::timeout(LEAVE_TIMEOUT, farewell).await;
     }
 }

@@ -12,10 +12,10 @@ use crate::link::websocket::{Fallback, Refusal};
 use crate::tracker::TrackerEvent;
 
 /// How long the reply to `started` may take after the reply to the `stopped` that was sent with it.
-const SECOND_REPLY: Duration = Duration::from_secs(1);
+const SECOND_REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Time between two reasons. Each becomes an event, and thousands of them would push out messages.
-const BETWEEN_REASONS: Duration = Duration::from_secs(1);
+/// Failures are reported at most this often. Each becomes an event, and thousands of them would displace messages.
+const MIN_FAILURE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Task {
     /// Handles a message from the tracker. Returns the event for the driver, if there is one.
@@ -74,7 +74,7 @@ impl Task {
                 if is_evicting {
                     // The reply to `stopped` does not count this peer, so a room of two would look empty. Some trackers
                     // send no such reply, and then this was the only one. Announce again unless a second one follows.
-                    self.started_at = Some(self.clock.now() + SECOND_REPLY);
+                    self.started_at = Some(self.clock.now() + SECOND_REPLY_TIMEOUT);
                     return None;
                 }
                 let left = extensions.starting_ms.filter(|_| self.may_be_starting);
@@ -138,7 +138,7 @@ impl Task {
         if is_expected || now < self.next_reason {
             return None;
         }
-        self.next_reason = now + BETWEEN_REASONS;
+        self.next_reason = now + MIN_FAILURE_INTERVAL;
         Some(TrackerEvent::Failure {
             tracker: self.id,
             reason: printable(reason),

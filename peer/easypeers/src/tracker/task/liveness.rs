@@ -8,13 +8,13 @@ use easypeers_core::time::Mono;
 use crate::tracker::Command;
 
 /// A connection is dead when nothing was heard for this long, in which three pings are sent.
-const SILENCE: Duration = Duration::from_secs(150);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(150);
 
-const PING: Duration = Duration::from_secs(50);
+const PING_INTERVAL: Duration = Duration::from_secs(50);
 
-/// A peer that has lost its links can't wait that long: its own network may have changed. Trackers answer an
-/// announce. Without an answer after this time it gets a ping, and after as long again the connection is dead.
-pub(super) const ANSWER: Duration = Duration::from_secs(5);
+/// A peer that has lost its links may have changed networks. If its announce gets no reply in this time, it pings
+/// the tracker. After twice this time, the connection is dead.
+pub(super) const URGENT_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The latest signs of life of one connection.
 #[derive(Debug, Clone, Copy)]
@@ -57,18 +57,20 @@ impl Signs {
 
     /// When the next ping is due.
     pub(super) fn ping_at(&self, deficit: Deficit) -> Mono {
-        let regular = self.pinged + PING;
+        let regular = self.pinged + PING_INTERVAL;
         match self.announced {
-            Some(at) if self.is_urgent(deficit) && self.pinged < at => regular.min(at + ANSWER),
+            Some(at) if self.is_urgent(deficit) && self.pinged < at => {
+                regular.min(at + URGENT_REPLY_TIMEOUT)
+            }
             _ => regular,
         }
     }
 
     /// When the connection is dead, unless something is heard.
     pub(super) fn ends_at(&self, deficit: Deficit) -> Mono {
-        let silent = self.heard + SILENCE;
+        let silent = self.heard + IDLE_TIMEOUT;
         match self.announced {
-            Some(at) if self.is_urgent(deficit) => silent.min(at + 2 * ANSWER),
+            Some(at) if self.is_urgent(deficit) => silent.min(at + 2 * URGENT_REPLY_TIMEOUT),
             _ => silent,
         }
     }

@@ -14,7 +14,7 @@ use super::Task;
 use crate::tracker::Command;
 
 /// Bytes of the largest announce with several offers. aquatic_ws closes the connection for a larger frame.
-const MAX_ANNOUNCE: usize = 16 << 10;
+const MAX_ANNOUNCE_BYTES: usize = 16 << 10;
 
 impl Task {
     pub(super) fn message(&mut self, command: Command) -> Option<String> {
@@ -44,7 +44,9 @@ impl Task {
                     let mut announce = self.announce(event, offers);
                     extensions.append_to(&mut announce);
                     match offers {
-                        [fewer @ .., _] if announce.len() > MAX_ANNOUNCE && !fewer.is_empty() => {
+                        [fewer @ .., _]
+                            if announce.len() > MAX_ANNOUNCE_BYTES && !fewer.is_empty() =>
+                        {
                             offers = fewer;
                         }
                         _ => break announce,

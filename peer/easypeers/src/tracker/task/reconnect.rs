@@ -13,24 +13,23 @@ use crate::socket::{CONNECT_TIMEOUT, Ended};
 use crate::tracker::{Command, TrackerEvent, Wish, Wishes};
 
 /// Pause between attempts while no tracker can be reached for lack of a network. They put no load on a tracker.
-const OFFLINE_PAUSE: Duration = Duration::from_secs(1);
+const OFFLINE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Longest pause between attempts of a peer that speaks for its room. It is back while the tracker still says that it is starting.
-const EAGER_PAUSE: Duration = Duration::from_millis(starting::MILLISECONDS * 2 / 3);
+const MAX_EAGER_RETRY_DELAY: Duration = Duration::from_millis(starting::MILLISECONDS * 2 / 3);
 
 /// The longest time that a connection gets to open. Four round trips of 3 s do not fit into the usual
 /// time, so the time doubles after an attempt that has used it up.
-const LONGEST_CONNECT: Duration = Duration::from_secs(20);
+const MAX_CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// After a connection that lasted this long, the next pause is short again.
-const GOOD: Duration = Duration::from_secs(30);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(30);
 
-/// Longest time that a tracker can keep a peer away with `Retry-After`. By then it has more room, or the
-/// peer should ask why not.
-const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
+/// A longer `Retry-After` is cut to this, so that one response cannot keep a peer away for good.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(600);
 
 /// A token that a link has fetched serves the next connection too, if it is no older than this.
-const FRESH_TOKEN: Duration = Duration::from_secs(10);
+const MAX_REUSED_TOKEN_AGE: Duration = Duration::from_secs(10);
 
 impl Task {
     pub(in crate::tracker) async fn run(mut self, wishes: &mut Wishes) {
@@ -58,19 +57,18 @@ impl Task {
                 backoff.reset();
                 continue;
             }
-            if self.clock.now().saturating_sub(since) > GOOD {
+            if self.clock.now().saturating_sub(since) > BACKOFF_RESET_AFTER {
                 backoff.reset();
             }
             let is_resting = matches!(*wishes.borrow_and_update(), Wish::Rest(_));
             let is_offline = ended.is_offline && self.routes.is_empty() && !is_resting;
             let retry_in = (!is_resting).then(|| {
                 if is_offline {
-                    return OFFLINE_PAUSE;
+                    return OFFLINE_RETRY_INTERVAL;
                 }
                 let random: f64 = rand::rng().random();
                 // Peers that were refused together must not return together.
-                let asked =
-                    (ended.retry_after.min(LONGEST_RETRY_AFTER)).mul_f64(1.0 + random / 4.0);
+                let asked = (ended.retry_after.min(MAX_RETRY_AFTER)).mul_f64(1.0 + random / 4.0);
                 let pause = backoff.next(self.schedule.deficit(), random);
                 asked.max(self.shortened(pause))
             });
@@ -96,13 +94,13 @@ impl Task {
         let connect = async {
             let signed = self
                 .signed_url
-                .get(self.signed.as_ref(), FRESH_TOKEN)
+                .get(self.signed.as_ref(), MAX_REUSED_TOKEN_AGE)
                 .await?;
             let url = Arc::clone(&self.signed.insert(signed).url);
             let clock = Clock::start();
             let connected = self.connector.connect(&url, self.patience).await;
             self.connect_time = clock.now();
-            self.patience = (2 * self.connect_time).clamp(CONNECT_TIMEOUT, LONGEST_CONNECT);
+            self.patience = (2 * self.connect_time).clamp(CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT);
             if let Err(ended) = connected {
                 return Err(self.connector.explain(&url, ended).await);
             }
@@ -167,7 +165,7 @@ impl Task {
 
     fn shortened(&self, pause: Duration) -> Duration {
         match self.is_eager {
-            true => pause.min(EAGER_PAUSE),
+            true => pause.min(MAX_EAGER_RETRY_DELAY),
             false => pause,
         }
     }
