@@ -22,7 +22,7 @@ use tokio_util::task::TaskTracker;
 use crate::clock::Clock;
 use crate::cluster::backend;
 use crate::cluster::model::Engine;
-use crate::core::address_limits::HTTP_RESERVE;
+use crate::core::address_limits::RESERVED_HTTP_SOCKETS;
 use crate::core::ice::IcePool;
 use crate::fallback::{self, Fallback};
 use crate::http;
@@ -73,7 +73,7 @@ pub enum ServerError {
     #[error(
         "this process may have {limit} open files, and the tracker needs at least {least}; raise the \
          limit with `ulimit -n 65536`, or with LimitNOFILE=65536 in systemd",
-        least = LEAST_FDS
+        least = MIN_FDS
     )]
     Descriptors {
         /// How many it may have.
@@ -440,10 +440,10 @@ fn ice_pool(settings: &Settings) -> Result<IcePool, SecretError> {
 
 /// File descriptors for what is no WebSocket: HTTP requests, and 32 for listeners, logs, the cluster,
 /// the store and files that are read again.
-const SPARE_FDS: usize = HTTP_RESERVE + 32;
+const SPARE_FDS: usize = RESERVED_HTTP_SOCKETS + 32;
 
 /// With fewer file descriptors, a tracker would serve next to nobody.
-const LEAST_FDS: usize = SPARE_FDS + 32;
+const MIN_FDS: usize = SPARE_FDS + 32;
 
 /// Lowers the limits to what `descriptors` allow. The relay gets up to half of them, and needs two for an
 /// allocation over TCP. So a full relay never keeps a WebSocket out. The fallback gets what signalling
@@ -470,7 +470,7 @@ fn most_connections() -> Result<usize, ServerError> {
         usize::try_from(limit).unwrap_or(usize::MAX)
     });
     match limit {
-        ..LEAST_FDS => Err(ServerError::Descriptors { limit }),
+        ..MIN_FDS => Err(ServerError::Descriptors { limit }),
         _ => Ok(limit - SPARE_FDS),
     }
 }

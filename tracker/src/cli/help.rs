@@ -207,15 +207,15 @@ pub(super) fn example_config() -> String {
 /// password is masked.
 pub(super) fn describe(command: &Command, matches: &ArgMatches, sources: &Sources) -> Vec<String> {
     /// The entries of one list that are shown.
-    const MAX_LISTED: usize = 100;
+    const MAX_LISTED_ENTRIES: usize = 100;
     let line = |argument: &Arg| {
         let long = argument.get_long()?;
         let id = argument.get_id().as_str();
         let values = sources.values(argument, matches);
-        let unlisted = values.len().saturating_sub(MAX_LISTED);
+        let unlisted = values.len().saturating_sub(MAX_LISTED_ENTRIES);
         let values: Vec<_> = values
             .into_iter()
-            .take(MAX_LISTED)
+            .take(MAX_LISTED_ENTRIES)
             .map(|value| match id {
                 "cluster_url" => ClusterAddress::from(&*value.to_string_lossy()).to_string(),
                 "store" => StoreAddress::from(&*value.to_string_lossy()).to_string(),

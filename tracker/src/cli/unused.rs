@@ -14,7 +14,7 @@ use super::sources::{Environment, Sources, variable};
 use crate::settings::{Origin, Protocol, Settings, StoreAddress};
 
 /// What SIGHUP applies.
-const RELOADED: [&str; 18] = [
+const RELOADABLE_SETTINGS: [&str; 18] = [
     "config",
     "deny-file",
     "allow-file",
@@ -215,5 +215,5 @@ fn odd_path(
 
 /// Whether a running tracker can take a new value of this setting. TLS cannot be switched on or off, nor to `--domain`.
 pub(super) fn is_reloaded(long: &str, keeps_tls_files: bool) -> bool {
-    RELOADED.contains(&long) && (!long.starts_with("tls-") || keeps_tls_files)
+    RELOADABLE_SETTINGS.contains(&long) && (!long.starts_with("tls-") || keeps_tls_files)
 }

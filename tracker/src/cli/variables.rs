@@ -7,7 +7,7 @@ use crate::settings::file::nearest;
 const PREFIX: &str = "EASYPEERS_";
 
 /// Variables of the peer, and of the files in `deploy/`.
-const OTHERS: [&str; 10] = [
+const FOREIGN_VARIABLES: [&str; 10] = [
     "CONTAINER",
     "DOMAIN",
     "KEY",
@@ -31,7 +31,7 @@ pub fn unknown_variables(environment: &Environment) -> Vec<String> {
         let long = rest.replace('_', "-").to_lowercase();
         let is_known = names.contains(&&*long)
             || matches!(rest, "CONFIG" | "ACME_DOMAIN")
-            || OTHERS.contains(&rest);
+            || FOREIGN_VARIABLES.contains(&rest);
         if is_known || is_of_service(rest, &value) {
             return None;
         }

@@ -68,7 +68,7 @@ pub(crate) struct FallbackView {
 }
 
 /// Entries of the log of removals that are read or written at a time.
-pub(crate) const LOG_PAGE: usize = 500;
+pub(crate) const LOG_PAGE_ENTRIES: usize = 500;
 
 /// A place in that log: milliseconds on the engine's clock, and a number that orders entries of the same time.
 pub(crate) type LogId = (u64, u64);
@@ -114,7 +114,7 @@ pub(crate) trait Relay: fmt::Debug + Send + Sync {
         ttl: Duration,
     ) -> Later<'a, FallbackView>;
 
-    /// Reads up to [`LOG_PAGE`] entries of the log of removals, including the one at `from`.
+    /// Reads up to [`LOG_PAGE_ENTRIES`] entries of the log of removals, including the one at `from`.
     fn read_removals(&self, from: LogId) -> Later<'_, LogPage>;
 
     /// Appends to that log, and deletes its entries from before `oldest_ms` on the engine's clock.

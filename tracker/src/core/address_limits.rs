@@ -22,7 +22,7 @@ use crate::settings::Settings;
 use crate::settings::networks::Networks;
 
 /// The burst of upgrades, fallback links and HTTP requests, in seconds of their rates.
-const UPGRADE_BURST: f32 = 10.0;
+const BURST_SECONDS: f32 = 10.0;
 
 /// The fallback links that one peer needs: six, and two more while it exchanges neighbours.
 pub(crate) const LINKS_PER_CLIENT: usize = 8;
@@ -39,17 +39,17 @@ const CONNECTIONS_AT_FULL_RATE: u32 = 10;
 const PEERS_PER_CONNECTION: usize = 60;
 
 /// The sockets that are accepted beyond `--max-connections`, so that a full tracker still answers HTTP requests.
-pub(crate) const HTTP_RESERVE: usize = 224;
+pub(crate) const RESERVED_HTTP_SOCKETS: usize = 224;
 
 /// This many of the reserved sockets are kept for this machine, where health checks come from.
-pub(crate) const LOCAL_RESERVE: usize = 16;
+pub(crate) const RESERVED_LOCAL_SOCKETS: usize = 16;
 
 /// One address may use all sockets divided by this number for HTTP, so a few addresses cannot lock others out.
-const HTTP_SHARE: usize = 8;
+const HTTP_QUOTA_DIVISOR: usize = 8;
 
 /// An IPv6 /48 has the limits of this many addresses. It contains 65,536 /64 networks, and some rented
 /// servers come with a whole /48.
-const SITE_CLIENTS: usize = 8;
+const ADDRESSES_PER_IPV6_SITE: usize = 8;
 
 /// The source of traffic that usage is charged to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -81,7 +81,7 @@ impl Source {
 
     fn limit_multiplier(self) -> usize {
         match self {
-            Self::Site(_) => SITE_CLIENTS,
+            Self::Site(_) => ADDRESSES_PER_IPV6_SITE,
             Self::Address(_) | Self::Connection(_) => 1,
         }
     }
@@ -227,16 +227,16 @@ impl AddressLimits {
         let messages = settings.max_messages_per_second;
         let messages = MessageRate::new(messages.saturating_mul(CONNECTIONS_AT_FULL_RATE));
         let limit = settings.max_connections_per_address;
-        let share = (settings.max_connections + HTTP_RESERVE) / HTTP_SHARE;
+        let share = (settings.max_connections + RESERVED_HTTP_SOCKETS) / HTTP_QUOTA_DIVISOR;
         Self {
             usage: DashMap::new(),
             max_open: [limit.min(share), limit],
             // A single connection must be able to reach `--max-swarms-per-connection`.
             max_peers: (limit.saturating_mul(PEERS_PER_CONNECTION))
                 .max(settings.max_swarms_per_connection),
-            upgrade_rate: Rate::new(upgrades, upgrades * UPGRADE_BURST),
-            link_rate: Rate::new(links, links * UPGRADE_BURST),
-            request_rate: Rate::new(requests, requests * UPGRADE_BURST),
+            upgrade_rate: Rate::new(upgrades, upgrades * BURST_SECONDS),
+            link_rate: Rate::new(links, links * BURST_SECONDS),
+            request_rate: Rate::new(requests, requests * BURST_SECONDS),
             message_rate: messages.into(),
             offer_rate: messages.offers(),
             trusted_proxies: Networks::new(&settings.trusted_proxy),
@@ -463,7 +463,7 @@ mod tests {
             ..Settings::default()
         }));
         let take = |text: &str, phase| addresses.take(text.parse().unwrap(), phase, 0);
-        let limit = (16 + HTTP_RESERVE) / 8;
+        let limit = (16 + RESERVED_HTTP_SOCKETS) / 8;
         let held: Vec<_> = (0..limit)
             .map(|_| take("192.0.2.1", Phase::Http).unwrap())
             .collect();

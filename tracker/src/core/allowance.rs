@@ -62,7 +62,7 @@ pub(crate) fn offer_price(length: usize) -> f32 {
 const OFFERS_PER_MESSAGE: u32 = 5;
 
 /// This many pings, pongs or fragments count as one message.
-pub(crate) const EXTRA_PER_MESSAGE: usize = 4;
+pub(crate) const EXTRA_FRAMES_PER_MESSAGE: usize = 4;
 
 /// Seconds' worth of messages that a client may send at once.
 const BURST_SECONDS: u32 = 10;
@@ -145,8 +145,8 @@ impl Allowance {
         frames: usize,
     ) -> Permit {
         let frames = frames + usize::from(self.extra);
-        self.extra = (frames % EXTRA_PER_MESSAGE) as u8;
-        let messages = frames / EXTRA_PER_MESSAGE;
+        self.extra = (frames % EXTRA_FRAMES_PER_MESSAGE) as u8;
+        let messages = frames / EXTRA_FRAMES_PER_MESSAGE;
         let permits = (0..messages).map(|_| self.permit(now_ms, limit, 0));
         permits.fold(Permit::Granted, |_, latest| latest)
     }

@@ -1,7 +1,7 @@
 //! One limit in bytes for what all connections keep in memory: messages that have not arrived in full,
 //! frames that wait for slow clients, and announces that wait for a peer id.
 //!
-//! Invariant: the amount used is the sum of what each [`Account`] holds above [`FREE`].
+//! Invariant: the amount used is the sum of what each [`Account`] holds above [`UNBUDGETED_BYTES`].
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
@@ -10,7 +10,7 @@ use super::address_limits::SiteTotals;
 
 /// Bytes that each connection may keep without drawing on the budget. Honest clients seldom need more,
 /// so they are served even while others use all of it.
-pub(crate) const FREE: usize = 16 * 1024;
+pub(crate) const UNBUDGETED_BYTES: usize = 16 * 1024;
 
 /// A connection that keeps more than this may use three quarters of the budget only. Otherwise one address
 /// could use up all of it with a few connections, and cut off clients with long announces.
@@ -105,7 +105,7 @@ impl Drop for Account {
 }
 
 fn drawn(held: usize) -> i64 {
-    held.saturating_sub(FREE) as i64
+    held.saturating_sub(UNBUDGETED_BYTES) as i64
 }
 
 #[cfg(test)]
@@ -119,7 +119,7 @@ mod tests {
             Account::new(Arc::clone(&budget), None),
             Account::new(Arc::clone(&budget), None),
         );
-        assert!(one.resize(0, FREE) && two.resize(0, FREE - 10));
+        assert!(one.resize(0, UNBUDGETED_BYTES) && two.resize(0, UNBUDGETED_BYTES - 10));
         assert_eq!(budget.used(), 0);
         assert!(one.resize(0, 1000));
         assert_eq!(budget.used(), 1000);
@@ -155,7 +155,9 @@ mod tests {
             Account::new(Arc::clone(&budget), site)
         };
         let accounts: Vec<_> = (0..100).map(|_| account(&large)).collect();
-        let kept = accounts.iter().filter(|one| one.resize(0, FREE + 40_000));
+        let kept = accounts
+            .iter()
+            .filter(|one| one.resize(0, UNBUDGETED_BYTES + 40_000));
         // Three quarters.
         assert_eq!(kept.count(), 75);
         drop(accounts);
@@ -163,8 +165,8 @@ mod tests {
         let accounts: Vec<_> = (0..76).map(|_| account(&large)).collect();
         accounts
             .iter()
-            .for_each(|one| _ = one.resize(0, FREE + 40_000));
-        assert!(account(&small).resize(0, FREE + 40_000));
-        assert!(!account(&large).resize(0, FREE + 1));
+            .for_each(|one| _ = one.resize(0, UNBUDGETED_BYTES + 40_000));
+        assert!(account(&small).resize(0, UNBUDGETED_BYTES + 40_000));
+        assert!(!account(&large).resize(0, UNBUDGETED_BYTES + 1));
     }
 }

@@ -7,7 +7,7 @@ use easypeers_proto::{InfoHash, PeerId};
 
 /// How long the holder of a peer id has to answer a ping before a newcomer gets the id. A client
 /// that reconnects after a network change must not wait for its dead socket.
-pub(crate) const CLAIM_AFTER_US: u64 = 2_000_000;
+pub(crate) const CLAIM_TIMEOUT_US: u64 = 2_000_000;
 
 /// Bytes of announces that may wait for peer ids. A client with one torrent waits with 5 KiB; one
 /// with hundreds gets a failure for the rest and brings them again with the next interval.
@@ -187,7 +187,7 @@ pub(crate) enum Claim {
 pub(crate) fn judge(pinged_us: u64, drained_us: u64, heard_us: u64, now_us: u64) -> Claim {
     if heard_us >= pinged_us {
         Claim::Alive
-    } else if now_us >= pinged_us.max(drained_us) + CLAIM_AFTER_US {
+    } else if now_us >= pinged_us.max(drained_us) + CLAIM_TIMEOUT_US {
         Claim::Dead
     } else {
         Claim::Waiting

@@ -15,7 +15,7 @@ use easypeers_proto::{InfoHash, OfferId, PeerId};
 pub(crate) const MAX_PEERS: usize = 32;
 
 /// Most swarms for one client. Together with [`MAX_PEERS`], it keeps the memory of a connection within
-/// the part that is [`FREE`](super::budget::FREE).
+/// the part that is [`UNBUDGETED_BYTES`](super::budget::UNBUDGETED_BYTES).
 const MAX_ROOMS: usize = 6;
 
 /// How long offers are steered after the client joined or last met a peer. Peers that met at another
@@ -205,7 +205,7 @@ impl Room {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::budget::FREE;
+    use crate::core::budget::UNBUDGETED_BYTES;
 
     const SWARM: InfoHash = InfoHash::new([0; 20]);
     const ANN: PeerId = PeerId::new([1; 20]);
@@ -262,7 +262,7 @@ mod tests {
         }
         let rooms = introductions.rooms.iter();
         let others: usize = rooms.map(|room| room.others.capacity()).sum();
-        assert!(others * size_of::<Other>() < FREE);
+        assert!(others * size_of::<Other>() < UNBUDGETED_BYTES);
         let another = InfoHash::new([99; 20]);
         assert!(introductions.enter(another, STEER_FOR_MS).is_some());
     }

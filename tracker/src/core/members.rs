@@ -322,7 +322,7 @@ impl<C: Handle> Swarm<C> {
         rng: &mut impl Rng,
         chosen: &mut Vec<(PeerId, C)>,
     ) {
-        let end = chosen.len() + count.min(MAX_CHOICE);
+        let end = chosen.len() + count.min(MAX_RECEIVERS);
         for &among in Among::in_order(leechers_first) {
             self.choose_among(except, among, end - chosen.len(), rng, chosen);
         }
@@ -372,7 +372,7 @@ impl<C: Handle> Swarm<C> {
             }
             return;
         }
-        let mut places = [0_usize; MAX_CHOICE];
+        let mut places = [0_usize; MAX_RECEIVERS];
         let places = &mut places[..count];
         // Floyd's sampling: `count` distinct numbers below `others`.
         for (taken, top) in (others - places.len()..others).enumerate() {
@@ -419,8 +419,8 @@ impl<C: Handle> Swarm<C> {
 /// same peers again when there are few peers or few sites.
 const MAX_DRAWS_PER_RECEIVER: usize = 8;
 
-/// Most peers chosen at once.
-pub(crate) const MAX_CHOICE: usize = easypeers_proto::limits::MAX_OFFERS;
+/// The most receivers that are drawn for one announce.
+pub(crate) const MAX_RECEIVERS: usize = easypeers_proto::limits::MAX_OFFERS;
 
 #[cfg(test)]
 mod tests;

@@ -16,7 +16,7 @@ use super::founders::Full;
 use super::members::Handle;
 use super::role::Presence;
 use super::site::Site;
-use super::solicited::{ANSWER_WITHIN_MS, Offerer, Solicited};
+use super::solicited::{ANSWER_TIMEOUT_MS, Offerer, Solicited};
 use super::swarms::{Outcome, Request, Swarms, Totals};
 
 const CONNECTIONS: usize = 5;
@@ -124,7 +124,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (by.clone(), any::<bool>()).prop_map(|(by, keeps)| Step::Keep(by, keeps)),
         1 => by.prop_map(Step::End),
         1 => (0..100_000_u64).prop_map(|announce_ms| Step::Expire { announce_ms }),
-        2 => (0..ANSWER_WITHIN_MS).prop_map(Step::Wait),
+        2 => (0..ANSWER_TIMEOUT_MS).prop_map(Step::Wait),
     ]
 }
 
@@ -237,7 +237,7 @@ impl Model {
     /// Takes the offer that was made last.
     fn answer(&mut self, by: usize, offer: Offer, now_ms: u64) -> Option<usize> {
         self.offers
-            .retain(|&(_, _, at, _)| at + ANSWER_WITHIN_MS >= now_ms);
+            .retain(|&(_, _, at, _)| at + ANSWER_TIMEOUT_MS >= now_ms);
         let found = self
             .offers
             .iter()

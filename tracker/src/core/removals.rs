@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use easypeers_proto::InfoHash;
 
-use crate::settings::token::SKEW_MS;
+use crate::settings::token::MAX_CLOCK_SKEW_MS;
 use crate::settings::token::accounts::{MAX_LIFETIME_MS, Removal, User};
 
-/// How long a removal is kept. Tokens are accepted for [`SKEW_MS`] after they expire, and the rest is a margin.
-pub(crate) const KEEP_MS: u64 = MAX_LIFETIME_MS + 2 * SKEW_MS;
+/// How long a removal is kept. Tokens are accepted for [`MAX_CLOCK_SKEW_MS`] after they expire, and the rest is a margin.
+pub(crate) const REMOVAL_RETENTION_MS: u64 = MAX_LIFETIME_MS + 2 * MAX_CLOCK_SKEW_MS;
 
 /// The most removals in one scope, which is either one room or "every room". A peer has to keep both scopes.
 const MAX_REMOVALS_PER_SCOPE: usize = 4_000;
@@ -127,7 +127,7 @@ impl Table {
 
     pub(crate) fn expire(&mut self, now_ms: u64) {
         // A clock that was far ahead at the start must not lock users out once it is corrected.
-        self.lost_ms = self.lost_ms.min(now_ms + SKEW_MS);
+        self.lost_ms = self.lost_ms.min(now_ms + MAX_CLOCK_SKEW_MS);
         self.scopes.retain(|_, scope| {
             scope.entries.retain(|_, removal| {
                 if !has_expired(removal, now_ms) {
@@ -145,7 +145,7 @@ impl Table {
 }
 
 fn has_expired(removal: &Removal, now_ms: u64) -> bool {
-    now_ms.saturating_sub(removal.issued_ms) > KEEP_MS
+    now_ms.saturating_sub(removal.issued_ms) > REMOVAL_RETENTION_MS
 }
 
 #[cfg(test)]
@@ -176,11 +176,11 @@ mod tests {
     fn a_removal_outlasts_the_tokens_that_it_voids() {
         let mut table = Table::default();
         assert!(table.insert(removal(7, ROOM, 5), 5) && table.insert(removal(7, ROOM, 9), 9));
-        table.expire(9 + KEEP_MS);
+        table.expire(9 + REMOVAL_RETENTION_MS);
         assert!(table.voiding(&user(9)).is_some());
-        table.expire(10 + KEEP_MS);
+        table.expire(10 + REMOVAL_RETENTION_MS);
         assert_eq!((table.count(), table.scopes.len()), (0, 0));
-        assert!(!table.insert(removal(7, ROOM, 9), 10 + KEEP_MS));
+        assert!(!table.insert(removal(7, ROOM, 9), 10 + REMOVAL_RETENTION_MS));
         assert!(table.doubts(&user(9), 20), "the clock was set back");
         assert!(!table.doubts(&user(10), 20));
     }
@@ -201,7 +201,9 @@ mod tests {
         let mut table = Table::default();
         table.on_loss(86_400_000);
         table.expire(0);
-        assert!(table.doubts(&user(0), 0) && !table.doubts(&user(SKEW_MS), SKEW_MS));
+        assert!(
+            table.doubts(&user(0), 0) && !table.doubts(&user(MAX_CLOCK_SKEW_MS), MAX_CLOCK_SKEW_MS)
+        );
     }
 
     #[test]

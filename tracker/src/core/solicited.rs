@@ -10,7 +10,7 @@ use super::site::Site;
 
 /// How long an answer is accepted. Clients give their own offers 50 s (bittorrent-tracker) to
 /// 120 s (Trystero).
-pub(crate) const ANSWER_WITHIN_MS: u64 = 120_000;
+pub(crate) const ANSWER_TIMEOUT_MS: u64 = 120_000;
 
 /// Most offers to remember. Clients answer within seconds or never, so only a client that gets
 /// hundreds of offers and answers the earliest one is affected.
@@ -87,7 +87,7 @@ impl Solicited {
         while self
             .offers
             .front()
-            .is_some_and(|offer| offer.relayed_ms + ANSWER_WITHIN_MS < now_ms)
+            .is_some_and(|offer| offer.relayed_ms + ANSWER_TIMEOUT_MS < now_ms)
         {
             self.offers.pop_front();
         }
@@ -121,7 +121,7 @@ mod tests {
         assert_eq!(solicited.take(2, 2_000), Some(8));
         assert_eq!(solicited.take(2, 2_000), None);
         assert_eq!(solicited.take(3, 2_000), None);
-        assert_eq!(solicited.take(1, ANSWER_WITHIN_MS + 1), None);
+        assert_eq!(solicited.take(1, ANSWER_TIMEOUT_MS + 1), None);
         assert_eq!(solicited.offers.capacity(), 0);
     }
 

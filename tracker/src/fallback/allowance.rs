@@ -20,7 +20,7 @@ use crate::settings::{FallbackBudget, Settings};
 pub(super) const DEFAULT_BUDGET: u64 = 80 << 30;
 
 /// The 30 days of a budget, in seconds.
-const PERIOD: f64 = 30.0 * 86_400.0;
+const BUDGET_PERIOD_S: f64 = 30.0 * 86_400.0;
 
 /// The part of a budget that can be used at once.
 const BURST_SHARE: f64 = 1.0 / 10.0;
@@ -33,18 +33,18 @@ const LINK_RATE: f64 = 1024.0 * 1024.0;
 const LINK_BURST: f64 = 64.0 * 1024.0 * 1024.0;
 
 /// With `--turn`, an allowance holds this many seconds of its rate.
-const TURN_BURST: f64 = 16.0;
+const TURN_BURST_SECONDS: f64 = 16.0;
 
 /// An address's reserve is half of its allowance, up to this many bytes. That lasts a class of 30 for
 /// hours without any refill. The tracker's own reserve is twice as large.
-const LARGEST_RESERVE: f64 = 256.0 * 1024.0 * 1024.0;
+const MAX_RESERVE_BYTES: f64 = 256.0 * 1024.0 * 1024.0;
 
 /// A pause ends when this many bytes of bulk data can be paid for. They take two seconds to refill
 /// under the default budget.
-const STEP: f64 = 64.0 * 1024.0;
+const RESUME_THRESHOLD_BYTES: f64 = 64.0 * 1024.0;
 
 /// The shortest time between two payments, each of which looks at all debts.
-const PAYMENT_PAUSE: Duration = Duration::from_millis(250);
+const MIN_PAYMENT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The size of an allowance in bytes, and the most that it regains in a second.
 #[derive(Debug, Clone, Copy)]
@@ -73,7 +73,7 @@ impl Rates {
             Some(FallbackBudget::Bytes(bytes)) => Some(Self::of_budget(bytes)),
             None if relay.turn => {
                 let refill = |rate: usize| Refill {
-                    most: rate as f64 * TURN_BURST,
+                    most: rate as f64 * TURN_BURST_SECONDS,
                     per_second: rate as f64,
                 };
                 Some(Self {
@@ -91,14 +91,14 @@ impl Rates {
 
     pub(super) fn of_budget(bytes: u64) -> Self {
         let burst = bytes as f64 * BURST_SHARE;
-        let per_second = (bytes as f64 - burst) / PERIOD;
+        let per_second = (bytes as f64 - burst) / BUDGET_PERIOD_S;
         let refill = |most| Refill { most, per_second };
         Self {
             link: LINK_RATE,
             link_burst: LINK_BURST,
             address: refill(burst / 2.0),
             total: refill(burst),
-            reserve: LARGEST_RESERVE.min(burst / 4.0),
+            reserve: MAX_RESERVE_BYTES.min(burst / 4.0),
         }
     }
 }
@@ -157,7 +157,7 @@ impl Allowance {
 
     /// Pays debts with what the budget has regained until `now`.
     pub(super) fn refill(&mut self, now: Duration) {
-        if now < self.paid_at + PAYMENT_PAUSE {
+        if now < self.paid_at + MIN_PAYMENT_INTERVAL {
             return;
         }
         let seconds = (now - std::mem::replace(&mut self.paid_at, now)).as_secs_f64();
@@ -166,7 +166,7 @@ impl Allowance {
         // The smallest debts come first, so that what they do not need goes to the others.
         let mut debts: Vec<_> = self.debts.iter_mut().collect();
         debts.sort_unstable_by(|a, b| a.1.bytes.total_cmp(&b.1.bytes));
-        let (count, step) = (debts.len(), STEP.min(rates.reserve / 8.0));
+        let (count, step) = (debts.len(), RESUME_THRESHOLD_BYTES.min(rates.reserve / 8.0));
         self.used = 0.0;
         for (index, (site, debt)) in debts.into_iter().enumerate() {
             let mut payment = debt.bytes.min(income / (count - index) as f64);
@@ -176,7 +176,7 @@ impl Allowance {
             income -= payment;
             debt.bytes -= payment;
             debt.borrowed = (debt.borrowed - payment).max(0.0);
-            debt.credit = STEP.min(debt.credit + payment);
+            debt.credit = RESUME_THRESHOLD_BYTES.min(debt.credit + payment);
             self.used += debt.bytes;
             if debt.borrowed == 0.0 && address_room(rates, *site, debt) >= rates.reserve + step {
                 debt.paused_by = None;
@@ -209,7 +209,7 @@ impl Allowance {
         debt.borrowed += (2.0 * rates.reserve - left).clamp(0.0, bytes);
         if address_room(rates, site, debt) < rates.reserve {
             debt.paused_by = Some(Limit::Address);
-        } else if debt.borrowed > STEP.min(rates.reserve / 8.0) {
+        } else if debt.borrowed > RESUME_THRESHOLD_BYTES.min(rates.reserve / 8.0) {
             debt.paused_by = Some(Limit::Total);
         }
     }

@@ -22,7 +22,7 @@ use tokio_rustls::TlsConnector;
 
 use super::Name;
 use super::nodes::{Entry, Nodes};
-use super::socket::{Io, PATIENCE, explain, write_notice};
+use super::socket::{Io, STALL_TIMEOUT, explain, write_notice};
 use super::splice::checks;
 use super::ticket::Ticket;
 use crate::net::any_certificate;
@@ -37,10 +37,10 @@ pub(crate) const HOP_HEADER: &str = "easypeers-hop";
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How many other nodes are tried before this node takes the link itself.
-const ATTEMPTS: usize = 3;
+const MAX_NODE_ATTEMPTS: usize = 3;
 
 /// The longest response head that is read from another node, in bytes.
-const MAX_HEAD: u64 = 4096;
+const MAX_HEAD_BYTES: u64 = 4096;
 
 /// The first byte of a Close frame.
 const CLOSE_FRAME: u8 = 0x88;
@@ -54,7 +54,7 @@ pub(super) struct Owner {
 /// Returns `None` if this node should take the link itself.
 pub(super) async fn dial_owner(nodes: &Nodes, name: Name, ticket: &Ticket) -> Option<Owner> {
     let hops = &ticket.shared.metrics.hops;
-    for entry in nodes.owners(name).into_iter().take(ATTEMPTS) {
+    for entry in nodes.owners(name).into_iter().take(MAX_NODE_ATTEMPTS) {
         let place = ticket.for_hop()?;
         let dialled = timeout(DIAL_TIMEOUT, Box::pin(dial(nodes, entry, name, ticket))).await;
         match dialled.unwrap_or_else(|elapsed| Err(elapsed.into())) {
@@ -80,7 +80,7 @@ pub(super) async fn dial_owner(nodes: &Nodes, name: Name, ticket: &Ticket) -> Op
 
 /// Whether one of the first few other nodes passes `/readyz?strict`.
 pub(super) async fn is_another_node_ready(nodes: &Nodes) -> bool {
-    for entry in nodes.others().into_iter().take(ATTEMPTS) {
+    for entry in nodes.others().into_iter().take(MAX_NODE_ATTEMPTS) {
         let ask = async {
             let mut io = connect(nodes, entry).await?;
             let request = format!(
@@ -90,7 +90,7 @@ pub(super) async fn is_another_node_ready(nodes: &Nodes) -> bool {
             io.write_all(request.as_bytes()).await?;
             io.flush().await?;
             let mut status = String::new();
-            io.take(MAX_HEAD).read_line(&mut status).await?;
+            io.take(MAX_HEAD_BYTES).read_line(&mut status).await?;
             io::Result::Ok(status.starts_with("HTTP/1.1 200 "))
         };
         if matches!(timeout(DIAL_TIMEOUT, Box::pin(ask)).await, Ok(Ok(true))) {
@@ -133,7 +133,7 @@ async fn dial(
     );
     io.write_all(request.as_bytes()).await?;
     io.flush().await?;
-    let (mut head, mut limited) = (String::new(), (&mut io).take(MAX_HEAD));
+    let (mut head, mut limited) = (String::new(), (&mut io).take(MAX_HEAD_BYTES));
     while !head.ends_with("\r\n\r\n") && limited.read_line(&mut head).await? > 0 {}
     if !(head.starts_with("HTTP/1.1 101 ") && head.ends_with("\r\n\r\n")) {
         let status = head.lines().next().unwrap_or_default();
@@ -175,7 +175,7 @@ pub(super) async fn forward(client: Box<dyn Io>, owner: Owner, mut ticket: Ticke
             to_client.shutdown().await
         };
         let patience = if close.is_empty() {
-            PATIENCE
+            STALL_TIMEOUT
         } else {
             CLOSE_TIMEOUT
         };
@@ -218,13 +218,13 @@ async fn copy_frames(
                     return Ok(LinkClosed::Access);
                 }
                 // The owner closes a silent link sooner, unless its host has vanished.
-                if heard.elapsed() >= 2 * PATIENCE {
+                if heard.elapsed() >= 2 * STALL_TIMEOUT {
                     return Ok(LinkClosed::Idle);
                 }
                 continue;
             }
             _ = owner.fill_buf() => {
-                let Ok(Ok(read)) = timeout(PATIENCE, read_frame(owner)).await else {
+                let Ok(Ok(read)) = timeout(STALL_TIMEOUT, read_frame(owner)).await else {
                     return Ok(LinkClosed::Error);
                 };
                 (frame, heard) = (read, Instant::now());
@@ -234,7 +234,7 @@ async fn copy_frames(
             client.write_all(&frame).await?;
             client.flush().await
         };
-        timeout(PATIENCE, write).await??;
+        timeout(STALL_TIMEOUT, write).await??;
         if frame.first() == Some(&CLOSE_FRAME) {
             return Ok(LinkClosed::Partner);
         }

@@ -41,7 +41,7 @@ use crate::telemetry::warnings::Warnings;
 pub(crate) const MAX_SOCKETS: usize = 10_000;
 
 /// The longest time for which links stay open after the notice `draining`.
-const GRACE: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Both ends of a link name it by the same infohash and the same 16 bytes.
 pub(crate) type Name = (InfoHash, [u8; 16]);
@@ -94,7 +94,7 @@ impl Fallback {
             metrics: Arc::clone(metrics),
             clock,
             draining: CancellationToken::new(),
-            grace: GRACE.min(settings.drain_timeout / 4),
+            grace: DRAIN_TIMEOUT.min(settings.drain_timeout / 4),
         };
         Self {
             shared: Arc::new(shared),

@@ -15,30 +15,30 @@ use crate::settings::Settings;
 use crate::telemetry::metrics::LinkRefused;
 
 /// A socket's rate is at most the room of its address, divided by this many seconds.
-const SPREAD: f64 = 16.0;
+const ALLOWANCE_SPREAD_S: f64 = 16.0;
 
 /// Bytes that a quiet socket can save up, however low its rate is. Two full records fit.
-const SAVINGS: f64 = 33.0 * 1024.0;
+const MIN_BURST_BYTES: f64 = 33.0 * 1024.0;
 
 /// Bytes that a new socket may send at once. A handshake fits, so with less room no link is admitted.
-const FIRST_BYTES: f64 = 2048.0;
+const INITIAL_BURST_BYTES: f64 = 2048.0;
 
 /// What waits is not cut into pieces smaller than this, because each piece is charged for headers.
-const LEAST_PIECE: usize = 256;
+const MIN_PIECE_BYTES: usize = 256;
 
 /// A throttled socket waits until it has earned this many bytes, so that little is spent on headers.
-const NEXT_PIECE: usize = 4096;
+const THROTTLED_PIECE_BYTES: usize = 4096;
 
 /// What a piece costs on top of its bytes. It is about the size of the IP, TCP and TLS headers.
-const HEADERS: f64 = 64.0;
+const PIECE_OVERHEAD_BYTES: f64 = 64.0;
 
 /// Bounds for the wait of a throttled socket. Its rate may have changed after the longer one.
-const SHORTEST_WAIT: f64 = 0.02;
-const LONGEST_WAIT: f64 = 1.0;
+const MIN_THROTTLE_DELAY_S: f64 = 0.02;
+const MAX_THROTTLE_DELAY_S: f64 = 1.0;
 
 /// An address may have this many times as many sockets as are still free. So one address alone gets
 /// three quarters of them, and there are always some left for the next.
-const SOCKET_SHARE: usize = 3;
+const MAX_SOCKETS_PER_FREE_SOCKET: usize = 3;
 
 /// What one socket may still send by its own rate. The `f32` of `easypeers_proto::rate` would round
 /// small messages away.
@@ -100,13 +100,13 @@ impl Quota {
         if open >= self.max_per_address {
             return Err(LinkRefused::AddressLimit);
         }
-        if open >= free.saturating_mul(SOCKET_SHARE) {
+        if open >= free.saturating_mul(MAX_SOCKETS_PER_FREE_SOCKET) {
             return Err(LinkRefused::Limit);
         }
-        let mut bytes = FIRST_BYTES;
+        let mut bytes = INITIAL_BURST_BYTES;
         if let Some(allowance) = self.allowance(now) {
             let (room, _) = allowance.room(site);
-            if room < FIRST_BYTES {
+            if room < INITIAL_BURST_BYTES {
                 return Err(LinkRefused::Budget);
             }
             bytes = bytes.max(burst(allowance, room));
@@ -158,20 +158,23 @@ impl Quota {
             return Ok(wanted);
         };
         let (room, limit) = allowance.room(site);
-        let (rate, by) = match room / SPREAD {
+        let (rate, by) = match room / ALLOWANCE_SPREAD_S {
             rate if rate < allowance.rates.link => (rate, limit),
             _ => (allowance.rates.link, Limit::Link),
         };
         let earned = now.saturating_sub(own.at).as_secs_f64() * rate;
-        let most = burst(allowance, room).max(SAVINGS);
+        let most = burst(allowance, room).max(MIN_BURST_BYTES);
         (own.bytes, own.at) = ((own.bytes + earned).min(most), now);
-        let paid = wanted.min((own.bytes.min(room) - HEADERS) as usize);
-        if paid < wanted.min(LEAST_PIECE) {
-            let lacking = wanted.min(NEXT_PIECE) as f64 + HEADERS - own.bytes.min(room);
-            let wait = Duration::from_secs_f64((lacking / rate).clamp(SHORTEST_WAIT, LONGEST_WAIT));
+        let paid = wanted.min((own.bytes.min(room) - PIECE_OVERHEAD_BYTES) as usize);
+        if paid < wanted.min(MIN_PIECE_BYTES) {
+            let lacking = wanted.min(THROTTLED_PIECE_BYTES) as f64 + PIECE_OVERHEAD_BYTES
+                - own.bytes.min(room);
+            let wait = Duration::from_secs_f64(
+                (lacking / rate).clamp(MIN_THROTTLE_DELAY_S, MAX_THROTTLE_DELAY_S),
+            );
             return Err(Throttled { by, wait });
         }
-        let cost = paid as f64 + HEADERS;
+        let cost = paid as f64 + PIECE_OVERHEAD_BYTES;
         own.bytes -= cost;
         allowance.charge(site, cost);
         Ok(paid)
@@ -190,7 +193,7 @@ impl Quota {
 
 /// The bytes that a socket may send at once while its address has this much room.
 fn burst(allowance: &Allowance, room: f64) -> f64 {
-    allowance.rates.link_burst.min(room / SPREAD)
+    allowance.rates.link_burst.min(room / ALLOWANCE_SPREAD_S)
 }
 
 #[cfg(test)]

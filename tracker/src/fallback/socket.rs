@@ -22,19 +22,19 @@ use crate::ws::{
 
 /// How long a link may be silent, and how long a client may take nothing of what waits for it.
 /// Peers probe each other every few seconds.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Bytes that may wait for one client. A pong or a notice that does not fit is dropped. Records
 /// always fit, because the partner is read only while the queue is empty.
-const MAX_QUEUED: usize = 64 * 1024;
+const MAX_QUEUED_BYTES: usize = 64 * 1024;
 
 /// Bytes that are read at a time. They may complete a record that earlier reads began.
 const READ_SIZE: usize = 40 * 1024;
-const _: () = assert!(READ_SIZE + MAX_RECORD + frame::HEADER_ROOM <= MAX_QUEUED);
+const _: () = assert!(READ_SIZE + MAX_RECORD + frame::HEADER_ROOM <= MAX_QUEUED_BYTES);
 
 /// Bytes that a closing socket may still send. An honest client's Close is behind whatever the
 /// kernels have buffered, which is a few megabytes at most.
-const MAX_DISCARDED: usize = 16 << 20;
+const MAX_DISCARDED_BYTES: usize = 16 << 20;
 
 thread_local! {
     static READ: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_SIZE].into());
@@ -107,7 +107,7 @@ impl Socket {
     }
 
     fn queue_if_room(&mut self, frames: &[u8]) -> bool {
-        let has_room = self.queue.len() + frames.len() <= MAX_QUEUED;
+        let has_room = self.queue.len() + frames.len() <= MAX_QUEUED_BYTES;
         if has_room {
             self.queue.extend_from_slice(frames);
         }
@@ -121,7 +121,7 @@ impl Socket {
 
     /// The reason to close this socket that a regular check finds, if there is one.
     pub(super) fn fault(&self) -> Option<LinkClosed> {
-        if (self.blocked_since).is_some_and(|since| since.elapsed() >= PATIENCE) {
+        if (self.blocked_since).is_some_and(|since| since.elapsed() >= STALL_TIMEOUT) {
             Some(LinkClosed::Slow)
         } else {
             (!(self.ticket.is_allowed)()).then_some(LinkClosed::Access)
@@ -250,7 +250,7 @@ impl Socket {
             // This client would not read a Close frame either.
             LinkClosed::Slow | LinkClosed::Error => return,
             // This client may be on a slow network, with its partner's last records still to come.
-            LinkClosed::Partner => PATIENCE,
+            LinkClosed::Partner => STALL_TIMEOUT,
             _ => CLOSE_TIMEOUT,
         };
         let (code, text) = explain(reason);
@@ -275,7 +275,7 @@ impl Socket {
             .await;
             let _ = self.io.shutdown().await;
             // Closing a socket with unread bytes resets it, and the client might lose our Close.
-            let mut rest = (&mut self.io).take(MAX_DISCARDED as u64);
+            let mut rest = (&mut self.io).take(MAX_DISCARDED_BYTES as u64);
             let _ = timeout(
                 CLOSE_TIMEOUT,
                 tokio::io::copy(&mut rest, &mut tokio::io::sink()),
@@ -288,7 +288,7 @@ impl Socket {
     /// Discards what the client sends, and is ready once it has closed or has sent too much.
     fn poll_answer(&mut self, cx: &mut Context<'_>, discarded: &mut usize) -> Poll<()> {
         READ.with_borrow_mut(|buffer| {
-            while self.websocket.status() == Status::Closing && *discarded < MAX_DISCARDED {
+            while self.websocket.status() == Status::Closing && *discarded < MAX_DISCARDED_BYTES {
                 let Ok(count) = ready!(self.poll_fill(cx, buffer)) else {
                     break;
                 };

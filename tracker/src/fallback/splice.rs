@@ -13,19 +13,19 @@ use easypeers_proto::tracker::fallback::{Limit, Notice, Pause};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
-use super::socket::{Io, PATIENCE, Read, Socket};
+use super::socket::{Io, Read, STALL_TIMEOUT, Socket};
 use super::ticket::Ticket;
 use super::{Name, lock};
 use crate::telemetry::metrics::LinkClosed;
 
 /// How long the first socket waits for the second.
-const WAIT: Duration = Duration::from_secs(30);
+const PAIRING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The shortest time between two notices that a link is throttled.
-const NOTICE_PAUSE: Duration = Duration::from_secs(5);
+const MIN_NOTICE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The time between two checks of a socket's timeouts and of its client's access.
-const CHECK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The names that are in use. A name has a sender for the second socket until that has arrived.
 #[derive(Debug, Default)]
@@ -112,7 +112,7 @@ impl Splices {
 /// A timer for the regular checks. A `select!` must ask it before any socket, because a busy socket
 /// uses up what the runtime lets a task do in one turn, and a timer would then never fire.
 pub(super) fn checks() -> Interval {
-    let mut checks = interval_at(Instant::now() + CHECK, CHECK);
+    let mut checks = interval_at(Instant::now() + CHECK_INTERVAL, CHECK_INTERVAL);
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     checks
 }
@@ -123,7 +123,7 @@ async fn wait(
     second: &mut oneshot::Receiver<Socket>,
 ) -> Result<Socket, LinkClosed> {
     let shared = Arc::clone(&first.ticket.shared);
-    let (deadline, mut checks) = (Instant::now() + WAIT, checks());
+    let (deadline, mut checks) = (Instant::now() + PAIRING_TIMEOUT, checks());
     loop {
         let withdrawn = first.ticket.withdrawn();
         let listen = poll_fn(|cx| {
@@ -232,7 +232,7 @@ impl Link {
         let fault = sockets.find_map(|(index, socket)| Some(ended_by(index, socket.fault()?)));
         // A client that reads slowly keeps its partner from being read, which is not silence.
         let is_idle =
-            self.heard.elapsed() >= PATIENCE && !self.sockets.iter().any(Socket::is_blocked);
+            self.heard.elapsed() >= STALL_TIMEOUT && !self.sockets.iter().any(Socket::is_blocked);
         fault.or_else(|| is_idle.then_some([LinkClosed::Idle; 2]))
     }
 
@@ -266,7 +266,10 @@ impl Link {
 
     fn on_throttled(&mut self, limit: Limit) {
         self.throttled = Some(limit);
-        if self.told.is_none_or(|told| told.elapsed() >= NOTICE_PAUSE) {
+        if self
+            .told
+            .is_none_or(|told| told.elapsed() >= MIN_NOTICE_INTERVAL)
+        {
             self.told = Some(Instant::now());
             self.notify(Notice::Throttled(limit));
         }

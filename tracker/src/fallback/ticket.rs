@@ -16,10 +16,10 @@ use crate::telemetry::metrics::{FallbackMetrics, LinkClosed, LinkRefused};
 use crate::telemetry::warnings::Warnings;
 
 /// What the log says about each limit.
-const ADDRESS_BUDGET: &str = "an address has used up its share of the fallback's budget, so its links are slow; raise --fallback-budget, and set --trusted-proxy if there is a proxy";
-const TOTAL_BUDGET: &str =
+const ADDRESS_BUDGET_WARNING: &str = "an address has used up its share of the fallback's budget, so its links are slow; raise --fallback-budget, and set --trusted-proxy if there is a proxy";
+const TOTAL_BUDGET_WARNING: &str =
     "the fallback's budget is used up, so its links are slow; raise --fallback-budget";
-const WAITING: &str = "a fallback link was closed because too many of its address wait for their other end; raise --max-connections-per-address";
+const UNPAIRED_LINKS_WARNING: &str = "a fallback link was closed because too many of its address wait for their other end; raise --max-connections-per-address";
 
 /// What the tasks of all links share.
 #[derive(Debug)]
@@ -108,7 +108,9 @@ impl Ticket {
         self.is_waiting = lock(&self.shared.quota).start_waiting(self.site);
         self.shared.metrics.waiting.add(self.is_waiting.into());
         if !self.is_waiting {
-            self.shared.warnings.warn(self.client, WAITING);
+            self.shared
+                .warnings
+                .warn(self.client, UNPAIRED_LINKS_WARNING);
         }
         self.is_waiting
     }
@@ -136,8 +138,8 @@ impl Ticket {
     fn warn(&self, limit: Limit) {
         let text = match limit {
             Limit::Link => return,
-            Limit::Address => ADDRESS_BUDGET,
-            Limit::Total => TOTAL_BUDGET,
+            Limit::Address => ADDRESS_BUDGET_WARNING,
+            Limit::Total => TOTAL_BUDGET_WARNING,
         };
         self.shared.warnings.warn(self.client, text);
     }

@@ -27,7 +27,7 @@ const WASM: &str = "application/wasm";
 const ICON: &str = "image/x-icon";
 
 /// The content coding of a file as it is.
-const PLAIN: &str = "";
+const NO_ENCODING: &str = "";
 
 /// A file of `tracker/web/`.
 #[derive(Debug, Clone)]
@@ -107,7 +107,7 @@ fn link_manual(page: &str, repository: &str) -> String {
 }
 
 /// Pages may only load and connect to what this server serves. The peer needs WebAssembly.
-const POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; \
+const SECURITY_POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; \
     style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; \
     form-action 'none'; frame-ancestors 'none'";
 
@@ -126,7 +126,7 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
         let asset = Asset {
             mime: HTML,
             hash: hash(&page),
-            forms: vec![("gzip", gzip(page.as_bytes())), (PLAIN, page.into())],
+            forms: vec![("gzip", gzip(page.as_bytes())), (NO_ENCODING, page.into())],
         };
         serve(asset, false)
     };
@@ -151,7 +151,7 @@ pub(super) fn admin_routes<S: Clone + Send + Sync + 'static>(
     let asset = Asset {
         mime: HTML,
         hash: hash(&page),
-        forms: vec![(PLAIN, page.into())],
+        forms: vec![(NO_ENCODING, page.into())],
     };
     let mut routes = vec![("/".to_owned(), serve(asset, false))];
     for file in ADMIN_FILES {
@@ -216,12 +216,12 @@ impl From<&File> for Asset {
         let forms = [
             ("br", file.brotli),
             ("gzip", file.gzip),
-            (PLAIN, file.plain),
+            (NO_ENCODING, file.plain),
         ];
         // An icon gets no shorter.
         let forms = forms
             .into_iter()
-            .filter(|(coding, form)| *coding == PLAIN || form.len() < file.plain.len());
+            .filter(|(coding, form)| *coding == NO_ENCODING || form.len() < file.plain.len());
         Self {
             mime: file.mime,
             hash: hash(&file.plain),
@@ -253,8 +253,8 @@ impl Asset {
     /// The file, or 304 when the client has just this one.
     fn respond(&self, request: &HeaderMap, kept: bool) -> Response {
         let mut forms = self.forms.iter();
-        let form = forms.find(|(coding, _)| *coding == PLAIN || accepts(request, coding));
-        let (coding, body) = form.cloned().unwrap_or((PLAIN, Bytes::new()));
+        let form = forms.find(|(coding, _)| *coding == NO_ENCODING || accepts(request, coding));
+        let (coding, body) = form.cloned().unwrap_or((NO_ENCODING, Bytes::new()));
         let tag = self.tag(coding);
         let is_known = Self::is_known(&tag, request);
         let mut response = if is_known {
@@ -274,7 +274,7 @@ impl Asset {
             headers.insert(header::ETAG, tag);
         }
         headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
-        if coding != PLAIN && !is_known {
+        if coding != NO_ENCODING && !is_known {
             headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static(coding));
         }
         // Other sites may use the peer, even on pages with COEP.
@@ -293,7 +293,7 @@ impl Asset {
 pub(super) fn secure(headers: &mut HeaderMap) {
     headers.insert(
         header::CONTENT_SECURITY_POLICY,
-        HeaderValue::from_static(POLICY),
+        HeaderValue::from_static(SECURITY_POLICY),
     );
     headers.insert(
         header::X_CONTENT_TYPE_OPTIONS,

@@ -3,10 +3,10 @@
 
 use std::fmt::Write;
 
-use crate::telemetry::history::{History, SERIES, STEP, Series};
+use crate::telemetry::history::{History, SAMPLE_INTERVAL, SERIES, Series};
 
 /// Most points of a line: one for each 10 minutes of a day. A phone cannot show many more.
-const POINTS: usize = 144;
+const MAX_POINTS: usize = 144;
 
 /// Height of a chart, in units of its own. The stylesheet scales it.
 const HEIGHT: u64 = 30;
@@ -17,7 +17,7 @@ pub(super) fn charts(history: &History) -> String {
     if minutes < 2 {
         return String::new();
     }
-    let seconds = STEP.as_secs() * minutes as u64;
+    let seconds = SAMPLE_INTERVAL.as_secs() * minutes as u64;
     let span = match seconds / 3600 {
         0 => format!("{} minutes", seconds / 60),
         1 => "hour".to_owned(),
@@ -32,7 +32,7 @@ fn chart(history: &History, series: &Series) -> String {
     let values: Vec<u64> = history.samples().map(series.value).collect();
     let last = values.last().copied().unwrap_or_default();
     // Peaks matter more to an operator than averages.
-    let peaks = values.chunks(values.len().div_ceil(POINTS));
+    let peaks = values.chunks(values.len().div_ceil(MAX_POINTS));
     let peaks: Vec<u64> = peaks
         .filter_map(|part| part.iter().max().copied())
         .collect();
@@ -78,7 +78,7 @@ mod tests {
                 peers,
                 ..Sample::default()
             };
-            history.update(STEP * minute, state);
+            history.update(SAMPLE_INTERVAL * minute, state);
         }
         charts(&history)
     }

@@ -13,7 +13,7 @@ use axum::http::uri::Authority;
 use crate::telemetry::metrics::RelayMetrics;
 
 /// How long clients have to send their first STUN request. They normally do so within a second.
-const STUN_PATIENCE: Duration = Duration::from_secs(10);
+const FIRST_STUN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Called for a request with `X-Forwarded-For` from `peer`, which is not a trusted proxy.
 pub(super) fn on_untrusted_proxy(peer: IpAddr) {
@@ -63,7 +63,7 @@ pub(super) fn on_relay_named(
 }
 
 async fn expect_stun(metrics: Arc<RelayMetrics>) {
-    tokio::time::sleep(STUN_PATIENCE).await;
+    tokio::time::sleep(FIRST_STUN_TIMEOUT).await;
     if metrics.bindings.get() == 0 {
         tracing::warn!(
             "--turn: clients were told to use the relay, but no STUN request has arrived, so peers \

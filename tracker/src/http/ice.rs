@@ -9,7 +9,7 @@ use axum::{Extension, Json};
 
 use super::client_address::{Peer, client_address};
 use super::visitor::refusing;
-use super::{BURST_AGAIN, challenge, diagnosis, grant, is_admitted};
+use super::{RATE_LIMIT_RETRY_AFTER, challenge, diagnosis, grant, is_admitted};
 use crate::clock::unix_s;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::IceAnswer;
@@ -36,7 +36,10 @@ pub(super) async fn ice_json(
         let anybody = HeaderValue::from_static("*");
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, anybody);
         if status == StatusCode::TOO_MANY_REQUESTS {
-            headers.insert(header::RETRY_AFTER, HeaderValue::from_static(BURST_AGAIN));
+            headers.insert(
+                header::RETRY_AFTER,
+                HeaderValue::from_static(RATE_LIMIT_RETRY_AFTER),
+            );
         } else if status == StatusCode::UNAUTHORIZED {
             headers.extend(challenge(text));
         }

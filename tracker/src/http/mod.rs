@@ -53,10 +53,10 @@ pub(crate) use self::admin::admin_router;
 pub(crate) use self::routes::router;
 
 /// Seconds after which an address that asked too often has its burst again.
-const BURST_AGAIN: &str = "10";
+const RATE_LIMIT_RETRY_AFTER: &str = "10";
 
 /// Bytes of a request head.
-const MAX_HEAD: usize = 16 * 1024;
+const MAX_HEAD_BYTES: usize = 16 * 1024;
 
 /// Whether the page that a request is from, if any, may use the tracker.
 fn is_admitted(state: &TrackerState, headers: &HeaderMap) -> bool {
@@ -119,7 +119,7 @@ pub(crate) async fn serve<S, F, H>(
             let text = "too many requests from your address";
             let mut response = Response::new(Body::from(format!("{text}\n")));
             *response.status_mut() = StatusCode::TOO_MANY_REQUESTS;
-            let later = HeaderValue::from_static(BURST_AGAIN);
+            let later = HeaderValue::from_static(RATE_LIMIT_RETRY_AFTER);
             response.headers_mut().insert(header::RETRY_AFTER, later);
             Ok(refusing(response, Refusal::new("rate", text)))
         } else if let Some(response) = denied::refuse(state, &visitor, &request) {
@@ -177,7 +177,7 @@ where
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(state.settings.header_timeout)
-        .max_buf_size(MAX_HEAD)
+        .max_buf_size(MAX_HEAD_BYTES)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
     tokio::pin!(connection);

@@ -13,8 +13,8 @@ use crate::clock::unix_ms;
 use crate::cluster::signal::Signal;
 use crate::core::removals::Fit;
 use crate::session::state::TrackerState;
-use crate::settings::token::SKEW_MS;
-use crate::settings::token::accounts::{MAX_REMOVAL, Removal};
+use crate::settings::token::MAX_CLOCK_SKEW_MS;
+use crate::settings::token::accounts::{MAX_REMOVAL_BYTES, Removal};
 use crate::telemetry::metrics::{Label as _, RemovalAnswer};
 use crate::telemetry::refusals::Refusal;
 
@@ -82,7 +82,7 @@ async fn serve(state: &TrackerState, body: Body) -> Result<RemovalAnswer, Refuse
 
 async fn read(state: &TrackerState, body: Body) -> Option<Removal> {
     // A removal from a file or a shell may end with a line break.
-    let bytes = to_bytes(body, MAX_REMOVAL + 2);
+    let bytes = to_bytes(body, MAX_REMOVAL_BYTES + 2);
     let bytes = timeout(state.settings.header_timeout, bytes)
         .await
         .ok()?
@@ -96,7 +96,7 @@ fn verify(state: &TrackerState, removal: &Removal) -> Result<(), &'static str> {
         Err(
             "this tracker has no Ed25519 token key; start it with the backend's public key in --token-key",
         )
-    } else if removal.issued_ms.abs_diff(unix_ms()) > SKEW_MS {
+    } else if removal.issued_ms.abs_diff(unix_ms()) > MAX_CLOCK_SKEW_MS {
         Err(
             "the removal's iat is more than a minute off; sign it just before you send it, and check \
              the clocks of the backend and the tracker",

@@ -23,11 +23,11 @@ use crate::core::swarms::Totals;
 use crate::net::tls::Tls;
 use crate::session::state::TrackerState;
 use crate::settings::Protocol;
-use crate::telemetry::history::STEP;
+use crate::telemetry::history::SAMPLE_INTERVAL;
 use crate::telemetry::metrics::Label as _;
 
 /// With `--site`, all of our routes are below this path too, as if a proxy served them there.
-const OURS: &str = "/easypeers";
+const OWN_ROUTES_PREFIX: &str = "/easypeers";
 
 pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
     let trust = tls.filter(|tls| tls.trust().is_some());
@@ -53,17 +53,17 @@ pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
         let below = routes
             .iter()
             .filter(|(path, _)| path != "/metrics")
-            .map(|(path, handler)| (format!("{OURS}{path}"), handler.clone()));
+            .map(|(path, handler)| (format!("{OWN_ROUTES_PREFIX}{path}"), handler.clone()));
         let below: Vec<_> = below.collect();
         routes.retain(|(path, _)| !assets::moves_with_page(path));
         routes.push((
-            OURS.to_owned(),
+            OWN_ROUTES_PREFIX.to_owned(),
             get(|uri: Uri| std::future::ready(site::add_slash(&uri))),
         ));
         let metrics = get(|| async { Redirect::temporary("../metrics") });
         let below = below
             .into_iter()
-            .chain([(format!("{OURS}/metrics"), metrics)]);
+            .chain([(format!("{OWN_ROUTES_PREFIX}/metrics"), metrics)]);
         let names = routes.iter().map(|(path, _)| &path[1..]);
         site = Some(Arc::new(Site::new(folder, names, state.clock)));
         routes.extend(below);
@@ -151,7 +151,7 @@ impl Past {
         let last = last.duration_since(SystemTime::UNIX_EPOCH);
         Self {
             last_sample: last.unwrap_or_default().as_secs(),
-            step_seconds: STEP.as_secs(),
+            step_seconds: SAMPLE_INTERVAL.as_secs(),
             series: history.by_name(),
         }
     }
@@ -310,7 +310,7 @@ async fn fallback(
     }
     let (path, headers) = (request.uri().path(), request.headers());
     let is_ours = path
-        .strip_prefix(OURS)
+        .strip_prefix(OWN_ROUTES_PREFIX)
         .is_some_and(|rest| rest.starts_with('/'));
     let site = site.filter(|_| !is_ours);
     // A visitor of `/room/peers` is no client of PeerJS.

@@ -27,11 +27,11 @@ use crate::telemetry::refusals;
 use crate::telemetry::usage::Counter;
 
 /// Bytes that a client has to send in a second, on average. It is what it must read, too.
-const LEAST_PER_SECOND: u64 = 4 * 1024;
+const MIN_BYTES_PER_SECOND: u64 = 4 * 1024;
 
 /// A member puts off the load for a hint that comes within four seconds of an edit over a link, because that edit explains the hint.
 /// So the hint about an erasure is repeated after this time.
-const REPEAT_ERASURE: Duration = Duration::from_secs(5);
+const ERASURE_HINT_REPEAT_DELAY: Duration = Duration::from_secs(5);
 
 /// A refusal's code and message.
 struct Refused(StoreRefused, String);
@@ -187,7 +187,7 @@ async fn write(
         tell();
         if order.erases {
             tokio::spawn(async move {
-                sleep(REPEAT_ERASURE).await;
+                sleep(ERASURE_HINT_REPEAT_DELAY).await;
                 tell();
             });
         }
@@ -215,7 +215,7 @@ async fn read(
             return Err(Failure::DocumentFull.into());
         }
         lease.grow_to(length)?;
-        let earned = start + Duration::from_secs(length / LEAST_PER_SECOND);
+        let earned = start + Duration::from_secs(length / MIN_BYTES_PER_SECOND);
         match timeout_at(earned.min(Instant::now()) + patience, body.frame()).await {
             Ok(None) => return Ok(bytes.into()),
             Ok(Some(Ok(frame))) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),

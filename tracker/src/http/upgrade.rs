@@ -14,7 +14,7 @@ use tokio_rustls::server::TlsStream;
 use tungstenite::handshake::derive_accept_key;
 
 use super::visitor::{Visitor, refusing};
-use super::{BURST_AGAIN, challenge, grant, is_admitted};
+use super::{RATE_LIMIT_RETRY_AFTER, challenge, grant, is_admitted};
 use crate::core::address_limits::{Phase, Slot};
 use crate::core::budget::Account;
 use crate::net::progress::Progress;
@@ -122,7 +122,7 @@ const fn retry_after(refused: UpgradeRefused) -> Option<&'static str> {
     match refused {
         // After a restart, another process serves.
         UpgradeRefused::Draining => Some("5"),
-        UpgradeRefused::Rate => Some(BURST_AGAIN),
+        UpgradeRefused::Rate => Some(RATE_LIMIT_RETRY_AFTER),
         // Others have to leave first.
         UpgradeRefused::ConnectionLimit | UpgradeRefused::AddressLimit => Some("60"),
         UpgradeRefused::BadRequest

@@ -18,7 +18,7 @@ use crate::telemetry::refusals::Refusal;
 use crate::telemetry::usage::{Counter, Visit};
 
 /// Bytes of an origin that are kept. A real one is shorter, because a host name has 253 at most.
-const MAX_ORIGIN: usize = 300;
+const MAX_ORIGIN_BYTES: usize = 300;
 
 /// The client of a request.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ impl Visitor {
             b' '..=b'~' => char::from(*byte),
             _ => '?',
         };
-        let origin: String = bytes.take(MAX_ORIGIN).map(printable).collect();
+        let origin: String = bytes.take(MAX_ORIGIN_BYTES).map(printable).collect();
         let host = headers
             .get(header::HOST)
             .and_then(|host| host.to_str().ok());

@@ -32,10 +32,10 @@ use crate::clock::system_time;
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Longer than most devices are used.
-const AUTHORITY_DAYS: u32 = 3650;
+const AUTHORITY_VALIDITY_DAYS: u32 = 3650;
 
 /// Browsers accept no longer validity for a server's certificate.
-const SERVER_DAYS: u32 = 397;
+const SERVER_VALIDITY_DAYS: u32 = 397;
 
 /// What people need to trust it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,7 +172,7 @@ fn make(own: &[&str], path: &Path) -> Result<(), TlsError> {
 /// browser's list.
 fn authority(own: &[&str], key: &KeyPair) -> Result<CertificateParams, TlsError> {
     let digest = Sha256::digest(key.public_key_raw());
-    let mut params = params(AUTHORITY_DAYS)?;
+    let mut params = params(AUTHORITY_VALIDITY_DAYS)?;
     let name = format!("Easypeers tracker {}", hex::encode(&digest[..2]));
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -202,7 +202,7 @@ fn authority(own: &[&str], key: &KeyPair) -> Result<CertificateParams, TlsError>
 
 /// For these host names and IP addresses. It expires no later than its authority.
 fn server(names: &[String], authority: Option<SystemTime>) -> Result<CertificateParams, TlsError> {
-    let mut params = params(SERVER_DAYS)?;
+    let mut params = params(SERVER_VALIDITY_DAYS)?;
     if let Some(authority) = authority {
         params.not_after = params.not_after.min(authority.into());
     }

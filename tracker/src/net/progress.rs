@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep_until};
 
 /// Bytes that a client has to take in a second, on average. The worst mobile links bring more.
-const LEAST_PER_SECOND: u32 = 4 * 1024;
+const MIN_BYTES_PER_SECOND: u32 = 4 * 1024;
 
 /// See the module.
 #[derive(Debug)]
@@ -47,7 +47,7 @@ impl Writing {
 
     /// When a write that waits has failed.
     fn deadline(&self, patience: Duration) -> Instant {
-        let earned = Duration::from_secs(self.taken / u64::from(LEAST_PER_SECOND));
+        let earned = Duration::from_secs(self.taken / u64::from(MIN_BYTES_PER_SECOND));
         (self.moved + patience).min(self.since + patience + earned)
     }
 }
@@ -154,7 +154,7 @@ mod tests {
         let mut writing = Writing::new(since);
         assert_eq!(writing.deadline(patience), since + patience);
         // Two seconds' worth in nine seconds.
-        writing.taken = 2 * u64::from(LEAST_PER_SECOND);
+        writing.taken = 2 * u64::from(MIN_BYTES_PER_SECOND);
         writing.moved = since + 9 * second;
         assert_eq!(writing.deadline(patience), since + 12 * second);
         // Much, but then nothing more.

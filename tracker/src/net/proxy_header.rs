@@ -13,27 +13,27 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 
 /// Bytes that both versions have at least: `PROXY UNKNOWN\r\n` is 15, a header of version 2 is 16.
-const FIRST: usize = 13;
+const FIRST_READ_BYTES: usize = 13;
 
 /// Bytes of the longest line of version 1.
-const MAX_LINE: usize = 107;
+const MAX_V1_LINE_BYTES: usize = 107;
 
 /// Words of a line that names a client.
-const WORDS: usize = 6;
+const V1_LINE_WORDS: usize = 6;
 
 /// Bytes of addresses and additions in version 2. The format allows 64 KiB; what proxies send, names
 /// and certificates' subjects included, is far below this.
-const MAX_REST: usize = 4096;
+const MAX_V2_PAYLOAD_BYTES: usize = 4096;
 
 /// Reads the header and nothing else.
 pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<IpAddr>> {
-    let mut first = [0; FIRST];
+    let mut first = [0; FIRST_READ_BYTES];
     stream.read_exact(&mut first).await?;
     if first[..12] == SIGNATURE {
         let mut head = [0; 3];
         stream.read_exact(&mut head).await?;
         let length = usize::from(u16::from_be_bytes([head[1], head[2]]));
-        if length > MAX_REST {
+        if length > MAX_V2_PAYLOAD_BYTES {
             return Err(malformed());
         }
         let mut rest = vec![0; length];
@@ -43,7 +43,7 @@ pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Op
     let mut line = first.to_vec();
     while !line.ends_with(b"\r\n") {
         let known = line.len();
-        if known >= MAX_LINE || !line.starts_with(b"PROXY ") {
+        if known >= MAX_V1_LINE_BYTES || !line.starts_with(b"PROXY ") {
             return Err(malformed());
         }
         line.resize(known + least_left(&line), 0);
@@ -60,7 +60,7 @@ fn least_left(line: &[u8]) -> usize {
         return 1;
     }
     let words_left = match line.starts_with(b"PROXY TCP") {
-        true => WORDS.saturating_sub(line.split(|byte| *byte == b' ').count()),
+        true => V1_LINE_WORDS.saturating_sub(line.split(|byte| *byte == b' ').count()),
         false => 0,
     };
     // A space and a character each, and the end of the line.
@@ -172,7 +172,7 @@ mod tests {
                 assert_eq!(read.1, 5, "{line}");
             }
         }
-        let long = format!("PROXY UNKNOWN {}\r\n", "x".repeat(MAX_LINE));
+        let long = format!("PROXY UNKNOWN {}\r\n", "x".repeat(MAX_V1_LINE_BYTES));
         assert_eq!(parsed(long.as_bytes()).0, None);
         assert_eq!(parsed(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").0, None);
     }
@@ -181,7 +181,7 @@ mod tests {
     #[test]
     fn a_line_is_read_in_few_pieces() {
         let line = b"PROXY TCP4 198.51.100.200 192.0.2.100 50000 443\r\n";
-        let (mut known, mut pieces) = (FIRST, 0);
+        let (mut known, mut pieces) = (FIRST_READ_BYTES, 0);
         while known < line.len() {
             known += least_left(&line[..known]);
             pieces += 1;

@@ -46,14 +46,14 @@ impl Drop for SocketFile {
 /// Bytes that the kernel takes for a client before it has sent them. Without this it takes megabytes, and
 /// a ping waits behind them for longer than a client has to answer it.
 #[cfg(any(target_os = "android", target_os = "linux"))]
-const MAX_UNSENT: u32 = 64 * 1024;
+const MAX_UNSENT_BYTES: u32 = 64 * 1024;
 
 /// Keeps small frames from waiting in the kernel.
 pub(crate) fn keep_latency_low(stream: &TcpStream) {
     // Without this, small frames wait for an acknowledgement, often for 40 ms.
     let _ = stream.set_nodelay(true);
     #[cfg(any(target_os = "android", target_os = "linux"))]
-    let _ = SockRef::from(stream).set_tcp_notsent_lowat(MAX_UNSENT);
+    let _ = SockRef::from(stream).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
 }
 
 impl Listener {

@@ -13,14 +13,14 @@ use crate::net::socket::Listener;
 use crate::telemetry::metrics::Transport;
 
 /// Time between two looks for what has expired.
-const SWEEP: Duration = Duration::from_secs(5);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Pause after a failed accept, for example when there are no file descriptors left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 pub(super) async fn sweep(hub: Arc<Hub>) {
     loop {
-        sleep(SWEEP).await;
+        sleep(SWEEP_INTERVAL).await;
         hub.turn(Switch::sweep);
     }
 }
@@ -51,7 +51,8 @@ pub(super) async fn accept(hub: Arc<Hub>, listener: Listener) {
         match listener.accept().await {
             Ok((socket, _)) => {
                 let ends = socket.ends();
-                let socket = crate::net::progress::Progress::new(socket, stream::STALL);
+                let socket =
+                    crate::net::progress::Progress::new(socket, stream::WRITE_STALL_TIMEOUT);
                 tokio::spawn(stream::serve(
                     Arc::clone(&hub),
                     socket,
@@ -61,7 +62,7 @@ pub(super) async fn accept(hub: Arc<Hub>, listener: Listener) {
             }
             Err(error) => {
                 tracing::debug!(%error, "the relay cannot accept a connection");
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }

@@ -10,13 +10,13 @@ use tokio::net::UdpSocket;
 use tokio::task::coop::consume_budget;
 
 use super::sockets::Sockets;
-use super::switch::{MAX_MESSAGE, Switch};
+use super::switch::{MAX_MESSAGE_BYTES, Switch};
 use crate::clock::Clock;
 use crate::settings::RelaySettings;
 use crate::telemetry::metrics::RelayMetrics;
 
 /// Datagrams that one allocation's socket may bring in a turn.
-const PEER_READS: usize = 16;
+const MAX_READS_PER_TURN: usize = 16;
 
 /// What the tasks share.
 pub(super) struct Hub {
@@ -60,8 +60,8 @@ async fn read_peers(hub: Weak<Hub>, relayed: SocketAddr, socket: Arc<UdpSocket>)
         && let Some(hub) = hub.upgrade()
     {
         hub.turn(|switch, now| {
-            let mut room = [0; MAX_MESSAGE + 1];
-            for _ in 0..PEER_READS {
+            let mut room = [0; MAX_MESSAGE_BYTES + 1];
+            for _ in 0..MAX_READS_PER_TURN {
                 match socket.try_recv_from(&mut room) {
                     Ok((length, peer)) => switch.handle_peer(now, relayed, peer, &room[..length]),
                     Err(error) if error.kind() == ErrorKind::WouldBlock => break,

@@ -40,7 +40,7 @@ use crate::telemetry::metrics::{RelayMetrics, Transport};
 use crate::telemetry::usage;
 
 /// Tries to find a port that is free for both TCP and UDP, if the system is to choose it.
-const PORT_ATTEMPTS: usize = 16;
+const MAX_PORT_ATTEMPTS: usize = 16;
 
 /// A running relay. It stops when it is dropped.
 pub(crate) struct Relay {
@@ -179,7 +179,7 @@ fn listen(wanted: SocketAddr) -> io::Result<(SocketAddr, Listener, udp::Listener
         let udp = udp::Listener::new(udp::bind(address)?)?;
         io::Result::Ok((address, Listener::Tcp(tcp), udp))
     };
-    let mut attempts = 1..PORT_ATTEMPTS;
+    let mut attempts = 1..MAX_PORT_ATTEMPTS;
     loop {
         match listen::or_ipv4(wanted, both) {
             Err(error) if error.kind() == ErrorKind::AddrInUse => {

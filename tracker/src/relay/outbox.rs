@@ -4,7 +4,7 @@ use std::mem;
 use std::task::{Context, Poll, Waker};
 
 /// Bytes that wait for one connection. Further messages are dropped, as they would be on UDP.
-const MAX_QUEUED: usize = 256 * 1024;
+const MAX_QUEUED_BYTES: usize = 256 * 1024;
 
 /// Messages that wait for a connection.
 #[derive(Debug, Default)]
@@ -16,7 +16,7 @@ pub(super) struct Outbox {
 impl Outbox {
     /// False if there is no room.
     pub(super) fn push(&mut self, message: &[u8]) -> bool {
-        if self.bytes.len() + message.len() > MAX_QUEUED {
+        if self.bytes.len() + message.len() > MAX_QUEUED_BYTES {
             return false;
         }
         self.bytes.extend_from_slice(message);
@@ -44,6 +44,6 @@ mod tests {
     fn a_full_outbox_drops_whole_messages() {
         let mut outbox = Outbox::default();
         let taken = (0..1000).filter(|_| outbox.push(&[0x40; 1024])).count();
-        assert_eq!((taken, outbox.bytes.len()), (256, MAX_QUEUED));
+        assert_eq!((taken, outbox.bytes.len()), (256, MAX_QUEUED_BYTES));
     }
 }

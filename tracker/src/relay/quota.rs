@@ -12,16 +12,16 @@ use crate::settings::RelaySettings;
 use crate::telemetry::metrics::{TurnDropped, TurnRefused};
 
 /// Answers over UDP to an address whose sender may be forged. A peer that starts asks about 50 times.
-const ANSWERS: Rate = Rate::new(200.0, 2000.0);
+const UNVERIFIED_ANSWER_RATE: Rate = Rate::new(200.0, 2000.0);
 
-/// Senders share this many buckets of [`ANSWERS`], so forged ones take no memory.
+/// Senders share this many buckets of [`UNVERIFIED_ANSWER_RATE`], so forged ones take no memory.
 const ANSWER_BUCKETS: usize = 4096;
 
 /// Bytes that an address may still relay while the relay is nearly full. A guess at a busy chat.
-const TRICKLE: Rate = Rate::new(16_384.0, 16_384.0);
+const RATE_WHEN_NEARLY_FULL: Rate = Rate::new(16_384.0, 16_384.0);
 
 /// What a datagram costs on top of its payload: the headers of IPv4, UDP and a channel.
-const HEADERS: usize = 32;
+const DATAGRAM_OVERHEAD_BYTES: usize = 32;
 
 /// What is counted while it is open. Each kind has the limits of allocations for itself, so
 /// connections that never authenticate do not keep others from allocating over UDP.
@@ -83,7 +83,7 @@ impl Use {
         Self {
             held: [0; 2],
             bytes: TokenBucket::full(now, rate),
-            trickle: TokenBucket::full(now, TRICKLE),
+            trickle: TokenBucket::full(now, RATE_WHEN_NEARLY_FULL),
             relayed: 0,
             unreported: 0,
         }
@@ -107,8 +107,11 @@ impl Quota {
             held: [0; 2],
             bytes: TokenBucket::full(Duration::ZERO, rate(settings.turn_max_rate)),
             addresses: HashMap::new(),
-            loopback: Use::new(Duration::ZERO, TRICKLE),
-            answers: vec![TokenBucket::full(Duration::ZERO, ANSWERS); ANSWER_BUCKETS],
+            loopback: Use::new(Duration::ZERO, RATE_WHEN_NEARLY_FULL),
+            answers: vec![
+                TokenBucket::full(Duration::ZERO, UNVERIFIED_ANSWER_RATE);
+                ANSWER_BUCKETS
+            ],
             hasher: RandomState::new(),
         }
     }
@@ -147,14 +150,17 @@ impl Quota {
     }
 
     /// Counts a datagram, if the limits allow it. Of the last quarter of the total, an address gets only
-    /// a [`TRICKLE`]. So chats and keepalives pass while transfers fill the relay.
+    /// a [`RATE_WHEN_NEARLY_FULL`]. So chats and keepalives pass while transfers fill the relay.
     pub(super) fn charge(
         &mut self,
         now: Duration,
         address: IpAddr,
         payload: usize,
     ) -> Result<(), TurnDropped> {
-        let (cost, left) = ((payload + HEADERS) as f32, self.bytes.level(now, self.rate));
+        let (cost, left) = (
+            (payload + DATAGRAM_OVERHEAD_BYTES) as f32,
+            self.bytes.level(now, self.rate),
+        );
         if left <= 0.0 {
             return Err(TurnDropped::Rate);
         }
@@ -162,7 +168,9 @@ impl Quota {
             if !used.bytes.has(now, self.rate_per_address) {
                 return Err(TurnDropped::AddressRate);
             }
-            if left <= self.rate.burst / 4.0 && !used.trickle.charge_if_any(now, TRICKLE, cost) {
+            if left <= self.rate.burst / 4.0
+                && !used.trickle.charge_if_any(now, RATE_WHEN_NEARLY_FULL, cost)
+            {
                 return Err(TurnDropped::Rate);
             }
             used.bytes.charge(now, self.rate_per_address, cost);
@@ -177,7 +185,7 @@ impl Quota {
     pub(super) fn may_answer(&mut self, now: Duration, address: IpAddr) -> bool {
         site(address).is_none_or(|site| {
             let bucket = self.hasher.hash_one(site) as usize % ANSWER_BUCKETS;
-            self.answers[bucket].take(now, ANSWERS)
+            self.answers[bucket].take(now, UNVERIFIED_ANSWER_RATE)
         })
     }
 
@@ -265,7 +273,8 @@ mod tests {
         let [first, second, chat] = ["192.0.2.1", "192.0.2.2", "192.0.2.3"].map(ip);
         let mut flood = |address| {
             quota.take(NOW, address, Held::Allocation).unwrap();
-            let sent = (0..1000).map(|_| quota.charge(NOW, address, 1000 - HEADERS));
+            let sent =
+                (0..1000).map(|_| quota.charge(NOW, address, 1000 - DATAGRAM_OVERHEAD_BYTES));
             sent.flatten().count()
         };
         assert_eq!((flood(first), flood(second)), (100, 13 + 17));
@@ -296,6 +305,6 @@ mod tests {
     fn one_address_gets_a_limited_number_of_answers() {
         let mut quota = quota();
         let answers = (0..5000).filter(|_| quota.may_answer(NOW, ip("192.0.2.1")));
-        assert_eq!(answers.count(), ANSWERS.burst as usize);
+        assert_eq!(answers.count(), UNVERIFIED_ANSWER_RATE.burst as usize);
     }
 }

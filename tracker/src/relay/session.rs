@@ -33,7 +33,8 @@ use crate::telemetry::metrics::TurnRefused;
 const REALM: &str = "easypeers";
 
 /// Where every server believes that it listens. No allocation has this address.
-const LISTEN: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
+const PLACEHOLDER_LISTEN_ADDRESS: SocketAddr =
+    SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
 
 /// A nonce belongs to one client and ends with its allocation. It does not expire before that, because
 /// some clients give up their relay when it does.
@@ -56,7 +57,11 @@ fn instant(now: Duration) -> Instant {
 
 impl Session {
     pub(super) fn new(client: SocketAddr) -> Self {
-        let mut server = TurnServer::new(TransportType::Udp, LISTEN, REALM.to_owned());
+        let mut server = TurnServer::new(
+            TransportType::Udp,
+            PLACEHOLDER_LISTEN_ADDRESS,
+            REALM.to_owned(),
+        );
         server.set_nonce_expiry_duration(NONCE_LIFETIME);
         Self {
             server: Box::new(server),
@@ -121,7 +126,7 @@ impl Session {
 
     /// The response to a request. There is none yet if it is an Allocate that may succeed.
     pub(super) fn answer(&mut self, now: Duration, request: &[u8]) -> Option<Vec<u8>> {
-        let (response, _) = self.receive(now, request, self.client, LISTEN)?;
+        let (response, _) = self.receive(now, request, self.client, PLACEHOLDER_LISTEN_ADDRESS)?;
         Some(response.build())
     }
 
@@ -136,8 +141,15 @@ impl Session {
         while let TurnServerPollRet::AllocateSocket { family, .. } = self.server.poll(now) {
             let relayed = relayed.filter(|_| family == asked);
             let relayed = relayed.ok_or(SocketAllocateError::AddressFamilyNotSupported);
-            self.server
-                .allocated_socket(udp, LISTEN, self.client, udp, family, relayed, now);
+            self.server.allocated_socket(
+                udp,
+                PLACEHOLDER_LISTEN_ADDRESS,
+                self.client,
+                udp,
+                family,
+                relayed,
+                now,
+            );
         }
         self.server.poll_transmit(now).map(|response| response.data)
     }
@@ -180,7 +192,7 @@ impl Session {
         now: Duration,
         message: &'a [u8],
     ) -> Option<(&'a [u8], SocketAddr)> {
-        match self.receive(now, message, self.client, LISTEN)? {
+        match self.receive(now, message, self.client, PLACEHOLDER_LISTEN_ADDRESS)? {
             (Sent::Range(bytes, range), peer) => Some((bytes.get(range)?, peer)),
             _ => None,
         }

@@ -9,7 +9,7 @@ use super::session::Refusal;
 use crate::telemetry::metrics::TurnRefused;
 
 /// Time between two warnings of one kind. Clients can cause thousands of refusals in it.
-const PAUSE: Duration = Duration::from_secs(600);
+const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Shortage {
@@ -53,7 +53,7 @@ pub(super) struct Warnings(Vec<(TurnRefused, Duration)>);
 impl Warnings {
     /// Whether to log this one.
     pub(super) fn is_due(&mut self, now: Duration, shortage: &Shortage) -> bool {
-        self.0.retain(|(_, at)| now < *at + PAUSE);
+        self.0.retain(|(_, at)| now < *at + MIN_WARNING_INTERVAL);
         let is_due = self.0.iter().all(|(kind, _)| *kind != shortage.label());
         self.0.extend(is_due.then_some((shortage.label(), now)));
         is_due
@@ -69,8 +69,8 @@ mod tests {
         let mut warnings = Warnings::default();
         let mut is_due = |now, shortage| warnings.is_due(now, &shortage);
         assert!(is_due(Duration::ZERO, Shortage::Limit));
-        assert!(!is_due(PAUSE / 2, Shortage::Limit));
-        assert!(is_due(PAUSE / 2, Shortage::AddressLimit));
-        assert!(is_due(PAUSE, Shortage::Limit));
+        assert!(!is_due(MIN_WARNING_INTERVAL / 2, Shortage::Limit));
+        assert!(is_due(MIN_WARNING_INTERVAL / 2, Shortage::AddressLimit));
+        assert!(is_due(MIN_WARNING_INTERVAL, Shortage::Limit));
     }
 }

@@ -19,7 +19,7 @@ use crate::settings::RelaySettings;
 use crate::telemetry::metrics::{RelayMetrics, TurnDropped};
 
 /// Ports of `--turn-ports` that may turn out to be taken by other programs before an allocation fails.
-const ATTEMPTS: usize = 64;
+const MAX_BIND_ATTEMPTS: usize = 64;
 
 /// Starts the task that reads the socket of a relayed address.
 type StartReader = Box<dyn Fn(SocketAddr, Arc<UdpSocket>) -> AbortHandle + Send>;
@@ -90,8 +90,8 @@ impl Sockets {
         let start = rand::random_range(first..=last);
         let is_free = |port| !self.allocations.contains_key(&SocketAddr::new(told, port));
         let ports = (start..=last).chain(first..start).cycle();
-        let ports = ports.take(usize::from(last - first) + ATTEMPTS);
-        for port in ports.filter(|port| is_free(*port)).take(ATTEMPTS) {
+        let ports = ports.take(usize::from(last - first) + MAX_BIND_ATTEMPTS);
+        for port in ports.filter(|port| is_free(*port)).take(MAX_BIND_ATTEMPTS) {
             let socket = match std::net::UdpSocket::bind((local, port)) {
                 Err(error) if error.kind() == ErrorKind::AddrInUse => continue,
                 bound => bound?,

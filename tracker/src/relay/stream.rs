@@ -16,12 +16,12 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::time::sleep;
 
 use super::hub::Hub;
-use super::switch::{Client, MAX_MESSAGE, PATIENCE, Via};
+use super::switch::{CHALLENGE_TIMEOUT, Client, MAX_MESSAGE_BYTES, Via};
 use super::udp::Ends;
 use crate::telemetry::metrics::{Transport, TurnDropped};
 
 /// How long a client may take nothing of what is written to it.
-pub(super) const STALL: Duration = Duration::from_secs(10);
+pub(super) const WRITE_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes of one read. The room for them is on the stack, so an idle connection has none.
 const READ_SIZE: usize = 32 * 1024;
@@ -39,7 +39,7 @@ fn next_message<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, TurnDroppe
         _ => return Err(TurnDropped::Malformed),
     };
     let length = header + usize::from(u16::from_be_bytes([high, low]));
-    if length > MAX_MESSAGE {
+    if length > MAX_MESSAGE_BYTES {
         return Err(TurnDropped::TooLarge);
     }
     let Some((padded, rest)) = bytes.split_at_checked(length.next_multiple_of(4)) else {
@@ -93,9 +93,9 @@ where
         }
     };
     let unused = async {
-        sleep(PATIENCE).await;
+        sleep(CHALLENGE_TIMEOUT).await;
         while hub.turn(|switch, _| switch.has_allocation(&client)) {
-            sleep(3 * PATIENCE).await;
+            sleep(3 * CHALLENGE_TIMEOUT).await;
         }
     };
     let ended: io::Result<()> = tokio::select! {

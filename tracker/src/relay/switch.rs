@@ -28,24 +28,24 @@ use crate::settings::networks::Networks;
 use crate::telemetry::metrics::{RelayMetrics, Transport, TurnDropped, TurnRefused};
 
 /// Bytes of a message or a datagram. WebRTC stays below 1,500.
-pub(super) const MAX_MESSAGE: usize = 4096;
+pub(super) const MAX_MESSAGE_BYTES: usize = 4096;
 
 /// Clients on UDP between their challenge and their allocation. When there are more, the oldest is
 /// forgotten, and gets a new challenge.
-const MAX_WAITING: usize = 8192;
+const MAX_CHALLENGED_CLIENTS: usize = 8192;
 
 /// How long a client may take to answer its challenge.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const CHALLENGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Permissions and channels of one allocation. A link asks for one or two for each candidate.
 const MAX_PEERS: usize = 128;
 
-/// That of a channel, which is longer than that of a permission (RFC 8656, section 12).
+/// The lifetime of a TURN channel, which outlasts a permission (RFC 8656, section 12).
 const PEER_LIFETIME: Duration = Duration::from_secs(600);
 
 /// How often the permissions of channels are renewed. RFC 8656 lets them expire after 300 s, and leaves that to the
 /// client. aiortc and werift renew only the channel, after 500 s, which is enough for coturn.
-const RENEWAL: Duration = Duration::from_secs(240);
+const PERMISSION_RENEWAL_INTERVAL: Duration = Duration::from_secs(240);
 
 /// One client, as RFC 8656's 5-tuple. IPv4 addresses are never mapped into IPv6.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -130,7 +130,7 @@ impl Allocation {
     fn sweep(&mut self, now: Duration) {
         self.peers.retain(|peer| now <= peer.until);
         if self.renewal <= now {
-            self.renewal = now + RENEWAL;
+            self.renewal = now + PERMISSION_RENEWAL_INTERVAL;
             for channel in self.peers.iter().filter(|peer| peer.address.port() != 0) {
                 self.session.permit(now, &self.last_bind, channel.address);
             }
@@ -211,7 +211,7 @@ impl<N: Network> Switch<N> {
     pub(super) fn handle_client(&mut self, now: Duration, client: &Client, message: &[u8]) {
         let class = MessageHeader::from_bytes(message).map(|header| header.get_type().class());
         let handled = match class {
-            _ if message.len() > MAX_MESSAGE => Err(TurnDropped::TooLarge),
+            _ if message.len() > MAX_MESSAGE_BYTES => Err(TurnDropped::TooLarge),
             Ok(MessageClass::Request) => self.on_request(now, client, message),
             Ok(MessageClass::Indication) => self.on_data(now, client, message),
             Err(_) if matches!(message, [0x40..=0x7f, ..]) => self.on_data(now, client, message),
@@ -231,7 +231,7 @@ impl<N: Network> Switch<N> {
         payload: &[u8],
     ) {
         let delivered = match payload.len() {
-            0..=MAX_MESSAGE => self.deliver(now, (peer, relayed), payload, None),
+            0..=MAX_MESSAGE_BYTES => self.deliver(now, (peer, relayed), payload, None),
             _ => Err(TurnDropped::TooLarge),
         };
         if let Err(reason) = delivered {
@@ -241,7 +241,7 @@ impl<N: Network> Switch<N> {
 
     /// Removes what has expired.
     pub(super) fn sweep(&mut self, now: Duration) {
-        let is_late = |(since, _): &(Duration, Client)| *since + PATIENCE < now;
+        let is_late = |(since, _): &(Duration, Client)| *since + CHALLENGE_TIMEOUT < now;
         while self.challenged.front().is_some_and(is_late) {
             self.forget_oldest();
         }
@@ -362,7 +362,7 @@ impl<N: Network> Switch<N> {
     ) -> Option<Vec<u8>> {
         let mut session = self.waiting.remove(client).unwrap_or_else(|| {
             if client.transport() == Transport::Udp {
-                if self.challenged.len() == MAX_WAITING {
+                if self.challenged.len() == MAX_CHALLENGED_CLIENTS {
                     self.forget_oldest();
                 }
                 self.challenged.push_back((now, *client));
@@ -401,7 +401,7 @@ impl<N: Network> Switch<N> {
             ),
             peers: Vec::new(),
             last_bind: Vec::new(),
-            renewal: now + RENEWAL,
+            renewal: now + PERMISSION_RENEWAL_INTERVAL,
         };
         self.allocations.insert(*client, allocation);
         self.relayed.insert(relayed, *client);

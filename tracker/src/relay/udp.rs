@@ -10,16 +10,16 @@ use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
 /// Requested size of the kernel's buffers, which all clients share. The system may give less.
-const KERNEL_BUFFER: usize = 4 * 1024 * 1024;
+const KERNEL_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 /// Reads in one call. Each may bring many datagrams of one sender.
-const READS: usize = 16;
+const READS_PER_CALL: usize = 16;
 
 /// Bytes that one read may bring.
 const READ_SIZE: usize = 1 << 16;
 
 /// Bytes that one call may send.
-const MAX_RUN: usize = 60_000;
+const MAX_SEND_BYTES: usize = 60_000;
 
 /// Binds a socket. `[::]` serves IPv4 too.
 pub(super) fn bind(address: SocketAddr) -> io::Result<std::net::UdpSocket> {
@@ -29,8 +29,8 @@ pub(super) fn bind(address: SocketAddr) -> io::Result<std::net::UdpSocket> {
     }
     socket.set_nonblocking(true)?;
     // Some systems refuse instead of giving less.
-    let _ = socket.set_recv_buffer_size(KERNEL_BUFFER);
-    let _ = socket.set_send_buffer_size(KERNEL_BUFFER);
+    let _ = socket.set_recv_buffer_size(KERNEL_BUFFER_BYTES);
+    let _ = socket.set_send_buffer_size(KERNEL_BUFFER_BYTES);
     socket.bind(&address.into())?;
     Ok(socket.into())
 }
@@ -48,7 +48,7 @@ pub(super) struct Listener {
 /// Room for what one call receives. Pages that no datagram reaches take no memory.
 pub(super) struct Inbox {
     bytes: Vec<u8>,
-    reads: [RecvMeta; READS],
+    reads: [RecvMeta; READS_PER_CALL],
     count: usize,
     local: IpAddr,
 }
@@ -93,8 +93,8 @@ impl Listener {
 
     pub(super) fn inbox(&self) -> Inbox {
         Inbox {
-            bytes: vec![0; READS * READ_SIZE],
-            reads: [RecvMeta::default(); READS],
+            bytes: vec![0; READS_PER_CALL * READ_SIZE],
+            reads: [RecvMeta::default(); READS_PER_CALL],
             count: 0,
             local: self.local,
         }
@@ -103,7 +103,7 @@ impl Listener {
     pub(super) async fn receive(&self, inbox: &mut Inbox) -> io::Result<()> {
         let receive = || {
             let mut rooms = inbox.bytes.chunks_mut(READ_SIZE);
-            let mut rooms: [_; READS] =
+            let mut rooms: [_; READS_PER_CALL] =
                 std::array::from_fn(|_| IoSliceMut::new(rooms.next().unwrap_or_default()));
             let socket = (&self.socket).into();
             self.state.recv(socket, &mut rooms, &mut inbox.reads)
@@ -117,7 +117,7 @@ impl Listener {
         let joins = run.to == Some(to)
             && datagram.len() <= run.size
             && run.bytes.len().is_multiple_of(run.size)
-            && run.bytes.len() < (run.size * self.state.max_gso_segments()).min(MAX_RUN);
+            && run.bytes.len() < (run.size * self.state.max_gso_segments()).min(MAX_SEND_BYTES);
         let lost = if joins { 0 } else { self.flush(run) };
         if !joins {
             (run.to, run.size) = (Some(to), datagram.len());

@@ -26,7 +26,7 @@ use crate::telemetry::metrics::Handshake;
 use crate::telemetry::refusals::Refusal;
 
 /// Pause after a failed accept, for example when there are no file descriptors left.
-pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Accepts on one listener.
 pub(super) struct Acceptor<F> {
@@ -63,7 +63,7 @@ where
                         tracing::warn!(%error, "cannot accept connections, trying on");
                     }
                     failing = true;
-                    sleep(ACCEPT_PAUSE).await;
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }

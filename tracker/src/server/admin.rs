@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::accept::ACCEPT_PAUSE;
+use super::accept::ACCEPT_RETRY_DELAY;
 use crate::http;
 use crate::net::progress::Progress;
 use crate::net::socket::Listener;
@@ -36,7 +36,7 @@ pub(super) async fn run(
         };
         let Ok((stream, _)) = accepted else {
             state.metrics.accept_errors.inc();
-            sleep(ACCEPT_PAUSE).await;
+            sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
         let (state, router, stop) = (Arc::clone(&state), router.clone(), stop.clone());

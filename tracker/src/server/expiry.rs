@@ -14,7 +14,7 @@ use crate::telemetry::metrics::Metrics;
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
 
 /// Most programs renew a certificate 30 days before it expires. With 14 days left, that has failed for two weeks.
-const SOON: Duration = Duration::from_secs(14 * 86_400);
+const EXPIRY_WARNING_PERIOD: Duration = Duration::from_secs(14 * 86_400);
 
 /// Looks at once and then once a `period`, until cancelled.
 pub(super) async fn run(
@@ -55,7 +55,7 @@ pub(super) fn look(metrics: &Metrics, tls: &Tls) {
         None => "renew it, then send SIGHUP to the tracker",
     };
     match expires.duration_since(system_time()) {
-        Ok(left) if left > SOON => {}
+        Ok(left) if left > EXPIRY_WARNING_PERIOD => {}
         Ok(left) => {
             let days = left.as_secs() / DAY.as_secs();
             tracing::warn!("the TLS certificate expires in {days} days; {cure}");

@@ -12,14 +12,14 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::accept::{ACCEPT_PAUSE, HttpSocket, admit};
+use super::accept::{ACCEPT_RETRY_DELAY, HttpSocket, admit};
 use crate::http;
 use crate::net::listen::bind_tcp;
 use crate::net::progress::Progress;
 use crate::net::socket::Listener;
 use crate::session::state::TrackerState;
 
-const PORT: u16 = 80;
+const HTTP_PORT: u16 = 80;
 
 /// Serves port 80 on each host of `addresses` where it can be bound.
 pub(super) fn start(
@@ -42,7 +42,7 @@ pub(super) fn start(
     hosts.sort_unstable();
     hosts.dedup();
     for host in hosts {
-        match bind_tcp((host, PORT).into()) {
+        match bind_tcp((host, HTTP_PORT).into()) {
             Ok(listener) => {
                 let (state, router) = (Arc::clone(state), router.clone());
                 sockets.spawn(run(
@@ -54,7 +54,7 @@ pub(super) fn start(
                 ));
             }
             Err(error) => tracing::warn!(
-                "http://{domain} will not lead to https, because port {PORT} of {host} cannot be used: {error}"
+                "http://{domain} will not lead to https, because port {HTTP_PORT} of {host} cannot be used: {error}"
             ),
         }
     }
@@ -70,7 +70,7 @@ async fn run(
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         let Ok((stream, peer)) = accepted else {
             state.metrics.accept_errors.inc();
-            sleep(ACCEPT_PAUSE).await;
+            sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
         let Some(counted) =

@@ -14,14 +14,14 @@ use crate::net::acme::failure::Failure;
 use crate::telemetry::metrics::{AcmeOrder, Metrics};
 
 /// How often a wait looks at the system's clock, which may be set meanwhile.
-const LOOK: Duration = Duration::from_secs(3600);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Time between two requests for advice, unless the authority names another. Let's Encrypt wants two a day at least.
-const ASK: Duration = Duration::from_secs(6 * 3600);
+const DEFAULT_ADVICE_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
-/// Bounds for the time that it names (RFC 9773, section 4.3.2).
-const SOONEST: Duration = Duration::from_secs(60);
-const LATEST: Duration = Duration::from_secs(24 * 3600);
+/// The bounds for an interval that the authority names (RFC 9773, section 4.3.2).
+const MIN_ADVICE_INTERVAL: Duration = Duration::from_secs(60);
+const MAX_ADVICE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// Runs until it is dropped.
 pub(super) async fn run(metrics: Arc<Metrics>, acme: Arc<Acme>) {
@@ -48,7 +48,7 @@ async fn wait_until_due(acme: &Acme, validity: &Range<SystemTime>, mut is_new: b
     let share = rand::random();
     let mut window = None;
     loop {
-        let mut pause = ASK;
+        let mut pause = DEFAULT_ADVICE_INTERVAL;
         // An authority must not be asked about a certificate that has expired.
         let advice = match system_time() < validity.end {
             true => acme.advice().await,
@@ -57,7 +57,10 @@ async fn wait_until_due(acme: &Acme, validity: &Range<SystemTime>, mut is_new: b
         match advice {
             Ok(None) => {}
             Ok(Some(advice)) => {
-                pause = advice.retry_after.unwrap_or(ASK).clamp(SOONEST, LATEST);
+                pause = advice
+                    .retry_after
+                    .unwrap_or(DEFAULT_ADVICE_INTERVAL)
+                    .clamp(MIN_ADVICE_INTERVAL, MAX_ADVICE_INTERVAL);
                 if window.as_ref() != Some(&advice.window) {
                     let due = due(validity, Some(&advice.window), share);
                     let left = due.duration_since(system_time()).unwrap_or_default();
@@ -71,7 +74,7 @@ async fn wait_until_due(acme: &Acme, validity: &Range<SystemTime>, mut is_new: b
                 window = Some(advice.window);
             }
             Err(failure) => {
-                pause = failure.pause(LOOK).min(LATEST);
+                pause = failure.pause(CLOCK_CHECK_INTERVAL).min(MAX_ADVICE_INTERVAL);
                 tracing::warn!(
                     "cannot ask whether the certificate for {} needs an early renewal: {failure}. Trying again in {}",
                     acme.domain,
@@ -94,7 +97,7 @@ async fn wait_until_due(acme: &Acme, validity: &Range<SystemTime>, mut is_new: b
 
 async fn sleep_until(time: SystemTime) {
     while let Ok(left) = time.duration_since(system_time()) {
-        sleep(left.min(LOOK)).await;
+        sleep(left.min(CLOCK_CHECK_INTERVAL)).await;
     }
 }
 

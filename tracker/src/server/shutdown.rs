@@ -19,13 +19,13 @@ use crate::telemetry::metrics::ClosedBy;
 
 /// Longest pause between two closes. A few connections need not be spread over the whole drain
 /// time.
-const PACE: Duration = Duration::from_millis(100);
+const MAX_CLOSE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest time for which a node only fails `/readyz`. Load balancers usually notice within this time.
-const LONGEST_NOTICE: Duration = Duration::from_secs(30);
+const MAX_NOTICE_PERIOD: Duration = Duration::from_secs(30);
 
 /// Time between two looks for missing answers.
-const LOOK: Duration = Duration::from_millis(20);
+const ANSWER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(super) async fn drain(
     state: &Arc<TrackerState>,
@@ -35,7 +35,7 @@ pub(super) async fn drain(
 ) {
     let mut window = state.settings.drain_timeout;
     if is_listening && state.node().is_some() {
-        let notice = (window / 4).min(LONGEST_NOTICE);
+        let notice = (window / 4).min(MAX_NOTICE_PERIOD);
         state.start_stopping();
         tracing::info!(?notice, "stopping soon, and /readyz fails from now on");
         sleep(notice).await;
@@ -74,7 +74,7 @@ pub(super) async fn close_gradually(state: &TrackerState, window: Duration) {
     let end = state.clock.elapsed().saturating_add(window);
     let mut open: Vec<_> = state.connections.iter().map(|entry| *entry.key()).collect();
     open.sort_unstable();
-    let pace = (window / open.len().max(1) as u32).min(PACE);
+    let pace = (window / open.len().max(1) as u32).min(MAX_CLOSE_INTERVAL);
     // Timers have a resolution of a millisecond, so many connections are closed in groups.
     let group = (Duration::from_millis(5).as_nanos() / pace.as_nanos().max(1)).max(1) as usize;
     for ids in open.chunks(group) {
@@ -96,7 +96,7 @@ async fn wait_for_answers(state: &TrackerState, most: Duration) {
             if !here && !elsewhere {
                 return;
             }
-            sleep(LOOK).await;
+            sleep(ANSWER_POLL_INTERVAL).await;
         }
     };
     let _ = timeout(most, answered).await;

@@ -15,21 +15,21 @@ use crate::settings::Settings;
 use crate::telemetry::metrics::{ClosedBy, SwarmSizes};
 
 /// Pings that may go unanswered.
-const MISSED_PINGS: u64 = 2;
+const MAX_MISSED_PINGS: u64 = 2;
 
 /// Ping intervals for which a socket may take nothing of what waits for it.
-const OUTBOX_PINGS: u64 = 1;
+const OUTBOX_TIMEOUT_PINGS: u64 = 1;
 
 /// Ping intervals that a message may take from its first byte to its last. With the defaults that is
 /// 2 KiB a second for the largest one.
-const MESSAGE_PINGS: u64 = 2;
+const MESSAGE_TIMEOUT_PINGS: u64 = 2;
 
 /// Time between two passes over the swarms. Peers expire at most this much late.
-const SWARM_SWEEP_MS: u64 = 30_000;
+const SWARM_SWEEP_INTERVAL_MS: u64 = 30_000;
 
 /// How late the announce of a hidden browser tab can be. Chromium may run its timers once a minute, and
 /// an announce may wait for two of them: for the interval, and for the end of ICE gathering.
-const HIDDEN_TAB_MS: u64 = 120_000;
+const MAX_HIDDEN_TAB_DELAY_MS: u64 = 120_000;
 
 /// Starts a task that sweeps until it is cancelled.
 pub(crate) fn start(state: Arc<TrackerState>, stop: CancellationToken) -> JoinHandle<()> {
@@ -52,7 +52,7 @@ async fn run(state: Arc<TrackerState>, mut jumps: Jumps, stop: CancellationToken
         let timer = state.metrics.sweep_duration.start_timer();
         sweep_connections(&state, ping_ms);
         let now_ms = state.clock.now_ms();
-        if now_ms - swept_ms >= SWARM_SWEEP_MS.min(ping_ms) || state.swarms.is_crowded() {
+        if now_ms - swept_ms >= SWARM_SWEEP_INTERVAL_MS.min(ping_ms) || state.swarms.is_crowded() {
             swept_ms = now_ms;
             let patience_ms = patience_ms(&state.settings);
             let mut sizes = SwarmSizes::default();
@@ -97,7 +97,7 @@ struct Jumps {
 
 impl Jumps {
     /// Time servers correct smaller differences all the time.
-    const NOTABLE: Duration = Duration::from_secs(1);
+    const MIN_CLOCK_JUMP: Duration = Duration::from_secs(1);
 
     fn start(clock: Clock) -> Self {
         let origin = clock.origin();
@@ -111,7 +111,7 @@ impl Jumps {
             Ok(ahead) => ahead,
             Err(behind) => behind.duration(),
         };
-        parted > Self::NOTABLE
+        parted > Self::MIN_CLOCK_JUMP
     }
 }
 
@@ -119,7 +119,7 @@ impl Jumps {
 /// range of intervals, clients may have got the longest.
 fn patience_ms(settings: &Settings) -> u64 {
     let longest_ms = settings.announce_interval.end().as_millis() as u64;
-    longest_ms + longest_ms.max(HIDDEN_TAB_MS) + 30_000
+    longest_ms + longest_ms.max(MAX_HIDDEN_TAB_DELAY_MS) + 30_000
 }
 
 fn sweep_connections(state: &TrackerState, ping_ms: u64) {
@@ -132,8 +132,8 @@ fn sweep_connections(state: &TrackerState, ping_ms: u64) {
         let is_late = |since_ms: Option<u64>, intervals| {
             since_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) > ping_ms * intervals)
         };
-        if is_late(outbox.since_ms, OUTBOX_PINGS)
-            || is_late(connection.unfinished_ms(), MESSAGE_PINGS)
+        if is_late(outbox.since_ms, OUTBOX_TIMEOUT_PINGS)
+            || is_late(connection.unfinished_ms(), MESSAGE_TIMEOUT_PINGS)
         {
             connection.request_close(ClosedBy::Slow);
             continue;
@@ -172,7 +172,7 @@ enum Due {
 /// because other tasks hear and ping it meanwhile.
 fn due(now_ms: u64, heard_ms: u64, pinged_ms: u64, ping_ms: u64) -> Due {
     let silent_ms = now_ms.saturating_sub(heard_ms);
-    if silent_ms > ping_ms * (1 + MISSED_PINGS) {
+    if silent_ms > ping_ms * (1 + MAX_MISSED_PINGS) {
         Due::Close
     } else if silent_ms >= ping_ms && now_ms.saturating_sub(pinged_ms) >= ping_ms {
         Due::Ping

@@ -12,7 +12,7 @@ use rustls::ServerConnection;
 
 use crate::clock::Clock;
 use crate::core::address_limits::{Slot, Source};
-use crate::core::budget::{Account, FREE};
+use crate::core::budget::{Account, UNBUDGETED_BYTES};
 use crate::core::introductions::{Introductions, Room};
 use crate::core::members::Handle;
 use crate::core::outbox::{Class, Outbox, Pushed};
@@ -40,7 +40,7 @@ pub struct Connection {
     /// if its pong still has to wait.
     drained_us: AtomicU64,
     pinged_ms: AtomicU64,
-    /// Since when a message is on its way that has not arrived in full, or [`NOTHING`].
+    /// Since when a message is on its way that has not arrived in full, or [`NO_UNFINISHED_MESSAGE`].
     unfinished_ms: AtomicU64,
     /// When it was last pinged because of a claim, on the same clock, or 0.
     claimed_us: AtomicU64,
@@ -68,7 +68,7 @@ pub(crate) struct Identity {
 }
 
 const NO_REQUEST: u8 = u8::MAX;
-const NOTHING: u64 = u64::MAX;
+const NO_UNFINISHED_MESSAGE: u64 = u64::MAX;
 
 /// What the sweep finds in an outbox.
 pub(crate) struct Waiting {
@@ -78,7 +78,7 @@ pub(crate) struct Waiting {
 }
 
 /// Shortest time between two pings that are sent because of claims.
-const CLAIM_PINGS_US: u64 = 1_000_000;
+const MIN_CLAIM_PING_INTERVAL_US: u64 = 1_000_000;
 
 impl fmt::Debug for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -127,7 +127,7 @@ impl Connection {
             heard_us: AtomicU64::new(now_ms * 1000),
             drained_us: AtomicU64::new(now_ms * 1000),
             pinged_ms: AtomicU64::new(now_ms),
-            unfinished_ms: AtomicU64::new(NOTHING),
+            unfinished_ms: AtomicU64::new(NO_UNFINISHED_MESSAGE),
             claimed_us: AtomicU64::new(0),
             close_request: AtomicU8::new(NO_REQUEST),
             keeps_peer: AtomicBool::new(false),
@@ -283,7 +283,7 @@ impl Connection {
         let has_room = |inner: &Inner| {
             let (outbox, length) = (&inner.outbox, frame.len());
             // Most sockets take the frame at once.
-            let is_first = outbox.memory() == 0 && length <= FREE;
+            let is_first = outbox.memory() == 0 && length <= UNBUDGETED_BYTES;
             let has_room = || self.identity.account.has_room(outbox.growth(length));
             class == Class::Needed || is_first || has_room()
         };
@@ -314,13 +314,14 @@ impl Connection {
 
     /// Since when a message has been on its way, in milliseconds; nothing if all have arrived in full.
     pub(super) fn set_unfinished(&self, since_ms: Option<u64>) {
-        let since_ms = since_ms.unwrap_or(NOTHING);
+        let since_ms = since_ms.unwrap_or(NO_UNFINISHED_MESSAGE);
         self.unfinished_ms.store(since_ms, Ordering::Relaxed);
     }
 
     /// See [`set_unfinished`](Self::set_unfinished).
     pub(crate) fn unfinished_ms(&self) -> Option<u64> {
-        Some(self.unfinished_ms.load(Ordering::Relaxed)).filter(|since| *since != NOTHING)
+        Some(self.unfinished_ms.load(Ordering::Relaxed))
+            .filter(|since| *since != NO_UNFINISHED_MESSAGE)
     }
 
     /// The connection whose offer with `key` was relayed to this one and is not answered yet. Counts
@@ -344,7 +345,7 @@ impl Connection {
     /// will do, because anybody may claim ids as often as they like. Returns when it was sent.
     pub(crate) fn ping_for_claim(&self, now_us: u64) -> u64 {
         let claimed_us = self.claimed_us.load(Ordering::Relaxed);
-        if claimed_us > 0 && now_us < claimed_us + CLAIM_PINGS_US {
+        if claimed_us > 0 && now_us < claimed_us + MIN_CLAIM_PING_INTERVAL_US {
             return claimed_us;
         }
         self.claimed_us.store(now_us, Ordering::Relaxed);

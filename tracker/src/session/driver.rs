@@ -53,11 +53,11 @@ pub trait Handler: Send + Unpin + 'static {
 const FLOOD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Bytes read at a time.
-const READ_BUFFER: usize = 64 * 1024;
+const READ_BUFFER_BYTES: usize = 64 * 1024;
 
 thread_local! {
-    static READ: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_BUFFER].into());
-    static PLAIN: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_BUFFER].into());
+    static READ: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_BUFFER_BYTES].into());
+    static PLAIN: RefCell<Box<[u8]>> = RefCell::new(vec![0; READ_BUFFER_BYTES].into());
 }
 
 /// A connection's task. The handler learns of its end even if the task panics.

@@ -15,14 +15,14 @@ use super::connection::Connection;
 use crate::ws::Data;
 
 /// The least time from the start of one round to the start of the next.
-const ROUND: Duration = Duration::from_secs(1);
+const MIN_ROUND_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A round sends this many hints at once, and then pauses for [`PER_HINT`] for each of them.
-const GROUP: usize = 50;
-const PER_HINT: Duration = Duration::from_millis(1);
+/// A round sends this many hints at once, and then pauses for [`DELAY_PER_HINT`] for each of them.
+const HINTS_PER_BATCH: usize = 50;
+const DELAY_PER_HINT: Duration = Duration::from_millis(1);
 
 /// The most documents that one hint names. If more have changed, the hint says that any document may have.
-const MOST_NAMED: usize = 64;
+const MAX_DOCUMENTS_PER_HINT: usize = 64;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -75,7 +75,7 @@ impl Followers {
             tokio::spawn(Arc::clone(self).run_rounds(swarm));
             Vec::new()
         });
-        if changed.len() <= MOST_NAMED && !changed.contains(&document) {
+        if changed.len() <= MAX_DOCUMENTS_PER_HINT && !changed.contains(&document) {
             changed.push(document);
         }
     }
@@ -85,7 +85,7 @@ impl Followers {
         let this = Arc::clone(self);
         tokio::spawn(async move {
             // By then the other nodes know that this one listens.
-            sleep(ROUND).await;
+            sleep(MIN_ROUND_INTERVAL).await;
             let swarms: Vec<_> = this.lock().followers.keys().copied().collect();
             for swarm in swarms {
                 this.tell(swarm, &[]).await;
@@ -95,8 +95,8 @@ impl Followers {
 
     async fn run_rounds(self: Arc<Self>, swarm: InfoHash) {
         while let Some(mut documents) = self.take_changed(swarm) {
-            let next = Instant::now() + ROUND;
-            if documents.len() > MOST_NAMED {
+            let next = Instant::now() + MIN_ROUND_INTERVAL;
+            if documents.len() > MAX_DOCUMENTS_PER_HINT {
                 documents.clear();
             }
             self.tell(swarm, &documents).await;
@@ -117,11 +117,11 @@ impl Followers {
         let followers: Vec<_> = (self.lock().followers.get(&swarm).into_iter())
             .flat_map(|it| it.values().cloned())
             .collect();
-        for group in followers.chunks(GROUP) {
+        for group in followers.chunks(HINTS_PER_BATCH) {
             for connection in group {
                 send(connection, &hint);
             }
-            sleep(PER_HINT * group.len() as u32).await;
+            sleep(DELAY_PER_HINT * group.len() as u32).await;
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::ws::frame::{self, HEADER_ROOM, finish};
 use crate::ws::{Data, Message, OpCode, deflate};
 
 /// Bytes that the buffer keeps between messages; a larger one is given back.
-const KEEP_BUFFER: usize = 256 * 1024;
+const MAX_IDLE_BUFFER_BYTES: usize = 256 * 1024;
 
 thread_local! {
     static FRAME: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
@@ -55,7 +55,7 @@ impl Connection {
             } else {
                 then(finish(buffer, OpCode::Data(kind)))
             };
-            if buffer.capacity() > KEEP_BUFFER {
+            if buffer.capacity() > MAX_IDLE_BUFFER_BYTES {
                 *buffer = Vec::new();
             }
             result

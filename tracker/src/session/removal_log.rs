@@ -9,14 +9,14 @@ use std::sync::{Arc, Weak};
 use tokio::sync::{Mutex, Notify};
 
 use crate::clock::unix_ms;
-use crate::cluster::model::{LOG_PAGE, LogEntry, LogId, Relay, RelayError};
-use crate::core::removals::{Fit, KEEP_MS};
+use crate::cluster::model::{LOG_PAGE_ENTRIES, LogEntry, LogId, Relay, RelayError};
+use crate::core::removals::{Fit, REMOVAL_RETENTION_MS};
 use crate::session::removals::Removals;
-use crate::settings::token::SKEW_MS;
+use crate::settings::token::MAX_CLOCK_SKEW_MS;
 use crate::settings::token::accounts::Removal;
 
-/// How long the log keeps an entry. A removal may be dated [`SKEW_MS`] after its arrival.
-const LOG_MS: u64 = KEEP_MS + SKEW_MS;
+/// How long the log keeps an entry. A removal may be dated [`MAX_CLOCK_SKEW_MS`] after its arrival.
+const LOG_RETENTION_MS: u64 = REMOVAL_RETENTION_MS + MAX_CLOCK_SKEW_MS;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -80,7 +80,7 @@ impl Reader {
         let mut has_repaired = false;
         loop {
             let (page, engine_ms) = relay.read_removals(self.last.unwrap_or_default()).await?;
-            self.oldest_ms = engine_ms.saturating_sub(LOG_MS);
+            self.oldest_ms = engine_ms.saturating_sub(LOG_RETENTION_MS);
             let expected = self.last.filter(|(at_ms, _)| *at_ms >= self.oldest_ms);
             let first = page.first().map(|(id, _)| *id);
             if first.is_none() || (expected.is_some() && first != expected) {
@@ -91,7 +91,7 @@ impl Reader {
                 self.repair(relay, removals, is_recorded).await?;
                 continue;
             }
-            let is_last = page.len() < LOG_PAGE;
+            let is_last = page.len() < LOG_PAGE_ENTRIES;
             self.apply(page, removals);
             if is_last {
                 return Ok(());
@@ -112,7 +112,7 @@ impl Reader {
                 .all()
                 .map(|it| LogEntry::Removal(it.text.clone())),
         );
-        for entries in entries.chunks(LOG_PAGE) {
+        for entries in entries.chunks(LOG_PAGE_ENTRIES) {
             relay.append_removals(entries, self.oldest_ms).await?;
         }
         if self.last.take().is_some() {

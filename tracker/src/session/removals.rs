@@ -18,11 +18,11 @@ use crate::core::removals::{Fit, Table};
 use crate::session::connection::Connection;
 use crate::settings::Settings;
 use crate::settings::token::Grant;
-use crate::settings::token::accounts::{MAX_REMOVAL, Removal, User};
+use crate::settings::token::accounts::{MAX_REMOVAL_BYTES, Removal, User};
 use crate::telemetry::metrics::{ClosedBy, Metrics, UserRefused};
 
 /// Bytes of removals after which a message takes no further one. The whole message stays below 16 KiB.
-const BATCH: usize = 16_000 - MAX_REMOVAL;
+const MAX_BATCH_BYTES: usize = 16_000 - MAX_REMOVAL_BYTES;
 
 /// See the module.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub(crate) struct Removals {
     listeners: Mutex<HashMap<InfoHash, HashMap<u64, Arc<Connection>>>>,
     /// Changes with each new removal. The fallback links of users watch it.
     pub(crate) changes: watch::Sender<()>,
-    /// [`BATCH`], or less if that would leave no room for responses in an outbox.
+    /// [`MAX_BATCH_BYTES`], or less if that would leave no room for responses in an outbox.
     batch: usize,
     metrics: Arc<Metrics>,
     clock: Clock,
@@ -49,7 +49,7 @@ impl Removals {
             table: Mutex::new(table),
             listeners: Mutex::default(),
             changes: watch::Sender::new(()),
-            batch: BATCH.min(settings.max_outbox / 4),
+            batch: MAX_BATCH_BYTES.min(settings.max_outbox / 4),
             metrics,
             clock,
         }

@@ -15,7 +15,7 @@ use indexmap::IndexSet;
 
 use crate::clock::{Clock, cpu_time};
 use crate::cluster::state::Node;
-use crate::core::address_limits::{AddressLimits, HTTP_RESERVE, LOCAL_RESERVE};
+use crate::core::address_limits::{AddressLimits, RESERVED_HTTP_SOCKETS, RESERVED_LOCAL_SOCKETS};
 use crate::core::budget::Budget;
 use crate::core::cpu_load::CpuLoad;
 use crate::core::directory::Directory;
@@ -43,7 +43,7 @@ use crate::telemetry::usage;
 
 /// Sockets that a full tracker takes, to tell some of its clients why it refuses them, and to answer
 /// `/readyz`. The others are closed before TLS, which costs far more than all the rest.
-const WHEN_FULL: Rate = Rate::new(20.0, 40.0);
+const ACCEPT_RATE_WHEN_FULL: Rate = Rate::new(20.0, 40.0);
 
 /// See the module.
 #[derive(Debug)]
@@ -85,7 +85,7 @@ pub(crate) struct TrackerState {
     /// `/metrics` as it was rendered last, and when.
     rendered: Mutex<Option<(Duration, String)>>,
     history: Mutex<History>,
-    /// Of [`WHEN_FULL`].
+    /// Of [`ACCEPT_RATE_WHEN_FULL`].
     when_full: Mutex<TokenBucket>,
     pace: Mutex<Pace>,
     cpu_load: Mutex<CpuLoad>,
@@ -130,7 +130,7 @@ impl TrackerState {
             draining: AtomicBool::new(false),
             rendered: Mutex::new(None),
             history: Mutex::new(History::new()),
-            when_full: Mutex::new(TokenBucket::full(clock.elapsed(), WHEN_FULL)),
+            when_full: Mutex::new(TokenBucket::full(clock.elapsed(), ACCEPT_RATE_WHEN_FULL)),
             pace: Mutex::new(pace),
             cpu_load: Mutex::new(CpuLoad::new(cores, clock.elapsed(), cpu_time())),
         }
@@ -408,7 +408,7 @@ impl TrackerState {
                 .when_full
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner);
-            bucket.take(self.clock.elapsed(), WHEN_FULL)
+            bucket.take(self.clock.elapsed(), ACCEPT_RATE_WHEN_FULL)
         }
     }
 
@@ -416,7 +416,7 @@ impl TrackerState {
     /// twice. A few are kept for this host, because a full tracker must still pass its health checks.
     pub(crate) fn has_descriptor(&self, is_local: bool) -> bool {
         let open = self.metrics.connections.get() + self.metrics.http_sockets.get();
-        let kept = if is_local { 0 } else { LOCAL_RESERVE };
-        (open as usize) < self.settings.max_connections + HTTP_RESERVE - kept
+        let kept = if is_local { 0 } else { RESERVED_LOCAL_SOCKETS };
+        (open as usize) < self.settings.max_connections + RESERVED_HTTP_SOCKETS - kept
     }
 }

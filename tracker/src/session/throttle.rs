@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use crate::core::allowance::{
-    Allowance, EXTRA_PER_MESSAGE, MessageRate, Permit, price, refused_price,
+    Allowance, EXTRA_FRAMES_PER_MESSAGE, MessageRate, Permit, price, refused_price,
 };
 use crate::session::connection::Connection;
 use crate::session::state::TrackerState;
@@ -39,7 +39,7 @@ impl Throttle {
         now_ms: u64,
         frames: usize,
     ) -> ControlFlow<Close> {
-        let messages = frames as f32 / EXTRA_PER_MESSAGE as f32;
+        let messages = frames as f32 / EXTRA_FRAMES_PER_MESSAGE as f32;
         let mut permit = self.allowance.permit_extra(now_ms, self.rate, frames);
         if permit == Permit::Granted && !connection.address_may_send(now_ms, messages) {
             permit = self.allowance.refuse(now_ms, self.rate, messages);

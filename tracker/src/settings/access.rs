@@ -15,7 +15,7 @@ use crate::settings::{Origin, Settings};
 
 /// The longest message for refused clients, in bytes. A longer text is the rest of a list on one line,
 /// after a damaged entry.
-const MAX_MESSAGE: usize = 64 << 10;
+const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
 /// Why a list could not be read.
 #[derive(Debug, thiserror::Error)]
@@ -186,7 +186,7 @@ fn read(flag: &'static str, path: &Path) -> Result<HashMap<InfoHash, Arc<str>>, 
     for line in file::read_list(path).map_err(unreadable)?.entries() {
         let line = line.map_err(unreadable)?;
         let (info_hashes, message) = entry(line.text);
-        if (info_hashes.is_empty() && !message.is_empty()) || message.len() > MAX_MESSAGE {
+        if (info_hashes.is_empty() && !message.is_empty()) || message.len() > MAX_MESSAGE_BYTES {
             let word = message
                 .split(is_separator)
                 .find(|word| !word.is_empty())

@@ -5,7 +5,8 @@ use std::io;
 
 use toml::de::{DeTable, DeValue};
 
-const BACKSLASH: &str = r"put a path with backslashes in single quotes, as in 'C:\keys\tls.pem'";
+const BACKSLASH_ADVICE: &str =
+    r"put a path with backslashes in single quotes, as in 'C:\keys\tls.pem'";
 
 /// Why a config file cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -130,7 +131,7 @@ pub(crate) fn read(path: &str, names: &[&str]) -> Result<Vec<Entry>, FileError> 
             value.trim().contains(char::is_control) && !value.contains(',') && !is_secret
         };
         if let Some(&(_, line)) = values.iter().find(|(value, _)| is_mangled(value)) {
-            let reason = format!("{key} has a control character; {BACKSLASH}");
+            let reason = format!("{key} has a control character; {BACKSLASH_ADVICE}");
             return Err(FileError::Syntax { path, line, reason });
         }
         entries.push(Entry {
@@ -149,7 +150,7 @@ fn hint(line: &str) -> Option<&'static str> {
     } else if line.contains(['“', '”', '„', '‘', '’']) {
         Some("it has curly quotes: type straight ones")
     } else {
-        line.contains('\\').then_some(BACKSLASH)
+        line.contains('\\').then_some(BACKSLASH_ADVICE)
     }
 }
 
@@ -169,14 +170,14 @@ fn written(value: DeValue<'_>) -> Option<OsString> {
 /// The one of `names` that somebody probably meant.
 pub(crate) fn nearest<'a>(name: &str, names: &[&'a str]) -> Option<&'a str> {
     /// From here on, clap suggests a flag.
-    const SIMILAR: f64 = 0.7;
+    const MIN_SUGGESTION_SIMILARITY: f64 = 0.7;
     // The flag --port is for command lines only.
     let name = if name == "port" { "listen" } else { name };
     let similar = names
         .iter()
         .map(|known| (strsim::jaro(name, known), *known));
     similar
-        .filter(|(similarity, _)| *similarity > SIMILAR)
+        .filter(|(similarity, _)| *similarity > MIN_SUGGESTION_SIMILARITY)
         .max_by(|one, other| one.0.total_cmp(&other.0))
         .map(|(_, known)| known)
 }

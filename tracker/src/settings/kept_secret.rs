@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::Settings;
 
-const NAME: &str = "turn-secret-1";
+const FILE_NAME: &str = "turn-secret-1";
 
 /// Creates the secret of `--turn` unless it exists, or the operator has given one.
 ///
@@ -47,7 +47,7 @@ pub(super) fn read(settings: &Settings) -> Option<Vec<u8>> {
 
 fn path(settings: &Settings) -> Option<PathBuf> {
     let folder = settings.state_dir.as_ref().filter(|_| settings.relay.turn);
-    folder.map(|folder| folder.join(NAME))
+    folder.map(|folder| folder.join(FILE_NAME))
 }
 
 fn create(path: &Path) -> io::Result<()> {

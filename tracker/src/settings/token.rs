@@ -21,11 +21,11 @@ use super::Settings;
 use crate::clock::{unix_ms, unix_s};
 
 /// Bytes of a token. It has room for some 60 infohashes, and proxies pass lines of 8 KiB.
-const MAX_TOKEN: usize = 4096;
+const MAX_TOKEN_BYTES: usize = 4096;
 
 /// Seconds by which the clock of the host that makes tokens may differ from this one.
-const SKEW_S: u64 = 60;
-pub(crate) const SKEW_MS: u64 = SKEW_S * 1000;
+const MAX_CLOCK_SKEW_S: u64 = 60;
+pub(crate) const MAX_CLOCK_SKEW_MS: u64 = MAX_CLOCK_SKEW_S * 1000;
 
 /// What is in front of the 32 bytes of a public Ed25519 key in DER (RFC 8410, section 4).
 pub(super) const ED25519_PUBLIC: [u8; 12] = [
@@ -53,7 +53,7 @@ pub enum TokenError {
     )]
     TwoKeys,
     /// Too many infohashes.
-    #[error("the token would have more than {MAX_TOKEN} bytes; name fewer infohashes")]
+    #[error("the token would have more than {MAX_TOKEN_BYTES} bytes; name fewer infohashes")]
     TooLong,
 }
 
@@ -85,7 +85,9 @@ impl Grant {
     /// The last second, since 1970, in which the token admits.
     pub(crate) fn expires_s(&self) -> u64 {
         let token = self.0.as_ref();
-        token.map_or(u64::MAX, |token| token.expires_s.saturating_add(SKEW_S))
+        token.map_or(u64::MAX, |token| {
+            token.expires_s.saturating_add(MAX_CLOCK_SKEW_S)
+        })
     }
 
     pub(crate) fn covers_all(&self) -> bool {
@@ -124,7 +126,7 @@ fn user(token: &str) -> Result<Box<User>, &'static str> {
         "this access token is not valid here: a user token needs EdDSA, one infohash, an iat at most an \
          hour before its exp, and the string user and the boolean write in the claim easypeers",
     )?;
-    if user.issued_ms > unix_ms() + SKEW_MS {
+    if user.issued_ms > unix_ms() + MAX_CLOCK_SKEW_MS {
         return Err(
             "this access token is not valid here: its iat is in the future; check the clocks of \
              the backend and the tracker",
@@ -158,7 +160,7 @@ impl TokenKey {
     /// Checks the signature, the times and the audience of a token, and returns its claims.
     fn read(&self, token: &str) -> jsonwebtoken::errors::Result<Presented> {
         let mut rules = Validation::new(self.algorithm);
-        rules.leeway = SKEW_S;
+        rules.leeway = MAX_CLOCK_SKEW_S;
         rules.validate_nbf = true;
         if accounts::algorithm(token).as_deref() != Some(accounts::ED25519) {
             return decode(token, &self.admits, &rules).map(|token| token.claims);
@@ -169,8 +171,8 @@ impl TokenKey {
         }
         let claims: serde_json::Value = accounts::claims(token).ok_or(ErrorKind::InvalidToken)?;
         let presented = Presented::deserialize(&claims)?;
-        let has_begun = |nbf| seconds(nbf).is_ok_and(|nbf| nbf <= unix_s() + SKEW_S);
-        if presented.exp.saturating_add(SKEW_S) < unix_s() {
+        let has_begun = |nbf| seconds(nbf).is_ok_and(|nbf| nbf <= unix_s() + MAX_CLOCK_SKEW_S);
+        if presented.exp.saturating_add(MAX_CLOCK_SKEW_S) < unix_s() {
             Err(ErrorKind::ExpiredSignature.into())
         } else if claims["aud"].is_null() && claims.get("nbf").is_none_or(has_begun) {
             Ok(presented)
@@ -213,7 +215,7 @@ impl TokenKeys {
             whose infohashes have 40 hex digits and whose nbf has passed";
         let mut refusal =
             "this access token is not valid here: its signature does not match the tracker's key";
-        if token.len() > MAX_TOKEN {
+        if token.len() > MAX_TOKEN_BYTES {
             return Err("this access token is not valid here: it is too long");
         }
         for key in &self.0 {
@@ -246,7 +248,7 @@ impl TokenKeys {
     /// Whether a client that has connected with this grant may stay at `now_s`, in seconds since 1970.
     pub(crate) fn admit_still(&self, grant: &Grant, now_s: u64) -> bool {
         grant.0.as_ref().is_some_and(|token| {
-            now_s <= token.expires_s.saturating_add(SKEW_S)
+            now_s <= token.expires_s.saturating_add(MAX_CLOCK_SKEW_S)
                 && self.0.iter().any(|key| key.id == token.signed_by)
         })
     }
@@ -298,7 +300,7 @@ pub fn make_token(
         None => TokenError::Secret(error),
     })?;
     match token.len() {
-        ..=MAX_TOKEN => Ok(token),
+        ..=MAX_TOKEN_BYTES => Ok(token),
         _ => Err(TokenError::TooLong),
     }
 }

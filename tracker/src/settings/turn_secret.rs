@@ -10,7 +10,7 @@ use easypeers_cli::file::{self, Text};
 use super::{Settings, kept_secret, secret};
 
 /// Bytes of each secret in a file that has several.
-const LEAST_OF_SEVERAL: usize = 16;
+const MIN_LISTED_SECRET_BYTES: usize = 16;
 
 /// Why the TURN secret cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -65,7 +65,7 @@ fn secrets(saved: &[u8], has_relay: bool) -> io::Result<Vec<Vec<u8>>> {
         [first, second, ..] if is_hex(first) || !(is_broken(64) || is_broken(76)) => {
             // A note that counted as a secret would let anybody in who guesses it.
             let is_note = |line: &&file::Line<'_>| {
-                line.text.len() < LEAST_OF_SEVERAL || line.text.contains(' ')
+                line.text.len() < MIN_LISTED_SECRET_BYTES || line.text.contains(' ')
             };
             match lines.iter().find(is_note) {
                 _ if !has_relay => Err(second.error(

@@ -24,7 +24,7 @@ use self::model::{
     DOCUMENT_OVERHEAD, Database, Key, Later, Load, Loaded, RECORD_OVERHEAD, REDIS_CLUSTER, Totals,
     Write,
 };
-use self::quotas::{FREE, SiteQuotas, site_of};
+use self::quotas::{SiteQuotas, UNMETERED_REQUEST_BYTES, site_of};
 use crate::clock::{Clock, unix_s};
 use crate::settings::{StoreAddress, StoreSettings};
 use crate::telemetry::metrics::{StoreAction, StoreMetrics};
@@ -34,28 +34,28 @@ pub(crate) use self::quotas::Lease;
 pub(crate) use self::sqlite::file::is_store;
 
 /// A database that takes longer counts as failed. The client tries again.
-const PATIENCE: Duration = Duration::from_secs(20);
+const DATABASE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long the start waits for a Redis to show what it is.
-const FIRST_ANSWER: Duration = Duration::from_secs(2);
+const STARTUP_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Between two looks at the size of the store, which other nodes change too.
-const LOOK: Duration = Duration::from_secs(5);
+/// How often the size of the store is read, because other nodes change it too.
+const SIZE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// If a look takes longer, load balancers should prefer other nodes.
-const SLOW_LOOK: Duration = Duration::from_secs(2);
+/// If reading the size takes longer than this, load balancers should prefer other nodes.
+const SLOW_CHECK_THRESHOLD: Duration = Duration::from_secs(2);
 
 /// The longest time between two searches for documents that have expired.
-const EXPIRY_PAUSE: Duration = Duration::from_secs(600);
+const MAX_EXPIRY_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Documents that one search returns.
-const EXPIRY_BATCH: usize = 1000;
+const EXPIRY_BATCH_SIZE: usize = 1000;
 
 /// A load notes the use of a document at most this often, because that costs a write.
-const USE_STEP: Duration = Duration::from_secs(3600);
+const MIN_TOUCH_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The log says the same fault at most this often.
-const QUIET: Duration = Duration::from_secs(60);
+const FAULT_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Why the store cannot be used. The text has the cause and the cure, and no credentials.
 #[derive(Debug, thiserror::Error)]
@@ -142,7 +142,7 @@ pub async fn check_store(address: &StoreAddress) -> Result<Vec<String>, StoreErr
 /// The store is a Redis Cluster, which can never work.
 pub async fn check_store_kind(address: &StoreAddress) -> Result<(), StoreError> {
     if let StoreAddress::Redis(_) = address
-        && let Ok(Err(error)) = timeout(FIRST_ANSWER, check_store(address)).await
+        && let Ok(Err(error)) = timeout(STARTUP_CHECK_TIMEOUT, check_store(address)).await
         && error.reason == REDIS_CLUSTER
     {
         return Err(error);
@@ -257,7 +257,7 @@ impl Store {
         let mut load = Load {
             key,
             after: after.into(),
-            room: FREE,
+            room: UNMETERED_REQUEST_BYTES,
             now_s,
             fresh_s: now_s.saturating_sub(self.use_step_s()),
         };
@@ -265,7 +265,7 @@ impl Store {
             match self.ask(self.database.load(load)).await? {
                 Loaded::Needs(bytes) => {
                     // With room for what is appended meanwhile.
-                    load.room = bytes + FREE;
+                    load.room = bytes + UNMETERED_REQUEST_BYTES;
                     lease.wait_for(load.room).await?;
                 }
                 Loaded::Records {
@@ -335,7 +335,7 @@ impl Store {
                     }
                 }
                 self.quotas.sweep(self.clock.elapsed());
-                sleep(LOOK).await;
+                sleep(SIZE_CHECK_INTERVAL).await;
             }
         };
         let expire = async {
@@ -343,9 +343,9 @@ impl Store {
                 return;
             };
             // The first pause is the operator's time to correct a wrong setting or clock.
-            let pause = (lifetime / 4).min(EXPIRY_PAUSE);
+            let pause = (lifetime / 4).min(MAX_EXPIRY_INTERVAL);
             if let Ok(count @ 1..) = self.unused(lifetime).await.map(|(unused, _)| unused.len()) {
-                let more = if count == EXPIRY_BATCH {
+                let more = if count == EXPIRY_BATCH_SIZE {
                     " or more"
                 } else {
                     ""
@@ -376,7 +376,7 @@ impl Store {
     /// Asks for the size of the store, and notes whether the database answers.
     async fn totals(&self) -> Result<Totals, Failure> {
         let mut question = std::pin::pin!(self.ask(self.database.totals()));
-        let prompt = timeout(SLOW_LOOK, &mut question).await;
+        let prompt = timeout(SLOW_CHECK_THRESHOLD, &mut question).await;
         (self.is_answering).store(matches!(prompt, Ok(Ok(_))), Ordering::Relaxed);
         match prompt {
             Ok(totals) => totals,
@@ -387,7 +387,7 @@ impl Store {
     /// A batch of documents that have expired, and the second before which they were last used.
     async fn unused(&self, lifetime: Duration) -> Result<(Vec<Id>, u64), Failure> {
         let before_s = unix_s().saturating_sub(lifetime.as_secs() + self.use_step_s());
-        let unused = self.ask(self.database.unused(before_s, EXPIRY_BATCH));
+        let unused = self.ask(self.database.unused(before_s, EXPIRY_BATCH_SIZE));
         Ok((unused.await?, before_s))
     }
 
@@ -398,7 +398,7 @@ impl Store {
                 let is_deleted = self.ask(self.database.delete(*id, before_s)).await?;
                 self.metrics.expired.inc_by(is_deleted.into());
             }
-            if unused.len() < EXPIRY_BATCH {
+            if unused.len() < EXPIRY_BATCH_SIZE {
                 return Ok(());
             }
         }
@@ -408,7 +408,9 @@ impl Store {
     fn use_step_s(&self) -> u64 {
         let lifetime = self.settings.store_expire;
         lifetime
-            .map_or(USE_STEP, |lifetime| (lifetime / 8).min(USE_STEP))
+            .map_or(MIN_TOUCH_INTERVAL, |lifetime| {
+                (lifetime / 8).min(MIN_TOUCH_INTERVAL)
+            })
             .as_secs()
     }
 
@@ -418,13 +420,19 @@ impl Store {
 
     /// Waits for the database, and counts and logs its faults.
     async fn ask<T>(&self, question: Later<'_, T>) -> Result<T, Failure> {
-        let late = |_| Err(Failure::Fault(format!("no answer within {PATIENCE:?}")));
-        let answer = timeout(PATIENCE, question).await.unwrap_or_else(late);
+        let late = |_| {
+            Err(Failure::Fault(format!(
+                "no answer within {DATABASE_TIMEOUT:?}"
+            )))
+        };
+        let answer = timeout(DATABASE_TIMEOUT, question)
+            .await
+            .unwrap_or_else(late);
         if let Some(cause) = answer.as_ref().err().and_then(Failure::cause) {
             self.metrics.faults.inc();
             let now = self.clock.elapsed();
             let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-            if logged.0 != cause || now >= logged.1 + QUIET {
+            if logged.0 != cause || now >= logged.1 + FAULT_LOG_INTERVAL {
                 tracing::error!("--store: {cause}");
                 *logged = (cause.to_owned(), now);
             }

@@ -24,10 +24,10 @@ pub(super) const RECORD_OVERHEAD: u64 = 64;
 pub(super) const DOCUMENT_OVERHEAD: u64 = 256;
 
 /// Records at which a snapshot is due. A client decrypts and applies this many within milliseconds.
-const MANY_RECORDS: u64 = 200;
+const SNAPSHOT_AFTER_RECORDS: u64 = 200;
 
 /// Bytes after the first record that are never worth a snapshot.
-const SHORT_TAIL: u64 = 64 * 1024;
+const MIN_SNAPSHOT_TAIL_BYTES: u64 = 64 * 1024;
 
 /// A database's answer, some time later.
 pub(super) type Later<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 'a>>;
@@ -113,7 +113,8 @@ impl Length {
     /// If clients follow this, a log stays within one and a half times its snapshot.
     pub(super) fn wants_snapshot(self) -> bool {
         let tail = self.bytes.saturating_sub(self.first_bytes);
-        self.records >= MANY_RECORDS || tail > (self.first_bytes / 2).max(SHORT_TAIL)
+        self.records >= SNAPSHOT_AFTER_RECORDS
+            || tail > (self.first_bytes / 2).max(MIN_SNAPSHOT_TAIL_BYTES)
     }
 }
 

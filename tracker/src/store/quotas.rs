@@ -17,16 +17,16 @@ use crate::core::site::Site;
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Memory that a request gets without asking. Edits are smaller, so they are saved while large documents wait.
-pub(super) const FREE: u64 = 16 * 1024;
+pub(super) const UNMETERED_REQUEST_BYTES: u64 = 16 * 1024;
 
 /// Documents of the largest size that one site may have in flight.
-const IN_FLIGHT: u64 = 2;
+const MAX_DOCUMENTS_IN_FLIGHT: u64 = 2;
 
 /// How many sites it takes to use up the memory for all.
-const SITES: u64 = 4;
+const SITES_TO_FILL_MEMORY: u64 = 4;
 
 /// How long a load waits for memory. Peers give a load up after 30 s without an answer.
-const TURN: Duration = Duration::from_secs(25);
+const MEMORY_WAIT_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Sites whose bytes are remembered, in about 10 MB. Further ones may not write until there is room.
 const MAX_SITES: usize = 200_000;
@@ -58,7 +58,7 @@ impl SiteQuotas {
     pub(super) fn new(per_day: u64, max_document: u64) -> Self {
         Self {
             per_day,
-            memory_per_site: IN_FLIGHT * max_document.max(16 << 20),
+            memory_per_site: MAX_DOCUMENTS_IN_FLIGHT * max_document.max(16 << 20),
             used: Mutex::default(),
             freed: Notify::new(),
         }
@@ -107,7 +107,7 @@ impl SiteQuotas {
 pub(crate) struct Lease {
     quotas: Arc<SiteQuotas>,
     pub(super) site: Option<Site>,
-    /// Above [`FREE`].
+    /// Above [`UNMETERED_REQUEST_BYTES`].
     bytes: u64,
 }
 
@@ -134,12 +134,14 @@ impl Lease {
                 freed.await;
             }
         };
-        timeout(TURN, grown).await.map_err(|_| Failure::Busy)
+        timeout(MEMORY_WAIT_TIMEOUT, grown)
+            .await
+            .map_err(|_| Failure::Busy)
     }
 
     /// Makes sure that the request may hold this many bytes.
     pub(crate) fn grow_to(&mut self, bytes: u64) -> Result<(), Failure> {
-        let more = bytes.saturating_sub(FREE + self.bytes);
+        let more = bytes.saturating_sub(UNMETERED_REQUEST_BYTES + self.bytes);
         if more == 0 {
             return Ok(());
         }
@@ -147,7 +149,7 @@ impl Lease {
         let of_site = self
             .site
             .map(|site| used.memory.get(&site).copied().unwrap_or(0) + more);
-        if of_site > Some(most) || used.all_memory + more > SITES * most {
+        if of_site > Some(most) || used.all_memory + more > SITES_TO_FILL_MEMORY * most {
             return Err(Failure::Busy);
         }
         used.memory.extend(self.site.zip(of_site));
@@ -226,11 +228,17 @@ mod tests {
             let mut lease = Lease::new(Arc::clone(&quotas), site(last));
             lease.grow_to(bytes).map(|()| lease)
         };
-        let most = quotas.memory_per_site + FREE;
+        let most = quotas.memory_per_site + UNMETERED_REQUEST_BYTES;
         let mut held = vec![lease(1, most).unwrap()];
-        assert_eq!(lease(1, FREE + 1).err(), Some(Failure::Busy));
+        assert_eq!(
+            lease(1, UNMETERED_REQUEST_BYTES + 1).err(),
+            Some(Failure::Busy)
+        );
         held.extend([2, 3, 4].map(|last| lease(last, most).unwrap()));
-        assert!(lease(5, FREE + 1).is_err() && lease(1, FREE).is_ok());
+        assert!(
+            lease(5, UNMETERED_REQUEST_BYTES + 1).is_err()
+                && lease(1, UNMETERED_REQUEST_BYTES).is_ok()
+        );
         drop(held);
         assert!(quotas.used().memory.is_empty() && lease(1, most).is_ok());
     }

@@ -26,16 +26,16 @@ use crate::cluster::model::RelayError;
 use crate::settings::cluster_address::ClusterAddress;
 
 /// Commands that may wait for an answer. Further ones are refused as busy.
-const IN_FLIGHT: usize = 4096;
+const MAX_COMMANDS_IN_FLIGHT: usize = 4096;
 
 /// Time for an answer, which may have a whole document. After that the connection counts as lost.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// After an attempt to connect has failed, requests fail at once for this long.
-const RETRY: Duration = Duration::from_millis(250);
+const RECONNECT_DELAY: Duration = Duration::from_millis(250);
 
 /// Settings without which Redis may lose what it has acknowledged.
-const DURABLE: [(&str, &str); 4] = [
+const DURABILITY_SETTINGS: [(&str, &str); 4] = [
     ("appendonly", "yes"),
     ("appendfsync", "always"),
     ("no-appendfsync-on-rewrite", "no"),
@@ -84,7 +84,7 @@ async fn weaknesses(connection: &mut MultiplexedConnection) -> Vec<String> {
         .unwrap_or_default();
     let field = |name| info.lines().find_map(|line| line.strip_prefix(name));
     let (mut warnings, mut unknown) = (Vec::new(), Vec::new());
-    for (name, wanted) in DURABLE {
+    for (name, wanted) in DURABILITY_SETTINGS {
         let found = redis::cmd("CONFIG")
             .arg("GET")
             .arg(name)
@@ -120,7 +120,7 @@ impl Redis {
             endpoint: endpoint
                 .map_err(|error| format!("{error}. For SQLite, give the path of a file"))?,
             link: Mutex::new(Link::None),
-            places: Semaphore::new(IN_FLIGHT),
+            places: Semaphore::new(MAX_COMMANDS_IN_FLIGHT),
             logs,
         })
     }
@@ -147,7 +147,9 @@ impl Redis {
         let mut link = self.link.lock().await;
         match &*link {
             Link::Up(connection, script) => return Ok((connection.clone(), script.clone())),
-            Link::Failed(failure, at) if at.elapsed() < RETRY => return Err(failure.clone()),
+            Link::Failed(failure, at) if at.elapsed() < RECONNECT_DELAY => {
+                return Err(failure.clone());
+            }
             _ => {}
         }
         let connected = Box::pin(self.connect()).await;

@@ -23,7 +23,7 @@ use self::worker::{Disk, Kind, Worker};
 use super::model::{Database, Failure, Id, Later, Load, Loaded, Summary, Totals, Write, Written};
 
 /// Records that one step of a delete on a full disk tries first.
-const STEP: u32 = 4096;
+const RECORDS_PER_DELETE_STEP: u32 = 4096;
 
 #[derive(Debug)]
 struct Sqlite {
@@ -40,7 +40,7 @@ struct Workers {
 
 pub(super) fn open(path: &Path) -> Result<Box<dyn Database>, String> {
     let workers = match Workers::start(path) {
-        Err(reason) if reason == file::FULL => OnceLock::new(),
+        Err(reason) if reason == file::DISK_FULL_ADVICE => OnceLock::new(),
         started => started?.into(),
     };
     let path = path.to_owned();
@@ -74,14 +74,14 @@ impl Sqlite {
         match (self.workers.get(), kind) {
             (Some(workers), Kind::Read) => workers.reader.run(kind, work),
             (Some(workers), _) => workers.writer.run(kind, work),
-            (None, _) => Box::pin(async { Err(Failure::Fault(file::FULL.to_owned())) }),
+            (None, _) => Box::pin(async { Err(Failure::Fault(file::DISK_FULL_ADVICE.to_owned())) }),
         }
     }
 
     /// For a disk without room for all the pages that a delete changes. The document is gone with the first step. If the process ends
     /// before the last, the rest is listed under another id, and expires first.
     async fn delete_in_steps(&self, id: Id, before_s: u64) -> Result<bool, Failure> {
-        let (hidden, mut count) = (rand::random(), STEP);
+        let (hidden, mut count) = (rand::random(), RECORDS_PER_DELETE_STEP);
         let hide = self.run(Kind::Upkeep, move |db| {
             documents::hide(db, id, hidden, before_s)
         });

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// Time between two samples.
-pub(crate) const STEP: Duration = Duration::from_secs(60);
+pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// 24 hours. They take 90 KiB of memory.
 const MAX_SAMPLES: usize = 24 * 60;
@@ -76,13 +76,13 @@ impl History {
 
     /// The time from the start to the last sample.
     pub(crate) fn last(&self) -> Duration {
-        STEP * self.taken
+        SAMPLE_INTERVAL * self.taken
     }
 
     /// Takes the samples that are due at `now`, the time since the start. Counts in `state` are totals since
     /// the start. After a pause of several minutes, the first of them gets all that was counted.
     pub(crate) fn update(&mut self, now: Duration, state: Sample) {
-        while now >= self.last() + STEP {
+        while now >= self.last() + SAMPLE_INTERVAL {
             if self.samples.len() == MAX_SAMPLES {
                 self.samples.pop_front();
             }
@@ -126,24 +126,24 @@ mod tests {
     #[test]
     fn a_minute_has_what_was_counted_in_it() {
         let mut history = History::new();
-        history.update(STEP / 2, totals(1, 5));
+        history.update(SAMPLE_INTERVAL / 2, totals(1, 5));
         assert_eq!(history.samples().len(), 0);
-        history.update(STEP + STEP / 9, totals(2, 7));
-        history.update(STEP * 2, totals(3, 8));
-        history.update(STEP * 2, totals(4, 9));
+        history.update(SAMPLE_INTERVAL + SAMPLE_INTERVAL / 9, totals(2, 7));
+        history.update(SAMPLE_INTERVAL * 2, totals(3, 8));
+        history.update(SAMPLE_INTERVAL * 2, totals(4, 9));
         // Two minutes of which nobody took a sample.
-        history.update(STEP * 5, totals(5, 19));
+        history.update(SAMPLE_INTERVAL * 5, totals(5, 19));
         let values = history.by_name();
         assert_eq!(values["peers"], [2, 3, 5, 5, 5]);
         assert_eq!(values["announces"], [7, 1, 11, 0, 0]);
-        assert_eq!(history.last(), STEP * 5);
+        assert_eq!(history.last(), SAMPLE_INTERVAL * 5);
     }
 
     #[test]
     fn a_day_is_kept_and_no_more() {
         let mut history = History::new();
         for minute in 1..=2_000 {
-            history.update(STEP * minute, totals(u64::from(minute), 0));
+            history.update(SAMPLE_INTERVAL * minute, totals(u64::from(minute), 0));
         }
         let peers = &history.by_name()["peers"];
         assert_eq!((peers.len(), peers[0], peers[1_439]), (1_440, 561, 2_000));

@@ -224,7 +224,7 @@ impl Metrics {
         let _ = b.0.register(Box::new(
             prometheus::process_collector::ProcessCollector::for_self(),
         ));
-        const MICROS: [f64; 13] = [
+        const DURATION_BUCKETS: [f64; 13] = [
             1e-5, 2e-5, 5e-5, 1e-4, 2e-4, 5e-4, 1e-3, 2e-3, 5e-3, 1e-2, 2e-2, 5e-2, 1e-1,
         ];
         Self {
@@ -363,7 +363,7 @@ impl Metrics {
             announce_duration: b.histogram(
                 "announce_duration_seconds",
                 "From decoded announce to response and offers written.",
-                &MICROS,
+                &DURATION_BUCKETS,
             ),
             sweep_duration: b.histogram(
                 "sweep_duration_seconds",
@@ -433,18 +433,18 @@ pub(crate) struct SwarmPeers {
 /// Swarms by size.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SwarmSizes {
-    buckets: [u64; Self::BOUNDS.len()],
+    buckets: [u64; Self::BUCKET_BOUNDS.len()],
     swarms: u64,
     peers: u64,
 }
 
 impl SwarmSizes {
-    const BOUNDS: [usize; 9] = [1, 2, 5, 10, 50, 100, 1_000, 10_000, 100_000];
+    const BUCKET_BOUNDS: [usize; 9] = [1, 2, 5, 10, 50, 100, 1_000, 10_000, 100_000];
 
     pub(crate) fn add(&mut self, peers: usize) {
         self.swarms += 1;
         self.peers += peers as u64;
-        for (bucket, bound) in self.buckets.iter_mut().zip(Self::BOUNDS) {
+        for (bucket, bound) in self.buckets.iter_mut().zip(Self::BUCKET_BOUNDS) {
             *bucket += u64::from(peers <= bound);
         }
     }
@@ -490,7 +490,7 @@ impl prometheus::core::Collector for SwarmPeers {
         let buckets = sizes
             .buckets
             .iter()
-            .zip(SwarmSizes::BOUNDS)
+            .zip(SwarmSizes::BUCKET_BOUNDS)
             .map(|(&count, bound)| {
                 let mut bucket = proto::Bucket::default();
                 bucket.set_cumulative_count(count);

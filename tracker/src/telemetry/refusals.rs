@@ -14,15 +14,15 @@ use super::usage::client_network;
 use crate::settings::access::Denial;
 
 /// Entries of the list. One takes 600 bytes at most, unless the operator wrote a long message.
-const MOST_LISTED: usize = 1_000;
+const MAX_LISTED_REFUSALS: usize = 1_000;
 
 /// A refusal that equals one of this many latest entries is counted there, so that a client which
 /// tries again and again does not push the others out.
-const MERGED: usize = 32;
+const MERGE_WINDOW_ENTRIES: usize = 32;
 
 const LOG_WINDOW_MS: u64 = 60_000;
-const LINES_PER_ADDRESS: usize = 10;
-const LINES_IN_ALL: usize = 60;
+const MAX_LINES_PER_ADDRESS: usize = 10;
+const MAX_LINES_IN_TOTAL: usize = 60;
 
 /// What a client was refused, and why.
 #[derive(Debug, Clone)]
@@ -123,7 +123,11 @@ impl Refusals {
                 && known.refusal.info_hash == refusal.info_hash
                 && known.refusal.message == refusal.message
         };
-        let place = self.listed.iter().take(MERGED).position(is_same);
+        let place = self
+            .listed
+            .iter()
+            .take(MERGE_WINDOW_ENTRIES)
+            .position(is_same);
         let known = place.and_then(|place| self.listed.remove(place));
         let mut entry = known.unwrap_or_else(|| Listed {
             at_ms: 0,
@@ -134,7 +138,7 @@ impl Refusals {
                 .about(refusal.info_hash),
         });
         (entry.at_ms, entry.count) = (now_ms, entry.count + 1);
-        self.listed.truncate(MOST_LISTED - 1);
+        self.listed.truncate(MAX_LISTED_REFUSALS - 1);
         self.listed.push_front(entry);
     }
 
@@ -152,7 +156,7 @@ impl Refusals {
         }
         let client = client_network(address);
         let own = self.lines.iter().filter(|(_, known)| *known == client);
-        if self.lines.len() >= LINES_IN_ALL || own.count() >= LINES_PER_ADDRESS {
+        if self.lines.len() >= MAX_LINES_IN_TOTAL || own.count() >= MAX_LINES_PER_ADDRESS {
             self.unlogged += 1;
             return None;
         }
@@ -185,7 +189,7 @@ mod tests {
             refusals.add(address(number), "", &refusal, 6_000);
         }
         let latest = refusals.latest(usize::MAX);
-        assert_eq!(latest.len(), MOST_LISTED);
+        assert_eq!(latest.len(), MAX_LISTED_REFUSALS);
         assert_eq!(latest[0].address, address(5_000));
     }
 
@@ -193,10 +197,13 @@ mod tests {
     fn one_address_cannot_fill_the_log_or_hide_the_others() {
         let mut refusals = Refusals::default();
         let lines = (0..1_000).filter_map(|now_ms| refusals.may_log(address(1), now_ms));
-        assert_eq!(lines.count(), LINES_PER_ADDRESS);
+        assert_eq!(lines.count(), MAX_LINES_PER_ADDRESS);
         assert_eq!(refusals.may_log(address(2), 1_000), Some(990));
         let lines = (3..1_000).filter_map(|number| refusals.may_log(address(number), 1_000));
-        assert_eq!(lines.count(), LINES_IN_ALL - LINES_PER_ADDRESS - 1);
+        assert_eq!(
+            lines.count(),
+            MAX_LINES_IN_TOTAL - MAX_LINES_PER_ADDRESS - 1
+        );
         assert!(refusals.may_log(address(1), LOG_WINDOW_MS).is_some());
     }
 }

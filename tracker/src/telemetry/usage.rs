@@ -13,10 +13,10 @@ use dashmap::DashMap;
 use ipnet::IpNet;
 
 /// How long an entry without connections is kept.
-const KEEP_MS: u64 = 3_600_000;
+const IDLE_RETENTION_MS: u64 = 3_600_000;
 
 /// Entries without connections that a clean-up leaves in a table. They take about a megabyte.
-const MOST_IDLE: usize = 5_000;
+const MAX_IDLE_ENTRIES: usize = 5_000;
 
 /// What an address or an origin has done.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl<K: Hash + Eq + Clone> Table<K> {
     fn new() -> Self {
         Self {
             entries: DashMap::new(),
-            room: AtomicUsize::new(MOST_IDLE),
+            room: AtomicUsize::new(MAX_IDLE_ENTRIES),
         }
     }
 
@@ -108,14 +108,14 @@ impl<K: Hash + Eq + Clone> Table<K> {
                 _ => entry.used_ms.store(now_ms, Relaxed),
             }
         }
-        let mut oldest_ms = now_ms.saturating_sub(KEEP_MS);
-        if let Some(last_lost) = idle.len().checked_sub(MOST_IDLE + 1) {
+        let mut oldest_ms = now_ms.saturating_sub(IDLE_RETENTION_MS);
+        if let Some(last_lost) = idle.len().checked_sub(MAX_IDLE_ENTRIES + 1) {
             oldest_ms = oldest_ms.max(*idle.select_nth_unstable(last_lost).1 + 1);
         }
         self.entries
             .retain(|_, entry| connections(entry) > 0 || entry.used_ms.load(Relaxed) >= oldest_ms);
         // A clean-up looks at every entry, so a large table has one less often.
-        (self.room).store(MOST_IDLE.max(self.entries.len() / 4), Relaxed);
+        (self.room).store(MAX_IDLE_ENTRIES.max(self.entries.len() / 4), Relaxed);
     }
 
     fn list(&self) -> Vec<(K, Counts)> {
@@ -269,7 +269,7 @@ mod tests {
         let visit = |text: &str| usage.visit(text.parse().unwrap(), "https://example.org", 0);
         let visits = [visit("2001:db8::1"), visit("2001:db8::2")];
         visits.iter().for_each(|visit| visit.on_relayed(7));
-        usage.tidy(2 * KEEP_MS);
+        usage.tidy(2 * IDLE_RETENTION_MS);
         let mut counts = Counts {
             connections: 2,
             relayed_bytes: 14,
@@ -279,9 +279,9 @@ mod tests {
         assert_eq!(usage.addresses(), [(network, counts)]);
         drop(visits);
         counts.connections = 0;
-        usage.tidy(3 * KEEP_MS);
+        usage.tidy(3 * IDLE_RETENTION_MS);
         assert_eq!(usage.origins(), [("https://example.org".into(), counts)]);
-        usage.tidy(3 * KEEP_MS + 1);
+        usage.tidy(3 * IDLE_RETENTION_MS + 1);
         assert!(usage.addresses().is_empty() && usage.origins().is_empty());
     }
 
@@ -289,7 +289,7 @@ mod tests {
     fn invented_names_take_bounded_memory_and_push_out_no_connection() {
         let usage = Usage::new(true);
         let _open = usage.visit(Ipv4Addr::BROADCAST.into(), "open", 0);
-        for number in 0..6 * MOST_IDLE as u32 {
+        for number in 0..6 * MAX_IDLE_ENTRIES as u32 {
             let (address, origin) = (Ipv4Addr::from_bits(number), number.to_string());
             usage.add(
                 (address.into(), Some(&origin)),
@@ -299,7 +299,7 @@ mod tests {
             );
             if number % 999 == 0 {
                 let sizes = [usage.addresses().len(), usage.origins().len()];
-                assert!(sizes.iter().all(|size| *size <= 2 * MOST_IDLE + 2));
+                assert!(sizes.iter().all(|size| *size <= 2 * MAX_IDLE_ENTRIES + 2));
             }
         }
         let origins = usage.origins();

@@ -10,7 +10,7 @@ use crate::clock::Clock;
 use crate::settings::LogAddresses;
 
 /// The shortest time between two warnings with the same text.
-const PAUSE: Duration = Duration::from_secs(600);
+const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
 /// See the module.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ impl Warnings {
     pub(crate) fn warn(&self, client: IpAddr, text: &'static str) -> bool {
         let now = self.clock.elapsed();
         let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-        logged.retain(|(_, at)| now < *at + PAUSE);
+        logged.retain(|(_, at)| now < *at + MIN_WARNING_INTERVAL);
         let is_due = logged.iter().all(|(other, _)| *other != text);
         if is_due {
             logged.push((text, now));
@@ -53,9 +53,9 @@ mod tests {
         let warnings = Warnings::new(LogAddresses::None, Clock::start());
         let warn = |last, text| warnings.warn([192, 0, 2, last].into(), text);
         assert!(warn(1, "one") && warn(1, "two"));
-        tokio::time::sleep(PAUSE / 2).await;
+        tokio::time::sleep(MIN_WARNING_INTERVAL / 2).await;
         assert!(!warn(2, "one"));
-        tokio::time::sleep(PAUSE / 2).await;
+        tokio::time::sleep(MIN_WARNING_INTERVAL / 2).await;
         assert!(warn(2, "one"));
     }
 }

@@ -24,14 +24,14 @@ const MAX_WINDOW_BITS: u8 = 15;
 
 /// This level uses the fixed Huffman codes. For descriptions of 1 to 2 KB, level 2 saves a quarter more,
 /// but spends half of its time on building codes for each message.
-const LEVEL: u32 = 1;
+const COMPRESSION_LEVEL: u32 = 1;
 
 /// Streams that one payload may consist of. A sender may end a stream at each flush (section 7.2.3.4),
 /// and one flush for each message is enough.
 const MAX_STREAMS: usize = 16;
 
 /// Bytes that a buffer keeps between messages; a larger one is given back.
-const KEEP_BUFFER: usize = 256 * 1024;
+const MAX_IDLE_BUFFER_BYTES: usize = 256 * 1024;
 
 /// What was agreed with a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,7 +118,7 @@ thread_local! {
         plain: Vec::new(),
     });
     static DEFLATER: RefCell<Deflater> = RefCell::new(Deflater {
-        stream: Compress::new(Compression::new(LEVEL), false),
+        stream: Compress::new(Compression::new(COMPRESSION_LEVEL), false),
         frame: Vec::new(),
     });
 }
@@ -137,7 +137,7 @@ pub(super) fn inflate<T>(
     INFLATER.with_borrow_mut(|inflater| {
         let length = inflater.run(payload, most);
         let result = length.map(|length| then(&inflater.plain[..length]));
-        if inflater.plain.len() > KEEP_BUFFER {
+        if inflater.plain.len() > MAX_IDLE_BUFFER_BYTES {
             inflater.plain = Vec::new();
         }
         result
@@ -201,7 +201,7 @@ pub fn with_frame<T>(
 ) -> T {
     DEFLATER.with_borrow_mut(|deflater| {
         let result = then(deflater.run(kind, payload));
-        if deflater.frame.capacity() > KEEP_BUFFER {
+        if deflater.frame.capacity() > MAX_IDLE_BUFFER_BYTES {
             deflater.frame = Vec::new();
         }
         result
@@ -278,6 +278,6 @@ mod tests {
             let error = inflate(payload, 100_000, |_| ()).unwrap_err();
             assert_eq!(error, ProtocolError::MessageTooBig);
         });
-        INFLATER.with_borrow(|inflater| assert!(inflater.plain.len() <= KEEP_BUFFER));
+        INFLATER.with_borrow(|inflater| assert!(inflater.plain.len() <= MAX_IDLE_BUFFER_BYTES));
     }
 }

@@ -12,8 +12,8 @@ use easypeers_proto::cluster::{Counts, NodeId, NodeStatus};
 
 use crate::clock::Clock;
 use crate::cluster::model::{
-    Deliver, Engine, Exchanged, FallbackView, Heartbeat, LOG_PAGE, Later, LogEntry, LogId, LogPage,
-    Relay, Write,
+    Deliver, Engine, Exchanged, FallbackView, Heartbeat, LOG_PAGE_ENTRIES, Later, LogEntry, LogId,
+    LogPage, Relay, Write,
 };
 
 /// Buses by name, as long as somebody uses them.
@@ -167,7 +167,10 @@ impl Relay for Connected {
 
     fn read_removals(&self, from: LogId) -> Later<'_, LogPage> {
         let log = &self.bus.state().removals;
-        let page = log.iter().skip_while(|(id, _)| *id < from).take(LOG_PAGE);
+        let page = log
+            .iter()
+            .skip_while(|(id, _)| *id < from)
+            .take(LOG_PAGE_ENTRIES);
         Box::pin(ready(Ok((
             page.cloned().collect(),
             self.bus.clock.now_ms(),

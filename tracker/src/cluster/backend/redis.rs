@@ -45,14 +45,14 @@ use crate::settings::cluster_address::ClusterAddressError;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Commands in one pipeline. Longer ones would keep the engine busy for too long.
-const PIPELINE: usize = 1000;
+const MAX_PIPELINE_COMMANDS: usize = 1000;
 
 /// Bytes that Redis needs for the largest hash or set that is read. With `MAX_NODES` entries it is a third.
-const MAX_VALUE: i64 = 256 << 10;
+const MAX_VALUE_BYTES: i64 = 256 << 10;
 
 /// Entries of a hash or set that are measured, which takes Redis a millisecond. Even empty ones would be
-/// larger than `MAX_VALUE` together, so an entry that is not measured cannot hide.
-const MEASURED: usize = 16_384;
+/// larger than `MAX_VALUE_BYTES` together, so an entry that is not measured cannot hide.
+const MAX_MEASURED_ENTRIES: usize = 16_384;
 
 /// Bytes that are read of a node's status. One more than it has, because a longer one is not a status.
 const STATUS_BYTES: usize = 26;
@@ -167,11 +167,11 @@ impl Connected {
         let mut pipeline = redis::pipe();
         for key in keys {
             let usage = pipeline.cmd("MEMORY").arg("USAGE").arg(key);
-            usage.arg("SAMPLES").arg(MEASURED);
+            usage.arg("SAMPLES").arg(MAX_MEASURED_ENTRIES);
         }
         let sizes = self.ask(&mut pipeline).await?.into_iter();
         let small = sizes.map(|size| match size {
-            Ok(Value::Int(size)) => Ok(size <= MAX_VALUE),
+            Ok(Value::Int(size)) => Ok(size <= MAX_VALUE_BYTES),
             // There is no such key.
             Ok(_) => Ok(true),
             // An unknown or forbidden command. Passing troubles have codes of their own, such as LOADING.
@@ -291,17 +291,19 @@ impl Relay for Connected {
     ) -> Later<'a, Exchanged> {
         Box::pin(async move {
             let mut exchanged = Exchanged::default();
-            for (chunk, writes) in writes.chunks(PIPELINE).enumerate() {
+            for (chunk, writes) in writes.chunks(MAX_PIPELINE_COMMANDS).enumerate() {
                 let answers = self.ask(&mut written(writes, keep)).await?;
                 for (place, answer) in answers.chunks(2).enumerate() {
                     match &answer[0] {
                         Err(error) if is_copy(error) => return Err(RelayError(error.to_string())),
-                        Err(_) => exchanged.refused.push(chunk * PIPELINE + place),
+                        Err(_) => exchanged
+                            .refused
+                            .push(chunk * MAX_PIPELINE_COMMANDS + place),
                         Ok(_) => {}
                     }
                 }
             }
-            for reads in reads.chunks(PIPELINE) {
+            for reads in reads.chunks(MAX_PIPELINE_COMMANDS) {
                 let keys: Vec<_> = reads.iter().map(swarm_key).collect();
                 let keys: Vec<&[u8]> = keys.iter().map(|key| &key[..]).collect();
                 let are_small = self.are_small(&keys).await?;

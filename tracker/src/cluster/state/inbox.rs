@@ -11,7 +11,7 @@ use crate::cluster::state::queue::{Class, Queue};
 use crate::telemetry::metrics::{ClusterMetrics, FrameDropped, Kind};
 
 /// Bytes that wait. About 20,000 offers: what a node gets in several seconds on its busiest day.
-const MAX_WAITING: usize = 16 << 20;
+const MAX_QUEUED_BYTES: usize = 16 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Inbox {
@@ -23,7 +23,7 @@ pub(crate) struct Inbox {
 impl Inbox {
     pub(crate) fn new(metrics: Arc<ClusterMetrics>) -> Self {
         Self {
-            queue: Mutex::new(Queue::new(MAX_WAITING)),
+            queue: Mutex::new(Queue::new(MAX_QUEUED_BYTES)),
             arrived: Notify::new(),
             metrics,
         }

@@ -45,18 +45,18 @@ use crate::settings::Settings;
 use crate::telemetry::metrics::{ClusterAnswerDropped, ClusterMetrics, ClusterOfferDropped, Kind};
 
 /// How long views are used after the engine went away.
-const AWAY_MS: u64 = 10_000;
+const OUTAGE_VIEW_LIFETIME_MS: u64 = 10_000;
 
 /// A view with so few peers is read again after a second. If they have all left, a peer here is alone, and it holds its messages
 /// back until the count says so.
-const FEW_PEERS: u32 = 4;
+const SMALL_VIEW_PEERS: u32 = 4;
 
 /// Shortest lifetime of an entry, even with a short announce interval. The flusher runs once a
 /// second, and the engine may be slow.
-const MIN_KEEP_MS: u64 = 60_000;
+const MIN_ENTRY_TTL_MS: u64 = 60_000;
 
 /// Most expired entries of other nodes that wait to be removed from the directory.
-pub(crate) const MAX_VOID: usize = 10_000;
+pub(crate) const MAX_EXPIRED_ENTRIES: usize = 10_000;
 
 /// This tracker as a node.
 pub(crate) struct Node {
@@ -119,7 +119,8 @@ impl Node {
         Self {
             id: NodeId::new(rand::random()),
             required: settings.cluster_required,
-            keep_ms: (2 * settings.announce_interval.end().as_millis() as u64).max(MIN_KEEP_MS),
+            keep_ms: (2 * settings.announce_interval.end().as_millis() as u64)
+                .max(MIN_ENTRY_TTL_MS),
             up: AtomicBool::new(false),
             is_avoided: AtomicBool::new(false),
             away_since_ms: AtomicU64::new(0),
@@ -215,7 +216,7 @@ impl Node {
             false => ViewFreshness::Away,
         };
         let away_ms = now_ms.saturating_sub(self.away_since_ms.load(Ordering::Relaxed));
-        if !up && away_ms > AWAY_MS {
+        if !up && away_ms > OUTAGE_VIEW_LIFETIME_MS {
             return Others {
                 parts: Arc::new([]),
                 freshness,
@@ -252,7 +253,7 @@ impl Node {
     /// Asks for an old view to be read again, even if no offer of this announce waits for it.
     pub(crate) fn look_at(&self, info_hash: InfoHash, others: &Others) {
         let (complete, incomplete) = others.counts();
-        let has_few = (1..=FEW_PEERS).contains(&complete.saturating_add(incomplete));
+        let has_few = (1..=SMALL_VIEW_PEERS).contains(&complete.saturating_add(incomplete));
         if others.freshness == ViewFreshness::Aged
             || (others.freshness == ViewFreshness::Seen && has_few)
         {
@@ -466,6 +467,6 @@ mod tests {
             Node::new(&settings, &Metrics::new().cluster, Clock::start()).keep_ms
         };
         assert_eq!(keep_ms(120, 600), 1_200_000);
-        assert_eq!(keep_ms(1, 1), MIN_KEEP_MS);
+        assert_eq!(keep_ms(1, 1), MIN_ENTRY_TTL_MS);
     }
 }

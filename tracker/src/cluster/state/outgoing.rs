@@ -10,8 +10,8 @@ use crate::telemetry::metrics::{
     ClusterAnswerDropped, ClusterMetrics, ClusterOfferDropped, ClusterSignalDropped, Kind,
 };
 
-/// Bytes that wait for the engine: some seconds of a busy node's.
-const MAX_WAITING: usize = 16 << 20;
+/// The most bytes that wait to be sent to Redis. A busy node sends this much in a few seconds.
+const MAX_QUEUED_BYTES: usize = 16 << 20;
 
 /// A frame for a node.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(crate) struct Outgoing {
 impl Outgoing {
     pub(crate) fn new(metrics: Arc<ClusterMetrics>) -> Self {
         Self {
-            queue: Mutex::new(Queue::new(MAX_WAITING)),
+            queue: Mutex::new(Queue::new(MAX_QUEUED_BYTES)),
             added: Notify::new(),
             metrics,
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use crate::core::solicited::ANSWER_WITHIN_MS;
+use crate::core::solicited::ANSWER_TIMEOUT_MS;
 
 /// Most entries. A node with 100,000 clients that announce 5 offers every 120 s, three quarters of
 /// them for others, has 375,000 in flight at most; the oldest go first.
@@ -60,7 +60,7 @@ impl<T: Copy + PartialEq> PendingAnswers<T> {
 
     pub(crate) fn expire(&mut self, now_ms: u64) {
         while let Some(&(_, at)) = self.order.front() {
-            if at + ANSWER_WITHIN_MS >= now_ms {
+            if at + ANSWER_TIMEOUT_MS >= now_ms {
                 break;
             }
             self.drop_oldest();
@@ -93,7 +93,7 @@ mod tests {
         pending_answers.insert(2, 'b', 10);
         assert_eq!(pending_answers.take(1, 20), Some('a'));
         assert_eq!(pending_answers.take(1, 20), None);
-        assert_eq!(pending_answers.take(2, 11 + ANSWER_WITHIN_MS), None);
+        assert_eq!(pending_answers.take(2, 11 + ANSWER_TIMEOUT_MS), None);
         assert!(pending_answers.is_empty());
         assert_eq!(pending_answers.order.capacity(), 0);
     }
@@ -114,7 +114,7 @@ mod tests {
         let mut pending_answers = PendingAnswers::new();
         pending_answers.insert(1, 'a', 0);
         pending_answers.insert(1, 'a', 1000);
-        assert_eq!(pending_answers.take(1, 500 + ANSWER_WITHIN_MS), Some('a'));
+        assert_eq!(pending_answers.take(1, 500 + ANSWER_TIMEOUT_MS), Some('a'));
     }
 
     #[test]

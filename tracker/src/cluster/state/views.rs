@@ -9,10 +9,10 @@ use easypeers_proto::cluster::NodeId;
 use crate::core::members::DrawWeights;
 
 /// How long a view is good enough to send offers to other nodes.
-pub(crate) const FRESH_MS: u64 = 10_000;
+pub(crate) const MAX_FRESH_VIEW_AGE_MS: u64 = 10_000;
 
 /// Nodes write their counts once a second, so a younger view cannot have changed.
-const RECENT_MS: u64 = 1_000;
+const MAX_RECENT_VIEW_AGE_MS: u64 = 1_000;
 
 /// Most views when an empty one is added. A client may scrape any number of swarms that do not exist. The
 /// others are limited by what the nodes have.
@@ -37,11 +37,11 @@ pub(crate) struct View {
 
 impl View {
     pub(crate) fn is_recent(&self, now_ms: u64) -> bool {
-        self.read_ms + RECENT_MS > now_ms
+        self.read_ms + MAX_RECENT_VIEW_AGE_MS > now_ms
     }
 
     pub(crate) fn is_fresh(&self, now_ms: u64) -> bool {
-        self.read_ms + FRESH_MS > now_ms
+        self.read_ms + MAX_FRESH_VIEW_AGE_MS > now_ms
     }
 }
 
@@ -85,7 +85,7 @@ impl Views {
     pub(crate) fn tidy(&self, now_ms: u64, keep_ms: u64) {
         self.map.retain(|_, view| {
             let keep = if view.parts.is_empty() {
-                FRESH_MS
+                MAX_FRESH_VIEW_AGE_MS
             } else {
                 keep_ms
             };

@@ -167,7 +167,8 @@ fn the_savings_of_many_sockets_cannot_overdraw_the_allowance() {
     assert!(flood(&mut quota, &mut senders, 0..1) <= MIB);
     let refused = quota.open(start, senders[0].site).err();
     assert_eq!(refused, Some(LinkRefused::Budget));
-    let refilled = Duration::from_secs_f64(FIRST_BYTES / (18.0 * MIB as f64) * 30.0 * 86_400.0);
+    let refilled =
+        Duration::from_secs_f64(INITIAL_BURST_BYTES / (18.0 * MIB as f64) * 30.0 * 86_400.0);
     quota.open(refilled, senders[0].site).unwrap();
 }
 

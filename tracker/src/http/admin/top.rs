@@ -6,10 +6,10 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 
-const DEFAULT_TOP: usize = 50;
+const DEFAULT_TOP_ENTRIES: usize = 50;
 
 /// An answer then has 100 to 300 KB.
-const MAX_TOP: usize = 1_000;
+const MAX_TOP_ENTRIES: usize = 1_000;
 
 /// See the module.
 #[derive(Debug, Clone, Copy)]
@@ -21,11 +21,11 @@ impl<S: Sync> FromRequestParts<S> for Top {
     async fn from_request_parts(request: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
         let query = request.uri.query().unwrap_or_default();
         let top = query.split('&').find_map(|pair| pair.strip_prefix("top="));
-        let count = top.map_or(Ok(DEFAULT_TOP), str::parse).ok();
-        let count = count.filter(|count| (1..=MAX_TOP).contains(count));
+        let count = top.map_or(Ok(DEFAULT_TOP_ENTRIES), str::parse).ok();
+        let count = count.filter(|count| (1..=MAX_TOP_ENTRIES).contains(count));
         count.map(Self).ok_or_else(|| {
             let top = top.unwrap_or_default();
-            let text = format!("top={top:.60} is not a whole number from 1 to {MAX_TOP}\n");
+            let text = format!("top={top:.60} is not a whole number from 1 to {MAX_TOP_ENTRIES}\n");
             (StatusCode::BAD_REQUEST, text)
         })
     }

@@ -1,4 +1,4 @@
-//! The gzip and brotli forms of the site's files. Each version of a file is compressed once, and kept within [`ROOM`].
+//! The gzip and brotli forms of the site's files. Each version of a file is compressed once, and kept within [`MAX_CACHE_BYTES`].
 //!
 //! The first request waits for gzip, which takes milliseconds. Brotli takes seconds, so nobody waits for it. Each of the two works on
 //! one file at a time. If there is no room, a file is sent as it is, so no order of requests can make the tracker compress on and on.
@@ -18,20 +18,20 @@ use tokio::sync::{Mutex as Turn, SetOnce};
 use super::content::{Content, Source};
 use crate::http::assets::accepts;
 
-/// Bytes of all forms.
-const ROOM: u64 = 64 << 20;
+/// The most bytes of compressed files that are cached.
+const MAX_CACHE_BYTES: u64 = 64 << 20;
 
-/// What a file counts at least, so there are 4,096 at most.
-const LEAST: u64 = 16 << 10;
+/// Each file counts as at least this large, which limits the cache to 4,096 files.
+const MIN_ENTRY_BYTES: u64 = 16 << 10;
 
 /// Sizes of the files that are compressed. A shorter one fits into a packet anyway.
-const SIZES: std::ops::RangeInclusive<u64> = 512..=16 << 20;
+const COMPRESSIBLE_SIZES: std::ops::RangeInclusive<u64> = 512..=16 << 20;
 
 /// A file that nobody has asked for in this time may give its room to another.
-const IDLE: Duration = Duration::from_secs(600);
+const EVICTABLE_AFTER: Duration = Duration::from_secs(600);
 
 /// Up to this size a file gets brotli's best quality, which takes a few seconds for a megabyte.
-const BEST_UP_TO: usize = 4 << 20;
+const MAX_BEST_QUALITY_BYTES: usize = 4 << 20;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -61,7 +61,7 @@ impl Forms {
             Some(bytes) => bytes.as_ref().map_or(0, |it| it.len() as u64),
             None => self.length,
         };
-        (of(&self.gzip) + of(&self.brotli)).max(LEAST)
+        (of(&self.gzip) + of(&self.brotli)).max(MIN_ENTRY_BYTES)
     }
 }
 
@@ -86,9 +86,9 @@ impl Kept {
             length,
             ..Forms::default()
         });
-        if self.size() + forms.size() > ROOM {
-            self.0.retain(|_, (_, used)| now < *used + IDLE);
-            if self.size() + forms.size() > ROOM {
+        if self.size() + forms.size() > MAX_CACHE_BYTES {
+            self.0.retain(|_, (_, used)| now < *used + EVICTABLE_AFTER);
+            if self.size() + forms.size() > MAX_CACHE_BYTES {
                 return None;
             }
         }
@@ -112,7 +112,7 @@ impl Compressor {
         let (takes_brotli, takes_gzip) = (accepts(request, "br"), accepts(request, "gzip"));
         if !((takes_brotli || takes_gzip)
             && content.is_compressible()
-            && SIZES.contains(&content.length))
+            && COMPRESSIBLE_SIZES.contains(&content.length))
         {
             return;
         }
@@ -172,7 +172,7 @@ fn brotli(mut bytes: &[u8]) -> io::Result<Vec<u8>> {
     let quality = match bytes.len() {
         // Without optimisation, the better qualities take minutes.
         _ if cfg!(debug_assertions) => 5,
-        ..=BEST_UP_TO => 11,
+        ..=MAX_BEST_QUALITY_BYTES => 11,
         _ => 9,
     };
     let parameters = brotli::enc::BrotliEncoderParams {
@@ -193,16 +193,19 @@ mod tests {
     fn a_version_is_compressed_once_and_only_idle_files_give_up_their_room() {
         let mut kept = Kept::default();
         let mut ask = |name: &str, version, now| {
-            let found = kept.forms(name.as_ref(), version, ROOM / 4, now);
-            assert!(kept.size() <= ROOM);
+            let found = kept.forms(name.as_ref(), version, MAX_CACHE_BYTES / 4, now);
+            assert!(kept.size() <= MAX_CACHE_BYTES);
             found.map(|(_, is_new)| is_new)
         };
         let start = Duration::ZERO;
         assert_eq!([ask("a", 1, start), ask("b", 1, start)], [Some(true); 2]);
         assert_eq!(ask("c", 1, start), None);
         assert_eq!(ask("a", 2, start), Some(true));
-        assert_eq!(ask("a", 2, IDLE / 2), Some(false));
-        assert_eq!(ask("c", 1, IDLE), Some(true));
-        assert_eq!([ask("a", 2, IDLE), ask("b", 1, IDLE)], [Some(false), None]);
+        assert_eq!(ask("a", 2, EVICTABLE_AFTER / 2), Some(false));
+        assert_eq!(ask("c", 1, EVICTABLE_AFTER), Some(true));
+        assert_eq!(
+            [ask("a", 2, EVICTABLE_AFTER), ask("b", 1, EVICTABLE_AFTER)],
+            [Some(false), None]
+        );
     }
 }

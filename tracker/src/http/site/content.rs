@@ -14,10 +14,10 @@ use super::secrets;
 use crate::clock::system_time;
 
 /// Up to this many bytes a file is read at once, and its version is their hash, on which all nodes agree.
-const SMALL: u64 = 128 << 10;
+const MAX_SMALL_FILE_BYTES: u64 = 128 << 10;
 
 /// Bytes of a larger file that show what it is.
-const HEAD: u64 = 16 << 10;
+const SNIFFED_BYTES: u64 = 16 << 10;
 
 const JSON: &str = "application/json";
 
@@ -47,8 +47,8 @@ impl Content {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
         let found = file.metadata()?;
-        let is_small = found.len() <= SMALL;
-        let most = if is_small { found.len() } else { HEAD };
+        let is_small = found.len() <= MAX_SMALL_FILE_BYTES;
+        let most = if is_small { found.len() } else { SNIFFED_BYTES };
         let mut head = Vec::with_capacity(most as usize);
         (&file).take(most).read_to_end(&mut head)?;
         let media_type = media_type(path, &head);

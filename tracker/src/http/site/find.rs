@@ -13,7 +13,7 @@ use crate::settings::site::{is_public, root_of};
 const INDEX: &str = "index.html";
 
 /// The page for the routes of an application whose other pages are files.
-const ROUTES: &str = "200.html";
+const FALLBACK_PAGE: &str = "200.html";
 
 const ERROR_PAGE: &str = "404.html";
 
@@ -108,7 +108,7 @@ impl<'a> Root<'a> {
             && !relative.starts_with(".well-known");
         let is_home = relative.as_os_str().is_empty();
         let [routes, error_page, index] =
-            [ROUTES, ERROR_PAGE, INDEX].map(|name| self.real.join(name));
+            [FALLBACK_PAGE, ERROR_PAGE, INDEX].map(|name| self.real.join(name));
         Ok(if is_route && self.has(&routes)? {
             Found::File(routes)
         } else if is_home {

@@ -27,9 +27,9 @@ use self::find::{Found, Problem, Root};
 use super::assets::accepts;
 use crate::clock::Clock;
 
-/// The log has the same problem at most this often, and at most [`MOST_PROBLEMS`] in that time.
-const QUIET: Duration = Duration::from_secs(60);
-const MOST_PROBLEMS: usize = 16;
+/// The log has the same problem at most this often, and at most [`MAX_LOGGED_PROBLEMS`] in that time.
+const PROBLEM_LOG_INTERVAL: Duration = Duration::from_secs(60);
+const MAX_LOGGED_PROBLEMS: usize = 16;
 
 /// A part of the pattern with which docs/store.md keeps a service worker away from our routes.
 const WORKER_DENYLIST: &str = "easypeers|check";
@@ -202,8 +202,8 @@ impl Site {
     fn log(&self, problem: &Problem) {
         let (text, now) = (problem.to_string(), self.clock.elapsed());
         let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-        logged.retain(|(_, at)| now < *at + QUIET);
-        if logged.len() < MOST_PROBLEMS && logged.iter().all(|(known, _)| *known != text) {
+        logged.retain(|(_, at)| now < *at + PROBLEM_LOG_INTERVAL);
+        if logged.len() < MAX_LOGGED_PROBLEMS && logged.iter().all(|(known, _)| *known != text) {
             tracing::warn!("--site: {text}");
             logged.push((text, now));
         }

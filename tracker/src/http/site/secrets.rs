@@ -9,13 +9,13 @@ use flate2::read::GzDecoder;
 use crate::store::is_store;
 
 /// How many bytes of a gzip file are unpacked to see what it holds.
-const UNPACKED: u64 = 16 << 10;
+const MAX_UNPACKED_BYTES: u64 = 16 << 10;
 
 /// Characters of base64 that tell a real key from a placeholder. The shortest key, Ed25519, has 64.
-const LEAST_BASE64: usize = 40;
+const MIN_KEY_BASE64_CHARS: usize = 40;
 
 /// How Redis and Valkey begin a snapshot, and an append-only file.
-const DUMPS: [&[u8]; 3] = [b"REDIS00", b"VALKEY0", b"*2\r\n$6\r\nSELECT\r\n"];
+const REDIS_DUMP_PREFIXES: [&[u8]; 3] = [b"REDIS00", b"VALKEY0", b"*2\r\n$6\r\nSELECT\r\n"];
 
 /// Says what the file is, if no application would mean to publish it.
 ///
@@ -26,7 +26,7 @@ pub(super) fn recognise(head: &[u8], is_code: bool) -> Option<&'static str> {
         [0x1f, 0x8b, ..] => {
             // The head may end in the middle of the stream. What was unpacked until then counts.
             let _ = GzDecoder::new(head)
-                .take(UNPACKED)
+                .take(MAX_UNPACKED_BYTES)
                 .read_to_end(&mut decoded);
             &decoded
         }
@@ -41,7 +41,10 @@ pub(super) fn recognise(head: &[u8], is_code: bool) -> Option<&'static str> {
     let may_be_pem = !is_code || text.starts_with(b"-----BEGIN ");
     if is_store(head) {
         Some("a store or its backup")
-    } else if DUMPS.iter().any(|start| head.starts_with(start)) {
+    } else if REDIS_DUMP_PREFIXES
+        .iter()
+        .any(|start| head.starts_with(start))
+    {
         Some("the backup of a Redis or Valkey")
     } else if is_der_key(head) || (may_be_pem && (has_pem_key(text) || has_key_line(text))) {
         Some("a private key")
@@ -61,7 +64,8 @@ fn has_pem_key(text: &[u8]) -> bool {
             is_open = label.starts_with(b"BEGIN ") && label.ends_with(b"PRIVATE KEY");
             return false;
         }
-        is_open && (part.split(|byte| !is_base64(byte))).any(|run| run.len() >= LEAST_BASE64)
+        is_open
+            && (part.split(|byte| !is_base64(byte))).any(|run| run.len() >= MIN_KEY_BASE64_CHARS)
     })
 }
 

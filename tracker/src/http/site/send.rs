@@ -12,7 +12,7 @@ use tokio_util::io::ReaderStream;
 use super::content::{Content, Source};
 
 /// Bytes of one read from the disk.
-const CHUNK: usize = 64 << 10;
+const READ_SIZE: usize = 64 << 10;
 
 /// An error page has another `status` than 200, and is always sent whole.
 pub(super) async fn respond(status: StatusCode, content: Content, request: &HeaderMap) -> Response {
@@ -56,7 +56,10 @@ pub(super) async fn respond(status: StatusCode, content: Content, request: &Head
                 if file.seek(SeekFrom::Start(start)).await.is_err() {
                     return StatusCode::INTERNAL_SERVER_ERROR.into_response();
                 }
-                Body::from_stream(ReaderStream::with_capacity(file.take(end - start), CHUNK))
+                Body::from_stream(ReaderStream::with_capacity(
+                    file.take(end - start),
+                    READ_SIZE,
+                ))
             }
         };
     }

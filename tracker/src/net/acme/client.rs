@@ -25,14 +25,14 @@ use tokio_rustls::TlsConnector;
 
 use crate::clock::system_time;
 
-/// Time for one address. The next one may work, as on a host whose IPv6 leads nowhere.
-const CONNECT: Duration = Duration::from_secs(10);
+/// The timeout for connecting to one IP address. The next address may work, for example if IPv6 is broken here.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time for a whole request.
-const REQUEST: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Bytes of the largest answer. A chain of certificates has a few thousand.
-const MAX_ANSWER: usize = 1 << 20;
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// A request got no answer.
 #[derive(Debug, thiserror::Error)]
@@ -96,7 +96,7 @@ async fn answer(
     tls: TlsConnector,
     request: Request<BodyWrapper<Bytes>>,
 ) -> Result<(Parts, Bytes), Error> {
-    let answer = timeout(REQUEST, exchange(tls, request)).await;
+    let answer = timeout(REQUEST_TIMEOUT, exchange(tls, request)).await;
     let answer = answer.unwrap_or_else(|late| Err(late.into()));
     let (head, body) = answer.map_err(|error| Error::Other(NoAnswer(error).into()))?;
     let is_busy = head.status == StatusCode::SERVICE_UNAVAILABLE;
@@ -139,14 +139,14 @@ async fn exchange(
     *request.uri_mut() = (url.path_and_query().cloned()).map_or_else(Uri::default, Uri::from);
     let response = sender.send_request(request).await;
     let (parts, body) = response.map_err(io::Error::other)?.into_parts();
-    let body = Limited::new(body, MAX_ANSWER).collect().await;
+    let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await;
     Ok((parts, body.map_err(io::Error::other)?.to_bytes()))
 }
 
 async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     let mut last = io::ErrorKind::HostUnreachable.into();
     for address in lookup_host((host, port)).await? {
-        match timeout(CONNECT, TcpStream::connect(address)).await {
+        match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => last = error,
             Err(_) => last = io::ErrorKind::TimedOut.into(),

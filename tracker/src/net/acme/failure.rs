@@ -13,10 +13,10 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 /// The longest pause after a refusal. Let's Encrypt stops serving a name after 1,152 failed validations in a row, and
 /// forgives one a day.
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(24 * 3600);
 
 /// The longest `Retry-After` that is followed. No rate limit of Let's Encrypt lasts longer.
-const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(7 * 24 * 3600);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
@@ -137,15 +137,17 @@ impl Failure {
     pub(crate) fn pause(&self, last: Duration) -> Duration {
         let (shortest, longest) = match self {
             Self::Busy(wait) => (wait.unwrap_or(60 * SECOND), HOUR),
-            Self::Limited { retry_after, .. } => (retry_after.unwrap_or(HOUR), DAY),
+            Self::Limited { retry_after, .. } => (retry_after.unwrap_or(HOUR), MAX_RETRY_DELAY),
             // These cost the authority nothing, and the network may be just starting.
             Self::Refused { kind, .. } if kind == "badNonce" => (SECOND, HOUR),
             Self::Unreachable(_) => (SECOND, HOUR),
             Self::Untrusted(_) | Self::State(_) => (120 * SECOND, HOUR),
             // Let's Encrypt allows five failed validations an hour.
-            Self::Refused { .. } | Self::Unusable(_) => (120 * SECOND, DAY),
+            Self::Refused { .. } | Self::Unusable(_) => (120 * SECOND, MAX_RETRY_DELAY),
         };
-        (last * 2).min(longest).max(shortest.clamp(SECOND, WEEK))
+        (last * 2)
+            .min(longest)
+            .max(shortest.clamp(SECOND, MAX_RETRY_AFTER))
     }
 }
 
@@ -169,7 +171,7 @@ mod tests {
             times.push(times[times.len() - 1] + pause);
         }
         assert!(times.windows(6).all(|six| six[5] - six[0] > HOUR));
-        assert_eq!(pause, DAY);
+        assert_eq!(pause, MAX_RETRY_DELAY);
         assert_eq!(Failure::Unreachable(String::new()).pause(pause), HOUR);
         assert_eq!(refused("rateLimited").pause(Duration::ZERO), HOUR);
     }
@@ -193,7 +195,10 @@ mod tests {
         let limited = later(false, "too many certificates", Some(34 * HOUR));
         assert_eq!(limited.pause(Duration::ZERO), 34 * HOUR);
         assert!(limited.cure("", "").contains("--state-dir"));
-        assert_eq!(later(false, "", Some(Duration::MAX)).pause(WEEK), WEEK);
+        assert_eq!(
+            later(false, "", Some(Duration::MAX)).pause(MAX_RETRY_AFTER),
+            MAX_RETRY_AFTER
+        );
         assert_eq!(
             later(false, "", Some(Duration::ZERO)).pause(Duration::ZERO),
             SECOND

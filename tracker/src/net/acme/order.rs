@@ -14,7 +14,7 @@ use super::store::Issued;
 use super::{Acme, self_signed};
 
 /// An authority gives up on a silent host after some tens of seconds, and its reason is worth the wait.
-const POLLING: RetryPolicy = RetryPolicy::new().timeout(Duration::from_secs(150));
+const POLL_POLICY: RetryPolicy = RetryPolicy::new().timeout(Duration::from_secs(150));
 
 pub(super) async fn run(acme: &Acme) -> Result<Issued, Failure> {
     let der = acme.store.account_key();
@@ -24,11 +24,11 @@ pub(super) async fn run(acme: &Acme) -> Result<Issued, Failure> {
     let (account, _) = account.create_from_key(key, acme.directory.clone()).await?;
     let mut order = place(acme, &account).await?;
     prove(acme, &mut order).await?;
-    if order.poll_ready(&POLLING).await? != OrderStatus::Ready {
+    if order.poll_ready(&POLL_POLICY).await? != OrderStatus::Ready {
         return Err(refusal(&mut order).await.into());
     }
     let key = order.finalize().await?;
-    let chain = order.poll_certificate(&POLLING).await?;
+    let chain = order.poll_certificate(&POLL_POLICY).await?;
     Ok(Issued { chain, key })
 }
 

@@ -410,10 +410,10 @@ fn permissions_bytes_and_challenges_are_bounded() {
         lab.indicate(&alice, peer(1));
     }
     assert_eq!(lab.switch.network.to_peers.len(), 28);
-    for port in 0..MAX_WAITING + 10 {
+    for port in 0..MAX_CHALLENGED_CLIENTS + 10 {
         lab.challenge(&mut User::new(&format!("127.0.0.1:{port}")));
     }
-    assert_eq!(lab.switch.waiting.len(), MAX_WAITING);
+    assert_eq!(lab.switch.waiting.len(), MAX_CHALLENGED_CLIENTS);
 }
 
 proptest! {

@@ -14,29 +14,29 @@ use super::responses;
 use crate::cluster::model::{Entries, Relay, RelayError, Write};
 use crate::cluster::state::views::Part;
 use crate::cluster::state::wanted::{Taken, WaitingOffers};
-use crate::cluster::state::{MAX_VOID, Node, lock};
+use crate::cluster::state::{MAX_EXPIRED_ENTRIES, Node, lock};
 use crate::core::members::DrawWeights;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::{FrameDropped, Kind, OfferDropped, Operation};
 
 /// How often changed counts are written.
-const FLUSH: Duration = Duration::from_secs(1);
+const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Most entries written in one go: when the engine is back, a node with a million swarms needs the
-/// best part of a minute for them, of an engine that could take them in two seconds.
-const FLUSH_MOST: usize = 20_000;
+/// The most entries in one flush. After an outage of Redis, a node with a million swarms spreads them over 50 s,
+/// instead of occupying Redis fully for two seconds.
+const MAX_ENTRIES_PER_FLUSH: usize = 20_000;
 
 /// After the engine refused to write, it is left alone for so long.
-const REFUSED_PAUSE: Duration = Duration::from_secs(2);
+const WRITE_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Swarms that are wanted during a read are read together after it, but wait no longer than this.
-const READ_PAUSE: Duration = Duration::from_millis(250);
+const MAX_READ_DELAY: Duration = Duration::from_millis(250);
 
-/// Most reads that go on after that, because the engine is slow.
-const MAX_LATE: usize = 4;
+/// The most reads that may still be running after [`MAX_READ_DELAY`], because Redis is slow.
+const MAX_OVERDUE_READS: usize = 4;
 
 /// Swarms read in one go.
-const READ_MOST: usize = 256;
+const MAX_SWARMS_PER_READ: usize = 256;
 
 impl Node {
     /// The directory's clock.
@@ -129,7 +129,7 @@ impl Node {
         }
         if !void.is_empty() {
             let mut waiting = lock(&self.void);
-            void.truncate(MAX_VOID.saturating_sub(waiting.len()));
+            void.truncate(MAX_EXPIRED_ENTRIES.saturating_sub(waiting.len()));
             waiting.append(&mut void);
         }
         self.views.set(info_hash, &parts, now_ms);
@@ -156,7 +156,7 @@ pub(super) async fn flush(
     node: Arc<Node>,
     relay: Arc<dyn Relay>,
 ) -> RelayError {
-    let mut ticks = interval(FLUSH);
+    let mut ticks = interval(FLUSH_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -169,7 +169,7 @@ pub(super) async fn flush(
         };
         match result {
             Ok(0) => {}
-            Ok(_) => sleep(REFUSED_PAUSE).await,
+            Ok(_) => sleep(WRITE_RETRY_DELAY).await,
             Err(error) => {
                 node.metrics.errors.inc(Operation::Write);
                 return error;
@@ -189,7 +189,7 @@ async fn flush_once(
         // Quiet entries stay by being written again at half their time.
         let mut written = lock(&node.written);
         let before_ms = now_ms.saturating_sub(node.keep_ms / 2);
-        for _ in 0..FLUSH_MOST {
+        for _ in 0..MAX_ENTRIES_PER_FLUSH {
             match written.pop_older(before_ms) {
                 Some(info_hash) => node.dirty.mark(info_hash),
                 None => break,
@@ -200,7 +200,7 @@ async fn flush_once(
     lock(&node.sent).expire(now_ms);
     lock(&node.origins).expire(now_ms);
     node.is_flushing.store(true, Ordering::SeqCst);
-    let dirty = node.dirty.take(FLUSH_MOST);
+    let dirty = node.dirty.take(MAX_ENTRIES_PER_FLUSH);
     let mut writes: Vec<_> = dirty
         .into_iter()
         .map(|info_hash| node.entry(state, info_hash))
@@ -270,13 +270,13 @@ pub(super) async fn read(
 ) -> RelayError {
     let mut late = JoinSet::new();
     loop {
-        let wanted = node.wanted.take(READ_MOST).await;
+        let wanted = node.wanted.take(MAX_SWARMS_PER_READ).await;
         let (state, node, relay) = (Arc::clone(&state), Arc::clone(&node), Arc::clone(&relay));
         let mut reading = Box::pin(read_once(state, node, relay, wanted));
-        if timeout(READ_PAUSE, &mut reading).await.is_err() {
+        if timeout(MAX_READ_DELAY, &mut reading).await.is_err() {
             late.spawn(reading);
         }
-        while late.len() > MAX_LATE {
+        while late.len() > MAX_OVERDUE_READS {
             late.join_next().await;
         }
     }

@@ -17,17 +17,17 @@ use crate::telemetry::metrics::{FrameDropped, Kind, Operation};
 
 /// How often a node renews its status and reads those of the other nodes, and how long a status lasts. A
 /// dead node is out of all counts after both together, 14.5 s. Two heartbeats may be late.
-const HEARTBEAT: Duration = Duration::from_millis(2_500);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(2_500);
 const HEARTBEAT_TTL: Duration = Duration::from_secs(12);
 
 /// Heartbeats that may pass without a ping that came back.
-const LOST_PINGS: u64 = 3;
+const MAX_LOST_PINGS: u64 = 3;
 
-/// Between two looks at who has come.
-const HELLO_PAUSE: Duration = Duration::from_millis(200);
+/// The shortest time between two checks for nodes that have joined.
+const MIN_DISCOVERY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What docs/operations.md promises.
-const _: () = assert!(HEARTBEAT.as_millis() + HEARTBEAT_TTL.as_millis() <= 15_000);
+const _: () = assert!(HEARTBEAT_INTERVAL.as_millis() + HEARTBEAT_TTL.as_millis() <= 15_000);
 
 /// The task of one connection to the engine.
 pub(super) struct Heartbeats {
@@ -51,7 +51,7 @@ impl Heartbeats {
     }
 
     pub(super) async fn run(mut self) -> RelayError {
-        let mut ticks = interval(HEARTBEAT);
+        let mut ticks = interval(HEARTBEAT_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // The first heartbeat was before.
         ticks.tick().await;
@@ -61,7 +61,7 @@ impl Heartbeats {
                 _ = ticks.tick() => self.send().await,
                 () = node.hello.notified() => {
                     let result = self.look().await;
-                    sleep(HELLO_PAUSE).await;
+                    sleep(MIN_DISCOVERY_INTERVAL).await;
                     result
                 }
             };
@@ -118,7 +118,7 @@ impl Heartbeats {
             .count
             .saturating_sub(1)
             .saturating_sub(node.pong.load(Ordering::Relaxed));
-        if lost > LOST_PINGS {
+        if lost > MAX_LOST_PINGS {
             return Err(RelayError("frames to this node do not arrive".into()));
         }
         let ping = Frame {

@@ -24,19 +24,19 @@ use crate::cluster::state::Node;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::{Connect, Operation};
 
-/// Between two attempts to connect: at first, and at most. All of it with jitter, so that nodes
-/// which lost one engine do not come back in step.
-const FIRST_RETRY: Duration = Duration::from_millis(100);
-const LAST_RETRY: Duration = Duration::from_secs(5);
+/// The bounds of the backoff between attempts to connect. It has jitter, so that nodes which lost the same Redis do
+/// not reconnect together.
+const MIN_RECONNECT_DELAY: Duration = Duration::from_millis(100);
+const MAX_RECONNECT_DELAY: Duration = Duration::from_secs(5);
 
 /// For connecting, Sentinels that do not answer included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A connection that lasted so long starts the next attempts at the beginning.
-const STABLE: Duration = Duration::from_secs(10);
+/// After a connection that lasted this long, the backoff starts at its minimum again.
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
-/// For taking our name from the list at the end.
-const GOODBYE: Duration = Duration::from_secs(1);
+/// How long a node that shuts down may take to remove itself from the list of nodes.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the node, if this tracker is one, until cancelled.
 pub(super) async fn run(
@@ -65,7 +65,7 @@ async fn connect_again_and_again(
     // Without credentials.
     let address = state.settings.cluster_url.as_ref();
     let address = address.map(ToString::to_string).unwrap_or_default();
-    let mut retry = FIRST_RETRY;
+    let mut retry = MIN_RECONNECT_DELAY;
     let mut has_handed_over = false;
     loop {
         // Asking before the attempt rules out that the engine has merely come back in the meantime.
@@ -82,8 +82,8 @@ async fn connect_again_and_again(
                 let error = Box::pin(serve(state, node, &relay, &address, stop)).await;
                 has_handed_over &= !node.is_up();
                 node.fall(state.clock.now_ms());
-                if since.elapsed() > STABLE {
-                    retry = FIRST_RETRY;
+                if since.elapsed() > BACKOFF_RESET_AFTER {
+                    retry = MIN_RECONNECT_DELAY;
                 }
                 match error {
                     Some(error) => error,
@@ -103,7 +103,7 @@ async fn connect_again_and_again(
         let wait = retry.mul_f64(rand::rng().random_range(0.5..=1.0));
         tracing::warn!(engine = address, %error, retry_in = ?wait, "the cluster's engine is away, serving our own clients");
         sleep(wait).await;
-        retry = (retry * 2).min(LAST_RETRY);
+        retry = (retry * 2).min(MAX_RECONNECT_DELAY);
     }
 }
 
@@ -166,7 +166,7 @@ async fn serve(
         },
         lost = relay.lost() => lost.err(),
         () = stop.cancelled() => {
-            let _ = timeout(GOODBYE, relay.leave()).await;
+            let _ = timeout(LEAVE_TIMEOUT, relay.leave()).await;
             None
         }
     }

@@ -10,7 +10,7 @@ use crate::cluster::model::{Relay, RelayError};
 use crate::session::state::TrackerState;
 
 /// The time between two reads if no signal arrives. Signals can be lost, and none tells of a flush.
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Never ends. A Redis that refuses the log, as under an older ACL, still serves the rest of the cluster.
 pub(super) async fn follow(state: Arc<TrackerState>, relay: Arc<dyn Relay>) -> RelayError {
@@ -31,7 +31,7 @@ pub(super) async fn follow(state: Arc<TrackerState>, relay: Arc<dyn Relay>) -> R
             state.removals.table().cut_off_ms = None;
             has_warned = false;
         }
-        let _ = timeout(PAUSE, state.removal_log.grown.notified()).await;
+        let _ = timeout(POLL_INTERVAL, state.removal_log.grown.notified()).await;
     }
 }
 

@@ -22,18 +22,18 @@ use crate::telemetry::metrics::{
 use crate::ws::Data;
 
 /// Frames sent in one go.
-const SEND_MOST: usize = 512;
+const MAX_FRAMES_PER_SEND: usize = 512;
 
-/// Frames handled between two looks at other tasks.
-const RECEIVE_MOST: usize = 32;
+/// The most received frames that are handled before the task yields.
+const MAX_FRAMES_PER_TURN: usize = 32;
 
 /// How often offers are dealt again because their node was gone.
-const MOST_TRIES: u8 = 3;
+const MAX_DELIVERY_ATTEMPTS: u8 = 3;
 
 /// Sends frames, and deals the offers again whose node is gone.
 pub(super) async fn send(clock: Clock, node: Arc<Node>, relay: Arc<dyn Relay>) -> RelayError {
     loop {
-        let mut batch = node.outgoing.take(SEND_MOST).await;
+        let mut batch = node.outgoing.take(MAX_FRAMES_PER_SEND).await;
         let frames = batch.frames.iter();
         let frames: Vec<_> = frames
             .map(|frame| (frame.to, Arc::clone(&frame.bytes)))
@@ -81,7 +81,7 @@ impl Node {
             }
         }
         let mut left_over = offers.offers.len();
-        if let Some(offerer) = offerer.filter(|_| frame.tries < MOST_TRIES) {
+        if let Some(offerer) = offerer.filter(|_| frame.tries < MAX_DELIVERY_ATTEMPTS) {
             let others = self.others(&offers.info_hash, now_ms);
             left_over = self.deal(&offers, offerer, &others.parts, frame.tries + 1, now_ms);
         }
@@ -94,7 +94,7 @@ impl Node {
 /// Handles frames that came.
 pub(super) async fn receive(state: Arc<TrackerState>, node: Arc<Node>) {
     loop {
-        for (kind, bytes) in node.inbox.take(RECEIVE_MOST).await {
+        for (kind, bytes) in node.inbox.take(MAX_FRAMES_PER_TURN).await {
             let handled = match kind {
                 Kind::Signal => signals::handle(&state, &node, &bytes),
                 _ => Frame::decode(&bytes).map(|frame| handle(&state, &node, &frame)),

@@ -37,13 +37,13 @@ use crate::telemetry::metrics::{ClosedBy, MessageKind, Refused};
 use crate::ws::{Close, CloseCode, Message};
 
 /// Bytes of an id. Those that we make have 36.
-const MAX_ID: usize = 256;
+const MAX_ID_BYTES: usize = 256;
 
 /// How long a claim waits for the votes of other nodes. A node that does not vote has no say.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Most messages that a client may send during that time.
-const MAX_EARLY: usize = 256;
+const MAX_EARLY_MESSAGES: usize = 256;
 
 /// The query of a request for a WebSocket.
 #[derive(Debug, Default)]
@@ -174,7 +174,7 @@ impl Session {
         if key.is_empty() || id.is_empty() || token.is_empty() {
             let fault = Fault::Malformed("No id, token, or key supplied to websocket server");
             return self.dismiss(connection, fault);
-        } else if id.len() > MAX_ID {
+        } else if id.len() > MAX_ID_BYTES {
             return self.dismiss(connection, Fault::Malformed("an id may have 256 bytes"));
         }
         let name = self.sender.name;
@@ -243,7 +243,7 @@ impl Session {
     fn take(&mut self, connection: &Connection, text: &str) -> Result<ControlFlow<Close>, Fault> {
         match &mut self.phase {
             Phase::Open => return self.handle(connection, text),
-            Phase::Claiming { early, .. } if early.len() < MAX_EARLY => {
+            Phase::Claiming { early, .. } if early.len() < MAX_EARLY_MESSAGES => {
                 connection.resize(0, text.len());
                 early.push(text.into());
             }

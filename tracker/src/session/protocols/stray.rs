@@ -22,10 +22,10 @@ use crate::ws::frame::write_close;
 use crate::ws::{Close, CloseCode, Message};
 
 /// Time until the Close. y-webrtc reconnects without a pause, so this is its pace.
-const DELAY: Duration = Duration::from_secs(1);
+const CLOSE_DELAY: Duration = Duration::from_secs(1);
 
 /// Seconds between two warnings for one protocol.
-const WARNING_PAUSE_S: u64 = 600;
+const MIN_WARNING_INTERVAL_S: u64 = 600;
 
 /// See the module.
 #[derive(Debug)]
@@ -46,11 +46,11 @@ impl Session {
             ),
         };
         let now_s = unix_s();
-        if now_s.abs_diff(warned_s.load(Ordering::Relaxed)) > WARNING_PAUSE_S {
+        if now_s.abs_diff(warned_s.load(Ordering::Relaxed)) > MIN_WARNING_INTERVAL_S {
             warned_s.store(now_s, Ordering::Relaxed);
             tracing::warn!("a client has the wrong path: {reason}");
         }
-        let delay = Box::pin(sleep(DELAY));
+        let delay = Box::pin(sleep(CLOSE_DELAY));
         Some(Self { reason, delay })
     }
 }

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 pub(crate) const MAX_LIFETIME_MS: u64 = 3_600_000;
 
 /// Bytes of a removal. Peers accept no longer one.
-pub(crate) const MAX_REMOVAL: usize = 1400;
+pub(crate) const MAX_REMOVAL_BYTES: usize = 1400;
 
 /// The name that RFC 9864 gives to EdDSA with our curve.
 pub(super) const ED25519: &str = "Ed25519";
@@ -73,7 +73,7 @@ impl Removal {
             infohash: Option<String>,
         }
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        if text.len() > MAX_REMOVAL || !text.bytes().all(is_plain) {
+        if text.len() > MAX_REMOVAL_BYTES || !text.bytes().all(is_plain) {
             return None;
         }
         let claims: Claims = claims(text)?;

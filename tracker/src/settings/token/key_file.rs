@@ -14,9 +14,9 @@ use sha2::{Digest as _, Sha256};
 use super::{ED25519_PUBLIC, TokenKey, crypto};
 
 /// Bytes of a secret for HS256 (RFC 7518, section 3.2).
-const LEAST_SECRET: usize = 32;
+const MIN_SECRET_BYTES: usize = 32;
 
-const ENCODED: &str = "is an encoded key rather than a secret, and others may know it; decode it, as with \
+const ENCODED_KEY_ADVICE: &str = "is an encoded key rather than a secret, and others may know it; decode it, as with \
     `base64 -d`, so that it begins with -----BEGIN";
 const NOT_PEM: &str = "is a public key without its own BEGIN and END lines; copy the whole PEM file that \
     `tracker keygen` has written";
@@ -54,10 +54,11 @@ pub(super) fn keys(text: &Text) -> io::Result<Vec<TokenKey>> {
 
 /// PEM allows any text between its blocks, such as a title or the output of `openssl pkey -text`. Refuses what looks like a key.
 fn check_note(line: &Line<'_>) -> io::Result<()> {
-    let is_key = |word: &str| word.len() >= LEAST_SECRET && word.contains(char::is_alphanumeric);
+    let is_key =
+        |word: &str| word.len() >= MIN_SECRET_BYTES && word.contains(char::is_alphanumeric);
     let is_dump = line.text.split(':').all(|byte| byte.len() <= 2);
     let cure = "if it is a secret, put the line `secret:` above it; if it is a note, put # and a space in front";
-    if line.text.len() < LEAST_SECRET || is_dump {
+    if line.text.len() < MIN_SECRET_BYTES || is_dump {
         return Ok(());
     }
     if line.text.split_whitespace().any(is_key) {
@@ -79,7 +80,7 @@ fn checked_secret(line: &Line<'_>) -> io::Result<TokenKey> {
     for text in decodings(line.text) {
         // If a private key is spread over several lines, each would be a secret, and the first can be guessed.
         if is_public(&text) || (text.contains("-----BEGIN ") && !text.contains("-----END ")) {
-            return Err(line.error(ENCODED));
+            return Err(line.error(ENCODED_KEY_ADVICE));
         } else if text.contains("-----BEGIN ") {
             tracing::warn!(
                 "--token-key: line {} is an encoded private key and counts as an HS256 secret; logins need the public key in PEM",
@@ -107,7 +108,7 @@ fn decodings(line: &str) -> impl Iterator<Item = String> {
 }
 
 fn secrets(text: &Text) -> io::Result<Vec<TokenKey>> {
-    let lines = text.secrets(LEAST_SECRET)?;
+    let lines = text.secrets(MIN_SECRET_BYTES)?;
     let Some(first) = lines.first() else {
         return Err(io::Error::other(
             "it has no complete key, only comments or empty lines; make one with `openssl rand -hex 32`",
@@ -132,7 +133,7 @@ fn secrets(text: &Text) -> io::Result<Vec<TokenKey>> {
 }
 
 pub(super) fn secret(line: &str) -> Option<TokenKey> {
-    let line = Some(line.as_bytes()).filter(|line| line.len() >= LEAST_SECRET)?;
+    let line = Some(line.as_bytes()).filter(|line| line.len() >= MIN_SECRET_BYTES)?;
     Some(TokenKey {
         id: Sha256::digest(line).into(),
         algorithm: Algorithm::HS256,

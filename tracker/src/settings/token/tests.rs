@@ -88,8 +88,8 @@ fn a_grant_ends_with_its_token_or_its_key() {
     let expires_s = unix_s() + 9;
     let grant = keys.grant(Some(&token(&keys, expires_s))).unwrap();
     for keys in [&keys, &both] {
-        assert!(keys.admit_still(&grant, expires_s + SKEW_S));
-        assert!(!keys.admit_still(&grant, expires_s + SKEW_S + 1));
+        assert!(keys.admit_still(&grant, expires_s + MAX_CLOCK_SKEW_S));
+        assert!(!keys.admit_still(&grant, expires_s + MAX_CLOCK_SKEW_S + 1));
     }
     assert!(!parse(&other).admit_still(&grant, 0));
     // It connected before the tracker had keys.

@@ -11,7 +11,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode};
 
 use super::file::{connect, explain, has_folder, inspect, with_reserve};
-use super::place::{self, ENDS, beside, has_bytes};
+use super::place::{self, FILE_SUFFIXES, beside, has_bytes};
 use crate::clock::unix_s;
 
 /// A file that is being made. What is left of it is removed.
@@ -47,7 +47,7 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        for file in ENDS.map(|end| beside(&self.0, end)) {
+        for file in FILE_SUFFIXES.map(|end| beside(&self.0, end)) {
             let _ = fs::remove_file(file);
         }
     }
@@ -164,8 +164,8 @@ fn lock(path: &Path) -> Result<Option<Connection>, String> {
 
 /// Renames those of the store's files that are there.
 fn put_aside(path: &Path) -> io::Result<Option<PathBuf>> {
-    let files = ENDS.map(|end| beside(path, end));
-    let names = |number| ENDS.map(|end| beside(path, &format!(".replaced-{number}{end}")));
+    let files = FILE_SUFFIXES.map(|end| beside(path, end));
+    let names = |number| FILE_SUFFIXES.map(|end| beside(path, &format!(".replaced-{number}{end}")));
     let mut number = 1_u32;
     while names(number).iter().any(|name| name.exists()) {
         number += 1;

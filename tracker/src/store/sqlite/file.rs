@@ -19,16 +19,16 @@ use crate::store::model::{VERSION, later_version};
 const APPLICATION_ID: u32 = 0x4550_5374;
 
 /// Bytes up to which a start checks the whole file. A larger one would keep clients waiting for seconds.
-const CHECKED_AT_START: u64 = 256 << 20;
+const MAX_STARTUP_CHECK_BYTES: u64 = 256 << 20;
 
 /// How long to wait while another process writes, such as the tracker that this one replaces.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 
-const RESTORE: &str = "stop the tracker, and put a backup in its place with tracker restore";
+const RESTORE_ADVICE: &str = "stop the tracker, and put a backup in its place with tracker restore";
 
-const WRITE: &str = "the tracker's user must be able to write the file and its folder";
+const PERMISSION_ADVICE: &str = "the tracker's user must be able to write the file and its folder";
 
-pub(super) const FULL: &str =
+pub(super) const DISK_FULL_ADVICE: &str =
     "the disk is full; make room on it, or delete documents. Nothing that was saved is lost";
 
 /// Whether these are the first bytes of a store, or of a write-ahead log.
@@ -38,7 +38,7 @@ pub(crate) fn is_store(head: &[u8]) -> bool {
         || matches!(head, [0x37, 0x7f, 0x06, 0x82 | 0x83, ..])
 }
 
-/// A connection for writing and one for reading. The error is [`FULL`] if only room is missing.
+/// A connection for writing and one for reading. The error is [`DISK_FULL_ADVICE`] if only room is missing.
 pub(super) fn open(path: &Path) -> Result<(Connection, Connection), String> {
     has_folder(path)?;
     place::check_log(path)?;
@@ -48,18 +48,18 @@ pub(super) fn open(path: &Path) -> Result<(Connection, Connection), String> {
             "--store: there was no {}, so it is a new store",
             path.display()
         ),
-        Err(error) if reserve::is_full(&error) => return Err(FULL.to_owned()),
+        Err(error) if reserve::is_full(&error) => return Err(DISK_FULL_ADVICE.to_owned()),
         Err(error) if error.kind() != ErrorKind::AlreadyExists => {
             return Err(cannot_create(path, &error));
         }
         Err(_) if !place::has_bytes(path) => tracing::warn!(
-            "--store: {} has 0 bytes, so it is a new store. If it had documents, {RESTORE}",
+            "--store: {} has 0 bytes, so it is a new store. If it had documents, {RESTORE_ADVICE}",
             path.display()
         ),
         Err(_) => {}
     }
     may_write(path)?;
-    let is_small = fs::metadata(path).is_ok_and(|file| file.len() <= CHECKED_AT_START);
+    let is_small = fs::metadata(path).is_ok_and(|file| file.len() <= MAX_STARTUP_CHECK_BYTES);
     with_reserve(path, || {
         let reading = inspect(path, is_small)?;
         let mut writing = connect(path).map_err(|error| explain(&error))?;
@@ -74,7 +74,7 @@ pub(super) fn with_reserve<T>(
     open: impl Fn() -> Result<T, String>,
 ) -> Result<T, String> {
     open().or_else(|reason| {
-        if reason != FULL {
+        if reason != DISK_FULL_ADVICE {
             return Err(reason);
         }
         Reserve::of(path).release();
@@ -108,8 +108,12 @@ fn cannot_create(path: &Path, error: &io::Error) -> String {
 fn may_write(path: &Path) -> Result<(), String> {
     let file = place::beside(path, "");
     file.ancestors().take(2).try_for_each(|place| {
-        disk::may_write(place)
-            .map_err(|error| format!("{error}; {WRITE}; {}", disk::write_advice(place, &error)))
+        disk::may_write(place).map_err(|error| {
+            format!(
+                "{error}; {PERMISSION_ADVICE}; {}",
+                disk::write_advice(place, &error)
+            )
+        })
     })
 }
 
@@ -170,7 +174,9 @@ pub(super) fn inspect(path: &Path, checks_all: bool) -> Result<Connection, Strin
         let verdict = verdict.map_err(|error| explain(&error))?;
         if verdict != "ok" {
             let finding = verdict.lines().last().unwrap_or_default();
-            return Err(format!("the database is damaged ({finding}); {RESTORE}"));
+            return Err(format!(
+                "the database is damaged ({finding}); {RESTORE_ADVICE}"
+            ));
         }
     }
     Ok(db)
@@ -213,13 +219,15 @@ pub(super) fn is_damage(error: &Error) -> bool {
 /// The cause and the cure.
 pub(super) fn explain(error: &Error) -> String {
     match error.sqlite_error_code() {
-        _ if is_full(error) => FULL.to_owned(),
-        _ if is_damage(error) => format!("the database is damaged ({error}); {RESTORE}"),
+        _ if is_full(error) => DISK_FULL_ADVICE.to_owned(),
+        _ if is_damage(error) => format!("the database is damaged ({error}); {RESTORE_ADVICE}"),
         Some(ErrorCode::NotADatabase) => {
-            format!("it is no SQLite database, or a damaged one; name another file, or {RESTORE}")
+            format!(
+                "it is no SQLite database, or a damaged one; name another file, or {RESTORE_ADVICE}"
+            )
         }
         Some(ErrorCode::ReadOnly | ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => {
-            format!("{error}; {WRITE}")
+            format!("{error}; {PERMISSION_ADVICE}")
         }
         Some(ErrorCode::DatabaseBusy) => format!("{error}; another program is writing to it"),
         _ => format!("{error}; check the disk"),

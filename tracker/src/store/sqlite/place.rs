@@ -7,7 +7,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 /// What SQLite adds to the name of the database.
-pub(super) const ENDS: [&str; 3] = ["", "-wal", "-shm"];
+pub(super) const FILE_SUFFIXES: [&str; 3] = ["", "-wal", "-shm"];
 
 /// SQLite follows links before it names the other files.
 pub(super) fn beside(path: &Path, end: &str) -> PathBuf {
@@ -53,7 +53,7 @@ pub(super) struct Place([(PathBuf, Option<(u64, u64)>); 3]);
 
 impl Place {
     pub(super) fn of(path: &Path) -> Self {
-        Self(ENDS.map(|end| {
+        Self(FILE_SUFFIXES.map(|end| {
             let file = if end.is_empty() {
                 path.to_owned()
             } else {

@@ -13,10 +13,10 @@ use easypeers_cli::platform::private_file;
 use super::place::beside;
 
 /// Bytes for a start, or for the pages that one step of a delete changes.
-const MARGIN: u64 = 256 << 10;
+const MARGIN_BYTES: u64 = 256 << 10;
 
 /// A delete also writes one page of the list of free pages for each 1,000 that it frees. This covers the largest document.
-const LIST: u64 = 1 << 20;
+const FREELIST_BYTES: u64 = 1 << 20;
 
 /// Bytes that a growing database leaves free, by its size. Without them, no write could reach the room of deleted documents, because
 /// each passes through the log.
@@ -77,7 +77,7 @@ impl Reserve {
     }
 
     fn margin(&self) -> u64 {
-        MARGIN + (length(&self.store) / 256).min(LIST)
+        MARGIN_BYTES + (length(&self.store) / 256).min(FREELIST_BYTES)
     }
 
     fn grow(&self, to: u64) -> io::Result<()> {

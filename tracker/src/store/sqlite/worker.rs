@@ -18,10 +18,10 @@ use super::statements::Statements;
 use crate::store::model::{Failure, Later};
 
 /// Jobs that may wait for a thread. Further ones are refused as busy.
-const QUEUE: usize = 4096;
+const MAX_QUEUED_JOBS: usize = 4096;
 
 /// The least time from one commit to the next. A commit costs the CPU as much as dozens of records.
-const COMMIT_PAUSE: Duration = Duration::from_millis(10);
+const MIN_COMMIT_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What both threads know of the file.
 #[derive(Debug)]
@@ -92,7 +92,7 @@ impl Worker {
         behavior: TransactionBehavior,
         disk: Arc<Disk>,
     ) -> Result<Self, String> {
-        let (sender, receiver) = sync_channel(QUEUE);
+        let (sender, receiver) = sync_channel(MAX_QUEUED_JOBS);
         let thread = thread::Builder::new().name("store".to_owned());
         let started = thread.spawn(move || {
             let stopped = Session {
@@ -160,7 +160,7 @@ impl Session<'_> {
     #[expect(clippy::disallowed_methods, reason = "this thread is a driver")]
     fn serve(mut self, messages: &Receiver<Message>) -> Option<oneshot::Sender<()>> {
         // A read that shared a transaction could miss a write that its client was already told of.
-        let others = if self.writes() { QUEUE } else { 0 };
+        let others = if self.writes() { MAX_QUEUED_JOBS } else { 0 };
         loop {
             let first = messages.recv().ok()?;
             let start = Instant::now();
@@ -175,7 +175,7 @@ impl Session<'_> {
             if stop.is_some() {
                 return stop;
             } else if self.writes() {
-                thread::sleep(COMMIT_PAUSE.saturating_sub(start.elapsed()));
+                thread::sleep(MIN_COMMIT_INTERVAL.saturating_sub(start.elapsed()));
             }
         }
     }
@@ -240,7 +240,7 @@ impl Session<'_> {
                 let sql = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
                 let size = self.db.prepared(sql)?.query_row([], |row| row.get(0))?;
                 if !self.disk.reserve.covers(size) {
-                    return Ok(Err(Failure::NoSpace(file::FULL.to_owned())));
+                    return Ok(Err(Failure::NoSpace(file::DISK_FULL_ADVICE.to_owned())));
                 }
             }
             transaction.commit().map(Ok)

@@ -23,7 +23,7 @@ pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a server gets to send a refusal, and how many bytes of it are read.
 const REFUSAL_TIMEOUT: Duration = Duration::from_millis(500);
-const MAX_REFUSAL: u64 = 200;
+const MAX_REFUSAL_BYTES: u64 = 200;
 
 const PROTECTED_MODE: &str = "the Redis answers DENIED, because it is in protected mode and serves only \
     its own host; give it a password with `requirepass`, and put that into the URL";
@@ -31,7 +31,7 @@ const PROTECTED_MODE: &str = "the Redis answers DENIED, because it is in protect
 /// Where Sentinels listen.
 const SENTINEL_PORT: u16 = 26379;
 
-const FORMS: &str = "use redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS, \
+const URL_FORMS_ADVICE: &str = "use redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS, \
     unix:///PATH, or redis+sentinel://[[USER]:PASSWORD@]HOST[:PORT][,...]/NAME[/DB]";
 
 pub(crate) struct RedisEndpoint {
@@ -73,7 +73,10 @@ fn info(url: &str) -> Result<ConnectionInfo, ClusterAddressError> {
     let info = url.into_connection_info();
     // What the crate says may quote the URL.
     let info = info.map_err(|_| {
-        ClusterAddressError::new(format!("{} is not understood: {FORMS}", mask(url)))
+        ClusterAddressError::new(format!(
+            "{} is not understood: {URL_FORMS_ADVICE}",
+            mask(url)
+        ))
     })?;
     Ok(info.set_tcp_settings(TcpSettings::default().set_nodelay(true)))
 }
@@ -82,7 +85,7 @@ impl Place {
     fn parse(url: &str) -> Result<Self, ClusterAddressError> {
         let (scheme, rest) = url
             .split_once("://")
-            .ok_or_else(|| ClusterAddressError::new(FORMS))?;
+            .ok_or_else(|| ClusterAddressError::new(URL_FORMS_ADVICE))?;
         let tls = match scheme {
             "redis+sentinel" => "redis",
             "rediss+sentinel" => "rediss",
@@ -103,7 +106,7 @@ impl Place {
             hosts.filter(|h| !h.is_empty()),
             name.filter(|n| !n.is_empty()),
         ) else {
-            return Err(ClusterAddressError::new(FORMS));
+            return Err(ClusterAddressError::new(URL_FORMS_ADVICE));
         };
         let sentinel = |host: &str| {
             let has_port = host
@@ -245,7 +248,10 @@ pub(crate) async fn connecting<T>(
 async fn refusal(host: &str, port: u16) -> Option<String> {
     let listen = async {
         let stream = TcpStream::connect((host, port)).await.ok()?;
-        let (mut reader, mut line) = (BufReader::new(stream.take(MAX_REFUSAL)), String::new());
+        let (mut reader, mut line) = (
+            BufReader::new(stream.take(MAX_REFUSAL_BYTES)),
+            String::new(),
+        );
         reader.read_line(&mut line).await.ok()?;
         Some(line.strip_prefix('-')?.trim_end().to_owned())
     };

@@ -2,7 +2,7 @@
 
 use redis::aio::MultiplexedConnection;
 
-use crate::cluster::model::{LOG_PAGE, LogEntry, LogId, LogPage, RelayError};
+use crate::cluster::model::{LOG_PAGE_ENTRIES, LogEntry, LogId, LogPage, RelayError};
 
 const KEY: &str = "ep:removals";
 
@@ -12,7 +12,13 @@ pub(super) async fn read(
 ) -> Result<LogPage, RelayError> {
     type Entries = Vec<(String, Vec<String>)>;
     let mut pipeline = redis::pipe();
-    let range = (KEY, format!("{at_ms}-{number}"), "+", "COUNT", LOG_PAGE);
+    let range = (
+        KEY,
+        format!("{at_ms}-{number}"),
+        "+",
+        "COUNT",
+        LOG_PAGE_ENTRIES,
+    );
     pipeline.cmd("XRANGE").arg(range).cmd("TIME");
     let (entries, (now_s, _)): (Entries, (u64, u64)) = pipeline.query_async(&mut redis).await?;
     let entries = entries.into_iter().map(|(id, fields)| {

@@ -25,7 +25,7 @@ use crate::telemetry::metrics::{ClosedBy, SignalDropped};
 
 /// Bytes of one sender's messages that may wait: calls with video to a hundred peers. Beyond that, it gets
 /// its EXPIRE at once.
-const MAX_WAITING: usize = 1024 * 1024;
+const MAX_WAITING_BYTES: usize = 1024 * 1024;
 
 /// A client as the sender of messages.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl Sender {
                 expiry: expiry.as_ref().map(|expiry| expiry()),
                 account: Arc::clone(account),
             };
-            let fits = account.resize(0, waiting.size()) && account.held() <= MAX_WAITING;
+            let fits = account.resize(0, waiting.size()) && account.held() <= MAX_WAITING_BYTES;
             fits.then_some(waiting)
         };
         let posted = state.directory().post(to, state.clock.now_ms(), keep);

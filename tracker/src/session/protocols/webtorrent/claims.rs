@@ -17,7 +17,7 @@ use crate::session::connection::Connection;
 use crate::telemetry::metrics::Refused;
 
 /// How often waiting claims are looked at.
-const CLAIM_TICK: Duration = Duration::from_millis(100);
+const CLAIM_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Session {
     /// Handles the announces that wait, at every tick.
@@ -47,7 +47,10 @@ impl Session {
                 }
             }
             self.weigh(connection);
-            self.tick = self.client.holds_any().then(|| Box::pin(sleep(CLAIM_TICK)));
+            self.tick = self
+                .client
+                .holds_any()
+                .then(|| Box::pin(sleep(CLAIM_POLL_INTERVAL)));
         }
     }
 
@@ -118,7 +121,7 @@ impl Session {
             let text = "too many announces wait for peer ids that are in use";
             (self.state).refuse(connection, target, Refused::ClaimLimit, text.into());
         } else if self.tick.is_none() {
-            self.tick = Some(Box::pin(sleep(CLAIM_TICK)));
+            self.tick = Some(Box::pin(sleep(CLAIM_POLL_INTERVAL)));
             // The task must poll the new timer.
             connection.wake_owner();
         }
