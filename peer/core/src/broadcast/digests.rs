@@ -41,6 +41,8 @@ struct Compared {
     due: Option<Short>,
     /// The window that we asked about, or are about to ask about. Empty once it is answered.
     asked: Span,
+    /// The window of the question before, if that is unanswered. On a slow link, its answer arrives after the next question.
+    asked_before: Span,
     /// It is the older part of a window whose later part was compared.
     is_older_part: bool,
     answered: Option<Short>,
@@ -144,6 +146,7 @@ impl Digests {
             if !std::mem::take(&mut link.is_older_part) {
                 // Two members of a busy room never keep the same oldest messages.
                 let recent = (is_busy && !is_crowded && !young).then(|| cache.whole_from_ms());
+                link.asked_before = link.asked;
                 link.asked = (recent.flatten().unwrap_or(0).max(whole.0), whole.1);
             }
             let (from_ms, to_ms) = link.asked;
@@ -175,12 +178,17 @@ impl Digests {
             return Called::Nothing;
         };
         if digest.reply {
-            let (start, end) = link.asked;
-            let fits = start < end && span.1 == end && (start..=end).contains(&span.0);
-            if link.is_older_part || !fits {
+            let fits = |(start, end): Span| {
+                start < end && span.1 == end && (start..=end).contains(&span.0)
+            };
+            let (start, end) = if !link.is_older_part && fits(link.asked) {
+                std::mem::take(&mut link.asked)
+            } else if fits(std::mem::take(&mut link.asked_before)) {
+                // The present question covers the older part of that window.
+                (0, 0)
+            } else {
                 return Called::Penalty;
-            }
-            link.asked = (0, 0);
+            };
             let (part, ours) = cache.latest(span, MAX_DIGEST);
             if start < part.0 && part.0 < end {
                 link.asked = (start, part.0);
@@ -261,6 +269,34 @@ mod tests {
         assert!(matches!(called, Called::Level { theirs, .. } if theirs == [missed.id]));
         let called = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
         assert_eq!(called, Called::Penalty, "it was not asked again");
+    }
+
+    #[test]
+    fn an_answer_may_arrive_after_the_next_question() {
+        let (mut neighbors, mut out, mut cache) = (neighbors(6), Vec::new(), Cache::new());
+        let link = link_up(&mut neighbors, &mut Random::seed_from_u64(1), 1, 2);
+        let mut digests = Digests::new(0, Duration::ZERO);
+        digests.add_link(Mono::ZERO, &neighbors, link);
+        let [first, second] = [(); 2].map(|()| {
+            let mono = digests.deadline().unwrap();
+            let wall_ms = 1_000_000_000 + ms(mono);
+            digests.on_timeout(
+                Now { mono, wall_ms },
+                &neighbors,
+                &mut cache,
+                AT_REST,
+                &mut out,
+            );
+            Digest {
+                reply: true,
+                ..digest(&mut out)
+            }
+        });
+        let penalties = [first.clone(), first, second].map(|reply| {
+            let now = Duration::from_secs(7);
+            digests.on_digest(now, cache.shared(true), link, reply, &mut out) == Called::Penalty
+        });
+        assert_eq!(penalties, [false, true, false]);
     }
 
     #[test]
