@@ -305,7 +305,9 @@ impl Mesh {
     fn is_paid(&mut self, now: Now, link: LinkId, frame: &Frame) -> bool {
         let answer = match frame {
             Frame::Pull(pull) => self.broadcast.answer_len(pull),
-            Frame::ChunkRequest(request) if self.broadcast.is_due(link, request) => return true,
+            Frame::ChunkRequest(request) if self.broadcast.is_free_request(link, request) => {
+                return true;
+            }
             _ => 0,
         };
         let verdict = self.budget.charge(now.mono, link, frame, answer);

@@ -1,7 +1,7 @@
-//! The ids of broadcasts that neighbours are not sent in whole, gathered into IHAVE and SUMMARY.
+//! Batches the ids of broadcasts that we announce to a neighbour into IHAVE and SUMMARY frames.
 //!
-//! The links take turns with their summaries. So a member sends about four a second in a busy room and one in a quiet room, and
-//! gets about as many.
+//! Summaries are staggered across the links. A member therefore sends, and receives, about four a second in a busy
+//! room and one a second in a quiet room.
 
 use std::time::Duration;
 
@@ -13,43 +13,44 @@ use crate::map::Map;
 use crate::message::{LinkId, prefix_of};
 use crate::time::Mono;
 
-/// How long ids are gathered for an IHAVE, and for one that only repairs.
-const GATHER: Duration = Duration::from_millis(20);
-const GATHER_MUTED: Duration = Duration::from_millis(500);
+/// How long ids are collected for an IHAVE: normally, and if the neighbour has muted the author.
+const IHAVE_DELAY: Duration = Duration::from_millis(20);
+const MUTED_IHAVE_DELAY: Duration = Duration::from_millis(500);
 
-/// The time between two summaries, and the longest that one waits for its turn.
-const TURN: Duration = Duration::from_millis(250);
-const LONGEST: Duration = Duration::from_millis(1500);
+/// In a busy room, the time between two summaries on any links, and the longest that a summary is delayed.
+const SUMMARY_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_BUSY_SUMMARY_DELAY: Duration = Duration::from_millis(1500);
 
-/// The longest that a summary of a quiet room is gathered. It arrives before the link's probe is due, and takes its place.
-const GATHER_QUIET: Duration = Duration::from_secs(4);
+/// The longest that a summary is delayed in a quiet room. It still arrives in time to make the link's probe
+/// unnecessary.
+const MAX_QUIET_SUMMARY_DELAY: Duration = Duration::from_secs(4);
 
 /// After a sign of a broken tree, summaries go out as quickly as an IHAVE for this long.
 const HURRY_TIME: Duration = Duration::from_millis(500);
 
-/// That happens no more often than this, because any neighbour can give such a sign.
+/// The shortest time between two such periods, because any neighbour can trigger one.
 const MIN_HURRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How a message is announced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Announced {
-    /// By its id, soon.
+    /// In an IHAVE.
     Lazy,
-    /// By its id. The neighbour has muted the author.
+    /// In a delayed IHAVE, because the neighbour has muted the author.
     Muted,
-    /// By its id. We had missed it, and a neighbour that misses it too is to pull it at once.
+    /// In an IHAVE that says to pull at once. We had missed the message ourselves, so no push will bring it.
     Missed,
-    /// In a summary.
+    /// In a summary, at the pace of a busy room.
     Busy,
     /// In a summary that waits longer, because the room is quiet.
     Quiet,
-    /// In a summary that waits as long as it may, because the room is quiet and a tracker carries the link.
+    /// In a summary with the longest delay, because the room is quiet and a tracker carries the link.
     ThroughTracker,
 }
 
-/// What waits for one link.
+/// The announcements that have not been sent along one link yet.
 #[derive(Debug, Default)]
-struct Waiting {
+struct Batch {
     ids: Vec<MessageId>,
     pulls: Vec<MessageId>,
     prefixes: Vec<Prefix>,
@@ -58,9 +59,9 @@ struct Waiting {
 
 #[derive(Debug, Default)]
 pub(super) struct Announcements {
-    links: Map<LinkId, Waiting>,
-    /// The last turn that a summary was given.
-    turn: Mono,
+    links: Map<LinkId, Batch>,
+    /// The time for which the latest summary was scheduled.
+    last_summary_due: Mono,
     /// When [`hurry`](Self::hurry) last took effect.
     hurried: Option<Mono>,
 }
@@ -73,17 +74,17 @@ impl Announcements {
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        self.links.values().map(|waiting| waiting.due).min()
+        self.links.values().map(|batch| batch.due).min()
     }
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
         self.links.remove(&link);
     }
 
-    /// The tree seems to be broken nearby, so other neighbours may lack messages too. They should hear of them now.
+    /// Makes all batches due now. The tree seems to be broken nearby, so other neighbours may lack messages too.
     pub(super) fn hurry(&mut self, now: Mono) {
         if self.hurried.is_none_or(|at| now >= at + MIN_HURRY_INTERVAL) {
-            (self.hurried, self.turn) = (Some(now), now);
+            (self.hurried, self.last_summary_due) = (Some(now), now);
             self.links
                 .values_mut()
                 .for_each(|it| it.due = it.due.min(now));
@@ -91,40 +92,42 @@ impl Announcements {
     }
 
     pub(super) fn add(&mut self, now: Mono, link: LinkId, id: MessageId, how: Announced) {
-        let new = || Waiting {
+        let new = || Batch {
             due: Mono::MAX,
-            ..Waiting::default()
+            ..Batch::default()
         };
-        let Some(waiting) = self.links.get_or_insert_with(link, new) else {
+        let Some(batch) = self.links.get_or_insert_with(link, new) else {
             return;
         };
         match how {
-            Announced::Lazy | Announced::Muted => waiting.ids.push(id),
-            Announced::Missed => waiting.pulls.push(id),
-            _ => waiting.prefixes.push(prefix_of(id.as_bytes())),
+            Announced::Lazy | Announced::Muted => batch.ids.push(id),
+            Announced::Missed => batch.pulls.push(id),
+            _ => batch.prefixes.push(prefix_of(id.as_bytes())),
         }
-        let is_full = waiting.ids.len().max(waiting.pulls.len()) >= MAX_MESSAGES
-            || waiting.prefixes.len() >= Summary::MAX_IDS;
+        let is_full = batch.ids.len().max(batch.pulls.len()) >= MAX_MESSAGES
+            || batch.prefixes.len() >= Summary::MAX_IDS;
         let due = match how {
             _ if is_full => now,
-            Announced::Lazy | Announced::Missed => now + GATHER,
-            _ if self.hurried.is_some_and(|at| now < at + HURRY_TIME) => now + GATHER,
-            Announced::Muted => now + GATHER_MUTED,
-            Announced::ThroughTracker => now + GATHER_QUIET,
-            _ if waiting.prefixes.len() > 1 => waiting.due,
+            Announced::Lazy | Announced::Missed => now + IHAVE_DELAY,
+            _ if self.hurried.is_some_and(|at| now < at + HURRY_TIME) => now + IHAVE_DELAY,
+            Announced::Muted => now + MUTED_IHAVE_DELAY,
+            Announced::ThroughTracker => now + MAX_QUIET_SUMMARY_DELAY,
+            _ if batch.prefixes.len() > 1 => batch.due,
             Announced::Quiet => {
-                self.turn = (self.turn.max(now) + TURN * 4).min(now + GATHER_QUIET);
-                self.turn
+                self.last_summary_due = (self.last_summary_due.max(now) + SUMMARY_INTERVAL * 4)
+                    .min(now + MAX_QUIET_SUMMARY_DELAY);
+                self.last_summary_due
             }
             Announced::Busy => {
-                self.turn = (self.turn.max(now) + TURN).min(now + LONGEST);
-                self.turn
+                self.last_summary_due = (self.last_summary_due.max(now) + SUMMARY_INTERVAL)
+                    .min(now + MAX_BUSY_SUMMARY_DELAY);
+                self.last_summary_due
             }
         };
-        waiting.due = waiting.due.min(due);
+        batch.due = batch.due.min(due);
     }
 
-    /// Sends what is due, and what waits for a link that `is_urgent`.
+    /// Sends the batches that are due, and those of every link that `is_urgent`.
     pub(super) fn send(
         &mut self,
         now: Mono,
@@ -132,16 +135,16 @@ impl Announcements {
         out: &mut Vec<Output>,
         additions: &mut Additions,
     ) {
-        self.links.retain(|link, waiting| {
-            if now < waiting.due && !is_urgent(*link) {
+        self.links.retain(|link, batch| {
+            if now < batch.due && !is_urgent(*link) {
                 return true;
             }
-            for (list, pull) in [(&waiting.ids, false), (&waiting.pulls, true)] {
+            for (list, pull) in [(&batch.ids, false), (&batch.pulls, true)] {
                 for ids in list.chunks(MAX_MESSAGES).map(<[_]>::to_vec) {
                     out.push(send(*link, IHave { ids, pull }));
                 }
             }
-            for ids in waiting.prefixes.chunks(Summary::MAX_IDS) {
+            for ids in batch.prefixes.chunks(Summary::MAX_IDS) {
                 additions.push((vec![*link], Summary::new(ids.to_vec(), false).into()));
             }
             false

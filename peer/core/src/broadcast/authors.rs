@@ -1,7 +1,7 @@
-//! Authors: how much each of them may say, and which of their messages have been here.
+//! Limits each author's rate, and detects replays by their sequence numbers.
 //!
-//! This memory is why no message is delivered twice. An author stays in it until all that it said is too
-//! old to be accepted again, and is never forgotten for others: when there is no room, new ones are refused.
+//! This table guarantees that no message is delivered twice. An author stays in it until all its messages are too
+//! old to be accepted again. No author is evicted: when the table is full, new authors are refused.
 
 use std::time::Duration;
 
@@ -20,61 +20,66 @@ use crate::rate::Rate;
 use crate::time::{Mono, Short};
 use crate::window::LongWindow;
 
-/// How long an author is remembered after its last message: twice the clock window. What it said may have
-/// been dated ahead by one such window, and is accepted until one after its date.
-pub(super) const AGE: Duration = Duration::from_secs(600);
+/// How long an author is remembered after its last message. This is twice the allowed clock skew, because a
+/// timestamp may be ahead by that skew, and stays acceptable for as long again.
+pub(super) const AUTHOR_TTL: Duration = Duration::from_secs(600);
 
-/// Authors that are remembered.
-pub(super) const AUTHORS: u32 = 65_536;
+/// The most authors that are remembered.
+pub(super) const MAX_AUTHORS: u32 = 65_536;
 
-// An author that says something just before it would be forgotten stays for another `AGE`.
+// The limits on strangers must keep the table from filling up.
 const _: () = assert!(
-    most(strangers::IN_ALL) + most(strangers::ASKED) <= AUTHORS as f32,
+    max_remembered(strangers::PUSHED_STRANGER_RATE)
+        + max_remembered(strangers::PULLED_STRANGER_RATE)
+        <= MAX_AUTHORS as f32,
     "new authors come in faster than old ones are forgotten"
 );
 
-// Neighbours compare what they keep every half minute at the latest. What a member missed is still there then, however
-// many authors are invented.
+// Digests are compared at least every 30 s. A missed message must stay in the cache that long, however many authors
+// are invented.
 const _: () = assert!(
-    strangers::IN_ALL.burst
-        + strangers::ASKED.burst
-        + 30.0 * (strangers::IN_ALL.per_second + strangers::ASKED.per_second)
-        <= cache::MESSAGES as f32,
+    strangers::PUSHED_STRANGER_RATE.burst
+        + strangers::PULLED_STRANGER_RATE.burst
+        + 30.0
+            * (strangers::PUSHED_STRANGER_RATE.per_second
+                + strangers::PULLED_STRANGER_RATE.per_second)
+        <= cache::MAX_ENTRIES as f32,
     "new authors push out what is kept for others"
 );
 
-// An author that goes on is not to make its messages look old that a neighbour still has for us.
+// The replay window must cover every message that we could still pull from a neighbour's cache.
 const _: () = assert!(
-    LongWindow::WIDTH >= cache::MESSAGES as u64,
+    LongWindow::WIDTH >= cache::MAX_ENTRIES as u64,
     "messages are kept for others that refuse them"
 );
 
-/// New authors at this rate that are remembered at once.
-const fn most(rate: Rate) -> f32 {
-    rate.burst + rate.per_second * 2.0 * AGE.as_secs() as f32
+/// The most authors that this rate of strangers adds to the table. One that sends again just before it expires
+/// stays for a second [`AUTHOR_TTL`].
+const fn max_remembered(rate: Rate) -> f32 {
+    rate.burst + rate.per_second * 2.0 * AUTHOR_TTL.as_secs() as f32
 }
 
-/// One run of an author: its address, and when it started. Numbers of messages count within a run. A run is
-/// as good as another author, since new keys cost nothing either.
-type Run = (PeerId, u64);
+/// An author's peer address and epoch (its start time). Sequence numbers begin again with each epoch, so a
+/// restarted member counts as a new author. That gives an attacker nothing, since new keys are free too.
+type AuthorId = (PeerId, u64);
 
-/// What one run of an author said.
+/// The rate limits and the replay window of one author.
 #[derive(Debug)]
 struct Author {
-    /// How many more messages are accepted unasked, and how many that we asked for, at the time `heard`.
-    left: [f32; 2],
+    /// The tokens for pushed and for pulled messages, as of `heard`.
+    tokens: [f32; 2],
     heard: Short,
-    /// Which of its last messages have been here.
+    /// The recent sequence numbers that we have seen.
     window: LongWindow,
 }
 
 /// The authors heard in the last ten minutes.
 #[derive(Debug)]
 pub(super) struct Authors {
-    by_run: ExpiringMap<Run, Author>,
+    by_id: ExpiringMap<AuthorId, Author>,
     strangers: Strangers,
-    /// What each of them may say, and what of it we may ask for. An author must not say more by having
-    /// others ask for it. But a member that was away catches up with all that a neighbour lists.
+    /// Each author's limits for pushed and for pulled messages. Pulls are limited so that an author cannot evade
+    /// its rate by announcing. Their burst covers a full digest, so that we can resynchronise.
     rates: [Rate; 2],
 }
 
@@ -82,7 +87,7 @@ impl Authors {
     pub(super) fn new(rate: Rate) -> Self {
         let listed = MAX_DIGEST as f32;
         Self {
-            by_run: ExpiringMap::new(AUTHORS, AGE),
+            by_id: ExpiringMap::new(MAX_AUTHORS, AUTHOR_TTL),
             strangers: Strangers::new(),
             rates: [rate, Rate::new(rate.per_second, rate.burst.max(listed))],
         }
@@ -91,13 +96,13 @@ impl Authors {
     /// Asserts the caps of its tables.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self, neighbors: &Neighbors) {
-        self.by_run.check("authors");
+        self.by_id.check("authors");
         self.strangers.check(neighbors);
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
-        let is_speaking = |author: &Author| now.saturating_sub(author.heard.into()) < AGE;
-        self.by_run.expire_unless(now, is_speaking);
+        let is_speaking = |author: &Author| now.saturating_sub(author.heard.into()) < AUTHOR_TTL;
+        self.by_id.expire_unless(now, is_speaking);
         self.strangers.expire(now);
     }
 
@@ -105,73 +110,74 @@ impl Authors {
         self.strangers.forget_link(link);
     }
 
-    /// Whether many authors spoke for the first time just now.
-    pub(super) fn is_crowded(&self, now: Mono) -> bool {
-        self.strangers.is_crowded(now)
+    /// Whether unusually many new authors have appeared recently.
+    pub(super) fn has_surge(&self, now: Mono) -> bool {
+        self.strangers.has_surge(now)
     }
 
-    /// Whether a new author's first message should reach each member along several links, which then speak for the author. When
-    /// hundreds begin to speak at once, that costs five times the traffic, so it is left out while no member needs it.
-    pub(super) fn needs_witnesses(&self, now: Mono, is_busy: bool) -> bool {
-        const FEW: usize = 24;
-        (is_busy && self.by_run.len() <= FEW) || self.strangers.is_nearly_full(now)
+    /// Whether to flood a new author's first message, so that several neighbours back the author at each member.
+    /// That costs five times the traffic, so it is done only for the first few authors of a busy room, or when
+    /// members are about to need the backing.
+    pub(super) fn needs_backing(&self, now: Mono, is_busy: bool) -> bool {
+        const MAX_FLOODED_AUTHORS: usize = 24;
+        (is_busy && self.by_id.len() <= MAX_FLOODED_AUTHORS) || self.strangers.is_nearly_full(now)
     }
 
-    /// Whether the mesh has room for the answer to a lookup.
-    pub(super) fn has_room_for_answer(&self, now: Mono) -> bool {
-        self.strangers.has_room_for_answer(now)
+    /// Whether other members are likely to accept one more stranger's answer to a lookup.
+    pub(super) fn may_answer_lookup(&self, now: Mono) -> bool {
+        self.strangers.may_answer_lookup(now)
     }
 
-    /// Why another message is not accepted from this author.
+    /// Returns the reason to refuse this message because of its author, if there is one.
     pub(super) fn refusal(
         &self,
         now: Mono,
         message: &Headline,
         context: Context,
     ) -> Option<Refusal> {
-        let Some(author) = self.by_run.get(&(message.origin, message.epoch)) else {
-            let room = context.joined || self.strangers.has_room(now, message, context);
-            return (!room || self.by_run.is_full()).then_some(Refusal::Stranger);
+        let Some(author) = self.by_id.get(&(message.origin, message.epoch)) else {
+            let is_allowed = context.is_from_author || self.strangers.allows(now, message, context);
+            return (!is_allowed || self.by_id.is_full()).then_some(Refusal::Stranger);
         };
-        // Beacons have a limit of their own. If their numbers counted, a member could use up a number at one neighbour first,
-        // which would then miss the beacon that everybody else hears.
+        // Beacons have their own limit and skip the replay check. Otherwise an attacker could use up a sequence
+        // number at one neighbour, which would then refuse a beacon that everybody else accepts.
         let is_numbered = message.kind != Kind::Beacon;
         if is_numbered && author.window.has(message.sequence) != Some(false) {
             Some(Refusal::Repeated)
-        } else if author.left(now, self.rates, context.asked) < 1.0 {
+        } else if author.tokens(now, self.rates, context.asked) < 1.0 {
             Some(Refusal::OverRate)
         } else {
             None
         }
     }
 
-    /// Counts a message that was not refused. Returns whether its author is new.
+    /// Records an accepted message. Returns whether its author is new.
     pub(super) fn note(&mut self, now: Mono, message: &Headline, context: Context) -> bool {
         let asked = context.asked;
-        let run = (message.origin, message.epoch);
-        if let Some(author) = self.by_run.get_mut(&run) {
+        let id = (message.origin, message.epoch);
+        if let Some(author) = self.by_id.get_mut(&id) {
             author.note(now, self.rates, message.sequence, asked);
             return false;
         }
         let mut author = Author {
-            left: self.rates.map(|rate| rate.burst),
+            tokens: self.rates.map(|rate| rate.burst),
             heard: now.into(),
             window: LongWindow::new(),
         };
         author.note(now, self.rates, message.sequence, asked);
         self.expire(now);
-        self.by_run.insert(now, run, author);
+        self.by_id.insert(now, id, author);
         self.strangers.accept(now, message, context);
         true
     }
 
-    /// Remembers that a neighbour has this message of a new author. That counts when others bring it too.
-    pub(super) fn wait_for(&mut self, message: &Headline, context: Context) {
-        self.strangers.wait_for(message, context);
+    /// Remembers a stranger's refused message, so that it counts as backing if another neighbour sends it too.
+    pub(super) fn remember_refused(&mut self, message: &Headline, context: Context) {
+        self.strangers.remember_refused(message, context);
     }
 
-    /// Charges a neighbour for a message that was refused for no fault of its author. `neighbors` is how many
-    /// we have. Returns whether this one is to blame for bringing too much.
+    /// Charges a link for a refused message, and returns whether to penalize it. `neighbors` is our number of
+    /// neighbours.
     pub(super) fn charge(
         &mut self,
         now: Mono,
@@ -185,20 +191,20 @@ impl Authors {
 
 impl Author {
     fn note(&mut self, now: Mono, rates: [Rate; 2], sequence: u64, asked: bool) {
-        self.left = [false, true].map(|of| {
-            let left = self.left(now, rates, of);
-            if of == asked { left - 1.0 } else { left }
+        self.tokens = [false, true].map(|of| {
+            let tokens = self.tokens(now, rates, of);
+            if of == asked { tokens - 1.0 } else { tokens }
         });
         self.heard = now.into();
         self.window.note(sequence);
     }
 
-    fn left(&self, now: Mono, [unasked, pulled]: [Rate; 2], asked: bool) -> f32 {
+    fn tokens(&self, now: Mono, [pushed, pulled]: [Rate; 2], asked: bool) -> f32 {
         let passed = now.saturating_sub(self.heard.into());
         if asked {
-            pulled.refill(self.left[1], passed)
+            pulled.refill(self.tokens[1], passed)
         } else {
-            unasked.refill(self.left[0], passed)
+            pushed.refill(self.tokens[0], passed)
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Broadcasts kept for others: a member that missed one can ask for it, and neighbours compare what they have.
+//! Stores recent broadcasts, so that neighbours can pull the ones that they missed. Digests are computed from this
+//! cache.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -11,20 +12,20 @@ use crate::expiring_map::ExpiringMap;
 use crate::message::{LinkId, Signed, prefix};
 use crate::time::Mono;
 
-/// Messages, bytes and age at most.
-pub(super) const MESSAGES: u32 = 4096;
-const BYTES: usize = 1 << 20;
-pub(super) const AGE: Duration = Duration::from_secs(300);
+/// The limits of the cache. When one is reached, the oldest messages are evicted.
+pub(super) const MAX_ENTRIES: u32 = 4096;
+const MAX_BYTES: usize = 1 << 20;
+pub(super) const MAX_AGE: Duration = Duration::from_secs(300);
 
 #[derive(Debug)]
 struct Entry {
     hops: u8,
     is_extension: bool,
-    /// The link that it came along.
+    /// The link on which the message arrived, or `None` for our own.
     link: Option<LinkId>,
-    /// A copy of the message's time. With it, a digest need not fetch thousands of messages from memory.
+    /// A copy of the message's timestamp, so that a digest need not follow thousands of pointers.
     time_ms: u64,
-    /// `None` if it is of no use to others any more.
+    /// `None` after [`Cache::remove`].
     message: Option<Arc<Signed>>,
 }
 
@@ -47,7 +48,7 @@ pub(super) type Span = (u64, u64);
 impl Cache {
     pub(super) fn new() -> Self {
         Self {
-            entries: ExpiringMap::new(MESSAGES, AGE),
+            entries: ExpiringMap::new(MAX_ENTRIES, MAX_AGE),
             bytes: 0,
         }
     }
@@ -56,7 +57,7 @@ impl Cache {
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
         self.entries.check("kept messages");
-        assert!(self.bytes <= BYTES, "bytes of kept messages");
+        assert!(self.bytes <= MAX_BYTES, "bytes of kept messages");
     }
 
     pub(super) fn insert(
@@ -76,7 +77,7 @@ impl Cache {
             message: Some(Arc::clone(message)),
         };
         self.bytes = self.bytes.saturating_add(entry.size());
-        while (self.entries.is_full() || self.bytes > BYTES)
+        while (self.entries.is_full() || self.bytes > MAX_BYTES)
             && let Some(oldest) = self.entries.pop_oldest()
         {
             self.bytes = self.bytes.saturating_sub(oldest.size());
@@ -91,7 +92,7 @@ impl Cache {
         self.entries.expire(now);
     }
 
-    /// Drops a message that is of no use to others any more.
+    /// Drops a message that neighbours should no longer get.
     pub(super) fn remove(&mut self, id: &MessageId) {
         if let Some(entry) = self.entries.get_mut(id) {
             self.bytes = self.bytes.saturating_sub(entry.size());
@@ -103,28 +104,29 @@ impl Cache {
         self.entries.get(id)?.link
     }
 
-    /// A message and how many links it had travelled along when it came.
+    /// Returns the hop count with which a message arrived, and the message.
     pub(super) fn get(&self, id: &MessageId) -> Option<(u8, &Arc<Signed>)> {
         let entry = self.entries.get(id)?;
         Some((entry.hops, entry.message.as_ref()?))
     }
 
-    /// The messages from this time on, by their authors' clocks.
+    /// The messages whose timestamps are `from_ms` or later.
     pub(super) fn since(&self, from_ms: u64) -> impl Iterator<Item = &Arc<Signed>> {
         let dated = (self.entries.values()).filter(move |entry| entry.time_ms >= from_ms);
         dated.filter_map(|entry| entry.message.as_ref())
     }
 
-    /// If messages make room for others: a time from which on a neighbour, too, will still have them all.
-    pub(super) fn whole_from_ms(&self) -> Option<u64> {
+    /// If the cache is nearly full, returns a timestamp from its middle. A neighbour is unlikely to have evicted
+    /// any later message.
+    pub(super) fn comparable_from_ms(&self) -> Option<u64> {
         let count = self.entries.values().count();
-        let is_full = self.entries.is_full() || self.bytes > BYTES / 4 * 3;
-        // The earliest of several, because an author's clock may be ahead.
+        let is_full = self.entries.is_full() || self.bytes > MAX_BYTES / 4 * 3;
+        // Take the earliest of several timestamps, because an author's clock may be ahead.
         let middle = self.entries.values().skip(count / 2).take(count / 8);
         middle.map(|entry| entry.time_ms).min().filter(|_| is_full)
     }
 
-    /// The first ordered messages in a gap, as many as one IHAVE names.
+    /// The earliest ordered messages in a neighbour's gap, as many as fit into one IHAVE.
     pub(super) fn missed(&self, gap: &Missed) -> Vec<MessageId> {
         let dated = (self.entries.values()).filter(|entry| entry.time_ms >= gap.from_ms);
         let mut found: Vec<(u64, MessageId)> = dated
@@ -138,7 +140,7 @@ impl Cache {
         found.iter().take(MAX_MESSAGES).map(|(_, id)| *id).collect()
     }
 
-    /// The messages that a neighbour can have: with extensions or without.
+    /// A view of the cache that includes extensions only if the neighbour supports them.
     pub(super) const fn shared(&self, extensions: bool) -> Shared<'_> {
         Shared {
             entries: &self.entries,
@@ -155,7 +157,7 @@ pub(super) struct Shared<'a> {
 }
 
 impl Shared<'_> {
-    /// Times and ids of the messages in a window.
+    /// The timestamps and ids of the messages in a window.
     fn within(&self, span: Span) -> impl Iterator<Item = (u64, MessageId)> {
         let times = span.0..span.1;
         (self.entries.iter())
@@ -164,26 +166,26 @@ impl Shared<'_> {
             .map(|(id, entry)| (entry.time_ms, *id))
     }
 
-    /// The latest messages of a window, at most this many, and the part of the window that they are from.
+    /// Lists the latest `most` messages of a window. Also returns the part of the window that the list covers.
     pub(super) fn latest(&self, span: Span, most: usize) -> (Span, Vec<MessageId>) {
         let mut all: Vec<(u64, MessageId)> = self.within(span).collect();
         let mut start = span.0;
         if all.len() > most {
             all.sort_unstable_by_key(|(time, _)| Reverse(*time));
-            // What is as old as the first one too many belongs to the older part, unless all are.
+            // Cut between two timestamps, unless that would leave the list empty.
             let too_old = all.get(most).map_or(span.0, |(time, _)| *time);
             let listed = all.partition_point(|(time, _)| *time > too_old);
             start = too_old.saturating_add(u64::from(listed > 0));
             all.truncate(if listed > 0 { listed } else { most });
-            // They are pulled in this order.
+            // List the oldest first, because the neighbour pulls in this order.
             all.reverse();
         }
         let ids = all.into_iter().map(|(_, id)| id);
         ((start, span.1), ids.collect())
     }
 
-    /// How many messages there are in a window, and the exclusive or of the first 8 bytes of their ids.
-    pub(super) fn summary(&self, span: Span) -> (u32, u64) {
+    /// The number of messages in a window, and the XOR of the first 8 bytes of their ids.
+    pub(super) fn fingerprint(&self, span: Span) -> (u32, u64) {
         self.within(span).fold((0, 0), |(count, hash), (_, id)| {
             (count.saturating_add(1), hash ^ prefix(&id))
         })
@@ -198,7 +200,7 @@ mod tests {
     const ALWAYS: Span = (0, u64::MAX);
 
     #[test]
-    fn a_message_that_is_kept_again_takes_its_room_once() {
+    fn a_message_that_is_kept_again_takes_its_space_once() {
         let mut cache = Cache::new();
         let message = message(1, 1000);
         for _ in 0..2000 {
@@ -209,21 +211,24 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_messages_make_room() {
+    fn the_oldest_messages_make_space() {
         let mut cache = Cache::new();
-        let most = u64::from(MESSAGES);
+        let most = u64::from(MAX_ENTRIES);
         for at in 0..most + 10 {
             cache.insert(Mono::ZERO, 1, None, &message(at, 10));
         }
-        assert_eq!(cache.shared(true).summary(ALWAYS).0, MESSAGES);
+        assert_eq!(cache.shared(true).fingerprint(ALWAYS).0, MAX_ENTRIES);
         assert!(cache.get(&message(9, 10).id).is_none());
         assert!(cache.get(&message(10, 10).id).is_some());
         for at in 0..20 {
             cache.insert(Mono::ZERO, 1, None, &message(2 * most + at, 100 << 10));
         }
-        assert!(cache.bytes <= BYTES);
-        cache.expire(AGE);
-        assert_eq!((cache.shared(true).summary(ALWAYS).0, cache.bytes), (0, 0));
+        assert!(cache.bytes <= MAX_BYTES);
+        cache.expire(MAX_AGE);
+        assert_eq!(
+            (cache.shared(true).fingerprint(ALWAYS).0, cache.bytes),
+            (0, 0)
+        );
     }
 
     #[test]
@@ -273,15 +278,15 @@ mod tests {
             theirs.insert(Mono::ZERO, 1, None, &message(9 - at, 10));
         }
         assert_eq!(
-            ours.shared(true).summary(ALWAYS),
-            theirs.shared(true).summary(ALWAYS),
+            ours.shared(true).fingerprint(ALWAYS),
+            theirs.shared(true).fingerprint(ALWAYS),
             "in any order"
         );
         theirs.insert(Mono::ZERO, 1, None, &message(10, 10));
         assert_ne!(
-            ours.shared(true).summary(ALWAYS),
-            theirs.shared(true).summary(ALWAYS)
+            ours.shared(true).fingerprint(ALWAYS),
+            theirs.shared(true).fingerprint(ALWAYS)
         );
-        assert_eq!(ours.shared(true).summary((0, 0)), (0, 0));
+        assert_eq!(ours.shared(true).fingerprint((0, 0)), (0, 0));
     }
 }

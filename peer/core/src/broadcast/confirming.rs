@@ -1,4 +1,5 @@
-//! The frames with which neighbours are asked to confirm our broadcasts. [`handover`](super::handover) keeps the results.
+//! Sends the PINGs and IHAVEs that get our broadcasts confirmed. [`handover`](super::handover) explains the terms
+//! and tracks the results.
 
 use std::time::Duration;
 
@@ -7,19 +8,19 @@ use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::handover::Witness;
-use super::outgoing::may_have;
+use super::outgoing::understands;
 use super::{Broadcast, Output, send};
 use crate::message::{Class, LinkId};
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
 
-/// A leaving member hands on messages of this age, in milliseconds, if their authors have left.
-const ORPHAN_AGE_MS: u64 = 15_000;
+/// An *orphan* is a message whose author has left. A leaving member hands over the orphans up to this age.
+const MAX_ORPHAN_AGE_MS: u64 = 15_000;
 
-/// The most such messages. Each IHAVE of them costs a round trip.
+/// The most orphans that are handed over. Each IHAVE of them costs a round trip.
 const MAX_ORPHANS: usize = 4 * MAX_MESSAGES;
 
-/// The neighbour at the other end of a link that is up.
+/// Describes a neighbour as a witness. Returns `None` unless its link is up.
 pub(super) fn witness(now: Now, neighbors: &Neighbors, id: LinkId) -> Option<Witness> {
     let link = neighbors.get(id)?;
     let its_time_ms = neighbors.wall_ms_at(now, id).unwrap_or(now.wall_ms);
@@ -27,15 +28,15 @@ pub(super) fn witness(now: Now, neighbors: &Neighbors, id: LinkId) -> Option<Wit
     Some(Witness {
         link: id,
         peer: link.peer,
-        // Its clock may have been set since it started.
+        // The neighbour's clock may have been adjusted, but it certainly started before the link came up.
         started: now.mono.saturating_sub(uptime).min(link.up_since()?),
     })
 }
 
 impl Broadcast {
-    /// Asks the neighbours whether our latest broadcasts have arrived, if it is time.
-    pub(super) fn ask_for_arrivals(&mut self, clocks: Now, neighbors: &Neighbors) {
-        if let Some((token, links)) = self.handover.ask(clocks.mono) {
+    /// Sends a PING to confirm our latest broadcasts, if one is due.
+    pub(super) fn request_confirmation(&mut self, clocks: Now, neighbors: &Neighbors) {
+        if let Some((token, links)) = self.handover.take_due_ping(clocks.mono) {
             self.out.push(Output::Send {
                 links,
                 frame: neighbors.ping(clocks, token).into(),
@@ -44,12 +45,13 @@ impl Broadcast {
         }
     }
 
-    /// Tells a neighbour of our messages whose copies are all lost. What it does not ask for, it has.
+    /// Announces the tracked messages that have no copy in flight. The neighbour pulls those that it lacks, and a
+    /// later PONG confirms them all.
     pub(super) fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
         let stranded = self.handover.stranded(link);
         let kept = stranded.filter(|id| {
             let message = self.cache.get(id);
-            message.is_some_and(|(_, message)| may_have(neighbors, link, message))
+            message.is_some_and(|(_, message)| understands(neighbors, link, message))
         });
         let ids: Vec<MessageId> = kept.take(MAX_MESSAGES).collect();
         for id in &ids {
@@ -60,7 +62,8 @@ impl Broadcast {
         }
     }
 
-    /// Offers the stranded messages to the best neighbour. The one that has `lost` them is asked only if there is no other.
+    /// Offers the stranded messages to one neighbour. It prefers a reliable one, and then any but the link that
+    /// `lost` them.
     pub(super) fn offer_to_next(&mut self, now: Mono, neighbors: &Neighbors, lost: Option<LinkId>) {
         let unreliable = self.handover.unreliable();
         let links = neighbors.mesh_links();
@@ -81,7 +84,7 @@ impl Broadcast {
         self.offer_to_next(now, neighbors, None);
     }
 
-    /// We have said goodbye. Takes on the recent messages of authors that have left, and sends a PING to every neighbour.
+    /// Adopts the recent orphans, and sends a PING to every neighbour. Call this after our goodbye.
     pub(crate) fn ask_before_leaving(
         &mut self,
         clocks: Now,
@@ -91,7 +94,7 @@ impl Broadcast {
         let links: Vec<LinkId> = neighbors.mesh_links().map(|(id, _)| id).collect();
         let recent = self
             .cache
-            .since(clocks.wall_ms.saturating_sub(ORPHAN_AGE_MS));
+            .since(clocks.wall_ms.saturating_sub(MAX_ORPHAN_AGE_MS));
         let orphans = recent.filter(|it| {
             let may_be_lacking = it.kind == Kind::Broadcast || self.large.is_only_here(&it.id);
             it.origin != neighbors.me() && has_left(it.origin) && may_be_lacking
@@ -103,8 +106,8 @@ impl Broadcast {
         {
             self.handover.adopt(clocks.mono, message);
         }
-        // They are offered to the first neighbour that answers.
-        let token = self.handover.ask_last(clocks.mono, &links);
+        // The orphans are offered to the first reliable neighbour that answers.
+        let token = self.handover.ping_after_goodbye(clocks.mono, &links);
         if links.is_empty() {
             return;
         }

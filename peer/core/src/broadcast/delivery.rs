@@ -1,19 +1,20 @@
-//! Delivery: what the [order](super::order) needs from large messages and from neighbours, and what the driver may ask of it.
+//! Connects [`order`](super::order) to the rest of the protocol: feeds it completed large messages, exchanges
+//! MISSED frames about gaps, and exposes it to the driver.
 
 use std::sync::Arc;
 
 use easypeers_proto::wire::frame::{Chunk, IHave, Missed};
 use easypeers_proto::{MessageId, PeerId};
 
-use super::order::{Delivered, Whole};
-use super::{Broadcast, Output, is_current, send};
+use super::order::{Complete, Delivered};
+use super::{Broadcast, Output, send, supports_extensions};
 use crate::count::add;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
 
 impl Broadcast {
-    /// A piece has arrived. A message that is whole with it takes its place in the order.
+    /// Handles a received piece. If that completes a message, the message is delivered in its author's order.
     pub(super) fn on_chunk(&mut self, clocks: Now, neighbors: &Neighbors, chunk: Chunk) {
         let now = clocks.mono;
         let manifest = self.large.manifest(&chunk.message).map(Arc::clone);
@@ -33,12 +34,12 @@ impl Broadcast {
                     data,
                 } => {
                     let data = Some(data);
-                    let whole = Whole {
+                    let complete = Complete {
                         message,
                         hops,
                         data,
                     };
-                    self.order.on_whole(clocks, whole, &mut self.out);
+                    self.order.on_complete(clocks, complete, &mut self.out);
                 }
                 output => self.out.push(output),
             }
@@ -48,23 +49,23 @@ impl Broadcast {
         }
     }
 
-    /// Gives up messages that others have waited for too long, and asks for the rest.
+    /// Skips the gaps that have timed out, and sends the MISSED frames that are due.
     pub(super) fn ask_for_gaps(&mut self, clocks: Now, neighbors: &Neighbors) {
         for (waiting, missed) in self.order.on_timeout(clocks, &mut self.out) {
             if self.traffic.is_overloaded(clocks.mono) {
                 self.missing.on_gap(clocks.mono);
             }
-            // The neighbour that brought a message most likely has those before it.
+            // The neighbour that sent us a message is the most likely to have its predecessors.
             let brought = self.cache.link(&waiting);
             let links = neighbors.mesh_links().map(|(id, _)| id);
-            let able = links.filter(|id| is_current(neighbors, *id));
+            let able = links.filter(|id| supports_extensions(neighbors, *id));
             let link = able.max_by_key(|id| Some(*id) == brought);
             self.additions
                 .extend(link.map(|link| (vec![link], missed.into())));
         }
     }
 
-    /// A neighbour asks what we have of a gap.
+    /// Answers MISSED by announcing the cached messages that fall into the neighbour's gap.
     pub(crate) fn on_missed(&mut self, link: LinkId, missed: &Missed) {
         let ids = self.cache.missed(missed);
         if !ids.is_empty() {
@@ -86,7 +87,7 @@ impl Broadcast {
     }
 
     pub(crate) fn leave(&mut self, now: Now, neighbors: &Neighbors) {
-        self.send_last(now, neighbors);
+        self.push_final_messages(now, neighbors);
         self.order.release_all(now, &mut self.out);
     }
 

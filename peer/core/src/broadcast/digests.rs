@@ -1,10 +1,10 @@
-//! Digests: neighbours compare what they have, when they meet and then twice a minute, and pull what they
-//! miss. A partition that has healed catches up this way, and a newcomer that wants it gets what was said before it
-//! came.
+//! Anti-entropy: neighbours compare their caches when their link comes up and then twice a minute, and pull what
+//! they lack. This resynchronises a room after a partition, and gives a newcomer the history that it asks for.
 //!
-//! The side that made the offer sends DIGEST: a window of time, the number of messages in it and a hash over their
-//! ids. The other side says nothing if its own are the same. Else it lists the latest of its ids, and each side pulls what
-//! it misses. If the list does not reach back to the start of the window, the older part is compared a second later.
+//! The side that offered the link sends DIGEST with a window of time, the number of messages in it and a hash of
+//! their ids. The other side stays silent if its cache matches. Otherwise it lists its latest ids, and each side
+//! pulls what it lacks. If the list does not reach back to the start of the window, the older part is compared a
+//! second later.
 
 use std::time::Duration;
 
@@ -12,54 +12,56 @@ use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::{Digest, MAX_DIGEST};
 
 use super::cache::{self, Cache, Shared, Span};
-use super::order::Since;
-use super::{Output, is_current, send};
+use super::order::Cutoffs;
+use super::{Output, send, supports_extensions};
 use crate::map::Map;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now, Short, ms};
 
-/// Between two comparisons.
-pub(super) const INTERVAL: Duration = Duration::from_secs(30);
+/// The usual time between two comparisons on one link.
+pub(super) const DIGEST_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Time between two comparisons while many new authors speak. They push older messages out of the cache sooner.
-const CROWDED: Duration = Duration::from_secs(10);
+/// The time between two comparisons during a surge of new authors, whose messages evict others from the cache
+/// sooner.
+const SURGE_DIGEST_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Younger messages may still be on their way, even without overload.
-const FRESH_MS: u64 = 2000;
+/// Younger messages are not compared, because they may still be in flight even without overload.
+const MIN_COMPARED_AGE_MS: u64 = 2000;
 
-/// After the first comparison of a link, for what was too young then.
-const AGAIN: Duration = Duration::from_secs(3);
+/// The time until a link's second comparison, which covers the messages that were too young for the first.
+const SECOND_DIGEST_DELAY: Duration = Duration::from_secs(3);
 
-/// Comparisons of one neighbour are answered no faster.
-const SPACING: Duration = Duration::from_secs(1);
+/// The shortest time between two of our replies to one neighbour.
+const MIN_REPLY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The comparisons of one link.
+/// The state of the comparisons on one link.
 #[derive(Debug, Default)]
-struct Compared {
-    /// When we compare next. Only the side that made the offer does.
+struct Comparison {
+    /// When we send the next digest. It is `None` unless we offered the link.
     due: Option<Short>,
     /// The window that we asked about, or are about to ask about. Empty once it is answered.
     asked: Span,
-    /// The window of the question before, if that is unanswered. On a slow link, its answer arrives after the next question.
+    /// The window of the previous digest, if it is unanswered. On a slow link, its reply arrives after we have sent
+    /// the next digest.
     asked_before: Span,
-    /// It is the older part of a window whose later part was compared.
+    /// `asked` is the remainder of a partly compared window, and has not been sent yet.
     is_older_part: bool,
     answered: Option<Short>,
 }
 
-/// What a digest calls for.
+/// What the caller must do about a received digest.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Called {
+pub(super) enum DigestAction {
     /// Nothing.
     Nothing,
-    /// The neighbour has answered our question. Both lists cover the same window of time.
-    Level {
+    /// Reconcile our list with the one in the neighbour's reply. Both cover the same window of time.
+    Reconcile {
         ours: Vec<MessageId>,
         theirs: Vec<MessageId>,
     },
-    /// It answers what we have not asked.
-    Penalty,
+    /// Penalize the neighbour, whose reply matches no request of ours.
+    Penalize,
 }
 
 /// The comparisons with all neighbours.
@@ -67,9 +69,9 @@ pub(super) enum Called {
 pub(super) struct Digests {
     /// When we started, in milliseconds since 1970.
     started_ms: u64,
-    /// How much from before the start is wanted.
+    /// How far before our start the application wants messages.
     history: Duration,
-    links: Map<LinkId, Compared>,
+    links: Map<LinkId, Comparison>,
 }
 
 impl Digests {
@@ -92,40 +94,41 @@ impl Digests {
         due.min().map(Mono::from)
     }
 
-    /// The window that matters to us: not before we came, or as much earlier as the application wants.
+    /// The window to compare. It leaves out messages that have expired, precede the wanted history, or may be in
+    /// flight.
     fn span(&self, now: Now, delay: Duration) -> Span {
         let wall = now.wall_ms;
-        let kept = wall.saturating_sub(ms(cache::AGE));
-        let wanted = Since::new(now, self.started_ms, self.history).history_ms;
-        let fresh = FRESH_MS.max(ms(delay));
+        let kept = wall.saturating_sub(ms(cache::MAX_AGE));
+        let wanted = Cutoffs::new(now, self.started_ms, self.history).history_ms;
+        let fresh = MIN_COMPARED_AGE_MS.max(ms(delay));
         (kept.max(wanted), wall.saturating_sub(fresh))
     }
 
-    /// A mesh link is up.
+    /// Registers a new mesh link, and schedules its first comparison if we offered it.
     pub(super) fn add_link(&mut self, now: Mono, neighbors: &Neighbors, id: LinkId) {
         let offered = neighbors.get(id).is_some_and(|link| link.offered);
-        let compared = Compared {
+        let comparison = Comparison {
             due: offered.then_some(now.into()),
-            ..Compared::default()
+            ..Comparison::default()
         };
-        self.links.insert(id, compared);
+        self.links.insert(id, comparison);
     }
 
     pub(super) fn forget_link(&mut self, link: LinkId) {
         self.links.remove(&link);
     }
 
-    /// Asks the neighbours whose turn it is.
+    /// Sends the digests that are due.
     pub(super) fn on_timeout(
         &mut self,
         clocks: Now,
         neighbors: &Neighbors,
         cache: &mut Cache,
-        (is_crowded, is_busy, delay): (bool, bool, Duration),
+        (has_surge, is_busy, delay): (bool, bool, Duration),
         out: &mut Vec<Output>,
     ) {
         let now = clocks.mono;
-        let is_due = |link: &Compared| link.due.is_some_and(|due| Mono::from(due) <= now);
+        let is_due = |link: &Comparison| link.due.is_some_and(|due| Mono::from(due) <= now);
         if !self.links.values().any(is_due) {
             return;
         }
@@ -136,22 +139,22 @@ impl Digests {
                 continue;
             }
             let up = neighbors.get(*id).and_then(|link| link.up_since());
-            let young = up.is_some_and(|up| now < up + AGAIN);
-            let pause = match (young, is_crowded) {
-                (true, _) => AGAIN,
-                (false, true) => CROWDED,
-                (false, false) => INTERVAL,
+            let young = up.is_some_and(|up| now < up + SECOND_DIGEST_DELAY);
+            let interval = match (young, has_surge) {
+                (true, _) => SECOND_DIGEST_DELAY,
+                (false, true) => SURGE_DIGEST_INTERVAL,
+                (false, false) => DIGEST_INTERVAL,
             };
-            link.due = Some((now + pause).into());
+            link.due = Some((now + interval).into());
             if !std::mem::take(&mut link.is_older_part) {
-                // Two members of a busy room never keep the same oldest messages.
-                let recent = (is_busy && !is_crowded && !young).then(|| cache.whole_from_ms());
+                // In a busy room, two caches never agree on their oldest messages, so compare only the newer half.
+                let recent = (is_busy && !has_surge && !young).then(|| cache.comparable_from_ms());
                 link.asked_before = link.asked;
                 link.asked = (recent.flatten().unwrap_or(0).max(whole.0), whole.1);
             }
             let (from_ms, to_ms) = link.asked;
-            let shared = cache.shared(is_current(neighbors, *id));
-            let (count, xor_hash) = shared.summary(link.asked);
+            let shared = cache.shared(supports_extensions(neighbors, *id));
+            let (count, xor_hash) = shared.fingerprint(link.asked);
             let digest = Digest {
                 from_ms,
                 to_ms,
@@ -164,7 +167,7 @@ impl Digests {
         }
     }
 
-    /// A neighbour asks what we have, or answers.
+    /// Handles a neighbour's digest, or its reply to ours.
     pub(super) fn on_digest(
         &mut self,
         now: Mono,
@@ -172,10 +175,10 @@ impl Digests {
         id: LinkId,
         digest: Digest,
         out: &mut Vec<Output>,
-    ) -> Called {
+    ) -> DigestAction {
         let span = (digest.from_ms, digest.to_ms);
         let Some(link) = self.links.get_mut(&id) else {
-            return Called::Nothing;
+            return DigestAction::Nothing;
         };
         if digest.reply {
             let fits = |(start, end): Span| {
@@ -184,27 +187,27 @@ impl Digests {
             let (start, end) = if !link.is_older_part && fits(link.asked) {
                 std::mem::take(&mut link.asked)
             } else if fits(std::mem::take(&mut link.asked_before)) {
-                // The present question covers the older part of that window.
+                // Our newer digest covers the older part of that window.
                 (0, 0)
             } else {
-                return Called::Penalty;
+                return DigestAction::Penalize;
             };
             let (part, ours) = cache.latest(span, MAX_DIGEST);
             if start < part.0 && part.0 < end {
                 link.asked = (start, part.0);
                 link.is_older_part = true;
-                link.due = Some((now + SPACING).into());
+                link.due = Some((now + MIN_REPLY_INTERVAL).into());
             }
-            return Called::Level {
+            return DigestAction::Reconcile {
                 ours,
                 theirs: digest.ids,
             };
         }
-        let rested = link
+        let may_reply = link
             .answered
-            .is_none_or(|last| now >= Mono::from(last) + SPACING);
-        if !rested || cache.summary(span) == (digest.count, digest.xor_hash) {
-            return Called::Nothing;
+            .is_none_or(|last| now >= Mono::from(last) + MIN_REPLY_INTERVAL);
+        if !may_reply || cache.fingerprint(span) == (digest.count, digest.xor_hash) {
+            return DigestAction::Nothing;
         }
         link.answered = Some(now.into());
         let ((from_ms, _), ids) = cache.latest(span, MAX_DIGEST);
@@ -215,7 +218,7 @@ impl Digests {
             ..digest
         };
         out.push(send(id, reply));
-        Called::Nothing
+        DigestAction::Nothing
     }
 }
 
@@ -257,18 +260,18 @@ mod tests {
         let question = digest(&mut out);
         assert_eq!(
             digests.on_digest(now, theirs.shared(true), link, question.clone(), &mut out),
-            Called::Nothing
+            DigestAction::Nothing
         );
         assert!(out.is_empty());
-        // Of the neighbour's last minutes.
+        // Only the neighbour has this message from before our start.
         let missed = message(1_000_000_000 - 5_000, 10);
         theirs.insert(Mono::ZERO, 1, None, &missed);
         digests.on_digest(now, theirs.shared(true), link, question, &mut out);
         let reply = digest(&mut out);
-        let called = digests.on_digest(now, ours.shared(true), link, reply.clone(), &mut out);
-        assert!(matches!(called, Called::Level { theirs, .. } if theirs == [missed.id]));
-        let called = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
-        assert_eq!(called, Called::Penalty, "it was not asked again");
+        let action = digests.on_digest(now, ours.shared(true), link, reply.clone(), &mut out);
+        assert!(matches!(action, DigestAction::Reconcile { theirs, .. } if theirs == [missed.id]));
+        let action = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
+        assert_eq!(action, DigestAction::Penalize, "it was not asked again");
     }
 
     #[test]
@@ -294,7 +297,8 @@ mod tests {
         });
         let penalties = [first.clone(), first, second].map(|reply| {
             let now = Duration::from_secs(7);
-            digests.on_digest(now, cache.shared(true), link, reply, &mut out) == Called::Penalty
+            digests.on_digest(now, cache.shared(true), link, reply, &mut out)
+                == DigestAction::Penalize
         });
         assert_eq!(penalties, [false, true, false]);
     }
@@ -317,7 +321,9 @@ mod tests {
         }
         let mut now = Duration::from_secs(210);
         let everything = (0, u64::MAX);
-        while ours.shared(true).summary(everything) != theirs.shared(true).summary(everything) {
+        while ours.shared(true).fingerprint(everything)
+            != theirs.shared(true).fingerprint(everything)
+        {
             assert!(now < Duration::from_secs(220), "a second for each part");
             let clocks = Now {
                 mono: now,
@@ -327,9 +333,9 @@ mod tests {
             let question = digest(&mut out);
             digests.on_digest(now, theirs.shared(true), link, question, &mut out);
             let reply = digest(&mut out);
-            let called = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
-            let Called::Level { theirs: listed, .. } = called else {
-                panic!("{called:?}");
+            let action = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
+            let DigestAction::Reconcile { theirs: listed, .. } = action else {
+                panic!("{action:?}");
             };
             let missed = listed.iter().filter(|id| ours.get(id).is_none());
             for id in missed.copied().collect::<Vec<_>>() {

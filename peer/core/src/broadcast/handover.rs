@@ -1,11 +1,17 @@
-//! Our own broadcasts, until a neighbour that stays in the room has vouched for them.
+//! Tracks our own broadcasts until they are safe with another member, so that flushing and closing know how long to
+//! wait.
 //!
-//! A neighbour that answers a PING has everything that was sent along its link before, because the PING is as little
-//! urgent as the largest of these messages. A neighbour that has a whole large broadcast says so itself.
-//! If that neighbour says goodbye soon afterwards, the message waits again. `peer::departure` has an example.
+//! Broadcasts have no acknowledgement of their own. We send a PING behind them, at the priority of the least urgent
+//! one, so the PONG *confirms* everything sent along that link before. A large broadcast is confirmed by an empty
+//! request for pieces.
 //!
-//! Invariants: time alone ends nothing here, so the application learns of every message that was not received. What one
-//! neighbour does says nothing about the copies that others have, and counts as progress only where a message arrives.
+//! A neighbour that confirms a message is a *witness*. It also *vouches* for the message, which ends the wait,
+//! unless it is *unreliable* (leaving, or not yet linked to the rest of the room) or started too late to deliver
+//! it. If the voucher says goodbye soon afterwards, the message waits again. `peer::departure` has an example.
+//!
+//! Invariants: a waiting message never times out here, so the application learns of every message that was not
+//! received. One neighbour's behaviour does not affect the copies sent to others, and a PONG counts as progress
+//! only if it vouches for a message.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,99 +26,99 @@ use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
-/// Messages remembered: those of 15 s at the usual rate. When there are more, the later ones show whether the oldest have
-/// arrived.
-const OURS: usize = 1024;
+/// The most messages that are tracked: 15 s at the default rate. Beyond that the oldest are forgotten, since
+/// confirming a later message implies them.
+const MAX_TRACKED_MESSAGES: usize = 1024;
 
-/// How often the neighbours are asked while messages are sent. After a pause every message is followed by a question,
-/// because the neighbour may leave as soon as it has read it.
-const QUESTIONS: Rate = Rate::new(1.0, 10.0);
+/// The rate of PINGs while we send messages. The burst lets a PING follow each message after a pause, because the
+/// neighbour may leave as soon as it has read the message.
+const PING_RATE: Rate = Rate::new(1.0, 10.0);
 
-/// Time between two questions while the application waits for an answer.
-const HURRIED: Duration = Duration::from_millis(200);
+/// The longest time between two PINGs for new messages while the application waits for confirmation.
+const HURRIED_PING_INTERVAL: Duration = Duration::from_millis(200);
 
-/// After this many bytes there is a question in any case. On a slow link the answers show that messages arrive one after
-/// the other.
-const BYTES: usize = 64 << 10;
+/// After this many bytes a PING is sent regardless of the rate, so that progress is visible on a slow link.
+const MAX_BYTES_BETWEEN_PINGS: usize = 64 << 10;
 
-/// Time for an answer. The question may have been lost with its link.
-const AGAIN: Duration = Duration::from_secs(5);
+/// How long we wait for a PONG before we repeat the PING, which may have been lost with its link.
+const PONG_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a neighbour must stay after it has vouched for a message. By then it has passed the message on.
-const VOUCHER_STAY: Duration = Duration::from_secs(5);
+/// How long a neighbour must stay after it has vouched for a message. By then it has forwarded the message.
+const MIN_VOUCHER_STAY: Duration = Duration::from_secs(5);
 
 /// A neighbour that confirms a message.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Witness {
     pub(super) link: LinkId,
     pub(super) peer: PeerId,
-    /// When it started. It hides earlier messages from its application.
+    /// When the neighbour started, by our clock. It does not deliver earlier messages to its application.
     pub(super) started: Mono,
 }
 
-/// A message that went along a link.
+/// The copy of a message that was sent along one link.
 #[derive(Debug)]
 struct SentCopy {
     link: LinkId,
-    /// An answer to a question with this number or a later one confirms it.
-    number: u64,
-    /// The neighbour has asked for it since. It can do so once, or it would never confirm anything.
-    again: bool,
+    /// A PONG with this token or a higher one confirms the copy.
+    min_token: u64,
+    /// The copy was sent a second time. Only that repetition raises `min_token`, or constant pulls could prevent
+    /// any confirmation.
+    was_resent: bool,
     witness: Option<Witness>,
 }
 
 impl SentCopy {
-    const fn new(link: LinkId, number: u64) -> Self {
+    const fn new(link: LinkId, min_token: u64) -> Self {
         Self {
             link,
-            number,
-            again: false,
+            min_token,
+            was_resent: false,
             witness: None,
         }
     }
 }
 
-/// Who has had a message that nobody vouches for.
+/// How far a message without a voucher has got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach {
     Nobody,
-    /// Only neighbours that started after it was sent, so no application has seen it.
+    /// Only neighbours that started after it was sent have it, so no application has seen it.
     Latecomers,
-    /// A member that cannot vouch. That is enough if nobody stays in the room.
+    /// An unreliable member has it. That is enough if nobody stays in the room.
     Received,
-    /// It is the message of another member, who has left.
+    /// We adopted it from an author that has left.
     Orphan,
 }
 
 #[derive(Debug)]
-struct Ours {
+struct Tracked {
     id: MessageId,
-    /// Its pieces are fetched by the neighbours.
+    /// The message is a manifest, so a PONG does not confirm it.
     is_large: bool,
-    /// It is a plain message, and does not carry the values of a channel.
+    /// The message is an ordinary broadcast, and does not carry the values of a channel.
     is_plain: bool,
-    /// When it first went out, and when it last did.
+    /// When the message was first sent. `sent` also advances when it is resent, stranded or vouched for.
     published: Mono,
     sent: Mono,
     reach: Reach,
-    /// Where it went in whole, each link once.
+    /// At most one copy for each link.
     copies: Vec<SentCopy>,
 }
 
-impl Ours {
+impl Tracked {
     fn unanswered(&self) -> impl Iterator<Item = LinkId> {
         let copies = self.copies.iter().filter(|copy| copy.witness.is_none());
         copies.map(|copy| copy.link)
     }
 
-    fn is_under_way(&self) -> bool {
+    fn is_in_flight(&self) -> bool {
         self.unanswered().next().is_some()
     }
 
-    /// Notes who has the message, and returns a member that can vouch for it.
+    /// Updates `reach`, and returns a witness that can vouch for the message.
     fn find_voucher(&mut self, unreliable: &[PeerId]) -> Option<PeerId> {
         for witness in self.copies.iter().filter_map(|copy| copy.witness) {
-            // A channel needs no receiver.
+            // Only an ordinary broadcast must reach an application. For a channel's values, a latecomer will do.
             if self.is_plain && self.reach < Reach::Received && witness.started > self.published {
                 self.reach = Reach::Latecomers;
                 continue;
@@ -126,30 +132,31 @@ impl Ours {
     }
 }
 
-/// Our own broadcasts on their way to a first neighbour, oldest first.
+/// Our broadcasts that are not known to be safe yet, oldest first.
 #[derive(Debug)]
 pub(crate) struct Handover {
-    waiting: VecDeque<Ours>,
-    /// Messages for which a member has vouched lately. Their `sent` is the time of that.
-    vouched: VecDeque<(PeerId, Ours)>,
+    waiting: VecDeque<Tracked>,
+    /// Messages whose vouchers may still leave too soon. Their `sent` is the time of vouching.
+    vouched: VecDeque<(PeerId, Tracked)>,
     /// Members that cannot vouch.
     unreliable: Vec<PeerId>,
-    /// The token of the question that follows our goodbye, and the links that have not answered it.
-    last_question: (u64, Vec<LinkId>),
-    /// Copies sent so far, and how many there were at the last question.
-    sent: u64,
-    asked: u64,
-    asked_at: Mono,
-    questions: TokenBucket,
-    /// The neighbour that last confirmed a message, if that was after the last question. In a stream of messages only it is asked.
+    /// The token of the PING that follows our goodbye, and the links that have not answered it.
+    goodbye_ping: (u64, Vec<LinkId>),
+    /// A counter that rises with every send. Each PING carries its current value as the token.
+    send_count: u64,
+    last_token: u64,
+    pinged_at: Mono,
+    pings: TokenBucket,
+    /// The neighbour that last vouched, if it did so since the last PING. During a steady stream, only it is
+    /// pinged.
     witness: Option<LinkId>,
-    /// The last question went to that neighbour alone.
-    asked_one: bool,
-    /// The application waits for the answer to the next question.
+    /// The last PING went to that neighbour alone.
+    pinged_one: bool,
+    /// The application is waiting, so the next PING is sent early.
     is_hurried: bool,
-    /// Bytes sent since the last question.
+    /// Bytes sent since the last PING.
     bytes: usize,
-    /// When a neighbour last confirmed a small message, and when one last fetched something of a large one.
+    /// When a PONG last vouched for a message, and when a large message last made progress.
     confirmed: Mono,
     fetched: Mono,
 }
@@ -160,13 +167,13 @@ impl Handover {
             waiting: VecDeque::new(),
             vouched: VecDeque::new(),
             unreliable: Vec::new(),
-            last_question: (0, Vec::new()),
-            sent: 0,
-            asked: 0,
-            asked_at: Mono::ZERO,
-            questions: TokenBucket::full(Mono::ZERO, QUESTIONS),
+            goodbye_ping: (0, Vec::new()),
+            send_count: 0,
+            last_token: 0,
+            pinged_at: Mono::ZERO,
+            pings: TokenBucket::full(Mono::ZERO, PING_RATE),
             witness: None,
-            asked_one: false,
+            pinged_one: false,
             is_hurried: false,
             bytes: 0,
             confirmed: Mono::ZERO,
@@ -178,22 +185,22 @@ impl Handover {
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self, neighbors: &Neighbors) {
         let count = self.waiting.len().saturating_add(self.vouched.len());
-        assert!(count <= OURS, "own broadcasts on their way");
-        for ours in &self.waiting {
-            let links = ours.copies.iter().map(|copy| &copy.link);
+        assert!(count <= MAX_TRACKED_MESSAGES, "own broadcasts on their way");
+        for tracked in &self.waiting {
+            let links = tracked.copies.iter().map(|copy| &copy.link);
             assert!(neighbors.have(links), "links of own broadcasts");
             assert!(
-                ours.copies.len() <= neighbors.count(),
+                tracked.copies.len() <= neighbors.count(),
                 "links of own broadcasts"
             );
         }
     }
 
     /// When this message, or one before it, last made progress.
-    fn moved(&self, ours: &Ours) -> Mono {
-        ours.sent.max(match ours.is_large {
+    fn last_progress(&self, tracked: &Tracked) -> Mono {
+        tracked.sent.max(match tracked.is_large {
             true => self.fetched,
-            false if ours.is_under_way() => self.confirmed,
+            false if tracked.is_in_flight() => self.confirmed,
             false => Mono::ZERO,
         })
     }
@@ -203,68 +210,77 @@ impl Handover {
         let wanted = self
             .waiting
             .iter()
-            .filter(move |ours| ours.is_plain || !only_plain);
-        wanted.map(|ours| (ours.id, self.moved(ours)))
+            .filter(move |tracked| tracked.is_plain || !only_plain);
+        wanted.map(|tracked| (tracked.id, self.last_progress(tracked)))
     }
 
-    /// Those of them that a member has received, and whether we are the author of each.
+    /// The waiting messages that some member has received: each id, whether we are the author, and the last
+    /// progress.
     pub(crate) fn received(&self) -> impl Iterator<Item = (MessageId, bool, Mono)> {
         let received = self.waiting.iter().filter(|it| it.reach >= Reach::Received);
-        received.map(|it| (it.id, it.reach != Reach::Orphan, self.moved(it)))
+        received.map(|it| (it.id, it.reach != Reach::Orphan, self.last_progress(it)))
     }
 
-    /// Nobody stays in the room, so the messages that a member has received need no voucher.
+    /// Stops waiting for the messages that some member has received. Call this when nobody stays in the room to
+    /// vouch.
     pub(crate) fn release_received(&mut self) {
         self.waiting.retain(|it| it.reach < Reach::Received);
     }
 
-    /// The application has learned that these messages were not received. Those that no present member wants must not fail every later flush too.
+    /// Forgets messages that were reported to the application as not received, so that they do not fail every later
+    /// flush too. Those that have reached nobody are kept, because they may still arrive.
     pub(crate) fn on_reported(&mut self, ids: &[MessageId]) {
         (self.waiting).retain(|it| it.reach == Reach::Nobody || !ids.contains(&it.id));
     }
 
-    /// Small messages that are on their way to nobody, and have not been sent along this link.
+    /// The messages, except large ones, that have no copy in flight and have not been sent along this link.
     pub(super) fn stranded(&self, link: LinkId) -> impl Iterator<Item = MessageId> {
         let is_elsewhere = move |copy: &SentCopy| copy.witness.is_some() && copy.link != link;
-        let stranded = move |ours: &&Ours| !ours.is_large && ours.copies.iter().all(is_elsewhere);
-        self.waiting.iter().filter(stranded).map(|ours| ours.id)
+        let stranded =
+            move |tracked: &&Tracked| !tracked.is_large && tracked.copies.iter().all(is_elsewhere);
+        self.waiting
+            .iter()
+            .filter(stranded)
+            .map(|tracked| tracked.id)
     }
 
-    /// A message went out along these links.
+    /// Starts tracking a message that we have sent along these links.
     pub(super) fn sent(&mut self, now: Mono, message: &Signed, links: &[LinkId]) {
         self.bytes = self.bytes.saturating_add(message.bytes.len());
         self.add(now, message, links, Reach::Nobody);
     }
 
-    /// We leave, and may be the only member that has this message of an author who has left.
+    /// Starts tracking a message whose author has left, because we are leaving too and may have the only copy.
     pub(super) fn adopt(&mut self, now: Mono, message: &Signed) {
-        if self.waiting.len().saturating_add(self.vouched.len()) < OURS {
+        if self.waiting.len().saturating_add(self.vouched.len()) < MAX_TRACKED_MESSAGES {
             self.add(now, message, &[], Reach::Orphan);
         }
     }
 
     fn add(&mut self, now: Mono, message: &Signed, links: &[LinkId], reach: Reach) {
-        self.sent = self.sent.saturating_add(1);
+        self.send_count = self.send_count.saturating_add(1);
         self.expire(now);
-        let is_full = self.waiting.len().saturating_add(self.vouched.len()) == OURS;
+        let is_full = self.waiting.len().saturating_add(self.vouched.len()) == MAX_TRACKED_MESSAGES;
         if is_full && self.vouched.pop_front().is_none() {
             self.waiting.pop_front();
         }
         let is_large = message.kind == Kind::Manifest;
         let links = links.iter().filter(|_| !is_large);
-        self.waiting.push_back(Ours {
+        self.waiting.push_back(Tracked {
             id: message.id,
             is_large,
             is_plain: message.lane() == Lane::PLAIN,
             published: now,
             sent: now,
             reach,
-            copies: links.map(|link| SentCopy::new(*link, self.sent)).collect(),
+            copies: links
+                .map(|link| SentCopy::new(*link, self.send_count))
+                .collect(),
         });
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
-        while (self.vouched.front()).is_some_and(|(_, it)| now >= it.sent + VOUCHER_STAY) {
+        while (self.vouched.front()).is_some_and(|(_, it)| now >= it.sent + MIN_VOUCHER_STAY) {
             self.vouched.pop_front();
         }
     }
@@ -273,69 +289,74 @@ impl Handover {
         &self.unreliable
     }
 
-    /// From now on these members cannot vouch, and what they have vouched for lately waits again.
+    /// Replaces the list of unreliable members. Messages for which they recently vouched wait again.
     pub(super) fn set_unreliable(&mut self, now: Mono, members: Vec<PeerId>) {
         self.expire(now);
-        for (voucher, mut ours) in std::mem::take(&mut self.vouched).into_iter().rev() {
+        for (voucher, mut tracked) in std::mem::take(&mut self.vouched).into_iter().rev() {
             if members.contains(&voucher) {
-                // The other neighbours are asked again, because their answers were not noted.
-                (ours.sent, self.sent) = (now, self.sent.saturating_add(1));
-                self.waiting.push_front(ours);
+                // Trigger another PING, because other neighbours' PONGs were ignored while the message had a
+                // voucher.
+                (tracked.sent, self.send_count) = (now, self.send_count.saturating_add(1));
+                self.waiting.push_front(tracked);
             } else {
-                self.vouched.push_front((voucher, ours));
+                self.vouched.push_front((voucher, tracked));
             }
         }
         self.unreliable = members;
         self.find_vouchers(now);
     }
 
-    /// Returns whether any message has found one.
+    /// Moves the messages that now have a voucher to `vouched`. Returns whether there were any.
     fn find_vouchers(&mut self, now: Mono) -> bool {
         let before = self.waiting.len();
-        for mut ours in std::mem::take(&mut self.waiting) {
-            match ours.find_voucher(&self.unreliable) {
-                Some(voucher) => self
-                    .vouched
-                    .push_back((voucher, Ours { sent: now, ..ours })),
-                None => self.waiting.push_back(ours),
+        for mut tracked in std::mem::take(&mut self.waiting) {
+            match tracked.find_voucher(&self.unreliable) {
+                Some(voucher) => self.vouched.push_back((
+                    voucher,
+                    Tracked {
+                        sent: now,
+                        ..tracked
+                    },
+                )),
+                None => self.waiting.push_back(tracked),
             }
         }
         self.waiting.len() < before
     }
 
-    fn all_mut(&mut self) -> impl Iterator<Item = &mut Ours> {
-        let vouched = self.vouched.iter_mut().map(|(_, ours)| ours);
+    fn all_mut(&mut self) -> impl Iterator<Item = &mut Tracked> {
+        let vouched = self.vouched.iter_mut().map(|(_, tracked)| tracked);
         self.waiting.iter_mut().chain(vouched)
     }
 
-    /// A message was also sent along this link, to a neighbour that asked for it.
+    /// Records that a tracked message was resent or offered along this link.
     pub(super) fn sent_again(&mut self, now: Mono, id: &MessageId, link: LinkId) {
-        let mut small = self.waiting.iter_mut().filter(|ours| !ours.is_large);
-        let Some(ours) = small.find(|ours| ours.id == *id) else {
+        let mut small = self.waiting.iter_mut().filter(|tracked| !tracked.is_large);
+        let Some(tracked) = small.find(|tracked| tracked.id == *id) else {
             return;
         };
-        let number = self.sent.saturating_add(1);
-        match ours.copies.iter_mut().find(|copy| copy.link == link) {
-            Some(copy) if copy.again || copy.witness.is_some() => return,
+        let min_token = self.send_count.saturating_add(1);
+        match tracked.copies.iter_mut().find(|copy| copy.link == link) {
+            Some(copy) if copy.was_resent || copy.witness.is_some() => return,
             // The first copy was lost.
-            Some(copy) => (copy.number, copy.again) = (number, true),
-            None => ours.copies.push(SentCopy::new(link, number)),
+            Some(copy) => (copy.min_token, copy.was_resent) = (min_token, true),
+            None => tracked.copies.push(SentCopy::new(link, min_token)),
         }
-        // Not before the next question.
-        self.sent = number;
-        ours.sent = now;
+        // Only the answer to a future PING can confirm this copy.
+        self.send_count = min_token;
+        tracked.sent = now;
     }
 
-    /// A piece of a message went out.
+    /// Records that a neighbour fetched a piece of a tracked message, which counts as progress.
     pub(super) const fn note_piece(&mut self, now: Mono) {
         self.fetched = now;
     }
 
-    /// A neighbour says that it has this large message.
-    pub(super) fn on_whole(&mut self, now: Mono, witness: Witness, id: &MessageId) {
-        if let Some(ours) = self.all_mut().find(|ours| ours.id == *id) {
-            ours.copies.retain(|copy| copy.link != witness.link);
-            ours.copies.push(SentCopy {
+    /// Records that a neighbour has all pieces of this large message.
+    pub(super) fn on_complete(&mut self, now: Mono, witness: Witness, id: &MessageId) {
+        if let Some(tracked) = self.all_mut().find(|tracked| tracked.id == *id) {
+            tracked.copies.retain(|copy| copy.link != witness.link);
+            tracked.copies.push(SentCopy {
                 witness: Some(witness),
                 ..SentCopy::new(witness.link, 0)
             });
@@ -345,21 +366,24 @@ impl Handover {
         }
     }
 
-    /// Whether an answer would change anything.
+    /// Whether any waiting message has a copy that a PONG could confirm.
     pub(super) fn awaits_answer(&self) -> bool {
-        self.waiting.iter().any(Ours::is_under_way)
+        self.waiting.iter().any(Tracked::is_in_flight)
     }
 
-    /// A neighbour answers a PING, which may be one of the usual probes.
+    /// Handles a PONG, which may also be the answer to an ordinary liveness probe.
     pub(super) fn on_answer(&mut self, now: Mono, witness: Witness, token: u64) {
-        if token > self.asked {
+        if token > self.last_token {
             return;
         }
-        if token >= self.last_question.0 {
-            self.last_question.1.retain(|link| *link != witness.link);
+        if token >= self.goodbye_ping.0 {
+            self.goodbye_ping.1.retain(|link| *link != witness.link);
         }
-        let copies = self.waiting.iter_mut().flat_map(|ours| &mut ours.copies);
-        for copy in copies.filter(|copy| copy.link == witness.link && copy.number <= token) {
+        let copies = self
+            .waiting
+            .iter_mut()
+            .flat_map(|tracked| &mut tracked.copies);
+        for copy in copies.filter(|copy| copy.link == witness.link && copy.min_token <= token) {
             copy.witness = Some(witness);
         }
         if self.find_vouchers(now) {
@@ -369,76 +393,80 @@ impl Handover {
         self.is_hurried &= !self.waiting.is_empty();
     }
 
-    /// Returns the token of the question that follows our goodbye along these links.
-    pub(super) fn ask_last(&mut self, now: Mono, links: &[LinkId]) -> u64 {
-        self.sent = self.sent.saturating_add(1);
-        (self.asked, self.asked_at) = (self.sent, now);
-        self.questions = TokenBucket::full(now, QUESTIONS);
-        self.last_question = (self.sent, links.to_vec());
-        self.sent
+    /// Records the PING that follows our goodbye along these links, and returns its token.
+    pub(super) fn ping_after_goodbye(&mut self, now: Mono, links: &[LinkId]) -> u64 {
+        self.send_count = self.send_count.saturating_add(1);
+        (self.last_token, self.pinged_at) = (self.send_count, now);
+        self.pings = TokenBucket::full(now, PING_RATE);
+        self.goodbye_ping = (self.send_count, links.to_vec());
+        self.send_count
     }
 
     pub(super) const fn is_leaving(&self) -> bool {
-        self.last_question.0 > 0
+        self.goodbye_ping.0 > 0
     }
 
     pub(crate) const fn awaits_last_answers(&self) -> bool {
-        !self.last_question.1.is_empty()
+        !self.goodbye_ping.1.is_empty()
     }
 
-    /// The application waits until the messages so far have arrived.
+    /// Brings the next PING forward, because the application is waiting for confirmation.
     pub(super) fn hurry(&mut self) {
-        self.is_hurried = self.awaits_answer() && (self.sent > self.asked || self.asked_one);
+        self.is_hurried =
+            self.awaits_answer() && (self.send_count > self.last_token || self.pinged_one);
     }
 
-    /// When to ask the neighbours.
+    /// When the next PING is due.
     pub(super) fn deadline(&self) -> Option<Mono> {
-        self.awaits_answer().then(|| match self.sent > self.asked {
-            true if self.bytes >= BYTES => self.asked_at,
-            _ if self.is_hurried => (self.asked_at + HURRIED).min(self.questions.next(QUESTIONS)),
-            true => self.questions.next(QUESTIONS),
-            false => self.asked_at + AGAIN,
-        })
+        self.awaits_answer()
+            .then(|| match self.send_count > self.last_token {
+                true if self.bytes >= MAX_BYTES_BETWEEN_PINGS => self.pinged_at,
+                _ if self.is_hurried => {
+                    (self.pinged_at + HURRIED_PING_INTERVAL).min(self.pings.next(PING_RATE))
+                }
+                true => self.pings.next(PING_RATE),
+                false => self.pinged_at + PONG_TIMEOUT,
+            })
     }
 
-    /// The question that is due, if there is one: its token and whom to ask.
-    pub(super) fn ask(&mut self, now: Mono) -> Option<(u64, Vec<LinkId>)> {
+    /// If a PING is due, records it as sent and returns its token and links.
+    pub(super) fn take_due_ping(&mut self, now: Mono) -> Option<(u64, Vec<LinkId>)> {
         self.deadline().filter(|due| *due <= now)?;
-        self.asked = self.sent;
-        self.asked_at = now;
-        self.questions.take(now, QUESTIONS);
+        self.last_token = self.send_count;
+        self.pinged_at = now;
+        self.pings.take(now, PING_RATE);
         let is_hurried = std::mem::take(&mut self.is_hurried);
-        let is_stream = !is_hurried && !self.questions.has(now, QUESTIONS);
+        let is_stream = !is_hurried && !self.pings.has(now, PING_RATE);
         self.bytes = 0;
         let got_all = |link: &LinkId| {
-            let mut sent = self.waiting.iter().filter(|ours| ours.is_under_way());
-            sent.all(|ours| ours.unanswered().any(|other| other == *link))
+            let mut sent = self.waiting.iter().filter(|tracked| tracked.is_in_flight());
+            sent.all(|tracked| tracked.unanswered().any(|other| other == *link))
         };
         let witness = self
             .witness
             .take()
             .filter(|link| is_stream && got_all(link));
-        self.asked_one = witness.is_some();
+        self.pinged_one = witness.is_some();
         if let Some(link) = witness {
-            return Some((self.sent, vec![link]));
+            return Some((self.send_count, vec![link]));
         }
-        let mut links: Vec<LinkId> = self.waiting.iter().flat_map(Ours::unanswered).collect();
+        let mut links: Vec<LinkId> = self.waiting.iter().flat_map(Tracked::unanswered).collect();
         links.sort_unstable();
         links.dedup();
-        Some((self.sent, links))
+        Some((self.send_count, links))
     }
 
     pub(super) fn forget_link(&mut self, now: Mono, link: LinkId) {
-        self.last_question.1.retain(|other| *other != link);
-        for (_, ours) in &mut self.vouched {
-            ours.copies.retain(|copy| copy.link != link);
+        self.goodbye_ping.1.retain(|other| *other != link);
+        for (_, tracked) in &mut self.vouched {
+            tracked.copies.retain(|copy| copy.link != link);
         }
-        for ours in &mut self.waiting {
-            let was_under_way = ours.is_under_way();
-            ours.copies.retain(|copy| copy.link != link);
-            if was_under_way && !ours.is_under_way() {
-                // Another neighbour may come and ask for it.
-                ours.sent = now;
+        for tracked in &mut self.waiting {
+            let was_in_flight = tracked.is_in_flight();
+            tracked.copies.retain(|copy| copy.link != link);
+            if was_in_flight && !tracked.is_in_flight() {
+                // Restart the wait, because another neighbour may still pull the message.
+                tracked.sent = now;
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Incoming: a message that a neighbour pushes is accepted and passed on, or refused.
+//! Handles a broadcast from a neighbour. A new one is checked against the limits, delivered, cached and forwarded.
+//! A duplicate is counted, and a refused one may earn the neighbour a penalty.
 
 use std::sync::Arc;
 
@@ -7,11 +8,11 @@ use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES, Pushed};
 
 use super::large::Started;
-use super::order::Whole;
+use super::order::Complete;
 use super::strangers::Context;
 use super::{
-    Arrival, Broadcast, DEPRIVED, Headline, Output, Passing, Refusal, Source, WAITED_MS, digests,
-    has_tree, is_timely, is_tree, send,
+    Arrival, Broadcast, DEPRIVED_THRESHOLD, Headline, MAX_QUEUE_TIME_MS, Output, Passing, Refusal,
+    Source, digests, is_timely, is_tree_push, send, supports_tree,
 };
 use crate::count::add;
 use crate::message::{HOP_LIMIT, LinkId};
@@ -19,19 +20,19 @@ use crate::neighbors::{Neighbors, Penalty};
 use crate::time::{Mono, Now};
 
 impl Broadcast {
-    /// Why a broadcast that is not [known](Self::knows) is not accepted. Asked before its signature is
-    /// checked, which costs more than everything else.
+    /// Returns the reason to refuse a broadcast that is not [known](Self::knows), if there is one. Call this before
+    /// verifying the signature, which is by far the most expensive step.
     #[must_use]
     pub fn refusal(&self, now: Now, neighbors: &Neighbors, message: &Headline) -> Option<Refusal> {
-        if self.large.queues(&message.id) {
-            // It would have been accepted, had there been room. Since then it may have become old.
+        if self.large.is_queued(&message.id) {
+            // This manifest passed the checks before it was queued. Its timestamp might fail them by now.
             return (!self.was_asked_for(message)).then_some(Refusal::NoRoom);
         }
         if !is_timely(now.wall_ms, message, 0) {
             return Some(Refusal::OtherTime);
         }
         if self.large.has_lost(&message.id) {
-            // It was accepted before.
+            // We accepted this manifest before, so `authors` would refuse it as a duplicate.
             return None;
         }
         let context = self.context(now.mono, neighbors, message);
@@ -42,7 +43,7 @@ impl Broadcast {
         let link = neighbors.get(message.link);
         Context {
             asked: self.was_asked_for(message),
-            joined: neighbors.is_run_of(message.link, message.origin, message.epoch),
+            is_from_author: neighbors.is_run_of(message.link, message.origin, message.epoch),
             announced: self.missing.is_announced(&message.id, message.link),
             up_since: link.and_then(|link| link.up_since()).unwrap_or(now),
             mesh_links: neighbors.mesh_links().count(),
@@ -64,7 +65,7 @@ impl Broadcast {
         let now = clocks.mono;
         if !neighbors.is_up(link) || message.origin == neighbors.me() {
             if neighbors.is_up(link) && message.kind != Kind::Bridged {
-                // It is from before our restart. Knowing its id keeps us from pulling it at every comparison.
+                // We sent this message before a restart. Remember its id, or we would pull it after every digest.
                 self.note_seen(now, message.id);
                 self.missing.remove(&message.id);
             }
@@ -79,9 +80,10 @@ impl Broadcast {
             return self.on_refused(clocks, neighbors, &headline, refusal);
         }
         let hops = hops.saturating_add(1);
-        // What the tree should have brought is as new as what it brings.
+        // A message that we pulled because the tree lost it is live traffic and not history, so it counts as
+        // pushed.
         let is_pushed = pushed != Pushed::Pulled || self.missing.is_awaited(&message.id);
-        // What does not start here is not remembered, so that it may come again when there is room.
+        // A manifest whose download cannot start is not marked as seen, so that we can accept it later.
         if message.kind == Kind::Manifest {
             match (self.large).start(now, link, hops, &message, &mut self.out) {
                 Started::Yes => {}
@@ -99,7 +101,7 @@ impl Broadcast {
         let is_first = self.authors.note(now, &headline, context);
         self.note_seen(now, message.id);
         let late = asked && self.missing.is_awaited(&message.id);
-        // Beacons are always flooded, and come several at a time.
+        // Beacons are always flooded and come in bursts, so they would distort the measured rate.
         if is_pushed && message.kind != Kind::Beacon {
             let is_far = neighbors.link_to(message.origin).is_none();
             self.traffic.note(now, is_far);
@@ -108,11 +110,12 @@ impl Broadcast {
         let is_overdue = self.missing.is_overdue(&message.id);
         let announced = self.missing.remove(&message.id);
         if late {
-            self.on_late(now, neighbors, link, is_overdue);
-        } else if is_tree(pushed) && message.is_large() && !has_tree(neighbors, link) {
+            self.on_tree_loss(now, neighbors, link, is_overdue);
+        } else if is_tree_push(pushed) && message.is_large() && !supports_tree(neighbors, link) {
             self.grafts.on_graft(link);
         }
-        // The bridge is somewhere else than the author. And nobody writes to a member because of its beacon.
+        // Learn a route to the author. A bridged message shows only the route to its bridge, and nobody replies to
+        // a beacon.
         if !matches!(message.kind, Kind::Bridged | Kind::Beacon) {
             self.out.push(Output::AuthorSeen {
                 message: Arc::clone(&message),
@@ -123,14 +126,14 @@ impl Broadcast {
         let mut source = Source {
             link,
             announced,
-            asked: asked && !late,
+            is_resync: asked && !late,
             is_first,
         };
         if message.kind == Kind::Beacon {
-            // A member that hears none drops its neighbours. So beacons always go to all, whatever a liar names here and
-            // however they came.
+            // A member that hears no beacons drops its neighbours. So a beacon is always flooded, even if we pulled
+            // it, and a forged `has` must not exclude anybody.
             has.clear();
-            source.asked = false;
+            source.is_resync = false;
         }
         let passing = Passing {
             source,
@@ -142,15 +145,15 @@ impl Broadcast {
             Kind::Beacon => return self.out.push(Output::Beacon(Box::new(passing))),
             Kind::Manifest => {}
             Kind::Lookup
-                if passing.message.is_question() && !self.authors.has_room_for_answer(now) => {}
+                if passing.message.is_question() && !self.authors.may_answer_lookup(now) => {}
             Kind::Lookup => self.out.push(Output::Lookup(Arc::clone(&passing.message))),
             _ => {
-                let whole = Whole {
+                let complete = Complete {
                     message: Arc::clone(&passing.message),
                     hops,
                     data: None,
                 };
-                self.order.on_whole(clocks, whole, &mut self.out);
+                self.order.on_complete(clocks, complete, &mut self.out);
             }
         }
         self.cache.insert(now, hops, Some(link), &passing.message);
@@ -164,7 +167,8 @@ impl Broadcast {
             has,
             message,
         } = passing;
-        // Each member passes a message on once, so no limit is needed. A liar could make others keep one by a high count.
+        // Each member forwards a message once, so it cannot loop. Dropping it at the limit would let an attacker
+        // suppress it with a high hop count.
         let hops = hops.min(HOP_LIMIT);
         self.push(now, neighbors, Some(source), hops, has, &message);
     }
@@ -183,13 +187,17 @@ impl Broadcast {
         add(&mut self.counters.duplicates, 1);
         self.large.add_source(now, link, id, &mut self.out);
         let is_large = || self.cache.get(&id).is_some_and(|(_, it)| it.is_large());
-        // A copy too many prunes the Plumtree of a neighbour without our tree.
-        if is_tree(pushed) && !has_tree(neighbors, link) && neighbors.is_up(link) && is_large() {
+        // A legacy neighbour runs Plumtree, in which a duplicate prunes the link.
+        if is_tree_push(pushed)
+            && !supports_tree(neighbors, link)
+            && neighbors.is_up(link)
+            && is_large()
+        {
             self.prune(link);
         }
     }
 
-    /// Finds out whose fault it is that a message is refused.
+    /// Counts a refused message, and penalizes the neighbour if it is at fault.
     pub(super) fn on_refused(
         &mut self,
         now: Now,
@@ -198,21 +206,21 @@ impl Broadcast {
         refusal: Refusal,
     ) {
         let link = message.link;
-        if refusal == Refusal::NoRoom && self.large.is_queued(link, &message.id) {
+        if refusal == Refusal::NoRoom && self.large.add_queued_source(link, &message.id) {
             return;
         }
-        // A newcomer pulls all that its neighbours keep, and the oldest of that may expire on the way.
+        // A newcomer may pull a neighbour's whole cache, whose oldest messages can expire in flight.
         let has_just_expired = refusal == Refusal::OtherTime
             && self.was_asked_for(message)
             && message.time_ms < now.wall_ms
-            && is_timely(now.wall_ms, message, WAITED_MS);
+            && is_timely(now.wall_ms, message, MAX_QUEUE_TIME_MS);
         add(&mut self.counters.rejected, u64::from(!has_just_expired));
         if refusal == Refusal::Repeated
             && message.kind != Kind::Bridged
             && self.was_asked_for(message)
         {
-            // The author signed two messages with one number, and we have the other one. Noting this id keeps us from pulling it
-            // again. The signature was not checked, so it must not push out other ids.
+            // The author signed two messages with one sequence number, and we have the other one. Remember this id
+            // so that we do not pull it again. Its signature is unverified, so it must not evict other ids.
             if !self.seen.is_full() {
                 self.seen.insert(now.mono, message.id, ());
             }
@@ -220,27 +228,31 @@ impl Broadcast {
         }
         let context = self.context(now.mono, neighbors, message);
         if refusal == Refusal::Stranger {
-            self.authors.wait_for(message, context);
+            self.authors.remember_refused(message, context);
         }
-        if refusal == Refusal::Stranger && is_tree(message.pushed) && self.traffic.is_busy(now.mono)
+        if refusal == Refusal::Stranger
+            && is_tree_push(message.pushed)
+            && self.traffic.is_busy(now.mono)
         {
             self.graft_all(now.mono, neighbors);
         }
         let their_time = || neighbors.wall_ms_at(now, link);
         let penalty = match refusal {
-            // Who was away catches up faster than the author may speak.
+            // We requested the message, and resynchronising may well exceed the author's rate.
             _ if self.was_asked_for(message) => None,
-            // The author's neighbours hold it to account, others cannot tell.
+            // Only the author is to blame. A neighbour that forwards its messages may have received them at a legal
+            // rate.
             Refusal::OverRate => {
                 (neighbors.up_peer(link) == Some(message.origin)).then_some(Penalty::OverRate)
             }
-            // By its own clock, the neighbour was right to pass it on.
+            // The timestamp is acceptable by the neighbour's clock, so it was right to forward the message.
             Refusal::OtherTime
-                if their_time().is_some_and(|time| is_timely(time, message, WAITED_MS)) =>
+                if their_time().is_some_and(|time| is_timely(time, message, MAX_QUEUE_TIME_MS)) =>
             {
                 None
             }
-            // Its author may have signed two messages with one number. Each neighbour passes on the one that it got first.
+            // The author may have used a sequence number twice. Each neighbour forwards whichever message it got
+            // first.
             Refusal::Repeated => None,
             Refusal::OtherTime | Refusal::Stranger | Refusal::NoRoom => {
                 let neighbors = neighbors.up_links().count();
@@ -253,8 +265,9 @@ impl Broadcast {
         self.out.extend(penalty.map(penalize));
     }
 
-    /// Gets what the neighbour has, and tells it what it misses.
-    pub(super) fn level(
+    /// Completes a comparison of digests: pulls the messages that only the neighbour has, and announces those that
+    /// only we have.
+    pub(super) fn reconcile(
         &mut self,
         now: Mono,
         neighbors: &Neighbors,
@@ -268,15 +281,16 @@ impl Broadcast {
             let ids = ids.to_vec();
             self.out.push(send(link, IHave { ids, pull: true }));
         }
-        let unknown = self.unknown(link, theirs);
+        let unknown = self.filter_unknown(link, theirs);
         let up = neighbors.get(link).and_then(|link| link.up_since());
-        // What we may have refused ourselves says nothing about the neighbours.
-        if unknown.len() >= DEPRIVED
-            && up.is_some_and(|up| now >= up + digests::INTERVAL)
-            && !self.authors.is_crowded(now)
+        // During a surge of new authors we may have refused these messages ourselves, so the neighbours are not
+        // suspected.
+        if unknown.len() >= DEPRIVED_THRESHOLD
+            && up.is_some_and(|up| now >= up + digests::DIGEST_INTERVAL)
+            && !self.authors.has_surge(now)
         {
             self.out.push(Output::Deprived);
         }
-        self.miss(now, neighbors, link, unknown, false);
+        self.note_missing(now, neighbors, link, unknown, false);
     }
 }

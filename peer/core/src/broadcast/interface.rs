@@ -1,4 +1,4 @@
-//! What goes into broadcasts and what comes out of them.
+//! The inputs, outputs and counters of [`Broadcast`](super::Broadcast).
 
 use std::sync::Arc;
 
@@ -10,29 +10,29 @@ use super::Passing;
 use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::Penalty;
 
-/// A broadcast that came along a link.
+/// A broadcast received from a neighbour.
 #[derive(Debug)]
 pub struct Arrival {
-    /// The link.
+    /// The link on which it arrived.
     pub link: LinkId,
-    /// Links that it had travelled along before this one.
+    /// The number of links that it crossed before this one.
     pub hops: u8,
-    /// Why it came.
+    /// Why the neighbour sent it.
     pub pushed: Pushed,
-    /// Peers that have it or are getting it.
+    /// Members that have already been sent a copy.
     pub has: Vec<PeerId>,
-    /// The message, its signature checked.
+    /// The message, whose signature has been verified.
     pub message: Arc<Signed>,
 }
 
-/// What a broadcast says about itself. Enough to refuse it before its signature is checked.
+/// The header of a received broadcast, which is enough to refuse it before its signature is verified.
 #[derive(Debug, Clone, Copy)]
 pub struct Headline {
-    /// The link that it came along.
+    /// The link on which it arrived.
     pub link: LinkId,
-    /// Links that it had travelled along before this one, by the neighbour's word.
+    /// The number of links that it crossed before this one, according to the neighbour.
     pub hops: u8,
-    /// Why it came.
+    /// Why the neighbour sent it.
     pub pushed: Pushed,
     /// Its kind.
     pub kind: Kind,
@@ -42,14 +42,14 @@ pub struct Headline {
     pub origin: PeerId,
     /// When its author started.
     pub epoch: u64,
-    /// Its number among the author's messages of this epoch.
+    /// Its sequence number among the author's messages of this epoch.
     pub sequence: u64,
     /// When its author sent it, in milliseconds since 1970.
     pub time_ms: u64,
 }
 
 impl Headline {
-    /// What a message says that came along this link.
+    /// Extracts the header of a message that arrived on this link.
     #[must_use]
     pub fn new(link: LinkId, hops: u8, pushed: Pushed, message: &Signed) -> Self {
         Self {
@@ -69,44 +69,44 @@ impl Headline {
 /// Why a broadcast is not accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
-    /// Its date is too far from our clock. It may have been recorded long ago, or a clock is wrong.
+    /// Its timestamp is too far from our clock. Either it is a replay, or a clock is wrong.
     OtherTime,
-    /// It was here before.
+    /// Its sequence number has been seen before, or is too old to tell.
     Repeated,
-    /// Its author says too much.
+    /// Its author exceeds the rate limit.
     OverRate,
-    /// We have never heard its author, and too many others spoke for the first time just now.
+    /// Its author is new to us, and the rate limit for new authors is reached.
     Stranger,
-    /// It is large, and others that are under way take all the room.
+    /// It is large, and other large messages use up the memory budget.
     NoRoom,
 }
 
 /// Why our broadcast was not published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unsent {
-    /// There was no link in time.
+    /// No link came up before the timeout.
     NoLink,
-    /// Too many messages before it wait for our rate.
+    /// The queue of messages that wait for our rate limit is full.
     TooFast,
 }
 
-/// What happens to broadcasts.
+/// An event for [`Broadcast::handle`](super::Broadcast::handle).
 #[derive(Debug)]
 pub enum Input {
-    /// A broadcast came that was not [known](super::Broadcast::knows), its signature checked.
+    /// A broadcast that is not [known](super::Broadcast::knows) has arrived, and its signature is valid.
     Gossip(Arrival),
-    /// A copy of a known broadcast came.
+    /// Another copy of a known broadcast has arrived.
     Duplicate {
         /// The link.
         link: LinkId,
         /// The broadcast.
         id: MessageId,
-        /// Why it came.
+        /// Why the neighbour sent it.
         pushed: Pushed,
     },
-    /// A broadcast came that is [refused](super::Broadcast::refusal).
+    /// A broadcast has arrived and was [refused](super::Broadcast::refusal).
     Refused(Headline, Refusal),
-    /// A piece of a large broadcast came that fits its manifest.
+    /// A piece of a large broadcast has arrived, and matches the hash in its manifest.
     Chunk(Chunk),
     /// We broadcast a message, with its pieces if it is a manifest.
     Publish {
@@ -115,25 +115,25 @@ pub enum Input {
         /// The pieces of a manifest.
         chunks: Vec<Arc<[u8]>>,
     },
-    /// A beacon is worth passing on.
+    /// Forward this beacon, which came from [`Output::Beacon`].
     PassOn(Box<Passing>),
     /// A neighbour has these broadcasts.
     IHave(LinkId, IHave),
-    /// A neighbour wants broadcasts in whole.
+    /// A neighbour wants broadcasts to be pushed to it.
     Graft(LinkId),
     /// A neighbour wants broadcasts to be announced only.
     Prune(LinkId),
-    /// A neighbour compares what it has.
+    /// A neighbour starts a comparison of our caches, or answers ours.
     Digest(LinkId, Digest),
     /// A neighbour asks for broadcasts.
     Pull(LinkId, Pull),
-    /// A neighbour asks for pieces, or for none because it has them all.
+    /// A neighbour requests pieces. An empty request says that it has the complete message.
     ChunkRequest(LinkId, ChunkRequest),
     /// A neighbour answers a PING with this token.
     Answered(LinkId, u64),
-    /// A link is up: it gets its place in the tree.
+    /// A link is up, and may become part of the tree.
     LinkUp(LinkId),
-    /// A mesh link is up, and the neighbours know: compare what both have.
+    /// A mesh link is up, and our neighbours have been told. Start comparing digests along it.
     Compare(LinkId),
     /// A link is about to be lost.
     LinkLeaving {
@@ -144,24 +144,24 @@ pub enum Input {
     },
     /// A link has taken the place of another one.
     Replaced {
-        /// The one that will be closed.
+        /// The link that will be closed.
         old: LinkId,
-        /// The one in its place.
+        /// The link that replaces it.
         new: LinkId,
     },
-    /// A link is gone, or what waited for it was dropped: it says nothing more about our own broadcasts.
+    /// A link has closed or its send queue was dropped, so our unconfirmed broadcasts on it count as lost.
     CopiesLost(LinkId),
-    /// Links are missing and none has their place yet.
+    /// Lost links have not been replaced yet. This input has no effect.
     Incomplete,
-    /// Send what waits, if it may go out now.
+    /// Send our queued broadcasts, as far as the limits allow.
     Flush,
-    /// Time has passed.
+    /// Run the timers that are due, except those of large messages.
     Timeout,
-    /// Time has passed for large messages.
+    /// Run the timers of large messages that are due.
     LargeTimeout,
 }
 
-/// What broadcasts want done or known.
+/// An action or a notification from [`Broadcast::take_outputs`](super::Broadcast::take_outputs).
 #[derive(Debug)]
 pub enum Output {
     /// Send a frame along these links.
@@ -170,79 +170,79 @@ pub enum Output {
         links: Vec<LinkId>,
         /// The frame.
         frame: Frame,
-        /// How important it is.
+        /// Its priority in the send queue.
         class: Class,
     },
     /// Send a broadcast along these links.
     SendGossip {
         /// The links.
         links: Vec<LinkId>,
-        /// Links that it has travelled along.
+        /// The number of links that it has crossed.
         hops: u8,
         /// Why it is sent.
         pushed: Pushed,
-        /// Peers that have it or are getting it.
+        /// Members that have already been sent a copy.
         has: Vec<PeerId>,
         /// The message.
         message: Arc<Signed>,
-        /// How important it is.
+        /// Its priority in the send queue.
         class: Class,
     },
     /// A broadcast for the application.
     Deliver {
         /// The message.
         message: Arc<Signed>,
-        /// Links that it travelled along.
+        /// The number of links that it crossed.
         hops: u8,
     },
-    /// A whole large broadcast for the application.
+    /// A complete large broadcast for the application.
     DeliverLarge {
         /// Its manifest.
         message: Arc<Signed>,
-        /// Links that the manifest travelled along.
+        /// The number of links that the manifest crossed.
         hops: u8,
         /// The content.
         data: Vec<u8>,
     },
-    /// Our broadcast is on its way.
+    /// Our broadcast has been sent.
     Published(Arc<Signed>),
-    /// Our broadcast did not go out.
+    /// Our broadcast was dropped without being sent.
     NotPublished {
         /// The message.
         id: MessageId,
-        /// Why.
+        /// The reason.
         why: Unsent,
     },
-    /// A beacon is here. If it is worth passing on, [`Input::PassOn`].
+    /// A beacon has arrived. Answer with [`Input::PassOn`] to forward it.
     Beacon(Box<Passing>),
-    /// A signed lookup is here.
+    /// A signed lookup has arrived.
     Lookup(Arc<Signed>),
-    /// The author of a message lies behind a link, and has these keys.
+    /// A message has revealed its author's keys, and a link that leads towards the author.
     AuthorSeen {
         /// Its message.
         message: Arc<Signed>,
         /// The link.
         link: LinkId,
-        /// Links that the message travelled along.
+        /// The number of links that the message crossed.
         hops: u8,
     },
     /// This neighbour broke a rule.
     Penalize(LinkId, Penalty),
-    /// Neighbours had messages and did not pass them on.
+    /// Our neighbours failed to forward several messages, so we should look for another neighbour.
     Deprived,
 }
 
-/// Counts since the start.
+/// Totals since the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Broadcasts given to the application.
     pub delivered: u64,
-    /// Copies passed on.
+    /// Copies forwarded to neighbours.
     pub forwarded: u64,
-    /// Copies of known broadcasts.
+    /// Received copies of broadcasts that we already had.
     pub duplicates: u64,
     /// Frames that broke a rule or a limit.
     pub rejected: u64,
-    /// Large broadcasts that did not come in whole.
+    /// Large broadcasts that were given up before they were complete.
     pub lost: u64,
 }

@@ -1,9 +1,11 @@
-//! Broadcasts that neighbours have and we do not, and whom to ask for them.
+//! Tracks the broadcasts that neighbours have announced and we lack, and pulls them.
 //!
-//! An announced message is most likely on its way along the tree, so it is asked for only after a while. One that nobody will
-//! send unasked is pulled at once. If an answer does not come, the next neighbour that has the message is asked.
+//! An announced message is usually in flight along the tree, so it is pulled only after a timeout. A message that
+//! nobody will push is pulled at once. If a pull is not answered, we try the next neighbour that announced the
+//! message.
 //!
-//! A message of a summary is known by its prefix alone. Its key here is that prefix, padded to the length of an id.
+//! A SUMMARY gives only the prefix of an id. Such a message is stored under its prefix, padded to the length of an
+//! id.
 
 use std::time::Duration;
 
@@ -16,17 +18,18 @@ use crate::map::Map;
 use crate::message::{LinkId, prefix_of};
 use crate::time::Mono;
 
-/// Prefixes that one neighbour may be the first to announce: as many as it keeps messages.
-const PREFIXES: usize = super::cache::MESSAGES as usize;
+/// The most prefixes for which one neighbour may be the first source. Its cache cannot hold more messages.
+const MAX_PREFIXES_PER_LINK: usize = super::cache::MAX_ENTRIES as usize;
 
-/// Neighbours remembered for each message.
-const SOURCES: usize = 8;
+/// The most announcers that are remembered for each message.
+const MAX_SOURCES: usize = 8;
 
-/// How long we remember who announced a message, after the last of them was asked.
-const ASKED: Duration = Duration::from_secs(5);
+/// How long an entry is kept after its last pull has timed out, so that a slow answer still counts as requested.
+const SLOW_ANSWER_GRACE: Duration = Duration::from_secs(5);
 
-/// How often a gap ends the waiting. Each time, messages that are on their way are pulled too.
-const GAPS: Duration = Duration::from_secs(2);
+/// The shortest time between two gaps that make us pull everything. Doing so also duplicates the messages in
+/// flight.
+const MIN_GAP_PULL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) fn padded([a, b, c, d]: Prefix) -> MessageId {
     let mut id = [0xff; 20];
@@ -34,32 +37,32 @@ pub(super) fn padded([a, b, c, d]: Prefix) -> MessageId {
     MessageId::new(id)
 }
 
-fn shortened(id: &MessageId) -> MessageId {
+fn prefix_key(id: &MessageId) -> MessageId {
     padded(prefix_of(id.as_bytes()))
 }
 
 #[derive(Debug)]
 struct Entry {
-    /// The neighbours that have it, in the order of being asked.
+    /// The neighbours that announced the message, in the order in which we pull from them.
     sources: Vec<LinkId>,
-    /// How many of them were asked.
-    asked: usize,
-    /// When it was announced, if it was to come unasked.
+    /// How many of the sources we have pulled from.
+    tried: usize,
+    /// When the message was announced, if we expect a push. It is zero if the wait was cut short.
     awaited: Option<Mono>,
     next: Mono,
 }
 
-/// How long a neighbour's message may take to come unasked, and how long after a question.
+/// How long we wait for an announced message to be pushed, and for a pull to be answered.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Patience {
-    pub(super) unasked: Duration,
-    pub(super) asked: Duration,
+pub(super) struct Timeouts {
+    pub(super) push: Duration,
+    pub(super) pull: Duration,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Missing {
     entries: Map<MessageId, Entry>,
-    /// No entry is due before this. May be too early, never too late.
+    /// A lower bound for the deadlines of all entries.
     due: Mono,
     next_gap: Mono,
 }
@@ -70,7 +73,7 @@ impl Missing {
     pub(super) fn check(&self, neighbors: &crate::neighbors::Neighbors) {
         let most = neighbors
             .count()
-            .saturating_mul(MISSING.per_link + PREFIXES);
+            .saturating_mul(MISSING.per_link + MAX_PREFIXES_PER_LINK);
         assert!(self.entries.len() <= most, "missing messages");
         assert!(self.entries.values().all(|it| self.due <= it.next));
     }
@@ -80,7 +83,7 @@ impl Missing {
     }
 
     fn find(&self, id: &MessageId) -> impl Iterator<Item = &Entry> {
-        let both = [self.entries.get(id), self.entries.get(&shortened(id))];
+        let both = [self.entries.get(id), self.entries.get(&prefix_key(id))];
         both.into_iter().flatten()
     }
 
@@ -93,12 +96,12 @@ impl Missing {
         (self.find(id).flat_map(|it| &it.sources)).any(|source| *source != not)
     }
 
-    /// Whether a message was announced to come along the tree.
+    /// Whether we expected this message to come along the tree.
     pub(super) fn is_awaited(&self, id: &MessageId) -> bool {
         self.find(id).any(|it| it.awaited.is_some())
     }
 
-    /// Whether a message was given the whole time to come along the tree. That is not so while the tree changes.
+    /// Whether we expected this message along the tree, and [`hurry`](Self::hurry) did not cut the wait short.
     pub(super) fn is_overdue(&self, id: &MessageId) -> bool {
         self.find(id).any(|it| it.awaited > Some(Mono::ZERO))
     }
@@ -107,9 +110,9 @@ impl Missing {
         self.entries.len()
     }
 
-    /// A message is here, or would not be accepted. Returns the neighbours that have announced it.
+    /// Stops tracking a message that has arrived or is unacceptable. Returns the neighbours that announced it.
     pub(super) fn remove(&mut self, id: &MessageId) -> Vec<LinkId> {
-        let both = [*id, shortened(id)].map(|id| self.entries.remove(&id));
+        let both = [*id, prefix_key(id)].map(|id| self.entries.remove(&id));
         let found = both.into_iter().flatten();
         found.flat_map(|it| it.sources).collect()
     }
@@ -118,25 +121,25 @@ impl Missing {
         self.entries.retain(|_, entry| {
             if let Some(at) = entry.sources.iter().position(|source| *source == link) {
                 entry.sources.remove(at);
-                entry.asked = entry.asked.saturating_sub(usize::from(at < entry.asked));
+                entry.tried = entry.tried.saturating_sub(usize::from(at < entry.tried));
             }
             !entry.sources.is_empty()
         });
-        // The next neighbour that has a message is the first one now, if it has room.
+        // An entry now counts against the quota of its next source, and is dropped if that is used up.
         let mut counts: Map<LinkId, [usize; 2]> = Map::default();
         self.entries.retain(|id, entry| {
             let first = entry.sources.first();
-            let room = first.and_then(|it| counts.get_or_insert_with(*it, || ROOM));
-            room.is_some_and(|room| take_room(room, id))
+            let quota = first.and_then(|it| counts.get_or_insert_with(*it, || LINK_QUOTA));
+            quota.is_some_and(|quota| take_quota(quota, id))
         });
     }
 
-    /// A neighbour has these messages. Those that `may_come` unasked are asked for later, and others at once. Returns how many
-    /// there is no room for.
+    /// Records that a neighbour has these messages. If they `may_come` along the tree they are pulled later, and
+    /// otherwise at once. Returns how many were ignored because of the neighbour's quota.
     pub(super) fn add(
         &mut self,
         now: Mono,
-        (link, patience): (LinkId, Patience),
+        (link, timeouts): (LinkId, Timeouts),
         ids: Vec<MessageId>,
         may_come: bool,
         out: &mut Vec<Output>,
@@ -144,41 +147,41 @@ impl Missing {
         if ids.is_empty() {
             return 0;
         }
-        let (mut room, mut refused, mut pulls) = (ROOM, 0u64, Vec::new());
+        let (mut quota, mut refused, mut pulls) = (LINK_QUOTA, 0u64, Vec::new());
         for (id, entry) in self.entries.iter() {
             if entry.sources.first() == Some(&link) {
-                take_room(&mut room, id);
+                take_quota(&mut quota, id);
             }
         }
         let next = now
             + if may_come {
-                patience.unasked
+                timeouts.push
             } else {
-                patience.asked
+                timeouts.pull
             };
         self.due = self.deadline().map_or(next, |due| due.min(next));
         for id in ids {
-            if !self.entries.contains_key(&id) && !take_room(&mut room, &id) {
+            if !self.entries.contains_key(&id) && !take_quota(&mut quota, &id) {
                 refused = refused.saturating_add(1);
                 continue;
             }
             let new = || Entry {
                 sources: Vec::new(),
-                asked: 0,
+                tried: 0,
                 awaited: may_come.then_some(now),
                 next,
             };
             let Some(entry) = self.entries.get_or_insert_with(id, new) else {
                 continue;
             };
-            let is_idle = entry.asked >= entry.sources.len();
-            if entry.sources.len() < SOURCES && !entry.sources.contains(&link) {
+            let is_idle = entry.tried >= entry.sources.len();
+            if entry.sources.len() < MAX_SOURCES && !entry.sources.contains(&link) {
                 entry.sources.push(link);
             }
             if is_idle && !may_come {
-                (entry.asked, entry.next) = (entry.sources.len(), next + ASKED);
+                (entry.tried, entry.next) = (entry.sources.len(), next + SLOW_ANSWER_GRACE);
                 pulls.push(id);
-            } else if is_idle && entry.asked < entry.sources.len() {
+            } else if is_idle && entry.tried < entry.sources.len() {
                 entry.next = entry.next.min(next);
             }
         }
@@ -186,10 +189,10 @@ impl Missing {
         refused
     }
 
-    /// Stops waiting for what these neighbours have announced.
-    pub(super) fn hurry(&mut self, now: Mono, is_meant: impl Fn(LinkId) -> bool) {
-        for entry in self.entries.values_mut().filter(|it| it.asked == 0) {
-            if let Some(at) = entry.sources.iter().position(|source| is_meant(*source)) {
+    /// Makes the first pull due now for every message that one of the selected neighbours has announced.
+    pub(super) fn hurry(&mut self, now: Mono, is_selected: impl Fn(LinkId) -> bool) {
+        for entry in self.entries.values_mut().filter(|it| it.tried == 0) {
+            if let Some(at) = entry.sources.iter().position(|source| is_selected(*source)) {
                 entry.sources.swap(0, at);
                 entry.awaited = entry.awaited.map(|_| Mono::ZERO);
                 (entry.next, self.due) = (now, self.due.min(now));
@@ -197,53 +200,59 @@ impl Missing {
         }
     }
 
-    /// A gap in an author's order shows that the tree has lost something.
+    /// Stops waiting for pushes, because a gap in an author's sequence shows that the tree has lost a message.
     pub(super) fn on_gap(&mut self, now: Mono) {
         if now >= self.next_gap {
-            self.next_gap = now + GAPS;
+            self.next_gap = now + MIN_GAP_PULL_INTERVAL;
             self.hurry(now, |_| true);
         }
     }
 
-    /// Asks for what has not come.
-    pub(super) fn ask(
+    /// Pulls each overdue message from its next source, and forgets the messages that have none left.
+    pub(super) fn pull_overdue(
         &mut self,
         now: Mono,
-        patience: impl Fn(LinkId) -> Patience,
+        timeouts: impl Fn(LinkId) -> Timeouts,
         out: &mut Vec<Output>,
         additions: &mut Additions,
     ) {
         if self.deadline().is_none_or(|due| now < due) {
             return;
         }
-        let mut questions: Map<LinkId, (Vec<MessageId>, Vec<Prefix>)> = Map::default();
+        let mut pulls: Map<LinkId, (Vec<MessageId>, Vec<Prefix>)> = Map::default();
         self.entries.retain(|id, entry| {
-            let Some(link) = entry.sources.get(entry.asked).filter(|_| entry.next <= now) else {
+            let Some(link) = entry.sources.get(entry.tried).filter(|_| entry.next <= now) else {
                 return now < entry.next;
             };
-            let patience = patience(*link);
-            // We may have stalled since, and have more to read.
-            if let Some(since) = entry.awaited.filter(|_| entry.asked == 0)
-                && now < since + patience.unasked
+            let timeouts = timeouts(*link);
+            // The timeout may have grown: if we have become overloaded, the message may be waiting to be read.
+            if let Some(since) = entry.awaited.filter(|_| entry.tried == 0)
+                && now < since + timeouts.push
             {
-                entry.next = since + patience.unasked;
+                entry.next = since + timeouts.push;
                 return true;
             }
-            match questions.get_or_insert_with(*link, Default::default) {
-                Some((_, prefixes)) if *id == shortened(id) => {
+            match pulls.get_or_insert_with(*link, Default::default) {
+                Some((_, prefixes)) if *id == prefix_key(id) => {
                     prefixes.push(prefix_of(id.as_bytes()))
                 }
                 Some((ids, _)) => ids.push(*id),
                 None => {}
             }
-            entry.asked = entry.asked.saturating_add(1);
-            let is_last = entry.asked >= entry.sources.len();
-            entry.next = now + patience.asked + if is_last { ASKED } else { Duration::ZERO };
+            entry.tried = entry.tried.saturating_add(1);
+            let is_last = entry.tried >= entry.sources.len();
+            entry.next = now
+                + timeouts.pull
+                + if is_last {
+                    SLOW_ANSWER_GRACE
+                } else {
+                    Duration::ZERO
+                };
             true
         });
         let next = self.entries.values().map(|entry| entry.next);
         self.due = next.min().unwrap_or_default();
-        for (link, (ids, prefixes)) in questions.iter() {
+        for (link, (ids, prefixes)) in pulls.iter() {
             pull(*link, ids, out);
             for ids in prefixes.chunks(Summary::MAX_IDS).map(<[_]>::to_vec) {
                 additions.push((vec![*link], Summary::new(ids, true).into()));
@@ -258,12 +267,12 @@ fn pull(link: LinkId, ids: &[MessageId], out: &mut Vec<Output>) {
     }
 }
 
-/// How many ids and how many prefixes one neighbour may be the first to announce.
-const ROOM: [usize; 2] = [MISSING.per_link, PREFIXES];
+/// The most ids and the most prefixes for which one neighbour may be the first source.
+const LINK_QUOTA: [usize; 2] = [MISSING.per_link, MAX_PREFIXES_PER_LINK];
 
-fn take_room([ids, prefixes]: &mut [usize; 2], id: &MessageId) -> bool {
-    let room = if *id == shortened(id) { prefixes } else { ids };
-    room.checked_sub(1).map(|left| *room = left).is_some()
+fn take_quota([ids, prefixes]: &mut [usize; 2], id: &MessageId) -> bool {
+    let quota = if *id == prefix_key(id) { prefixes } else { ids };
+    quota.checked_sub(1).map(|left| *quota = left).is_some()
 }
 
 #[cfg(test)]
@@ -272,9 +281,9 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Patience = Patience {
-        unasked: Duration::from_secs(1),
-        asked: Duration::from_secs(1),
+    const TIMEOUTS: Timeouts = Timeouts {
+        push: Duration::from_secs(1),
+        pull: Duration::from_secs(1),
     };
 
     fn ids(range: std::ops::Range<u32>, is_short: bool) -> Vec<MessageId> {
@@ -292,15 +301,15 @@ mod tests {
         let id = MessageId::new([7; 20]);
         for link in [1, 2, 3].map(LinkId) {
             assert_eq!(
-                missing.add(Mono::ZERO, (link, PATIENCE), vec![id], true, &mut out),
+                missing.add(Mono::ZERO, (link, TIMEOUTS), vec![id], true, &mut out),
                 0
             );
         }
         assert!(out.is_empty() && missing.has(&id) && missing.is_awaited(&id));
         while let Some(due) = missing.deadline() {
-            missing.ask(due, |_| PATIENCE, &mut out, &mut Vec::new());
+            missing.pull_overdue(due, |_| TIMEOUTS, &mut out, &mut Vec::new());
         }
-        let asked = out.iter().map(|output| match output {
+        let tried = out.iter().map(|output| match output {
             Output::Send {
                 links,
                 frame: Frame::Pull(_),
@@ -308,7 +317,7 @@ mod tests {
             } => links[0].0,
             other => panic!("{other:?}"),
         });
-        assert_eq!(asked.collect::<Vec<_>>(), [1, 2, 3]);
+        assert_eq!(tried.collect::<Vec<_>>(), [1, 2, 3]);
         assert!(!missing.has(&id), "given up");
     }
 
@@ -317,7 +326,7 @@ mod tests {
         let mut missing = Missing::default();
         missing.add(
             Mono::ZERO,
-            (LinkId(1), PATIENCE),
+            (LinkId(1), TIMEOUTS),
             vec![padded([7; 4])],
             true,
             &mut Vec::new(),
@@ -327,11 +336,11 @@ mod tests {
     }
 
     #[test]
-    fn who_announces_too_much_leaves_room_for_the_others() {
+    fn who_announces_too_much_leaves_space_for_the_others() {
         for is_short in [false, true] {
             let mut missing = Missing::default();
             let mut announce = |link, range| {
-                let from = (LinkId(link), PATIENCE);
+                let from = (LinkId(link), TIMEOUTS);
                 missing.add(
                     Mono::ZERO,
                     from,

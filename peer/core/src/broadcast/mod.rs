@@ -1,20 +1,57 @@
-//! Broadcast: each message is passed on once. While there are few, small messages go to all neighbours, except through
-//! a tracker. All others go along one tree, and the other neighbours only hear of them.
+//! Delivers each broadcast to every member of the room, although a member is linked to only a few others.
 //!
-//! - `publisher`: our own messages that wait.
-//! - `handover`: our own messages that no neighbour is known to have yet. `confirming` asks the neighbours about them.
-//! - `authors`: how much an author may say, and what it said.
-//! - `strangers`: how many authors may speak for the first time.
-//! - `traffic`: whether the room is busy. `announcements`: what neighbours outside the tree hear.
-//! - `missing`: what we have only heard of. `repair`: asks for it, and grafts links.
-//! - `order`: which messages the application gets, and when. `delivery` connects it to pieces and neighbours.
-//! - `cache`: messages kept for others.
-//! - `digests`: neighbours compare what they have.
-//! - `large`: messages too large for one frame.
+//! Members forward each other's messages. Forwarding along every link is fast and survives crashes, but every
+//! member gets several copies. Forwarding along a spanning tree costs one copy, but one crash cuts off a whole
+//! branch. So a room uses every link while it has little traffic, and otherwise uses a tree and repairs the losses
+//! through the remaining links.
 //!
-//! Invariants: a message is delivered to the application once. It is never sent back along the link that it
-//! came along, nor to its author, nor to a neighbour that has announced it or that `has` names. An extension is delivered only
-//! if the driver listens for it, and only neighbours with [`Capabilities::BROADCASTS`] get it or hear of it.
+//! # Terms
+//!
+//! - The *author* of a message is the member that signed it. A *neighbour* is a member to which we have a link.
+//! - To *push* a message is to send it unrequested. To *flood* it is to push it to all neighbours.
+//! - An *eager* link belongs to the tree (`crate::tree`) or was added to it with GRAFT, which PRUNE undoes.
+//!   Messages are pushed along eager links.
+//! - Every other link is *lazy*. Unless a message is flooded, a lazy link only *announces* it, by its id (IHAVE) or
+//!   by the first four bytes of its id (SUMMARY). A neighbour that lacks the message can then *pull* it.
+//! - A pushed message carries the list `has`, which names members that have already been sent a copy.
+//! - A *large* message does not fit into a frame. Its *manifest* is broadcast, and its *pieces* are fetched.
+//!   [`Signed::is_large`] tests a much lower limit, above which a message is too costly to flood.
+//! - An *extension* is a broadcast of a library feature and not of the application itself.
+//! - A *legacy* neighbour runs a release without [`Capabilities::TREE`].
+//!
+//! # Example: a message gets around a crashed member
+//!
+//! ```text
+//! A ===== B (crashed)        A
+//! ‖       ‖                  ‖                    ===  eager link
+//! C - - - D ===== E          C ===== D ===== E    - -  lazy link
+//!      before                  after step 4
+//! ```
+//!
+//! 1. A pushes a message to B and C. Nobody has noticed B's crash yet, so D and E get nothing.
+//! 2. C announces the message to D.
+//! 3. D waits for as long as the tree should need. Then it pulls the message from C, and pushes it to E.
+//! 4. D sends GRAFT, so C pushes the next messages at once. Under heavy load, D waits for a second loss first.
+//! 5. When B's links time out, the tree is rebuilt without B. The graft expires later, and D sends PRUNE.
+//!
+//! If the announcement is lost too, D finds the loss when A's next message refers to the missing one (`order`), or
+//! when it compares its cache with a neighbour's (`digests`).
+//!
+//! # Files
+//!
+//! - Receiving: `incoming` accepts or refuses a message, within the rate limits of `authors` and `strangers`.
+//!   `order` and `delivery` give it to the application.
+//! - Sending: `outgoing` chooses the links, by the load that `traffic` measures. `announcements` batches the ids.
+//! - Recovering: `repair` pulls and grafts, `missing` tracks what to pull, and `cache` stores what others may pull.
+//! - Our own messages: `publisher` queues them. `handover` and `confirming` make sure that a neighbour has them.
+//! - `large` transfers pieces.
+//!
+//! # Invariants
+//!
+//! - A message is delivered to the application at most once.
+//! - A message is never pushed to its sender, its author, a neighbour that announced it, or a member in `has`.
+//! - An extension is delivered only if the driver listens for it. It is sent or announced only to neighbours with
+//!   [`Capabilities::BROADCASTS`].
 
 mod announcements;
 mod authors;
@@ -55,7 +92,7 @@ use announcements::Announcements;
 use authors::Authors;
 use cache::Cache;
 use confirming::witness;
-use digests::{Called, Digests};
+use digests::{DigestAction, Digests};
 use handover::Handover;
 use large::LargeMessages;
 use missing::Missing;
@@ -66,34 +103,36 @@ use traffic::Traffic;
 pub use interface::{Arrival, Counters, Headline, Input, Output, Refusal, Unsent};
 pub use order::Delivered;
 
-/// Ids remembered: those of ten minutes, at 100 messages a second. They tell copies apart from new messages
-/// at little cost. When there are more, `authors` still knows what was here.
-const SEEN: u32 = 65_536;
+/// The most ids that we remember to detect duplicates cheaply: ten minutes at 100 messages a second. Beyond that,
+/// `authors` still detects duplicates by their sequence numbers.
+const MAX_SEEN_IDS: u32 = 65_536;
 
-/// How long: twice the clock window.
-const SEEN_AGE: Duration = Duration::from_secs(600);
+/// How long an id is remembered. This is twice [`MAX_CLOCK_SKEW_MS`], so the message is too old to accept
+/// afterwards.
+const SEEN_ID_TTL: Duration = Duration::from_secs(600);
 
-/// Ids that are found by their prefixes, and for how long. A summary names messages of the last two seconds.
-const RECENT: u32 = 16_384;
-const RECENT_AGE: Duration = Duration::from_secs(30);
+/// The most ids that can be looked up by their prefixes, and for how long. A SUMMARY covers only the last few
+/// seconds.
+const MAX_PREFIXES: u32 = 16_384;
+const PREFIX_TTL: Duration = Duration::from_secs(30);
 
-/// How far an author's clock may be off, in milliseconds.
-const CLOCK_MS: u64 = 5 * 60 * 1000;
+/// How far a message's timestamp may differ from our clock.
+const MAX_CLOCK_SKEW_MS: u64 = 5 * 60 * 1000;
 
-/// How long a message may have waited in the queue of a neighbour, in milliseconds.
-const WAITED_MS: u64 = 60 * 1000;
+/// How long a message may have waited in a neighbour's send queue.
+const MAX_QUEUE_TIME_MS: u64 = 60 * 1000;
 
-/// How long a large message of ours waits for room before messages of others are dropped for it.
-const LATE: Duration = Duration::from_secs(30);
+/// How long our own large message waits for memory before other members' messages are evicted for it.
+const FORCED_EVICTION_DELAY: Duration = Duration::from_secs(30);
 
-/// Peers named in `has`. With six links each, these are the ones of the last two hops.
-const MAX_HAS: usize = 32;
+/// The most members in `has`. With six links each, this covers the receivers of the last two hops.
+const MAX_HAS_LEN: usize = 32;
 
-/// Messages that a neighbour must have had for two seconds and more without passing them on, for us to look for
-/// another one. One or two are lost now and then where links break.
-const DEPRIVED: usize = 3;
+/// If a digest reveals this many messages that no neighbour forwarded to us, we look for another neighbour. Losing
+/// one or two is normal when links break.
+const DEPRIVED_THRESHOLD: usize = 3;
 
-/// A broadcast that is new and on its way through us.
+/// A newly accepted broadcast that we have yet to forward.
 #[derive(Debug)]
 pub struct Passing {
     source: Source,
@@ -114,11 +153,11 @@ impl Passing {
 #[derive(Debug)]
 struct Source {
     link: LinkId,
-    /// Neighbours that have announced it meanwhile.
+    /// The neighbours that announced the message before it arrived.
     announced: Vec<LinkId>,
-    /// We had asked for it, and not because the tree is broken.
-    asked: bool,
-    /// We had not heard its author before.
+    /// We pulled the message to resynchronise, and had not expected it along the tree.
+    is_resync: bool,
+    /// This is the first message that we have seen from its author.
     is_first: bool,
 }
 
@@ -128,7 +167,7 @@ impl Source {
     }
 }
 
-/// A control frame for one link.
+/// Builds the output that sends a control frame along one link.
 fn send(link: LinkId, frame: impl Into<Frame>) -> Output {
     Output::Send {
         links: vec![link],
@@ -137,26 +176,27 @@ fn send(link: LinkId, frame: impl Into<Frame>) -> Output {
     }
 }
 
-/// Whether this neighbour takes extensions, MUTE, MISSED and short addresses.
-fn is_current(neighbors: &Neighbors, link: LinkId) -> bool {
+/// Whether this neighbour understands extensions, MUTE, MISSED and short peer addresses.
+fn supports_extensions(neighbors: &Neighbors, link: LinkId) -> bool {
     let link = neighbors.get(link);
     link.is_some_and(|link| link.can(Capabilities::BROADCASTS))
 }
 
-/// Whether this neighbour takes TREE and SUMMARY.
-fn has_tree(neighbors: &Neighbors, link: LinkId) -> bool {
+/// Whether this neighbour understands TREE and SUMMARY.
+fn supports_tree(neighbors: &Neighbors, link: LinkId) -> bool {
     let link = neighbors.get(link);
     link.is_some_and(|link| link.can(Capabilities::TREE))
 }
 
-/// Control frames that [`Output`] has no place for, each with its links.
+/// Newer control frames, each with the links to send it along. [`Output`] is an exhaustive public enum and cannot
+/// carry them.
 type Additions = Vec<(Vec<LinkId>, Addition)>;
 
-/// Broadcasts on their way and those kept for others.
+/// One member's state of the broadcast protocol.
 #[derive(Debug)]
 pub struct Broadcast {
     seen: ExpiringMap<MessageId, ()>,
-    recent: ExpiringMap<Prefix, MessageId>,
+    ids_by_prefix: ExpiringMap<Prefix, MessageId>,
     authors: Authors,
     cache: Cache,
     publisher: Publisher,
@@ -172,23 +212,23 @@ pub struct Broadcast {
     counters: Counters,
     out: Vec<Output>,
     additions: Additions,
-    /// When we last published a message.
-    spoke: Option<Mono>,
-    /// The message that we passed on last, if it came from our parent.
+    /// When we last published a message other than a beacon.
+    last_published: Option<Mono>,
+    /// The last message that we forwarded, if it came from our parent in the tree.
     from_parent: Option<MessageId>,
 }
 
 impl Broadcast {
-    /// Has heard nothing yet. `started_ms` is the start in milliseconds since 1970, `rate` what each author may
-    /// say, `history` how much from before the start is wanted.
+    /// Creates the state of a member that started at `started_ms`, in milliseconds since 1970. `rate` limits each
+    /// author's messages, and `history` says how far before the start the application wants messages.
     ///
-    /// Twice the rate is accepted from others. Messages that were sent at an even pace do not arrive at one, and
-    /// clocks differ. So an author that keeps to its rate is never refused.
+    /// We accept twice `rate` from other authors, so that jitter and clock drift do not make us refuse an author
+    /// that keeps to the limit.
     #[must_use]
     pub fn new(started_ms: u64, rate: Rate, history: Duration) -> Self {
         Self {
-            seen: ExpiringMap::new(SEEN, SEEN_AGE),
-            recent: ExpiringMap::new(RECENT, RECENT_AGE),
+            seen: ExpiringMap::new(MAX_SEEN_IDS, SEEN_ID_TTL),
+            ids_by_prefix: ExpiringMap::new(MAX_PREFIXES, PREFIX_TTL),
             authors: Authors::new(Rate::new(rate.per_second * 2.0, rate.burst * 2.0)),
             cache: Cache::new(),
             publisher: Publisher::new(rate),
@@ -204,12 +244,12 @@ impl Broadcast {
             counters: Counters::default(),
             out: Vec::new(),
             additions: Vec::new(),
-            spoke: None,
+            last_published: None,
             from_parent: None,
         }
     }
 
-    /// Takes an input. Follow with [`take_outputs`](Self::take_outputs).
+    /// Handles an input. Call [`take_outputs`](Self::take_outputs) afterwards.
     pub fn handle(&mut self, clocks: Now, neighbors: &Neighbors, input: Input) {
         let now = clocks.mono;
         match input {
@@ -228,7 +268,7 @@ impl Broadcast {
             Input::IHave(link, have) => self.on_i_have(now, neighbors, link, have),
             Input::Graft(link) if neighbors.is_up(link) => {
                 self.grafts.on_graft(link);
-                self.on_new_ways(now, neighbors, None);
+                self.on_tree_change(now, neighbors, None);
             }
             Input::Prune(link) => self.grafts.on_prune(link),
             Input::Digest(link, digest) => self.on_digest(now, neighbors, link, digest),
@@ -244,10 +284,10 @@ impl Broadcast {
                 if request.indices.is_empty()
                     && let Some(witness) = witness(clocks, neighbors, link)
                 {
-                    self.handover.on_whole(now, witness, &request.message);
+                    self.handover.on_complete(now, witness, &request.message);
                 }
                 if served.done {
-                    // There may be room for the next one.
+                    // The message may be evictable now, which would free memory for one that waits.
                     self.flush(clocks, neighbors);
                     self.fetch_queued(now, neighbors);
                 }
@@ -284,16 +324,20 @@ impl Broadcast {
                 self.handover.forget_link(now, link);
                 self.offer_to_next(now, neighbors, Some(link));
             }
-            // The tree mends itself.
+            // The tree replaces lost links by itself, and a GRAFT counts only on a link that is up.
             Input::Incomplete | Input::Graft(_) => {}
             Input::Flush => self.flush(clocks, neighbors),
             Input::Timeout => {
                 self.flush(clocks, neighbors);
-                self.ask_for_arrivals(clocks, neighbors);
+                self.request_confirmation(clocks, neighbors);
                 self.ask_for_gaps(clocks, neighbors);
                 self.repair(now, neighbors);
-                let crowded = self.authors.is_crowded(now);
-                let load = (crowded, self.traffic.is_busy(now), self.traffic.delay(now));
+                let has_surge = self.authors.has_surge(now);
+                let load = (
+                    has_surge,
+                    self.traffic.is_busy(now),
+                    self.traffic.delay(now),
+                );
                 let (cache, out) = (&mut self.cache, &mut self.out);
                 (self.digests).on_timeout(clocks, neighbors, cache, load, out);
             }
@@ -302,25 +346,25 @@ impl Broadcast {
                 self.fetch_queued(now, neighbors);
             }
         }
-        // A manifest is of no use to others without the pieces.
+        // Stop offering a manifest whose pieces we can no longer serve.
         for id in self.large.take_dropped() {
             self.cache.remove(&id);
         }
     }
 
-    /// Asks for the manifests of large messages that there is room for now.
+    /// Pulls the manifests of queued large messages that now fit into memory.
     fn fetch_queued(&mut self, now: Mono, neighbors: &Neighbors) {
         while let Some((id, links)) = self.large.next_queued(now) {
             for (at, link) in links.into_iter().enumerate() {
-                self.miss(now, neighbors, link, vec![id], at > 0);
+                self.note_missing(now, neighbors, link, vec![id], at > 0);
             }
         }
     }
 
-    /// A message is here for the first time.
+    /// Remembers an id, so that further copies and announcements of the message are recognised.
     fn note_seen(&mut self, now: Mono, id: MessageId) {
         self.seen.insert(now, id, ());
-        self.recent.insert(now, prefix_of(id.as_bytes()), id);
+        self.ids_by_prefix.insert(now, prefix_of(id.as_bytes()), id);
     }
 
     /// Asserts the caps of its tables.
@@ -340,12 +384,12 @@ impl Broadcast {
         self.handover.check(neighbors);
     }
 
-    /// What is to be done since the last call, in order.
+    /// Returns the outputs since the last call, in order.
     pub fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.out)
     }
 
-    /// The additions to be sent since the last call.
+    /// Returns the [`Additions`] since the last call.
     pub(crate) fn take_additions(&mut self) -> Additions {
         std::mem::take(&mut self.additions)
     }
@@ -370,7 +414,7 @@ impl Broadcast {
         self.seen.expire(now);
         self.cache.expire(now);
         self.authors.expire(now);
-        self.recent.expire(now);
+        self.ids_by_prefix.expire(now);
         self.order.expire(now);
         self.handover.expire(now);
     }
@@ -384,7 +428,7 @@ impl Broadcast {
         self.digests.forget_link(link);
     }
 
-    /// Counts since the start.
+    /// Returns the totals since the start.
     #[must_use]
     pub const fn counters(&self) -> Counters {
         let mut counters = self.counters;
@@ -393,12 +437,12 @@ impl Broadcast {
         counters
     }
 
-    /// Whether a broadcast has been here: its signature need not be checked again.
+    /// Whether we have already seen this broadcast, so that the signature of another copy need not be checked.
     #[must_use]
     pub fn knows(&self, id: &MessageId) -> bool {
         (self.seen.contains(id) || self.large.held_manifest(id).is_some())
             && !self.large.has_lost(id)
-            && !self.large.queues(id)
+            && !self.large.is_queued(id)
     }
 
     /// Asks the neighbours soon whether our broadcasts have arrived.
@@ -406,7 +450,7 @@ impl Broadcast {
         self.handover.hurry();
     }
 
-    /// Stops keeping a message for others.
+    /// Removes a message from the cache, so that neighbours can no longer pull it.
     pub(crate) fn discard(&mut self, id: &MessageId) {
         self.cache.remove(id);
     }
@@ -416,57 +460,60 @@ impl Broadcast {
         self.handover.waiting(only_plain)
     }
 
-    /// Whether another of our large broadcasts of this size may go out.
-    pub(crate) fn has_room(&self, now: Mono, size: usize) -> bool {
-        self.large.has_room_for_ours(now, size)
+    /// Whether we may publish another large broadcast of this size now.
+    pub(crate) fn may_publish_large(&self, now: Mono, size: usize) -> bool {
+        self.large.may_publish(now, size)
     }
 
-    /// The manifest of a large message that is under way, to check its pieces with.
+    /// The manifest of an incomplete large message, against which its pieces are verified.
     #[must_use]
     pub fn manifest(&self, id: &MessageId) -> Option<&Arc<Signed>> {
         self.large.manifest(id)
     }
 
-    /// Bytes of the broadcasts that a neighbour would be sent for this question.
+    /// The number of bytes that we would send in answer to this PULL.
     pub(crate) fn answer_len(&self, pull: &Pull) -> usize {
-        let asked = distinct(&pull.ids).filter_map(|id| self.kept(id));
+        let asked = distinct(&pull.ids).filter_map(|id| self.pullable(id));
         asked.map(|(_, message)| message.bytes.len()).sum()
     }
 
-    /// Whether this request is part of fetching a message. It costs nothing then.
-    pub(crate) fn is_due(&self, link: LinkId, request: &ChunkRequest) -> bool {
-        self.large.is_due(link, request)
+    /// Whether this request is a normal part of fetching a message, and therefore exempt from the link's rate
+    /// limit.
+    pub(crate) fn is_free_request(&self, link: LinkId, request: &ChunkRequest) -> bool {
+        self.large.is_free_request(link, request)
     }
 
-    /// Whether larger broadcasts go along this link in whole.
+    /// Whether broadcasts that are not flooded are pushed along this link, rather than announced.
     #[must_use]
     pub fn is_eager(&self, link: LinkId) -> bool {
         self.tree.has(link) || self.grafts.has(link)
     }
 
     fn on_digest(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId, digest: Digest) {
-        let shared = self.cache.shared(is_current(neighbors, link));
+        let shared = self.cache.shared(supports_extensions(neighbors, link));
         match (self.digests).on_digest(now, shared, link, digest, &mut self.out) {
-            Called::Nothing => {}
-            Called::Level { ours, theirs } => self.level(now, neighbors, link, &ours, theirs),
-            Called::Penalty => {
+            DigestAction::Nothing => {}
+            DigestAction::Reconcile { ours, theirs } => {
+                self.reconcile(now, neighbors, link, &ours, theirs)
+            }
+            DigestAction::Penalize => {
                 self.out.push(Output::Penalize(link, Penalty::BrokenRule));
             }
         }
     }
 }
 
-/// Whether a copy too many of a message that comes this way is not wanted again.
-const fn is_tree(pushed: Pushed) -> bool {
+/// Whether the sender pushed the message because it regards the link as eager.
+const fn is_tree_push(pushed: Pushed) -> bool {
     matches!(pushed, Pushed::Tree | Pushed::Renewed)
 }
 
-/// Whether the date of a message is close enough to this time. `waited_ms` is how long it may have been in a queue.
+/// Whether a message's timestamp is close enough to `wall_ms`, allowing for `waited_ms` in a queue.
 const fn is_timely(wall_ms: u64, message: &Headline, waited_ms: u64) -> bool {
-    wall_ms.abs_diff(message.time_ms) <= CLOCK_MS.saturating_add(waited_ms)
+    wall_ms.abs_diff(message.time_ms) <= MAX_CLOCK_SKEW_MS.saturating_add(waited_ms)
 }
 
-/// What a list asks for. What is there twice is answered once.
+/// Skips repeated items, so that a request that names something twice is answered once.
 fn distinct<T: PartialEq>(list: &[T]) -> impl Iterator<Item = &T> {
     let items = list.iter().enumerate();
     let first = items.filter(move |(at, item)| !list.iter().take(*at).any(|other| other == *item));

@@ -1,4 +1,5 @@
-//! Outgoing: which neighbours are sent a message, ours or another member's, and which only hear of it.
+//! Sends our own broadcasts and forwards those of others. For each neighbour, it decides whether a message is
+//! pushed, announced or left out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use easypeers_proto::{MessageId, PeerId};
 use super::announcements::Announced;
 use super::publisher::Pending;
 use super::{
-    Arrival, Broadcast, LATE, MAX_HAS, Output, Source, Unsent, class, has_tree, is_current, large,
+    Arrival, Broadcast, FORCED_EVICTION_DELAY, MAX_HAS_LEN, Output, Source, Unsent, class, large,
+    supports_extensions, supports_tree,
 };
 use crate::count::add;
 use crate::message::{Class, LinkId, Signed};
@@ -18,20 +20,23 @@ use crate::neighbors::{Link, Neighbors};
 use crate::time::{Mono, Now};
 use crate::tree::pace::{Pace, Way};
 
-/// After a pause this long, our next message goes to all neighbours. Members may have joined that have not heard of us.
-const PAUSE: Duration = Duration::from_secs(10);
+/// After we have published nothing for this long, our next message is flooded, because new members may not know us
+/// yet.
+const FLOOD_AFTER_SILENCE: Duration = Duration::from_secs(10);
 
-/// When we leave, our messages of this many milliseconds go to all neighbours. They could not pull them from us any more.
-const LAST_MS: u64 = 2000;
+/// When we leave, our messages up to this age are pushed along lazy links too, because nobody can pull them from us
+/// afterwards.
+const MAX_FINAL_PUSH_AGE_MS: u64 = 2000;
 
-/// In a larger room, carrying the names of a flood's receivers along the tree to everybody costs more than the copies that they save.
-const SMALL_ROOM: u32 = 64;
+/// In a larger room, carrying `has` along the whole tree costs more bytes than the duplicates that it prevents.
+const MAX_ROOM_SIZE_FOR_HAS: u32 = 64;
 
-/// Which neighbours outside the tree are sent a message in whole.
+/// The lazy links along which a message is pushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Flood {
     None,
-    /// Those whose links do not go through a tracker. There, a second copy is hardly faster, and the operator pays for it.
+    /// The links that do not go through a tracker. Through a tracker, a second copy is hardly faster, and the
+    /// operator pays for it.
     Direct,
     All,
 }
@@ -40,38 +45,41 @@ fn is_through_tracker(neighbors: &Neighbors, link: LinkId) -> bool {
     neighbors.get(link).is_some_and(Link::is_through_tracker)
 }
 
-/// The neighbours that a message is for.
+/// The mesh neighbours that understand this message, except its author.
 fn receivers<'a>(
     neighbors: &'a Neighbors,
     message: &'a Signed,
 ) -> impl Iterator<Item = (LinkId, PeerId)> {
     let links = neighbors.mesh_links().map(|(id, link)| (id, link.peer));
-    links.filter(|(id, peer)| *peer != message.origin && may_have(neighbors, *id, message))
+    links.filter(|(id, peer)| *peer != message.origin && understands(neighbors, *id, message))
 }
 
-/// Whether a message says that it was sent to this member.
+/// Whether `has` contains this member's peer address, in its full or short form.
 fn is_named(has: &[PeerId], peer: PeerId) -> bool {
     has.contains(&peer) || has.contains(&Gossip::short(peer))
 }
 
-/// Whether this neighbour can take a message of this kind.
-pub(super) fn may_have(neighbors: &Neighbors, link: LinkId, message: &Signed) -> bool {
-    message.extension().is_none() || is_current(neighbors, link)
+/// Whether this neighbour understands messages of this kind.
+pub(super) fn understands(neighbors: &Neighbors, link: LinkId, message: &Signed) -> bool {
+    message.extension().is_none() || supports_extensions(neighbors, link)
 }
 
 impl Broadcast {
-    /// Whether this message would be sent on in whole at once, if it were accepted.
+    /// Whether we would push this message to any neighbour if we accepted it.
     pub(crate) fn would_relay(&self, now: Mono, neighbors: &Neighbors, arrival: &Arrival) -> bool {
         let message = &arrival.message;
         let flood = self.flood(now, neighbors, message, false);
         receivers(neighbors, message).any(|(id, peer)| {
             id != arrival.link
                 && !is_named(&arrival.has, peer)
-                && self.announced(now, neighbors, id, message, flood).is_none()
+                && self
+                    .announcement_for(now, neighbors, id, message, flood)
+                    .is_none()
         })
     }
 
-    /// When a small broadcast that we send on just now leaves, or else a summary. `None` is at once.
+    /// How long a small broadcast, or a summary if `message` is `None`, may wait to share a packet on this link.
+    /// Returns `None` if it should leave at once.
     pub(crate) fn pace(
         &self,
         now: Mono,
@@ -90,7 +98,8 @@ impl Broadcast {
         self.traffic.is_busy(now).then(|| way.into())
     }
 
-    /// How widely a message is sent. An author's first one may have to go to all, so that several neighbours speak for the author.
+    /// Decides how widely to flood a message. `is_first` asks for all links, so that members get a new author's
+    /// message from several neighbours (see [`strangers`](super::strangers)).
     fn flood(&self, now: Mono, neighbors: &Neighbors, message: &Signed, is_first: bool) -> Flood {
         let is_rare = matches!(message.kind, Kind::Beacon | Kind::Lookup);
         if message.is_large() {
@@ -104,8 +113,8 @@ impl Broadcast {
         }
     }
 
-    /// How a neighbour hears of a message. `None` if it is sent in whole.
-    fn announced(
+    /// Decides how to announce a message to a neighbour. Returns `None` if the message should be pushed.
+    fn announcement_for(
         &self,
         now: Mono,
         neighbors: &Neighbors,
@@ -113,8 +122,8 @@ impl Broadcast {
         message: &Signed,
         flood: Flood,
     ) -> Option<Announced> {
-        let has_tree = has_tree(neighbors, link);
-        if !has_tree && !message.is_large() {
+        let supports_tree = supports_tree(neighbors, link);
+        if !supports_tree && !message.is_large() {
             let may_mute = message.kind == Kind::Broadcast && message.origin != neighbors.me();
             let is_muted = may_mute && self.grafts.is_muted(now, link, message.origin);
             return is_muted.then_some(Announced::Muted);
@@ -124,21 +133,22 @@ impl Broadcast {
             Flood::Direct => !is_through_tracker(neighbors, link),
             Flood::All => true,
         };
-        if (has_tree && floods) || self.is_eager(link) {
+        if (supports_tree && floods) || self.is_eager(link) {
             return None;
         }
-        (self.summarized(now, neighbors, link, message)).or(Some(Announced::Lazy))
+        (self.summary_for(now, neighbors, link, message)).or(Some(Announced::Lazy))
     }
 
-    /// The kind of summary by which this neighbour would hear of a message, if any. A manifest that has to wait for room is known by its whole id.
-    fn summarized(
+    /// The kind of summary in which to announce a message to this neighbour, if any. A manifest is never
+    /// summarized, because the queue of large messages needs its full id.
+    fn summary_for(
         &self,
         now: Mono,
         neighbors: &Neighbors,
         link: LinkId,
         message: &Signed,
     ) -> Option<Announced> {
-        if !has_tree(neighbors, link) || message.kind == Kind::Manifest {
+        if !supports_tree(neighbors, link) || message.kind == Kind::Manifest {
             None
         } else if self.traffic.is_busy(now) {
             Some(Announced::Busy)
@@ -172,18 +182,21 @@ impl Broadcast {
         self.out.push(Output::NotPublished { id, why });
     }
 
-    /// Messages that wait go out as soon as there is a link, at our rate. Links that come up later get them from
-    /// there.
+    /// Sends our queued messages as far as the rate limit and memory allow. Without a link, it fails those that
+    /// have waited too long.
     pub(super) fn flush(&mut self, clocks: Now, neighbors: &Neighbors) {
         let now = clocks.mono;
         if neighbors.up_links().next().is_some() {
             loop {
                 let held = &mut self.large;
-                let has_room = |first: &Pending| {
-                    let (size, is_late) = (large::size(&first.chunks), now >= first.since + LATE);
-                    held.make_room(now, size) || (is_late && held.take_room(now, size))
+                let has_space = |first: &Pending| {
+                    let (size, is_late) = (
+                        large::size(&first.chunks),
+                        now >= first.since + FORCED_EVICTION_DELAY,
+                    );
+                    held.make_space(now, size) || (is_late && held.force_space(now, size))
                 };
-                let Some(pending) = self.publisher.next(now, has_room) else {
+                let Some(pending) = self.publisher.next(now, has_space) else {
                     return;
                 };
                 let Pending {
@@ -195,7 +208,7 @@ impl Broadcast {
                 self.cache.insert(now, 0, None, &message);
                 self.push(now, neighbors, None, 0, Vec::new(), &message);
                 self.out.push(Output::Published(message));
-                self.ask_for_arrivals(clocks, neighbors);
+                self.request_confirmation(clocks, neighbors);
             }
         }
         while let Some(message) = self.publisher.next_expired(now) {
@@ -206,8 +219,8 @@ impl Broadcast {
         }
     }
 
-    /// Sends to every neighbour but the author, the sender and those that are known to have it: in whole or, along
-    /// lazy links, by its id.
+    /// Pushes or announces a message to every neighbour that is not known to have it. `source` is `None` for our
+    /// own message.
     pub(super) fn push(
         &mut self,
         now: Mono,
@@ -221,16 +234,19 @@ impl Broadcast {
         let flood = if let Some(source) = &source {
             self.from_parent = (self.tree.parent() == Some(source.link)).then_some(message.id);
             let is_first =
-                source.is_first && self.authors.needs_witnesses(now, self.traffic.is_busy(now));
+                source.is_first && self.authors.needs_backing(now, self.traffic.is_busy(now));
             self.flood(now, neighbors, message, is_first)
         } else {
             self.traffic.note(now, false);
-            let is_first = self.spoke.is_none_or(|at| now >= at + PAUSE);
-            self.spoke = self
-                .spoke
+            let is_first = self
+                .last_published
+                .is_none_or(|at| now >= at + FLOOD_AFTER_SILENCE);
+            self.last_published = self
+                .last_published
                 .max(Some(now).filter(|_| message.kind != Kind::Beacon));
             let is_direct = self.traffic.is_busy(now) && self.traffic.is_covered();
-            // An author floods along all its links, which in a small room reaches everybody.
+            // Unless the room is busy, an author uses all its links, which in a small room reaches everybody in one
+            // hop.
             match self.flood(
                 now,
                 neighbors,
@@ -242,55 +258,55 @@ impl Broadcast {
             }
         };
         let floods = flood != Flood::None;
-        let asked = source.as_ref().is_some_and(|source| source.asked);
-        let (mut whole, mut told) = (Vec::new(), Vec::new());
+        let is_resync = source.as_ref().is_some_and(|source| source.is_resync);
+        let (mut push_to, mut told) = (Vec::new(), Vec::new());
         for (id, peer) in receivers(neighbors, message) {
             if source.as_ref().is_some_and(|source| source.knows(id)) {
                 continue;
             }
             if is_named(&has, peer) {
-                // Its copy may get lost with a link. A summary goes there anyway.
+                // The neighbour's copy may be lost with a link, and adding the id to a summary costs little.
                 let is_kept = message.kind != Kind::Beacon;
                 if is_kept
                     && !self.traffic.is_covered()
-                    && let Some(how) = self.summarized(now, neighbors, id, message)
+                    && let Some(how) = self.summary_for(now, neighbors, id, message)
                 {
                     self.announce(now, id, message.id, how);
                 }
                 continue;
             }
-            // What was missed once is passed on to those that miss it too, and only to them.
-            let missed = asked.then_some(Announced::Missed);
-            match missed.or_else(|| self.announced(now, neighbors, id, message, flood)) {
+            // Most neighbours already have a message that we pulled to resynchronise, so it is only announced.
+            let missed = is_resync.then_some(Announced::Missed);
+            match missed.or_else(|| self.announcement_for(now, neighbors, id, message, flood)) {
                 Some(how) => self.announce(now, id, message.id, how),
-                None => whole.push((id, peer)),
+                None => push_to.push((id, peer)),
             }
             told.extend((message.kind == Kind::Manifest).then_some(id));
         }
         if message.kind == Kind::Manifest {
-            self.large.told(now, &message.id, told.into_iter());
+            self.large.add_readers(now, &message.id, told.into_iter());
         }
-        // Along the tree alone, no member is reached twice.
-        if floods || whole.iter().any(|(id, _)| !self.tree.has(*id)) {
+        // The tree alone produces no duplicates, so `has` grows only if we use other links.
+        if floods || push_to.iter().any(|(id, _)| !self.tree.has(*id)) {
             has.push(neighbors.me());
-            has.extend(whole.iter().map(|(_, peer)| *peer));
-            // The latest matter most: a receiver's neighbours are more likely among them.
-            has.drain(..has.len().saturating_sub(MAX_HAS));
-        } else if self.traffic.room_size > SMALL_ROOM {
+            has.extend(push_to.iter().map(|(_, peer)| *peer));
+            // Keep the latest entries, which are the most likely to be a receiver's neighbours.
+            has.drain(..has.len().saturating_sub(MAX_HAS_LEN));
+        } else if self.traffic.room_size > MAX_ROOM_SIZE_FOR_HAS {
             has.clear();
         }
-        // An older peer does not recognise short addresses, so they are not used near one.
-        if (neighbors.mesh_links()).all(|(id, _)| is_current(neighbors, id)) {
+        // Older releases do not recognise short peer addresses, so all our neighbours must support them.
+        if (neighbors.mesh_links()).all(|(id, _)| supports_extensions(neighbors, id)) {
             has.iter_mut().for_each(|peer| *peer = Gossip::short(*peer));
         }
-        // A peer without the tree mutes only what is flooded, and prunes only what is not.
-        let is_flooded = floods || whole.iter().any(|(id, _)| !has_tree(neighbors, *id));
+        // A legacy neighbour answers duplicates with MUTE if they are marked as flooded, and otherwise with PRUNE.
+        let is_flooded = floods || push_to.iter().any(|(id, _)| !supports_tree(neighbors, *id));
         let pushed = if is_flooded && !large {
             Pushed::Flood
         } else {
             Pushed::Tree
         };
-        let links: Vec<LinkId> = whole.into_iter().map(|(id, _)| id).collect();
+        let links: Vec<LinkId> = push_to.into_iter().map(|(id, _)| id).collect();
         if source.is_some() {
             add(&mut self.counters.forwarded, links.len() as u64);
         } else if matches!(message.kind, Kind::Broadcast | Kind::Manifest)
@@ -317,15 +333,17 @@ impl Broadcast {
         self.announcements.add(now, link, id, how);
     }
 
-    /// We leave: the neighbours outside the tree get our last messages too, in case ours in the tree drops them.
-    pub(super) fn send_last(&mut self, clocks: Now, neighbors: &Neighbors) {
-        let is_lazy = |id: &LinkId| has_tree(neighbors, *id) && !self.is_eager(*id);
+    /// Before we leave, pushes our last messages along the lazy links too, in case the tree loses them.
+    pub(super) fn push_final_messages(&mut self, clocks: Now, neighbors: &Neighbors) {
+        let is_lazy = |id: &LinkId| supports_tree(neighbors, *id) && !self.is_eager(*id);
         let links = neighbors.mesh_links().map(|(id, _)| id);
         let links: Vec<LinkId> = links.filter(is_lazy).collect();
         if links.is_empty() || !self.traffic.is_busy(clocks.mono) || self.traffic.is_covered() {
             return;
         }
-        let recent = self.cache.since(clocks.wall_ms.saturating_sub(LAST_MS));
+        let recent = self
+            .cache
+            .since(clocks.wall_ms.saturating_sub(MAX_FINAL_PUSH_AGE_MS));
         for message in recent.filter(|it| it.origin == neighbors.me() && it.kind == Kind::Broadcast)
         {
             self.out.push(Output::SendGossip {
@@ -339,15 +357,15 @@ impl Broadcast {
         }
     }
 
-    /// A message that neighbours can ask for, and how many links it had travelled along when it came. A manifest is
-    /// kept as long as its pieces, because a neighbour may have had no room for them before.
-    pub(super) fn kept(&self, id: &MessageId) -> Option<(u8, Arc<Signed>)> {
+    /// Returns a message that neighbours can pull, with the hop count at its arrival. A manifest stays available as
+    /// long as its pieces, because a neighbour may have had to queue it.
+    pub(super) fn pullable(&self, id: &MessageId) -> Option<(u8, Arc<Signed>)> {
         let cached = self.cache.get(id);
         let kept = cached.or_else(|| self.large.held_manifest(id));
         kept.map(|(hops, message)| (hops, Arc::clone(message)))
     }
 
-    /// Sends a kept message to a neighbour that asked for it.
+    /// Sends a stored message to a neighbour that pulls it.
     pub(super) fn resend(
         &mut self,
         now: Mono,
@@ -355,8 +373,8 @@ impl Broadcast {
         link: LinkId,
         id: &MessageId,
     ) {
-        let kept = self.kept(id);
-        let Some((hops, message)) = kept.filter(|(_, it)| may_have(neighbors, link, it)) else {
+        let kept = self.pullable(id);
+        let Some((hops, message)) = kept.filter(|(_, it)| understands(neighbors, link, it)) else {
             return;
         };
         let ours = message.origin == neighbors.me();

@@ -1,4 +1,4 @@
-//! Our own broadcasts that wait: for a first link, for our rate, or for room for their pieces.
+//! Queues our own broadcasts until we have a link, the rate limit allows them, and their pieces fit into memory.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,16 +10,16 @@ use crate::message::Signed;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
-/// Messages that wait.
-const PENDING: usize = 64;
+/// The most messages in the queue. Further ones are refused.
+const MAX_PENDING: usize = 64;
 
-/// How long they wait for a link.
-pub(crate) const PENDING_AGE: Duration = Duration::from_secs(10);
+/// How long a message waits for a link before it fails.
+pub(crate) const LINK_WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Between two looks whether there is room for pieces.
-pub(crate) const LOOK_AGAIN: Duration = Duration::from_millis(250);
+/// How often we check whether a blocked large message fits into memory.
+pub(crate) const MEMORY_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A message that waits, with its pieces if it is a manifest.
+/// A queued message, with its pieces if it is a manifest.
 #[derive(Debug)]
 pub(super) struct Pending {
     pub(super) since: Mono,
@@ -27,14 +27,14 @@ pub(super) struct Pending {
     pub(super) chunks: Vec<Arc<[u8]>>,
 }
 
-/// Our own broadcasts in their order.
+/// The queue of our unsent broadcasts, oldest first.
 #[derive(Debug)]
 pub(super) struct Publisher {
     pending: VecDeque<Pending>,
     rate: Rate,
     bucket: TokenBucket,
-    /// There was no room for the first one. Look again then.
-    look_again: Mono,
+    /// When to try again, after the first message did not fit into memory.
+    retry_at: Mono,
 }
 
 impl Publisher {
@@ -43,67 +43,70 @@ impl Publisher {
             pending: VecDeque::new(),
             rate,
             bucket: TokenBucket::full(Mono::ZERO, rate),
-            look_again: Mono::ZERO,
+            retry_at: Mono::ZERO,
         }
     }
 
     /// Asserts the cap of its queue.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
-        assert!(self.pending.len() <= PENDING, "own broadcasts that wait");
+        assert!(
+            self.pending.len() <= MAX_PENDING,
+            "own broadcasts that wait"
+        );
     }
 
-    /// When the first message may go out or is too old.
+    /// When the first message may be sent or, without a link, times out.
     pub(super) fn deadline(&self, has_link: bool) -> Option<Mono> {
         let first = self.pending.front()?;
         Some(if has_link {
-            self.bucket.next(self.rate).max(self.look_again)
+            self.bucket.next(self.rate).max(self.retry_at)
         } else {
-            first.since + PENDING_AGE
+            first.since + LINK_WAIT_TIMEOUT
         })
     }
 
-    /// Queues a message. `false` if too many wait.
+    /// Queues a message. Returns `false` if the queue is full.
     pub(super) fn push(&mut self, now: Mono, message: Arc<Signed>, chunks: Vec<Arc<[u8]>>) -> bool {
-        // Questions leave room for the application.
+        // Lookups of other members leave half of the queue to the application.
         let most = if message.is_question() {
-            PENDING / 2
+            MAX_PENDING / 2
         } else {
-            PENDING
+            MAX_PENDING
         };
-        let room = self.pending.len() < most;
-        if room {
+        let fits = self.pending.len() < most;
+        if fits {
             self.pending.push_back(Pending {
                 since: now,
                 message,
                 chunks,
             });
         }
-        room
+        fits
     }
 
-    /// The next message that may go out, as there is a link. `has_room` says whether there is room for its pieces.
+    /// Takes the first message if the rate limit allows it and, for a manifest, there is space for its pieces.
     pub(super) fn next(
         &mut self,
         now: Mono,
-        has_room: impl FnOnce(&Pending) -> bool,
+        has_space: impl FnOnce(&Pending) -> bool,
     ) -> Option<Pending> {
         let first = self.pending.front()?;
         if !self.bucket.has(now, self.rate) {
             return None;
         }
-        if first.message.kind == Kind::Manifest && !has_room(first) {
-            self.look_again = now + LOOK_AGAIN;
+        if first.message.kind == Kind::Manifest && !has_space(first) {
+            self.retry_at = now + MEMORY_RETRY_INTERVAL;
             return None;
         }
         self.bucket.take(now, self.rate);
         self.pending.pop_front()
     }
 
-    /// The next message that has waited too long for a link.
+    /// Takes the first message if it has waited too long for a link.
     pub(super) fn next_expired(&mut self, now: Mono) -> Option<Arc<Signed>> {
         let first = self.pending.front()?;
-        if now < first.since + PENDING_AGE {
+        if now < first.since + LINK_WAIT_TIMEOUT {
             return None;
         }
         self.pending.pop_front().map(|pending| pending.message)
@@ -125,12 +128,12 @@ mod tests {
         for at in 0..3 {
             assert!(push(&mut publisher, at));
         }
-        assert_eq!(publisher.deadline(false), Some(PENDING_AGE));
+        assert_eq!(publisher.deadline(false), Some(LINK_WAIT_TIMEOUT));
         let mut next = |now| publisher.next(now, |_| true).is_some();
         assert!(next(Mono::ZERO) && next(Mono::ZERO));
         assert!(!next(Mono::ZERO), "above the burst");
         let due = publisher.deadline(true).unwrap();
-        assert!(due < PENDING_AGE && publisher.next_expired(due).is_none());
+        assert!(due < LINK_WAIT_TIMEOUT && publisher.next_expired(due).is_none());
         assert!(publisher.next(due, |_| true).is_some());
         assert_eq!(publisher.deadline(true), None);
     }
@@ -139,22 +142,22 @@ mod tests {
     fn only_so_many_messages_wait_and_only_so_long_for_a_link() {
         let mut publisher = Publisher::new(Rate::new(1.0, 1.0));
         let taken = (0..100).filter(|at| push(&mut publisher, *at));
-        assert_eq!(taken.count(), PENDING);
-        let expired = std::iter::from_fn(|| publisher.next_expired(PENDING_AGE));
-        assert_eq!(expired.count(), PENDING);
+        assert_eq!(taken.count(), MAX_PENDING);
+        let expired = std::iter::from_fn(|| publisher.next_expired(LINK_WAIT_TIMEOUT));
+        assert_eq!(expired.count(), MAX_PENDING);
     }
 
     #[test]
-    fn a_large_message_and_those_after_it_wait_for_room() {
+    fn a_large_message_and_those_after_it_wait_for_space() {
         let mut publisher = Publisher::new(Rate::new(1.0, 9.0));
         let mut large = message(1, 10);
         Arc::get_mut(&mut large).unwrap().kind = Kind::Manifest;
         publisher.push(Mono::ZERO, large, vec![Arc::from([1])]);
         push(&mut publisher, 2);
         assert!(publisher.next(Mono::ZERO, |_| false).is_none());
-        assert_eq!(publisher.deadline(true), Some(LOOK_AGAIN));
-        let next = publisher.next(LOOK_AGAIN, |first| first.chunks.len() == 1);
+        assert_eq!(publisher.deadline(true), Some(MEMORY_RETRY_INTERVAL));
+        let next = publisher.next(MEMORY_RETRY_INTERVAL, |first| first.chunks.len() == 1);
         assert_eq!(next.unwrap().chunks.len(), 1);
-        assert!(publisher.next(LOOK_AGAIN, |_| false).is_some());
+        assert!(publisher.next(MEMORY_RETRY_INTERVAL, |_| false).is_some());
     }
 }

@@ -1,19 +1,23 @@
-//! Repair: links that join and leave the tree, and messages that we have only heard of.
+//! Recovers the messages that the tree fails to bring, and keeps the tree informed of our links.
+//!
+//! An announcement of an unknown message starts a timer in [`missing`](super::missing). This file chooses the
+//! timeout, and grafts the announcer's link if the message has to be pulled. The [parent module](super) has an
+//! example.
 
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::{Addition, Graft, IHave, Prune, Summary};
 
-use super::missing::{Patience, padded};
-use super::{Broadcast, has_tree, send};
+use super::missing::{Timeouts, padded};
+use super::{Broadcast, send, supports_tree};
 use crate::count::add;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
 use crate::tree::pace;
 
-/// The time that an announced message gets at full load, on top of what the links take.
+/// How long we wait for an announced message at full load, in addition to the latency of the links.
 const ARRIVAL_MARGIN: Duration = Duration::from_millis(200);
 
 /// The round trip that is assumed for a neighbour that has not been probed yet.
@@ -22,10 +26,11 @@ const DEFAULT_ROUND_TRIP: Duration = Duration::from_millis(150);
 /// A longer round trip counts only if most of our links have it, because a neighbour could answer probes late on purpose.
 const MAX_SINGLE_ROUND_TRIP: Duration = Duration::from_secs(1);
 
-/// The least time that an announced message gets while our machine is overloaded. The tree is slow then, and not broken.
+/// The shortest wait for an announced message while our machine is overloaded. The tree is slow then, and not
+/// broken.
 const MIN_WAIT_UNDER_OVERLOAD: Duration = Duration::from_secs(5);
 
-/// The most links of the tree to wait for. A neighbour could name a long path on purpose.
+/// The most hops of the tree that a timeout allows for. A neighbour could claim a long path on purpose.
 const MAX_AWAITED_HOPS: usize = 16;
 
 /// A graft may double our traffic, so it lasts for about this many broadcasts.
@@ -48,10 +53,10 @@ impl Broadcast {
         heir: Option<LinkId>,
     ) {
         (self.tree).remove_link(now, neighbors, link, heir.is_some());
-        self.on_new_ways(now, neighbors, None);
+        self.on_tree_change(now, neighbors, None);
     }
 
-    /// The links of the tree, while the room is busy.
+    /// Returns our links in the tree if the room is busy, and otherwise none.
     pub(crate) fn busy_links(&self, now: Mono, neighbors: &Neighbors) -> Vec<LinkId> {
         let links = neighbors.mesh_links().map(|(id, _)| id);
         let is_busy = self.traffic.is_busy(now);
@@ -62,14 +67,14 @@ impl Broadcast {
         self.traffic.room_size = size;
     }
 
-    /// A neighbour has answered a PING.
+    /// Updates a link's cost in the tree after its neighbour has answered a PING.
     pub(super) fn on_round_trip(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
         if self.tree.on_round_trip(now, neighbors, link) {
-            self.on_new_ways(now, neighbors, None);
+            self.on_tree_change(now, neighbors, None);
         }
     }
 
-    /// A MUTE, TREE or SUMMARY came along a link that is up.
+    /// Handles a MUTE, TREE or SUMMARY from a link that is up.
     pub(crate) fn on_addition(
         &mut self,
         clocks: Now,
@@ -78,23 +83,26 @@ impl Broadcast {
         frame: Addition,
     ) {
         let now = clocks.mono;
-        match (frame, has_tree(neighbors, link)) {
+        match (frame, supports_tree(neighbors, link)) {
             (Addition::Mute(mute), false) => self.grafts.on_mute(now, link, mute),
             (Addition::Tree(place), true) => {
                 let has_lost = self.tree.on_place(clocks, neighbors, link, place);
-                self.on_new_ways(now, neighbors, has_lost.then_some(link));
+                self.on_tree_change(now, neighbors, has_lost.then_some(link));
             }
             (Addition::Summary(summary), true) if summary.asks => {
                 if self.is_repair_cheap(now) {
                     self.announcements.hurry(now);
                 }
-                for (_, id) in self.asked_for(&summary) {
+                for (_, id) in self.requested_by(&summary) {
                     self.resend(now, neighbors, link, &id);
                 }
             }
             (Addition::Summary(summary), true) => {
-                let unknown = summary.ids.iter().filter(|it| !self.recent.contains(it));
-                self.miss(
+                let unknown = summary
+                    .ids
+                    .iter()
+                    .filter(|it| !self.ids_by_prefix.contains(it));
+                self.note_missing(
                     now,
                     neighbors,
                     link,
@@ -106,9 +114,12 @@ impl Broadcast {
         }
     }
 
-    /// The kept messages that a summary asks for, each once and each author's in their order.
-    fn asked_for(&self, summary: &Summary) -> Vec<(u64, MessageId)> {
-        let ids = summary.ids.iter().filter_map(|it| self.recent.get(it));
+    /// The cached messages that a SUMMARY requests, without duplicates and sorted by sequence number.
+    fn requested_by(&self, summary: &Summary) -> Vec<(u64, MessageId)> {
+        let ids = summary
+            .ids
+            .iter()
+            .filter_map(|it| self.ids_by_prefix.get(it));
         let kept = ids.filter_map(|id| Some((self.cache.get(id)?.1.sequence, *id)));
         let mut kept: Vec<_> = kept.collect();
         kept.sort_unstable();
@@ -116,10 +127,10 @@ impl Broadcast {
         kept
     }
 
-    /// Bytes of the broadcasts that a neighbour would be sent for this frame.
+    /// The number of bytes that we would send in answer to this frame.
     pub(crate) fn addition_answer_len(&self, frame: &Addition) -> usize {
         let asked = match frame {
-            Addition::Summary(summary) if summary.asks => self.asked_for(summary),
+            Addition::Summary(summary) if summary.asks => self.requested_by(summary),
             _ => Vec::new(),
         };
         let kept = asked.iter().filter_map(|(_, id)| self.cache.get(id));
@@ -133,18 +144,24 @@ impl Broadcast {
         link: LinkId,
         have: IHave,
     ) {
-        let unknown = self.unknown(link, have.ids);
-        self.miss(now, neighbors, link, unknown, !have.pull);
+        let unknown = self.filter_unknown(link, have.ids);
+        self.note_missing(now, neighbors, link, unknown, !have.pull);
     }
 
-    /// Those of a neighbour's messages that we have no other way of getting.
-    pub(super) fn unknown(&mut self, link: LinkId, mut ids: Vec<MessageId>) -> Vec<MessageId> {
-        ids.retain(|id| !self.knows(id) && !self.large.is_queued(link, id));
+    /// Returns the ids that are neither known nor queued for memory. The neighbour becomes a source of the queued
+    /// ones.
+    pub(super) fn filter_unknown(
+        &mut self,
+        link: LinkId,
+        mut ids: Vec<MessageId>,
+    ) -> Vec<MessageId> {
+        ids.retain(|id| !self.knows(id) && !self.large.add_queued_source(link, id));
         ids
     }
 
-    /// A neighbour has messages that we do not. Unless they `may_come` along the tree, they are pulled at once.
-    pub(super) fn miss(
+    /// Records that a neighbour has messages that we lack. Unless they `may_come` along the tree, they are pulled
+    /// at once.
+    pub(super) fn note_missing(
         &mut self,
         now: Mono,
         neighbors: &Neighbors,
@@ -154,7 +171,7 @@ impl Broadcast {
     ) {
         let from = (
             link,
-            self.patience(now, neighbors, link, self.missing.len()),
+            self.timeouts(now, neighbors, link, self.missing.len()),
         );
         let refused = (self.missing).add(now, from, ids, may_come, &mut self.out);
         add(&mut self.counters.rejected, refused);
@@ -165,8 +182,8 @@ impl Broadcast {
         self.traffic.load(self.missing.len()) < 1.0 && !self.traffic.is_overloaded(now)
     }
 
-    /// A message that should have come along the tree had to be pulled from this neighbour.
-    pub(super) fn on_late(
+    /// Decides whether to graft a link along which we had to pull a message that the tree should have brought.
+    pub(super) fn on_tree_loss(
         &mut self,
         now: Mono,
         neighbors: &Neighbors,
@@ -180,28 +197,29 @@ impl Broadcast {
         if is_urgent {
             self.announcements.hurry(now);
         }
-        if (is_urgent && has_tree(neighbors, link)) || self.grafts.on_pulled(now) {
+        if (is_urgent && supports_tree(neighbors, link)) || self.grafts.on_pulled(now) {
             self.graft(now, neighbors, link);
         }
     }
 
-    /// We are new in a room with more authors than we take on one neighbour's word.
+    /// Grafts every lazy link. A newcomer to a busy room needs this, because it accepts only a limited number of
+    /// new authors whose messages come from a single neighbour (see [`strangers`](super::strangers)).
     pub(super) fn graft_all(&mut self, now: Mono, neighbors: &Neighbors) {
         for (link, _) in neighbors.mesh_links() {
-            if has_tree(neighbors, link) && !self.is_eager(link) {
+            if supports_tree(neighbors, link) && !self.is_eager(link) {
                 self.graft(now, neighbors, link);
             }
         }
     }
 
     fn graft(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        if has_tree(neighbors, link) {
+        if supports_tree(neighbors, link) {
             let duration = self.traffic.time_of(BROADCASTS_PER_GRAFT);
             self.grafts.graft(now, link, duration);
         }
         self.grafts.on_graft(link);
         self.out.push(send(link, Graft));
-        self.on_new_ways(now, neighbors, None);
+        self.on_tree_change(now, neighbors, None);
     }
 
     pub(super) fn prune(&mut self, link: LinkId) {
@@ -209,15 +227,21 @@ impl Broadcast {
         self.out.push(send(link, Prune));
     }
 
-    /// Links may have become eager, and paths may have changed: ours, or that of the neighbour that has `moved`. Messages that were
-    /// on their way along the old ones may be lost, so both ends of these links catch up at once.
-    pub(super) fn on_new_ways(&mut self, now: Mono, neighbors: &Neighbors, moved: Option<LinkId>) {
+    /// Advances the tree after an event that may have changed our eager links, our path to the root, or the path of
+    /// the neighbour that has `moved`. Messages in flight along the old paths may be lost, so we announce and pull
+    /// along the affected links at once.
+    pub(super) fn on_tree_change(
+        &mut self,
+        now: Mono,
+        neighbors: &Neighbors,
+        moved: Option<LinkId>,
+    ) {
         let news = self.tree.advance(now, neighbors);
         let has_lost = self.tree.is_unsettled(now) && !self.traffic.is_overloaded(now);
         let (tree, grafts) = (&self.tree, &self.grafts);
         let is_urgent = |link| {
             let is_eager = tree.has(link) || grafts.has(link);
-            has_tree(neighbors, link) && (is_eager || has_lost || moved == Some(link))
+            supports_tree(neighbors, link) && (is_eager || has_lost || moved == Some(link))
         };
         (self.announcements).send(now, is_urgent, &mut self.out, &mut self.additions);
         self.missing.hurry(now, is_urgent);
@@ -225,10 +249,10 @@ impl Broadcast {
         (self.additions).extend(news.map(|(links, place)| (links, place.into())));
     }
 
-    /// Announces what has waited, and asks for what has not come.
+    /// Runs the timers: advances the tree, prunes expired grafts, sends announcements and pulls overdue messages.
     pub(super) fn repair(&mut self, now: Mono, neighbors: &Neighbors) {
         if self.tree.deadline().is_some_and(|due| due <= now) {
-            self.on_new_ways(now, neighbors, None);
+            self.on_tree_change(now, neighbors, None);
         }
         while let Some(link) = self.grafts.next_ended(now) {
             self.prune(link);
@@ -239,36 +263,37 @@ impl Broadcast {
         (self.announcements).send(now, |_| false, &mut self.out, &mut self.additions);
         let (mut missing, mut out) = (std::mem::take(&mut self.missing), Vec::new());
         let (count, mut additions) = (missing.len(), Vec::new());
-        let patience = |link| self.patience(now, neighbors, link, count);
-        missing.ask(now, patience, &mut out, &mut additions);
+        let timeouts = |link| self.timeouts(now, neighbors, link, count);
+        missing.pull_overdue(now, timeouts, &mut out, &mut additions);
         self.missing = missing;
         self.out.append(&mut out);
         self.additions.append(&mut additions);
     }
 
-    /// How long to wait for a message that this neighbour has, while this many are `missing`.
-    fn patience(&self, now: Mono, neighbors: &Neighbors, link: LinkId, missing: usize) -> Patience {
+    /// How long to wait for a message that this neighbour has announced. `missing` is the number of messages that
+    /// we lack.
+    fn timeouts(&self, now: Mono, neighbors: &Neighbors, link: LinkId, missing: usize) -> Timeouts {
         let longest = neighbors.median_round_trip().max(MAX_SINGLE_ROUND_TRIP);
         let round_trip = |link| {
             let known = neighbors.get(link).and_then(|it| it.rtt());
             known.unwrap_or(DEFAULT_ROUND_TRIP).min(longest)
         };
-        let asked = round_trip(link) * 2 + ARRIVAL_MARGIN;
-        let unasked = if !has_tree(neighbors, link) {
-            asked
+        let pull = round_trip(link) * 2 + ARRIVAL_MARGIN;
+        let push = if !supports_tree(neighbors, link) {
+            pull
         } else if self.traffic.is_overloaded(now) && !self.is_eager(link) {
             MIN_WAIT_UNDER_OVERLOAD.max(self.traffic.delay(now))
         } else if self.is_eager(link) || self.tree.is_unsettled(now) {
             Duration::ZERO
         } else {
-            // The other members' links are taken to be like ours.
+            // We assume that the other members' links have the average latency of ours.
             let all: Duration = neighbors.mesh_links().map(|(id, _)| round_trip(id)).sum();
-            let way = all / 2 / neighbors.mesh_links().count().max(1) as u32;
+            let hop_latency = all / 2 / neighbors.mesh_links().count().max(1) as u32;
             let hops = self.tree.distance(link).min(MAX_AWAITED_HOPS) as u32;
-            // The fewer messages there are, the less they wait for each other, and the less it costs to ask too early.
+            // With less traffic, messages spend less time in queues, and a premature pull costs less.
             let queueing = pace::UPWARD * hops + ARRIVAL_MARGIN;
-            way * hops + queueing.mul_f32(self.traffic.load(missing))
+            hop_latency * hops + queueing.mul_f32(self.traffic.load(missing))
         };
-        Patience { unasked, asked }
+        Timeouts { push, pull }
     }
 }

@@ -1,22 +1,20 @@
-//! Authors that we hear for the first time. Keys cost nothing, so one member can sign as any number of
-//! authors. Each of them takes memory and a whole rate, so they come in no faster than is allowed here.
+//! Limits the rate of *strangers*, the authors that we see for the first time, as a defence against Sybil attacks.
 //!
-//! A liar takes the places that are for everybody at once. Most places are for authors that somebody speaks for:
+//! Keys cost nothing, so one member can sign as any number of authors, each of which takes memory and gets its own
+//! rate limit. An attacker would use up a single limit for strangers and lock honest ones out. Most of the
+//! allowance is therefore reserved for strangers that are *backed* in one of three ways:
 //!
-//! - Two neighbours bring the same message. What a real member says comes along several links. A liar would need
-//!   two links to us, and two to each member further on.
-//! - We pulled the message from most of our neighbours, one after the other. Two are not enough here: given minutes,
-//!   invented authors would spread through the whole mesh that way, and take all places.
-//! - The neighbour says that the author is near itself, and has not said so of more authors than there can be.
-//!   This takes a message as far as the members around its author, and from there on most have two neighbours
-//!   that have it.
+//! - Two neighbours push or announce the same message. An honest message comes along several links, whereas an
+//!   attacker would need two links to us, and two to each member further on.
+//! - We pulled the message from most of our neighbours in turn. Two are not enough here, because within minutes
+//!   invented authors would spread through the whole mesh that way.
+//! - The hop count says that the author is near the neighbour, and the neighbour has not claimed that of
+//!   implausibly many authors. This carries a message through its first hops, after which most members get it from
+//!   two neighbours.
 //!
-//! A member accepts no more than this, and so passes on no more. A neighbour that brings much more of what we
-//! refuse is therefore not only passing on what others sent, and is penalized. But when most neighbours do, we are
-//! new in a busy mesh. What is refused for lack of room is nobody's fault. Neighbours that have it offer it again
-//! when digests are compared.
-//!
-//! Messages from another time are charged to the neighbour too. An honest one brings few.
+//! An honest member forwards only what these limits let it accept. So a neighbour that sends far more refused
+//! messages is penalized, unless most neighbours do, which means that we are new in a busy room. Messages with
+//! unacceptable timestamps count too. A refused message is offered again at the next comparison of digests.
 
 use std::collections::VecDeque;
 
@@ -31,100 +29,105 @@ use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
-/// New authors from all neighbours together. A mesh in which 1,000 members say hello in the same second
-/// loses nothing. With a larger burst, a liar that finds new neighbours again and again is heard for longer.
-pub(super) const IN_ALL: Rate = Rate::new(40.0, 1200.0);
+/// The rate of strangers whose messages are pushed, over all links. The burst lets 1,000 members start in the same
+/// second. A larger one would help an attacker that keeps changing neighbours.
+pub(super) const PUSHED_STRANGER_RATE: Rate = Rate::new(40.0, 1200.0);
 
-/// Those of them whose first message is a lookup. One member could make thousands of silent ones answer, so nobody answers once
-/// half of this burst is used. The other half counts the answers that were already on their way.
-const LOOKUPS: Rate = Rate::new(IN_ALL.per_second / 2.0, IN_ALL.burst);
+/// The rate of strangers whose first message is a lookup. One member could make thousands of silent members answer,
+/// so nobody answers once half of this burst is used. The other half is for answers already in flight.
+const LOOKUP_STRANGER_RATE: Rate = Rate::new(
+    PUSHED_STRANGER_RATE.per_second / 2.0,
+    PUSHED_STRANGER_RATE.burst,
+);
 
-/// Those of them that nobody speaks for.
-const UNKNOWN: Rate = Rate::new(10.0, 500.0);
+/// The part of [`PUSHED_STRANGER_RATE`] that is open to strangers without backing.
+const UNBACKED_STRANGER_RATE: Rate = Rate::new(10.0, 500.0);
 
-/// New authors of messages that we asked for. They have room of their own, because asking is how a member gets
-/// what it refused while others filled [`IN_ALL`].
-pub(super) const ASKED: Rate = Rate::new(10.0, 1200.0);
+/// The rate of strangers whose messages we pull. It is separate, because pulling recovers the messages that
+/// [`PUSHED_STRANGER_RATE`] made us refuse.
+pub(super) const PULLED_STRANGER_RATE: Rate = Rate::new(10.0, 1200.0);
 
-/// Places among them for authors that somebody speaks for.
-const RESERVED: f32 = 700.0;
+/// The part of the burst of [`PULLED_STRANGER_RATE`] that is reserved for backed strangers.
+const PULLS_RESERVED_FOR_BACKED: f32 = 700.0;
 
-/// Authors next to it that a neighbour may speak for. It has few neighbours, and a new one a minute at most. A new
-/// link starts without any, so that a liar gains nothing by looking for others.
-const NEAR: Rate = Rate::new(0.05, 16.0);
+/// The rate at which a neighbour may back strangers as its own neighbours, which are few and rarely change. The
+/// bucket of a new link starts empty, so an attacker gains nothing by changing links.
+const NEAR_STRANGER_RATE: Rate = Rate::new(0.05, 16.0);
 
-/// Each member has at most this many others around it.
-const AROUND: f32 = 8.0;
+/// The most neighbours that we assume a member to have.
+const MAX_ASSUMED_NEIGHBORS: f32 = 8.0;
 
-/// As many new authors in a short time, for whom nobody speaks, show that some may be invented.
-const CROWD: f32 = 128.0;
+/// This many recent strangers without backing are a *surge*, which suggests that some are invented.
+const SURGE_THRESHOLD: f32 = 128.0;
 
-/// Links from the author within which a neighbour may speak for it. Further away are too many authors.
-const FAR: u8 = 2;
+/// The most hops between a neighbour and an author that it backs as near. Too many members are further away.
+const MAX_NEAR_HOPS: u8 = 2;
 
-/// Refused messages of one neighbour: more than all that it accepts itself.
-const PER_LINK: Rate = Rate::new(60.0, 2500.0);
+/// The rate of refused messages that we tolerate from one neighbour. It exceeds the rate at which an honest one
+/// accepts strangers.
+const REFUSAL_RATE: Rate = Rate::new(60.0, 2500.0);
 
-/// Those of a new neighbour, so that a liar gains little by looking for others.
-const FIRST: Rate = Rate::new(60.0, 1200.0);
+/// The smaller allowance with which a link starts, so that an attacker gains little by changing links.
+const NEW_LINK_REFUSAL_RATE: Rate = Rate::new(60.0, 1200.0);
 
 const _: () = assert!(
-    PER_LINK.burst > IN_ALL.burst + ASKED.burst
-        && PER_LINK.per_second > IN_ALL.per_second + ASKED.per_second,
+    REFUSAL_RATE.burst > PUSHED_STRANGER_RATE.burst + PULLED_STRANGER_RATE.burst
+        && REFUSAL_RATE.per_second
+            > PUSHED_STRANGER_RATE.per_second + PULLED_STRANGER_RATE.per_second,
     "an honest neighbour may be blamed for what it passes on"
 );
 
-/// Refused messages of one neighbour that another one may still bring. An honest one brings few.
-const WAITING: usize = 128;
+/// The most refused pushes that we remember for each link, in case a second neighbour backs them.
+const MAX_REFUSED_PUSHES: usize = 128;
 
-/// Messages that we pulled from one neighbour and then refused. One comparison of digests can bring hundreds.
-const PULLED: usize = 1024;
+/// The most refused pulls that we remember for each link. One comparison of digests can cause hundreds.
+const MAX_REFUSED_PULLS: usize = 1024;
 
-/// What we know of a message besides what it says.
+/// The circumstances in which a message arrived.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Context {
-    /// We asked for it.
+    /// We pulled the message.
     pub(super) asked: bool,
     /// Its author is the neighbour that sent it.
-    pub(super) joined: bool,
+    pub(super) is_from_author: bool,
     /// Another neighbour has announced it.
     pub(super) announced: bool,
-    /// Since when the link is up.
+    /// When the link came up.
     pub(super) up_since: Mono,
-    /// How many neighbours could have it.
+    /// The number of our mesh neighbours.
     pub(super) mesh_links: usize,
 }
 
-/// What one neighbour brought lately.
+/// One neighbour's allowances and recently refused messages.
 #[derive(Debug)]
-struct Brought {
+struct LinkRecord {
     refused: TokenBucket,
     near: TokenBucket,
-    /// Prefixes of refused messages. All of them are searched for each new author.
-    waiting: VecDeque<u64>,
-    /// Prefixes of refused messages that we had asked for.
-    pulled: VecDeque<u64>,
+    /// The id prefixes of refused pushes. They are searched linearly for each stranger.
+    refused_pushes: VecDeque<u64>,
+    /// The id prefixes of refused pulls.
+    refused_pulls: VecDeque<u64>,
 }
 
-impl Brought {
+impl LinkRecord {
     const fn new(up_since: Mono) -> Self {
         Self {
-            refused: TokenBucket::full(up_since, FIRST),
+            refused: TokenBucket::full(up_since, NEW_LINK_REFUSAL_RATE),
             near: TokenBucket::empty(up_since),
-            waiting: VecDeque::new(),
-            pulled: VecDeque::new(),
+            refused_pushes: VecDeque::new(),
+            refused_pulls: VecDeque::new(),
         }
     }
 }
 
-/// What the neighbours may still bring.
+/// The remaining allowances for strangers.
 #[derive(Debug)]
 pub(super) struct Strangers {
-    /// A neighbour that is not here has brought nothing for a while.
-    links: Map<LinkId, Brought>,
-    all: TokenBucket,
-    unknown: TokenBucket,
-    asked: TokenBucket,
+    /// An entry is created on demand, and removed once its buckets are full and it has no refused pulls.
+    links: Map<LinkId, LinkRecord>,
+    pushed: TokenBucket,
+    unbacked: TokenBucket,
+    pulled: TokenBucket,
     lookups: TokenBucket,
 }
 
@@ -132,10 +135,10 @@ impl Strangers {
     pub(super) fn new() -> Self {
         Self {
             links: Map::default(),
-            all: TokenBucket::full(Mono::ZERO, IN_ALL),
-            unknown: TokenBucket::full(Mono::ZERO, UNKNOWN),
-            asked: TokenBucket::full(Mono::ZERO, ASKED),
-            lookups: TokenBucket::full(Mono::ZERO, LOOKUPS),
+            pushed: TokenBucket::full(Mono::ZERO, PUSHED_STRANGER_RATE),
+            unbacked: TokenBucket::full(Mono::ZERO, UNBACKED_STRANGER_RATE),
+            pulled: TokenBucket::full(Mono::ZERO, PULLED_STRANGER_RATE),
+            lookups: TokenBucket::full(Mono::ZERO, LOOKUP_STRANGER_RATE),
         }
     }
 
@@ -143,17 +146,26 @@ impl Strangers {
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self, neighbors: &Neighbors) {
         assert!(neighbors.have(self.links.keys()), "bringers of new authors");
-        let waiting = self.links.values().map(|brought| brought.waiting.len());
-        assert!(waiting.max().unwrap_or(0) <= WAITING, "refused messages");
-        let pulled = self.links.values().map(|brought| brought.pulled.len());
-        assert!(pulled.max().unwrap_or(0) <= PULLED, "refused pulls");
+        let waiting = self
+            .links
+            .values()
+            .map(|record| record.refused_pushes.len());
+        assert!(
+            waiting.max().unwrap_or(0) <= MAX_REFUSED_PUSHES,
+            "refused messages"
+        );
+        let pulled = self.links.values().map(|record| record.refused_pulls.len());
+        assert!(
+            pulled.max().unwrap_or(0) <= MAX_REFUSED_PULLS,
+            "refused pulls"
+        );
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
-        (self.links).retain(|_, brought| {
-            !brought.pulled.is_empty()
-                || !brought.refused.is_full(now, PER_LINK)
-                || !brought.near.is_full(now, NEAR)
+        (self.links).retain(|_, record| {
+            !record.refused_pulls.is_empty()
+                || !record.refused.is_full(now, REFUSAL_RATE)
+                || !record.near.is_full(now, NEAR_STRANGER_RATE)
         });
     }
 
@@ -161,108 +173,117 @@ impl Strangers {
         self.links.remove(&link);
     }
 
-    /// Whether many new authors came just now.
-    pub(super) fn is_crowded(&self, now: Mono) -> bool {
-        self.unknown.level(now, UNKNOWN) < UNKNOWN.burst - CROWD
+    /// Whether there is a surge of strangers (see [`SURGE_THRESHOLD`]).
+    pub(super) fn has_surge(&self, now: Mono) -> bool {
+        self.unbacked.level(now, UNBACKED_STRANGER_RATE)
+            < UNBACKED_STRANGER_RATE.burst - SURGE_THRESHOLD
     }
 
-    /// Whether the places for authors that nobody speaks for are about to run out. They do so at all members alike.
+    /// Whether the allowance for strangers without backing is about to run out. If so, it probably is at every
+    /// member.
     pub(super) fn is_nearly_full(&self, now: Mono) -> bool {
-        self.unknown.level(now, UNKNOWN) < UNKNOWN.burst / 4.0
+        self.unbacked.level(now, UNBACKED_STRANGER_RATE) < UNBACKED_STRANGER_RATE.burst / 4.0
     }
 
-    /// Whether the mesh has room for the answer to a lookup, as far as we can tell.
-    pub(super) fn has_room_for_answer(&self, now: Mono) -> bool {
-        self.lookups.level(now, LOOKUPS) > LOOKUPS.burst / 2.0
+    /// Whether other members are likely to accept one more stranger's answer to a lookup.
+    pub(super) fn may_answer_lookup(&self, now: Mono) -> bool {
+        self.lookups.level(now, LOOKUP_STRANGER_RATE) > LOOKUP_STRANGER_RATE.burst / 2.0
     }
 
-    /// Whether there is room for another new author.
-    pub(super) fn has_room(&self, now: Mono, message: &Headline, context: Context) -> bool {
-        let room = if context.asked {
-            self.asked.has(now, ASKED)
+    /// Whether the limits allow the stranger that wrote this message.
+    pub(super) fn allows(&self, now: Mono, message: &Headline, context: Context) -> bool {
+        let is_allowed = if context.asked {
+            self.pulled.has(now, PULLED_STRANGER_RATE)
         } else {
-            self.all.has(now, IN_ALL)
+            self.pushed.has(now, PUSHED_STRANGER_RATE)
         };
-        let backed = || self.is_confirmed(message, context) || self.is_near(now, message, context);
-        room && (self.takes_unknown(now, context) || backed())
+        let backed =
+            || self.is_backed_by_others(message, context) || self.is_near(now, message, context);
+        is_allowed && (self.allows_unbacked(now, context) || backed())
     }
 
-    /// Whether there is a place for an author that nobody speaks for.
-    fn takes_unknown(&self, now: Mono, context: Context) -> bool {
+    /// Whether the limits allow another stranger without backing.
+    fn allows_unbacked(&self, now: Mono, context: Context) -> bool {
         if context.asked {
-            self.asked.level(now, ASKED) > RESERVED
+            self.pulled.level(now, PULLED_STRANGER_RATE) > PULLS_RESERVED_FOR_BACKED
         } else {
-            self.unknown.has(now, UNKNOWN)
+            self.unbacked.has(now, UNBACKED_STRANGER_RATE)
         }
     }
 
-    /// Whether enough neighbours have this message.
-    fn is_confirmed(&self, message: &Headline, context: Context) -> bool {
+    /// Whether enough other neighbours have this message to back its author.
+    fn is_backed_by_others(&self, message: &Headline, context: Context) -> bool {
         let others = || (self.links.iter()).filter(|(link, _)| **link != message.link);
         let id = prefix(&message.id);
-        let pulled_from = others().filter(|(_, brought)| brought.pulled.contains(&id));
+        let pulled_from = others().filter(|(_, record)| record.refused_pulls.contains(&id));
         context.announced
-            || others().any(|(_, brought)| brought.waiting.contains(&id))
+            || others().any(|(_, record)| record.refused_pushes.contains(&id))
             || (context.asked && pulled_from.count() >= (context.mesh_links / 2).max(1))
     }
 
-    /// Whether the neighbour may speak for this author.
+    /// Whether the neighbour may back this author as being near it.
     fn is_near(&self, now: Mono, message: &Headline, context: Context) -> bool {
-        let brought = self.links.get(&message.link);
-        let near = brought.map_or_else(|| TokenBucket::empty(context.up_since), |it| it.near);
-        near.level(now, NEAR) >= part(message.hops)
+        let record = self.links.get(&message.link);
+        let near = record.map_or_else(|| TokenBucket::empty(context.up_since), |it| it.near);
+        near.level(now, NEAR_STRANGER_RATE) >= near_cost(message.hops)
     }
 
-    /// A new author is accepted.
+    /// Charges an accepted stranger to the allowances that apply.
     pub(super) fn accept(&mut self, now: Mono, message: &Headline, context: Context) {
         if message.kind == Kind::Lookup {
-            self.lookups.take(now, LOOKUPS);
+            self.lookups.take(now, LOOKUP_STRANGER_RATE);
         }
-        let takes_unknown = self.takes_unknown(now, context);
+        let allows_unbacked = self.allows_unbacked(now, context);
         if context.asked {
-            self.asked.take(now, ASKED);
+            self.pulled.take(now, PULLED_STRANGER_RATE);
         } else {
-            self.all.take(now, IN_ALL);
+            self.pushed.take(now, PUSHED_STRANGER_RATE);
         }
-        if context.joined || self.is_confirmed(message, context) {
-            self.acquit(now, message.id);
-        } else if !takes_unknown {
-            if let Some(brought) = self.brought(message.link, context.up_since) {
-                brought.near.charge(now, NEAR, part(message.hops));
+        if context.is_from_author || self.is_backed_by_others(message, context) {
+            self.refund(now, message.id);
+        } else if !allows_unbacked {
+            if let Some(record) = self.record(message.link, context.up_since) {
+                record
+                    .near
+                    .charge(now, NEAR_STRANGER_RATE, near_cost(message.hops));
             }
         } else if !context.asked {
-            self.unknown.take(now, UNKNOWN);
+            self.unbacked.take(now, UNBACKED_STRANGER_RATE);
         }
     }
 
-    /// The neighbours that this message was refused from were right to bring it.
-    fn acquit(&mut self, now: Mono, id: MessageId) {
+    /// Refunds the neighbours that were charged for this message, which has now proved acceptable.
+    fn refund(&mut self, now: Mono, id: MessageId) {
         let id = prefix(&id);
-        for (_, brought) in self.links.iter_mut() {
-            if let Some(at) = brought.waiting.iter().position(|waiting| *waiting == id) {
-                brought.waiting.remove(at);
-                brought.refused.charge(now, PER_LINK, -1.0);
+        for (_, record) in self.links.iter_mut() {
+            if let Some(at) = record
+                .refused_pushes
+                .iter()
+                .position(|waiting| *waiting == id)
+            {
+                record.refused_pushes.remove(at);
+                record.refused.charge(now, REFUSAL_RATE, -1.0);
             }
         }
     }
 
-    fn brought(&mut self, link: LinkId, up_since: Mono) -> Option<&mut Brought> {
-        (self.links).get_or_insert_with(link, || Brought::new(up_since))
+    fn record(&mut self, link: LinkId, up_since: Mono) -> Option<&mut LinkRecord> {
+        (self.links).get_or_insert_with(link, || LinkRecord::new(up_since))
     }
 
-    /// Another neighbour may bring this message, which is refused now.
-    pub(super) fn wait_for(&mut self, message: &Headline, context: Context) {
-        let Some(brought) = self.brought(message.link, context.up_since) else {
+    /// Remembers a refused message, so that it counts as backing if another neighbour sends it too.
+    pub(super) fn remember_refused(&mut self, message: &Headline, context: Context) {
+        let Some(record) = self.record(message.link, context.up_since) else {
             return;
         };
         let id = prefix(&message.id);
-        if context.asked && brought.pulled.contains(&id) {
+        if context.asked && record.refused_pulls.contains(&id) {
             return;
         }
         let (list, most) = if context.asked {
-            (&mut brought.pulled, PULLED)
+            (&mut record.refused_pulls, MAX_REFUSED_PULLS)
         } else {
-            (&mut brought.waiting, WAITING)
+            (&mut record.refused_pushes, MAX_REFUSED_PUSHES)
         };
         if list.len() >= most {
             list.pop_front();
@@ -270,8 +291,8 @@ impl Strangers {
         list.push_back(id);
     }
 
-    /// Charges a neighbour for a refused message. `neighbors` is how many we have. Returns whether this one is
-    /// to blame for bringing too much.
+    /// Charges a link for a refused message, and returns whether to penalize it. `neighbors` is our number of
+    /// neighbours.
     pub(super) fn charge(
         &mut self,
         now: Mono,
@@ -279,20 +300,21 @@ impl Strangers {
         up_since: Mono,
         neighbors: usize,
     ) -> bool {
-        let brought = self.brought(link, up_since);
-        let paid = brought.is_none_or(|brought| brought.refused.take(now, PER_LINK));
-        // Where most neighbours bring much, the mesh is busy, or we are new in it.
-        let is_busy =
-            |brought: &&Brought| brought.refused.level(now, PER_LINK) < PER_LINK.burst / 2.0;
+        let record = self.record(link, up_since);
+        let paid = record.is_none_or(|record| record.refused.take(now, REFUSAL_RATE));
+        // If most neighbours send many refused messages, the cause is a busy room and not an attacker.
+        let is_busy = |record: &&LinkRecord| {
+            record.refused.level(now, REFUSAL_RATE) < REFUSAL_RATE.burst / 2.0
+        };
         !paid && self.links.values().filter(is_busy).count() <= (neighbors / 2).max(1)
     }
 }
 
-/// What an author counts that is this many links away from the neighbour.
-fn part(hops: u8) -> f32 {
+/// The tokens of [`NEAR_STRANGER_RATE`] that it costs to back an author this many hops from the neighbour.
+fn near_cost(hops: u8) -> f32 {
     match hops {
         0 | 1 => 1.0,
-        FAR => 1.0 / AROUND,
+        MAX_NEAR_HOPS => 1.0 / MAX_ASSUMED_NEIGHBORS,
         _ => f32::INFINITY,
     }
 }

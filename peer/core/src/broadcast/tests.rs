@@ -1,4 +1,4 @@
-//! Broadcasts alone, without a mesh.
+//! Tests of one member's broadcast state, without a mesh.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -218,7 +218,7 @@ fn invented_authors_do_not_push_out_what_is_kept_for_others() {
     assert_eq!(sent.len(), 1, "{sent:?}");
 }
 
-/// Announces these messages to be asked for, and sends those that are.
+/// Announces these messages for an immediate pull, and answers the member's pulls.
 fn catch_up(member: &mut Member, link: LinkId, messages: &[Arc<Signed>]) -> usize {
     let mut count = 0;
     for some in messages.chunks(MAX_MESSAGES) {
@@ -252,7 +252,7 @@ fn a_new_author_is_caught_up_with_once_most_neighbours_have_offered_it() {
         let link = member.links[at];
         member.pass(Duration::from_secs(10));
         member.handle(Input::Timeout);
-        // More than there is room for: 500 at first, and then 100 in ten seconds.
+        // This exceeds the allowance for strangers, which is 500 at first and then 100 in ten seconds.
         let count = if authors.start == 1 { 600 } else { 200 };
         let junk = authors.by_ref().take(count);
         let junk: Vec<_> = junk.map(|author| member.message(author, 1, 1)).collect();
@@ -272,7 +272,7 @@ fn what_an_author_said_in_minutes_is_caught_up_with_at_once() {
     assert_eq!(delivered(&member.handle(arrival(link, &next))), 1);
 }
 
-/// What it says now comes first, and neighbours list the latest of what they keep first.
+/// Old sequence numbers arrive last, because live messages come first and digests list the latest messages first.
 #[test]
 fn what_was_missed_for_a_minute_is_caught_up_with_while_its_author_goes_on() {
     let mut member = Member::new(1, 15);
@@ -289,7 +289,7 @@ fn what_was_missed_for_a_minute_is_caught_up_with_while_its_author_goes_on() {
     assert_eq!(catch_up(&mut member, link, &said), 0, "once");
 }
 
-/// Old messages that a neighbour repeats. Returns whether it was penalized.
+/// Lets a neighbour replay old messages. Returns whether it was penalized.
 fn repeat_old_messages(member: &mut Member) -> bool {
     let link = member.links[0];
     let old: Vec<_> = (1..=10_000).map(|at| member.message(at, 1, 1)).collect();
@@ -389,7 +389,7 @@ fn an_author_that_says_too_much_is_not_passed_on() {
     assert_eq!(counters.rejected, 500 - counters.delivered);
 }
 
-/// Each neighbour passes on the one that it got first, and cannot know of the other.
+/// Each neighbour forwards the message that it got first, and cannot know of the other.
 #[test]
 fn who_passes_on_one_of_two_messages_with_one_number_is_not_to_blame() {
     let mut member = Member::new(2, 9);
@@ -406,7 +406,7 @@ fn who_passes_on_one_of_two_messages_with_one_number_is_not_to_blame() {
     }
 }
 
-/// A liar may have been the first to bring it.
+/// The first copy may come from an attacker, with a forged hop count.
 #[test]
 fn a_message_is_passed_on_whatever_way_it_is_said_to_have_come() {
     let mut member = Member::new(3, 12);
@@ -418,7 +418,7 @@ fn a_message_is_passed_on_whatever_way_it_is_said_to_have_come() {
     }
 }
 
-/// Its neighbours have all that it said, and we ask for more than it may say in that time.
+/// Resynchronising pulls an author's messages faster than its rate limit allows.
 #[test]
 fn an_author_is_not_to_blame_for_what_we_ask_it_for() {
     let mut member = Member::new(1, 13);
@@ -440,7 +440,7 @@ fn an_author_is_not_to_blame_for_what_we_ask_it_for() {
     }
 }
 
-/// A member that hears no beacons lets its neighbours go.
+/// A member that hears no beacons drops its neighbours.
 #[test]
 fn nobody_can_be_left_out_of_a_beacon() {
     for asked in [false, true] {
@@ -449,7 +449,7 @@ fn nobody_can_be_left_out_of_a_beacon() {
         Arc::get_mut(&mut beacon).unwrap().kind = Kind::Beacon;
         let ids = vec![beacon.id];
         if asked {
-            // What was missed is passed on to members that miss it too, and only to them.
+            // Any other message that is pulled like this would only be announced to the neighbours.
             member.handle(Input::IHave(member.links[0], IHave { ids, pull: true }));
         }
         let arrival = Arrival {
@@ -470,7 +470,7 @@ fn nobody_can_be_left_out_of_a_beacon() {
     }
 }
 
-/// A member that hears no beacons drops its neighbours, so a liar must not make it refuse them.
+/// A member that hears no beacons drops its neighbours, so an attacker must not be able to make it refuse them.
 #[test]
 fn a_beacon_is_heard_although_its_number_was_used_before() {
     let mut member = Member::new(2, 16);
@@ -485,7 +485,7 @@ fn a_beacon_is_heard_although_its_number_was_used_before() {
     assert!(matches!(out[..], [Output::Beacon(_)]), "{out:?}");
 }
 
-/// Its author signed two messages with one number, and our neighbour has the other one.
+/// An author signed two messages with one sequence number. We have one, and our neighbour has the other.
 #[test]
 fn what_cannot_be_accepted_is_asked_for_once() {
     let mut member = Member::new(2, 17);

@@ -160,7 +160,7 @@ impl Mesh {
     /// to wait may be too old for others when it reaches them.
     #[must_use]
     pub fn has_room(&self, now: Mono, size: usize) -> bool {
-        self.broadcast.has_room(now, size)
+        self.broadcast.may_publish_large(now, size)
     }
 
     /// Why a broadcast that is not [known](Self::knows) is not accepted. Asked before its signature is

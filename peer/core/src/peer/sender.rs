@@ -17,7 +17,7 @@ use easypeers_proto::crypto::place::Lane;
 
 use super::interface::{Answer, Call, Data, Failure};
 use super::signer::Signer;
-use crate::broadcast::publisher::{LOOK_AGAIN, PENDING_AGE as LINK_WAIT_TIMEOUT};
+use crate::broadcast::publisher::{LINK_WAIT_TIMEOUT, MEMORY_RETRY_INTERVAL};
 use crate::mesh::Mesh;
 use crate::message::Signed;
 use crate::time::{Mono, Now};
@@ -236,7 +236,7 @@ impl Sender {
             if let Some(first) = self.queue.front() {
                 match has_room(pushed_bytes(first.size())) {
                     Some(true) if lacks_room(first) => {
-                        self.due = Some(now + LOOK_AGAIN);
+                        self.due = Some(now + MEMORY_RETRY_INTERVAL);
                         break;
                     }
                     Some(true) => {}

@@ -1,49 +1,49 @@
-//! The large messages that are held. Most of them are whole, and only kept for neighbours that may still want them. They are
-//! stored apart from those under way, so that each new piece means looking at a few messages, not at thousands.
+//! Stores large messages by id. Most are complete, and are kept only for neighbours that may still fetch them. The
+//! incomplete ones have their own map, so that handling a piece scans a few messages and not thousands.
 
 use easypeers_proto::MessageId;
 
-use super::message::{KEEP, LargeMessage};
+use super::message::{COMPLETE_MESSAGE_TTL, LargeMessage};
 use crate::map::Map;
 use crate::time::Mono;
 
-/// Boxed, because adding one to a map moves others. There may be a thousand.
+/// The messages are boxed, because an insertion moves other entries, of which there may be a thousand.
 type Messages = Map<MessageId, Box<LargeMessage>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Held {
-    /// At least one piece is missing.
-    pub(super) under_way: Messages,
-    pub(super) whole: Messages,
-    whole_bytes: usize,
-    /// No whole message expires before this.
-    whole_due: Mono,
+    /// The messages that lack at least one piece.
+    pub(super) incomplete: Messages,
+    pub(super) complete: Messages,
+    complete_bytes: usize,
+    /// No complete message expires before this time.
+    complete_due: Mono,
 }
 
 impl Held {
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
-        assert!(self.under_way.values().all(|held| !held.is_whole()));
-        assert!(self.whole.values().all(|held| held.is_whole()));
-        let bytes: usize = self.whole.values().map(|held| held.size).sum();
-        assert_eq!(self.whole_bytes, bytes, "bytes of whole messages");
-        let mut due = self.whole.values().map(|held| held.deadline());
-        assert!(due.all(|due| self.whole_due <= due), "deadlines");
+        assert!(self.incomplete.values().all(|held| !held.is_complete()));
+        assert!(self.complete.values().all(|held| held.is_complete()));
+        let bytes: usize = self.complete.values().map(|held| held.size).sum();
+        assert_eq!(self.complete_bytes, bytes, "bytes of whole messages");
+        let mut due = self.complete.values().map(|held| held.deadline());
+        assert!(due.all(|due| self.complete_due <= due), "deadlines");
     }
 
     pub(super) fn get(&self, id: &MessageId) -> Option<&LargeMessage> {
-        let held = self.under_way.get(id).or_else(|| self.whole.get(id));
+        let held = self.incomplete.get(id).or_else(|| self.complete.get(id));
         held.map(|held| &**held)
     }
 
     pub(super) fn get_mut(&mut self, id: &MessageId) -> Option<&mut LargeMessage> {
-        let under_way = self.under_way.get_mut(id);
-        let held = under_way.or_else(|| self.whole.get_mut(id));
+        let incomplete = self.incomplete.get_mut(id);
+        let held = incomplete.or_else(|| self.complete.get_mut(id));
         held.map(|held| &mut **held)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&MessageId, &LargeMessage)> {
-        let all = self.under_way.iter().chain(self.whole.iter());
+        let all = self.incomplete.iter().chain(self.complete.iter());
         all.map(|(id, held)| (id, &**held))
     }
 
@@ -52,67 +52,68 @@ impl Held {
     }
 
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut LargeMessage> {
-        let whole = self.whole.values_mut();
-        self.under_way
+        let complete = self.complete.values_mut();
+        self.incomplete
             .values_mut()
-            .chain(whole)
+            .chain(complete)
             .map(|held| &mut **held)
     }
 
-    /// What they count towards the budget.
+    /// The bytes that all messages count against the budget.
     pub(super) fn bytes(&self, now: Mono) -> usize {
-        let under_way = self.under_way.values().map(|held| held.bytes(now));
-        self.whole_bytes.saturating_add(under_way.sum())
+        let incomplete = self.incomplete.values().map(|held| held.bytes(now));
+        self.complete_bytes.saturating_add(incomplete.sum())
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        let under_way = self.under_way.values().map(|held| held.deadline());
-        let whole = (!self.whole.is_empty()).then_some(self.whole_due);
-        under_way.chain(whole).min()
+        let incomplete = self.incomplete.values().map(|held| held.deadline());
+        let complete = (!self.complete.is_empty()).then_some(self.complete_due);
+        incomplete.chain(complete).min()
     }
 
-    /// Adds a message. It takes the place of one with the same id.
+    /// Adds a message, replacing any with the same id.
     pub(super) fn insert(&mut self, id: MessageId, held: Box<LargeMessage>) {
         self.remove(&id);
-        if held.is_whole() {
-            self.whole_bytes = self.whole_bytes.saturating_add(held.size);
-            self.whole.insert(id, held);
+        if held.is_complete() {
+            self.complete_bytes = self.complete_bytes.saturating_add(held.size);
+            self.complete.insert(id, held);
         } else {
-            self.under_way.insert(id, held);
+            self.incomplete.insert(id, held);
         }
     }
 
     pub(super) fn remove(&mut self, id: &MessageId) -> Option<Box<LargeMessage>> {
-        self.under_way.remove(id).or_else(|| {
-            let held = self.whole.remove(id)?;
-            self.whole_bytes = self.whole_bytes.saturating_sub(held.size);
+        self.incomplete.remove(id).or_else(|| {
+            let held = self.complete.remove(id)?;
+            self.complete_bytes = self.complete_bytes.saturating_sub(held.size);
             Some(held)
         })
     }
 
-    /// The last piece of a message came.
+    /// Moves a message to `complete` after its last piece has arrived.
     pub(super) fn finish(&mut self, id: &MessageId) {
-        if let Some(held) = self.under_way.remove(id) {
+        if let Some(held) = self.incomplete.remove(id) {
             self.insert(*id, held);
         }
     }
 
-    /// The whole messages that are too old. Those that a neighbour still wants are kept, because it may be fetching others first.
+    /// Returns the complete messages that have expired. One that an active reader still lacks is renewed instead,
+    /// because the reader may be fetching others first.
     pub(super) fn expired(
         &mut self,
         now: Mono,
         is_wanted: impl Fn(&LargeMessage) -> bool,
     ) -> Vec<MessageId> {
         let mut old = Vec::new();
-        if now < self.whole_due {
+        if now < self.complete_due {
             return old;
         }
-        self.whole_due = now + KEEP;
-        for (id, held) in self.whole.iter_mut() {
+        self.complete_due = now + COMPLETE_MESSAGE_TTL;
+        for (id, held) in self.complete.iter_mut() {
             if now < held.deadline() {
-                self.whole_due = self.whole_due.min(held.deadline());
+                self.complete_due = self.complete_due.min(held.deadline());
             } else if is_wanted(held) {
-                held.moved = now;
+                held.last_progress = now;
             } else {
                 old.push(*id);
             }

@@ -1,4 +1,4 @@
-//! A large message that is under way or kept for others.
+//! The state of one large message: its pieces, its sources and readers, and the speed of its download.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,65 +15,66 @@ use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::Neighbors;
 use crate::time::Mono;
 
-/// What a message counts at least, because of what is noted about it.
-pub(super) const LEAST: usize = CHUNK;
+/// The least that a message counts against the budget, to cover its bookkeeping.
+pub(super) const MIN_CHARGED_BYTES: usize = CHUNK;
 
-/// A neighbour that is sent no piece of any message for this long wants none.
-pub(super) const IDLE: Duration = Duration::from_secs(15);
+/// A reader stops being *active* once it has fetched no piece of any message for this long.
+pub(super) const READER_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long a message is kept for others after its last piece came or went out: as long as its manifest.
-pub(super) const KEEP: Duration = cache::AGE;
+/// How long a complete message is stored after a piece was last received or served. A manifest is cached equally
+/// long.
+pub(super) const COMPLETE_MESSAGE_TTL: Duration = cache::MAX_AGE;
 
-/// Time without a piece from a neighbour before pieces are asked for elsewhere.
-pub(super) const PATIENCE: Duration = Duration::from_secs(4);
+/// If a source sends no piece for this long, we switch to the next source.
+pub(super) const PIECE_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The same if the neighbour sends pieces of other messages meanwhile: this one has to wait for its turn.
-pub(super) const TURN: Duration = Duration::from_secs(15);
+/// The longer timeout that applies while the source is sending pieces of other messages.
+pub(super) const BUSY_SOURCE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How often to look whether its source is slow. Then one that has all of it is asked instead.
-const PACE: Duration = Duration::from_secs(30);
+/// How often we check whether a source is slow enough to be replaced.
+const SPEED_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A message under way has room for what comes in this time. One that takes longer makes room for others. With 150 kbit/s, the
-/// largest message takes as long.
-pub(super) const SLOW_MS: usize = 15 * 60_000;
+/// An incomplete message reserves memory for the pieces expected within this time, and may be evicted if it needs
+/// longer. The largest message takes this long at 150 kbit/s.
+pub(super) const SLOW_DOWNLOAD_MS: usize = 15 * 60_000;
 
 #[derive(Debug, Clone)]
 pub(super) enum Piece {
     Missing,
-    /// Asked for at this time.
-    Asked(Mono),
-    Here(Arc<[u8]>),
+    /// The piece was requested at this time.
+    Requested(Mono),
+    Received(Arc<[u8]>),
 }
 
 #[derive(Debug)]
 pub(super) struct LargeMessage {
     pub(super) message: Arc<Signed>,
-    /// 0 for our own.
+    /// The hop count of the manifest, which is 0 for our own message.
     pub(super) hops: u8,
     pub(super) size: usize,
     pub(super) pieces: Vec<Piece>,
-    pub(super) here: usize,
-    /// Pieces that the first source was asked for and that are not here yet.
-    pub(super) asked: usize,
-    /// Neighbours that have it or are getting it. Only the first is asked: the neighbours that were first to pass
-    /// a manifest on form a tree with its author as the root, where nobody waits in a circle. The others step
-    /// in when it fails.
+    pub(super) received: usize,
+    /// The number of pieces that were requested from the first source and have not arrived.
+    pub(super) in_flight: usize,
+    /// Neighbours that have the message or are fetching it. We request only from the first, and the others are
+    /// fallbacks. The links that first brought the manifest to each member form a tree rooted at the author, so
+    /// requests cannot wait in a cycle.
     pub(super) sources: VecDeque<LinkId>,
     pub(super) readers: Map<LinkId, Reader>,
-    /// A neighbour has all of it.
-    pub(super) has_arrived: bool,
+    /// A neighbour has reported that it has the complete message.
+    pub(super) is_confirmed: bool,
     pub(super) since: Mono,
-    /// When the last piece came or went out, or the first one was asked for.
-    pub(super) moved: Mono,
-    /// When to look whether pieces come.
+    /// When a piece was last received or served, or was requested while none was in flight.
+    pub(super) last_progress: Mono,
+    /// When to check whether the download has stalled.
     pub(super) due: Mono,
-    /// How often pieces were asked for in vain since the last one came.
-    pub(super) failures: u8,
-    /// When its pace was last looked at, and how many pieces were here then.
-    paced: (Mono, usize),
-    /// How many pieces the source had brought in that time which another one has replaced since.
-    replaced: usize,
-    /// Whether the author has replaced a slow source. That happens once.
+    /// The number of timeouts since the last piece arrived.
+    pub(super) timeouts: u8,
+    /// When the source's speed was last checked, and how many pieces we had then.
+    last_speed_check: (Mono, usize),
+    /// If that check replaced the source, the number of pieces that the old source sent in its last interval.
+    previous_source_pieces: usize,
+    /// Whether we have tried the author in place of a slow source. We do so only once.
     was_author_asked: bool,
 }
 
@@ -90,103 +91,107 @@ impl LargeMessage {
             hops,
             size,
             pieces,
-            here: 0,
-            asked: 0,
+            received: 0,
+            in_flight: 0,
             sources: VecDeque::new(),
             readers: Map::default(),
-            has_arrived: false,
+            is_confirmed: false,
             since: now,
-            moved: now,
-            due: now + PATIENCE,
-            failures: 0,
-            paced: (now, 0),
-            replaced: 0,
+            last_progress: now,
+            due: now + PIECE_TIMEOUT,
+            timeouts: 0,
+            last_speed_check: (now, 0),
+            previous_source_pieces: 0,
             was_author_asked: false,
         }
     }
 
-    /// What it counts towards the budget: what is here, and what comes soon at its pace so far.
+    /// The bytes that the message counts against the budget: the received pieces, and those expected within
+    /// [`SLOW_DOWNLOAD_MS`].
     pub(super) fn bytes(&self, now: Mono) -> usize {
-        if self.is_whole() {
+        if self.is_complete() {
             return self.size;
         }
-        let soon = self.here.saturating_mul(SLOW_MS);
+        let soon = self.received.saturating_mul(SLOW_DOWNLOAD_MS);
         let soon = soon.checked_div(self.age_ms(now)).unwrap_or(0);
-        let pieces = self.here.saturating_add(soon).saturating_mul(CHUNK);
+        let pieces = self.received.saturating_add(soon).saturating_mul(CHUNK);
         let manifest = self.message.bytes.len().saturating_mul(2);
-        self.size
-            .min(manifest.saturating_add(LEAST).saturating_add(pieces))
+        self.size.min(
+            manifest
+                .saturating_add(MIN_CHARGED_BYTES)
+                .saturating_add(pieces),
+        )
     }
 
-    /// Since it is known. Never 0.
+    /// The time since the download started. It is never 0, so it can be a divisor.
     fn age_ms(&self, now: Mono) -> usize {
         let age = now.saturating_sub(self.since).as_millis();
         usize::try_from(age).unwrap_or(usize::MAX).max(1)
     }
 
-    /// How long it takes until it is complete, at its pace so far. 0 if nothing is here yet.
+    /// The estimated time to completion at the average speed so far, or 0 if no piece has arrived.
     pub(super) fn left_ms(&self, now: Mono) -> usize {
-        let missing = self.pieces.len().saturating_sub(self.here);
+        let missing = self.pieces.len().saturating_sub(self.received);
         let left = self.age_ms(now).saturating_mul(missing);
-        left.checked_div(self.here).unwrap_or(0)
+        left.checked_div(self.received).unwrap_or(0)
     }
 
-    /// The neighbours that were told of it and did not say that they have it.
-    pub(super) fn not_done(&self) -> impl Iterator<Item = LinkId> {
+    /// The readers that have not reported completion.
+    pub(super) fn unfinished_readers(&self) -> impl Iterator<Item = LinkId> {
         let readers = self.readers.iter().filter(|(_, reader)| !reader.is_done);
         readers.map(|(link, _)| *link)
     }
 
-    pub(super) const fn is_whole(&self) -> bool {
-        self.here == self.pieces.len()
+    pub(super) const fn is_complete(&self) -> bool {
+        self.received == self.pieces.len()
     }
 
-    /// The neighbours that were told of it and do not have it, and are sent pieces of any message.
-    pub(super) fn wanted_by(
+    /// The active readers that have not reported completion (see [`READER_IDLE_TIMEOUT`]).
+    pub(super) fn active_readers(
         &self,
         now: Mono,
         paths: &Map<LinkId, Path>,
     ) -> impl Iterator<Item = LinkId> {
         let wanted = self.readers.iter().filter(move |(link, reader)| {
             let served = paths.get(link).map_or(Mono::ZERO, |path| path.served);
-            !reader.is_done && now < served.max(reader.told) + IDLE
+            !reader.is_done && now < served.max(reader.told) + READER_IDLE_TIMEOUT
         });
         wanted.map(|(link, _)| *link)
     }
 
     pub(super) fn is_wanted(&self, now: Mono, paths: &Map<LinkId, Path>) -> bool {
-        self.wanted_by(now, paths).next().is_some()
+        self.active_readers(now, paths).next().is_some()
     }
 
-    /// Whether it is ours and has not reached anybody yet.
+    /// Whether this is our own message, and no neighbour has completed it yet.
     pub(super) const fn waits_for_neighbor(&self) -> bool {
-        self.hops == 0 && !self.has_arrived
+        self.hops == 0 && !self.is_confirmed
     }
 
     pub(super) fn deadline(&self) -> Mono {
-        if self.is_whole() {
-            self.moved + KEEP
+        if self.is_complete() {
+            self.last_progress + COMPLETE_MESSAGE_TTL
         } else {
             self.due
         }
     }
 
-    /// Replaces a source that is so slow that the rest would take as long again. The next source is a neighbour that has all
-    /// pieces: one that says so, or the author. Otherwise a liar could be the first to pass the manifest on, and send pieces
-    /// just fast enough to keep its place.
-    pub(super) fn mind_pace(&mut self, now: Mono, neighbors: &Neighbors) {
-        let (since, before) = self.paced;
-        if now < since + PACE {
+    /// Replaces a source that would need more than another [`SPEED_CHECK_INTERVAL`] to finish. The new source is a
+    /// neighbour that has reported completion, or the author. Otherwise an attacker could be the first to forward
+    /// the manifest, and then send pieces just fast enough to avoid the timeout.
+    pub(super) fn replace_slow_source(&mut self, now: Mono, neighbors: &Neighbors) {
+        let (since, before) = self.last_speed_check;
+        if now < since + SPEED_CHECK_INTERVAL {
             return;
         }
-        self.paced = (now, self.here);
-        let came = self.here.saturating_sub(before);
-        if came < std::mem::take(&mut self.replaced) && self.sources.len() > 1 {
-            // The source before was faster. It is the next one.
+        self.last_speed_check = (now, self.received);
+        let came = self.received.saturating_sub(before);
+        if came < std::mem::take(&mut self.previous_source_pieces) && self.sources.len() > 1 {
+            // The previous source was faster, so return to it. It is second in the list.
             self.sources.rotate_left(1);
-            return self.release();
+            return self.cancel_requests();
         }
-        if self.pieces.len().saturating_sub(self.here) <= came {
+        if self.pieces.len().saturating_sub(self.received) <= came {
             return;
         }
         let source = self.sources.front().copied();
@@ -204,44 +209,44 @@ impl LargeMessage {
         if let Some(next) = next {
             self.sources.retain(|link| *link != next);
             self.sources.push_front(next);
-            self.release();
-            self.replaced = came;
+            self.cancel_requests();
+            self.previous_source_pieces = came;
         }
     }
 
-    /// What was asked for is missing again.
-    pub(super) fn release(&mut self) {
-        self.asked = 0;
-        self.replaced = 0;
+    /// Marks the pieces in flight as missing, so that they are requested again.
+    pub(super) fn cancel_requests(&mut self) {
+        self.in_flight = 0;
+        self.previous_source_pieces = 0;
         for piece in &mut self.pieces {
-            if matches!(piece, Piece::Asked(_)) {
+            if matches!(piece, Piece::Requested(_)) {
                 *piece = Piece::Missing;
             }
         }
     }
 
-    /// The next pieces to ask for, at most this many.
-    pub(super) fn ask(&mut self, now: Mono, count: usize) -> Vec<u32> {
-        if self.asked == 0 {
-            self.moved = now;
-            self.due = now + PATIENCE;
+    /// Marks up to `count` missing pieces as requested, and returns their indices.
+    pub(super) fn request_pieces(&mut self, now: Mono, count: usize) -> Vec<u32> {
+        if self.in_flight == 0 {
+            self.last_progress = now;
+            self.due = now + PIECE_TIMEOUT;
         }
         let missing = (0u32..).zip(&mut self.pieces);
         let missing = missing.filter(|(_, piece)| matches!(piece, Piece::Missing));
         let indices = missing.take(count).map(|(index, piece)| {
-            *piece = Piece::Asked(now);
+            *piece = Piece::Requested(now);
             index
         });
         let indices: Vec<u32> = indices.collect();
-        self.asked = self.asked.saturating_add(indices.len());
+        self.in_flight = self.in_flight.saturating_add(indices.len());
         indices
     }
 
-    /// All pieces are here: the application gets the message, and the neighbours learn that we need none of theirs.
+    /// Assembles the complete message for the application, and reports completion to all neighbours.
     pub(super) fn finish(&self, neighbors: &Neighbors, out: &mut Vec<Output>) {
         let mut data = Vec::with_capacity(self.size);
         for piece in &self.pieces {
-            if let Piece::Here(bytes) = piece {
+            if let Piece::Received(bytes) = piece {
                 data.extend_from_slice(bytes);
             }
         }
@@ -250,24 +255,24 @@ impl LargeMessage {
             hops: self.hops,
             data,
         });
-        let whole = ChunkRequest {
+        let complete = ChunkRequest {
             message: self.message.id,
             indices: Vec::new(),
         };
         out.push(Output::Send {
             links: neighbors.others(None),
-            frame: whole.into(),
+            frame: complete.into(),
             class: Class::Control,
         });
     }
 
-    /// Whether its next pieces are asked for before those of another message of its author.
+    /// Whether this message's pieces are requested before those of another message by the same author.
     pub(super) fn goes_before(&self, other: &Self) -> bool {
         let (this, that) = (&self.message, &other.message);
         if this.is_ordered() && that.is_ordered() && this.lane() == that.lane() {
             this.sequence < that.sequence
         } else {
-            self.asked < other.asked
+            self.in_flight < other.in_flight
         }
     }
 }

@@ -1,25 +1,47 @@
-//! Large broadcasts: a manifest with the hash of every piece is passed on like any broadcast, and the
-//! pieces are asked for from neighbours that passed it on. Each piece goes out as soon as it is here. A large message
-//! flows through the mesh this way, and does not stop at every hop.
+//! Transfers broadcasts that are too large for one frame.
 //!
-//! - `message`: one of them, and its pieces.
-//! - `held`: all of them.
-//! - `room`: what they count, and which one makes room for another.
-//! - `path`: how many pieces are under way along a link.
-//! - `reader`: a neighbour that asks for pieces.
-//! - `queue`: messages that there is no room for yet.
+//! Pushing megabytes would make every duplicate expensive, and waiting for the complete message at each hop would
+//! multiply its latency. So only a list of hashes is broadcast. Each member fetches the content from one neighbour,
+//! and serves every part as soon as it has arrived.
 //!
-//! Invariants: all messages together stay within [`BUDGET`](room::BUDGET). A message that neighbours are fetching is not dropped for
-//! another one. A message under way takes room for what is here and what comes soon at its pace so far: anybody can name
-//! a size and send next to nothing. Each author has a window of its own along each link, and slow ones leave room for the
-//! others.
+//! # Terms
+//!
+//! - A *piece* is 16 KiB of a message, and travels in a [`Chunk`]. The signed *manifest* has the hash of every
+//!   piece.
+//! - A message is *incomplete* until we have all its pieces, and then *complete* (`message`, `held`).
+//! - A *source* is a neighbour from which we can fetch a message. A *reader* may fetch it from us (`reader`).
+//! - A *window* limits the pieces that are *in flight* on a link: requested, but not yet received (`path`).
+//! - All messages share a memory *budget*. A new one *evicts* others (`memory`), or waits in the `queue`.
+//!
+//! # Example: a message of two pieces
+//!
+//! ```text
+//! Author                  B                       C
+//!   | ---- manifest ----> |                       |
+//!   | <-- request 0, 1 -- | ----- manifest -----> |
+//!   |                     | <--- request 0, 1 --- |   B has no piece yet, and remembers the request.
+//!   | ----- piece 0 ----> | ------ piece 0 -----> |
+//!   | ----- piece 1 ----> | ------ piece 1 -----> |
+//!   | <-- empty request - | <-- empty request --> |   An empty request says "I have everything".
+//! ```
+//!
+//! If B stopped sending, C would turn to its next source after [`PIECE_TIMEOUT`].
+//!
+//! # Invariants
+//!
+//! - All messages together stay within [`MEMORY_BUDGET`](memory::MEMORY_BUDGET).
+//! - A complete message that a reader is fetching is evicted only if that reader is far behind, or if our own
+//!   message has waited too long.
+//! - An incomplete message is charged by its progress and not by its stated size, because anybody can state a size
+//!   and then send almost nothing.
+//! - Each author has its own window on each link, so a slow author does not block the others.
 
 mod held;
+mod memory;
 mod message;
 mod path;
 mod queue;
 mod reader;
-mod room;
 #[cfg(test)]
 mod tests;
 
@@ -36,16 +58,19 @@ use crate::message::{Class, LinkId, Signed};
 use crate::neighbors::{Link, Neighbors};
 use crate::time::Mono;
 use held::Held;
-use message::{IDLE, KEEP, LEAST, LargeMessage, PATIENCE, Piece, TURN};
+use memory::MAX_BYTES_PER_AUTHOR;
+use message::{
+    BUSY_SOURCE_TIMEOUT, COMPLETE_MESSAGE_TTL, LargeMessage, MIN_CHARGED_BYTES, PIECE_TIMEOUT,
+    Piece, READER_IDLE_TIMEOUT,
+};
 use path::{Path, Window};
 use queue::Queue;
 use reader::Reader;
-use room::AUTHOR_BYTES;
 
-/// How often pieces are asked for in vain before the message is given up.
-const GIVE_UP: u8 = 15;
+/// A message is given up after this many timeouts in a row.
+const MAX_TIMEOUTS: u8 = 15;
 
-/// The path along a link.
+/// Returns the flow control state of a link, and creates it if necessary.
 fn path(paths: &mut Map<LinkId, Path>, now: Mono, link: LinkId) -> Option<&mut Path> {
     if !paths.contains_key(&link) {
         paths.insert(link, Path::new(now));
@@ -53,62 +78,62 @@ fn path(paths: &mut Map<LinkId, Path>, now: Mono, link: LinkId) -> Option<&mut P
     paths.get_mut(&link)
 }
 
-/// A piece goes out along a link.
-fn serve(paths: &mut Map<LinkId, Path>, now: Mono, link: LinkId) {
+/// Records that we are sending a piece along this link.
+fn note_served(paths: &mut Map<LinkId, Path>, now: Mono, link: LinkId) {
     if let Some(path) = path(paths, now, link) {
         path.served = now;
     }
 }
 
-/// What these pieces of our own message count.
+/// The bytes that our own message with these pieces counts against the budget.
 pub(super) fn size(chunks: &[Arc<[u8]>]) -> usize {
-    chunks.len().saturating_mul(CHUNK).max(LEAST)
+    chunks.len().saturating_mul(CHUNK).max(MIN_CHARGED_BYTES)
 }
 
-/// What became of a manifest.
+/// The result of receiving a manifest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Started {
-    /// Its pieces are asked for.
+    /// The download has started.
     Yes,
-    /// There is no room yet. It will be asked for again.
+    /// The message does not fit into memory yet, and is queued.
     Later,
-    /// It is malformed, or too many others wait already.
+    /// The manifest is invalid, or the queue is full.
     No,
 }
 
-/// What became of a piece.
+/// The result of receiving a piece.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Taken {
+pub(super) struct PieceOutcome {
     pub(super) forwarded: u64,
     pub(super) duplicate: bool,
     pub(super) rejected: bool,
     pub(super) delivered: bool,
 }
 
-/// What became of a request for pieces.
+/// The result of a neighbour's request for pieces.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Served {
+pub(super) struct RequestOutcome {
     pub(super) forwarded: u64,
     pub(super) rejected: u64,
-    /// Pieces of our own message went out.
+    /// We sent pieces of our own message.
     pub(super) ours: bool,
-    /// The neighbour says for the first time that it has the message.
+    /// The neighbour reported for the first time that it has the complete message.
     pub(super) done: bool,
 }
 
-/// Large messages under way, and those kept for others.
+/// The large messages that we are fetching, or storing for neighbours.
 #[derive(Debug, Default)]
 pub(super) struct LargeMessages {
     held: Held,
-    /// Our own messages that had not reached anybody when the last one was added.
-    unreached: Vec<MessageId>,
+    /// Our own messages that no neighbour had completed when we last published one.
+    unconfirmed: Vec<MessageId>,
     queue: Queue,
     paths: Map<LinkId, Path>,
-    /// Messages whose pieces are gone. Their manifests are of no use to others.
+    /// Messages whose pieces were dropped, and whose manifests must still be removed from the cache.
     dropped: Vec<MessageId>,
-    /// Those of them that we never had in whole, the latest last. They may come again.
+    /// Messages that were dropped while incomplete, oldest first. Their manifests are accepted again.
     lost: VecDeque<MessageId>,
-    /// How many were lost since the start.
+    /// The number of messages that were given up since the start.
     lost_count: u64,
 }
 
@@ -116,16 +141,16 @@ impl LargeMessages {
     /// Asserts the caps of its tables.
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
-        use room::{BUDGET, LOST};
-        // By then nothing more is expected.
+        use memory::{MAX_LOST_IDS, MEMORY_BUDGET};
+        // Measure in the far future, when no memory is reserved for expected pieces.
         let end = Mono::from_secs(u32::MAX.into());
-        assert!(self.bytes(end) <= BUDGET, "bytes of large messages");
-        assert!(self.lost.len() <= LOST, "lost messages");
+        assert!(self.bytes(end) <= MEMORY_BUDGET, "bytes of large messages");
+        assert!(self.lost.len() <= MAX_LOST_IDS, "lost messages");
         self.held.check();
         let waiting = self.held.iter();
         let mut waiting = waiting.filter(|(_, held)| held.waits_for_neighbor());
         assert!(
-            waiting.all(|(id, _)| self.unreached.contains(id)),
+            waiting.all(|(id, _)| self.unconfirmed.contains(id)),
             "unreached"
         );
         self.queue.check();
@@ -134,12 +159,12 @@ impl LargeMessages {
         let mut windows = self.paths.values().flat_map(|path| path.windows.keys());
         assert!(windows.all(|author| authors.contains(author)), "windows");
         for held in self.held.values() {
-            let asked = |piece: &&Piece| matches!(piece, Piece::Asked(_));
-            let asked = held.pieces.iter().filter(asked).count();
-            assert_eq!(held.asked, asked, "pieces asked for");
+            let in_flight = |piece: &&Piece| matches!(piece, Piece::Requested(_));
+            let in_flight = held.pieces.iter().filter(in_flight).count();
+            assert_eq!(held.in_flight, in_flight, "pieces asked for");
             let waiting = held.readers.values().map(|reader| reader.waiting.len());
             let most = waiting.max().unwrap_or(0);
-            assert!(most <= reader::WAITING, "requests that wait");
+            assert!(most <= reader::MAX_AWAITED_PIECES, "requests that wait");
         }
     }
 
@@ -147,12 +172,12 @@ impl LargeMessages {
         self.lost_count
     }
 
-    /// Whether a message was here in part only. Its manifest is welcome again.
+    /// Whether a message was dropped while incomplete, so that its manifest is accepted again.
     pub(super) fn has_lost(&self, id: &MessageId) -> bool {
         self.lost.contains(id)
     }
 
-    /// The messages whose pieces are gone since the last call.
+    /// Returns the messages whose pieces were dropped since the last call.
     pub(super) fn take_dropped(&mut self) -> Vec<MessageId> {
         std::mem::take(&mut self.dropped)
     }
@@ -168,19 +193,19 @@ impl LargeMessages {
         for held in self.held.values_mut() {
             held.readers.remove(&link);
             if held.sources.front() == Some(&link) {
-                held.release();
+                held.cancel_requests();
                 held.due = now;
             }
             held.sources.retain(|source| *source != link);
         }
     }
 
-    /// The manifest of a message that is under way, to check its pieces with.
+    /// The manifest of an incomplete message, against which its pieces are verified.
     pub(super) fn manifest(&self, id: &MessageId) -> Option<&Arc<Signed>> {
-        self.held.under_way.get(id).map(|held| &held.message)
+        self.held.incomplete.get(id).map(|held| &held.message)
     }
 
-    /// A manifest came along this link.
+    /// Starts or queues the download of a message whose manifest arrived on this link.
     pub(super) fn start(
         &mut self,
         now: Mono,
@@ -194,11 +219,12 @@ impl LargeMessages {
         };
         self.queue.remove(&message.id);
         if manifest.size() <= CHUNK {
-            // It costs its author nothing, and us as much as a large one.
+            // One piece needs no manifest. Such messages would be cheap for an attacker to send, and costly for us
+            // to track.
             return Started::No;
         }
         let size = manifest.size();
-        if !self.has_room(now, message.origin, size, Self::is_unused_or_slow) {
+        if !self.make_space_for_author(now, message.origin, size, Self::is_unused_or_slow) {
             let waits = self.queue.push(link, message, size);
             return if waits { Started::Later } else { Started::No };
         }
@@ -207,50 +233,63 @@ impl LargeMessages {
         let mut held = LargeMessage::new(now, hops, message, size, pieces);
         held.sources.push_back(link);
         self.held.insert(message.id, Box::new(held));
-        self.ask(now, link, message.origin, out);
+        self.request_pieces(now, link, message.origin, out);
         Started::Yes
     }
 
-    /// Keeps the pieces of our own message. There must be [room](Self::make_room).
+    /// Stores the pieces of our own message. Call [`make_space`](Self::make_space) first.
     pub(super) fn keep(&mut self, now: Mono, message: &Arc<Signed>, chunks: Vec<Arc<[u8]>>) {
         let size = size(&chunks);
-        let pieces: Vec<Piece> = chunks.into_iter().map(Piece::Here).collect();
+        let pieces: Vec<Piece> = chunks.into_iter().map(Piece::Received).collect();
         let mut held = LargeMessage::new(now, 0, message, size, pieces);
-        held.here = held.pieces.len();
-        let whole = &self.held.whole;
-        let waits = |id: &MessageId| whole.get(id).is_some_and(|held| held.waits_for_neighbor());
-        self.unreached.retain(waits);
-        self.unreached.push(message.id);
+        held.received = held.pieces.len();
+        let complete = &self.held.complete;
+        let waits = |id: &MessageId| {
+            complete
+                .get(id)
+                .is_some_and(|held| held.waits_for_neighbor())
+        };
+        self.unconfirmed.retain(waits);
+        self.unconfirmed.push(message.id);
         self.held.insert(message.id, Box::new(held));
     }
 
-    /// Whether another of our messages of this size may go out. Receivers take [`AUTHOR_BYTES`] at once, so what exceeds
-    /// them waits until a neighbour has the others, as long as these make progress.
-    pub(super) fn has_room_for_ours(&self, now: Mono, size: usize) -> bool {
-        let ours = self.unreached.iter();
+    /// Whether we may publish another message of this size. Receivers fetch at most [`MAX_BYTES_PER_AUTHOR`] at
+    /// once, so anything more waits until our earlier messages have reached a neighbour or stalled.
+    pub(super) fn may_publish(&self, now: Mono, size: usize) -> bool {
+        let ours = self.unconfirmed.iter();
         let ours = ours.filter_map(|id| self.held.get(id));
         let ours = ours.filter(|held| held.waits_for_neighbor());
-        // A neighbour may fetch others first, but it need not want this one at all.
+        // An active reader may be fetching other messages first. It may also never fetch this one, so the wait is
+        // bounded.
         let is_wanted = |held: &LargeMessage| held.is_wanted(now, &self.paths);
-        let moving = ours
-            .filter(|held| now < held.moved + IDLE || (now < held.since + KEEP && is_wanted(held)));
+        let moving = ours.filter(|held| {
+            now < held.last_progress + READER_IDLE_TIMEOUT
+                || (now < held.since + COMPLETE_MESSAGE_TTL && is_wanted(held))
+        });
         let bytes: usize = moving.map(|held| held.size).sum();
-        bytes == 0 || bytes.saturating_add(size) <= AUTHOR_BYTES
+        bytes == 0 || bytes.saturating_add(size) <= MAX_BYTES_PER_AUTHOR
     }
 
-    /// The manifest of a message whose pieces are here or on their way, and the links that it had travelled along.
+    /// The hop count and the manifest of a message that we are fetching or storing.
     pub(super) fn held_manifest(&self, id: &MessageId) -> Option<(u8, &Arc<Signed>)> {
         let held = self.held.get(id)?;
         Some((held.hops, &held.message))
     }
 
-    /// Whether we have all of this message, and none of the neighbours that we told of it has.
+    /// Whether we have the complete message, and it has readers of which none has completed it.
     pub(super) fn is_only_here(&self, id: &MessageId) -> bool {
-        (self.held.whole.get(id)).is_some_and(|held| !held.has_arrived && !held.readers.is_empty())
+        (self.held.complete.get(id))
+            .is_some_and(|held| !held.is_confirmed && !held.readers.is_empty())
     }
 
-    /// The manifest was passed on to these neighbours, which may want the pieces from us.
-    pub(super) fn told(&mut self, now: Mono, id: &MessageId, links: impl Iterator<Item = LinkId>) {
+    /// Registers the neighbours to which we pushed or announced the manifest as readers.
+    pub(super) fn add_readers(
+        &mut self,
+        now: Mono,
+        id: &MessageId,
+        links: impl Iterator<Item = LinkId>,
+    ) {
         if let Some(held) = self.held.get_mut(id) {
             for link in links {
                 if !held.readers.contains_key(&link) {
@@ -260,17 +299,17 @@ impl LargeMessages {
         }
     }
 
-    /// Notes that a neighbour has a large message that waits for room. Returns whether such a message waits.
-    pub(super) fn is_queued(&mut self, link: LinkId, id: &MessageId) -> bool {
+    /// Adds a source to a queued message. Returns `false` if the message is not queued.
+    pub(super) fn add_queued_source(&mut self, link: LinkId, id: &MessageId) -> bool {
         self.queue.add_source(link, id)
     }
 
-    /// Whether a manifest waits for room.
-    pub(super) fn queues(&self, id: &MessageId) -> bool {
+    /// Whether a message is queued until it fits into memory.
+    pub(super) fn is_queued(&self, id: &MessageId) -> bool {
         self.queue.contains(id)
     }
 
-    /// Another neighbour has passed the manifest on.
+    /// Adds a neighbour that sent us another copy of the manifest as a source.
     pub(super) fn add_source(
         &mut self,
         now: Mono,
@@ -278,26 +317,26 @@ impl LargeMessages {
         id: MessageId,
         out: &mut Vec<Output>,
     ) {
-        if let Some(held) = self.held.under_way.get_mut(&id)
+        if let Some(held) = self.held.incomplete.get_mut(&id)
             && !held.sources.contains(&link)
         {
             held.sources.push_back(link);
             if held.sources.len() == 1 {
                 let author = held.message.origin;
-                self.ask(now, link, author, out);
+                self.request_pieces(now, link, author, out);
             }
         }
     }
 
-    /// A piece that fits its manifest is here.
+    /// Stores a verified piece, sends it to the readers that wait for it, and requests more.
     pub(super) fn on_chunk(
         &mut self,
         now: Mono,
         neighbors: &Neighbors,
         chunk: Chunk,
         out: &mut Vec<Output>,
-    ) -> Taken {
-        let mut taken = Taken::default();
+    ) -> PieceOutcome {
+        let mut taken = PieceOutcome::default();
         let Chunk {
             message,
             index,
@@ -312,15 +351,15 @@ impl LargeMessages {
                 taken.rejected = true;
                 return taken;
             }
-            Some(Piece::Here(_)) => {
+            Some(Piece::Received(_)) => {
                 taken.duplicate = true;
                 return taken;
             }
-            Some(piece) => std::mem::replace(piece, Piece::Here(Arc::clone(&data))),
+            Some(piece) => std::mem::replace(piece, Piece::Received(Arc::clone(&data))),
         };
         let (link, author) = (held.sources.front().copied(), held.message.origin);
-        if let Piece::Asked(at) = piece {
-            held.asked = held.asked.saturating_sub(1);
+        if let Piece::Requested(at) = piece {
+            held.in_flight = held.in_flight.saturating_sub(1);
             let path = link.and_then(|link| self.paths.get_mut(&link));
             let window = path.and_then(|path| {
                 path.heard = now;
@@ -330,18 +369,18 @@ impl LargeMessages {
                 window.on_piece(now, at);
             }
         }
-        held.failures = 0;
-        held.here = held.here.saturating_add(1);
-        held.moved = now;
-        held.due = now + PATIENCE;
-        held.mind_pace(now, neighbors);
+        held.timeouts = 0;
+        held.received = held.received.saturating_add(1);
+        held.last_progress = now;
+        held.due = now + PIECE_TIMEOUT;
+        held.replace_slow_source(now, neighbors);
         let readers = held.readers.iter_mut();
         let waiting = readers
             .filter_map(|(link, reader)| reader.on_piece(index).then_some(*link))
             .collect::<Vec<_>>();
         taken.forwarded = waiting.len() as u64;
         for link in &waiting {
-            serve(&mut self.paths, now, *link);
+            note_served(&mut self.paths, now, *link);
         }
         if !waiting.is_empty() {
             let chunk = Chunk {
@@ -356,26 +395,26 @@ impl LargeMessages {
             });
         }
         let source = held.sources.front().copied();
-        if held.is_whole() {
+        if held.is_complete() {
             taken.delivered = true;
             held.finish(neighbors, out);
             self.held.finish(&message);
         }
         if let Some(source) = source {
-            self.ask(now, source, author, out);
+            self.request_pieces(now, source, author, out);
         }
-        // The faster it comes, the more room it needs.
-        if !self.make_room(now, 0) {
-            self.give_way(&message);
+        // The message's share of the budget grows with its progress, and may no longer fit.
+        if !self.make_space(now, 0) {
+            self.evict(&message);
         }
         taken
     }
 
-    /// Whether this request is free, because it is part of fetching a message. Each piece allows only a few such
-    /// requests.
-    pub(super) fn is_due(&self, link: LinkId, request: &ChunkRequest) -> bool {
+    /// Whether this request is a normal part of fetching a message, and therefore exempt from the link's rate
+    /// limit. Each piece allows only a few such requests.
+    pub(super) fn is_free_request(&self, link: LinkId, request: &ChunkRequest) -> bool {
         let Some(held) = self.held.get(&request.message) else {
-            // The neighbour has the message. It cannot know that there was no room for it here.
+            // A neighbour reports completion to everybody, and cannot know that we do not hold the message.
             return request.indices.is_empty();
         };
         let Some(reader) = held.readers.get(&link) else {
@@ -385,21 +424,23 @@ impl LargeMessages {
             [] => !reader.is_done,
             indices => indices.iter().any(|index| {
                 let piece = held.pieces.get(*index as usize);
-                piece.is_some_and(|piece| reader.may_ask(*index, matches!(piece, Piece::Here(_))))
+                piece.is_some_and(|piece| {
+                    reader.may_ask(*index, matches!(piece, Piece::Received(_)))
+                })
             }),
         }
     }
 
-    /// A neighbour asks for pieces. Those that are not here yet follow later. If it asks for none, it has the whole
-    /// message.
+    /// Serves a request for pieces. Those that we lack are sent when they arrive. An empty request says that the
+    /// neighbour has the complete message.
     pub(super) fn on_request(
         &mut self,
         now: Mono,
         link: LinkId,
         request: &ChunkRequest,
         out: &mut Vec<Output>,
-    ) -> Served {
-        let mut served = Served::default();
+    ) -> RequestOutcome {
+        let mut served = RequestOutcome::default();
         let message = request.message;
         let Some(held) = self.held.get_mut(&message) else {
             return served;
@@ -414,20 +455,20 @@ impl LargeMessages {
         if request.indices.is_empty() {
             served.done = !reader.is_done;
             reader.is_done = true;
-            held.has_arrived = true;
+            held.is_confirmed = true;
             return served;
         }
         reader.on_request(held.pieces.len());
         for &index in distinct(&request.indices) {
             match held.pieces.get(index as usize) {
-                Some(Piece::Here(data)) if reader.may_have(index) => {
+                Some(Piece::Received(data)) if reader.take_copy(index) => {
                     let chunk = Chunk {
                         message,
                         index,
                         data: Arc::clone(data),
                     };
-                    held.moved = now;
-                    serve(&mut self.paths, now, link);
+                    held.last_progress = now;
+                    note_served(&mut self.paths, now, link);
                     served.ours = ours;
                     served.forwarded = served.forwarded.saturating_add(u64::from(!ours));
                     out.push(Output::Send {
@@ -440,40 +481,41 @@ impl LargeMessages {
                         },
                     });
                 }
-                Some(Piece::Asked(_) | Piece::Missing) if reader.wait_for(index) => {}
+                Some(Piece::Requested(_) | Piece::Missing) if reader.wait_for(index) => {}
                 _ => served.rejected = served.rejected.saturating_add(1),
             }
         }
         served
     }
 
-    /// Asks a neighbour for pieces of an author's messages, as many as may be under way along its link. Ordered messages
-    /// are fetched in their order. Otherwise those with few pieces under way come first, so a small one does not wait for a large one.
-    fn ask(&mut self, now: Mono, link: LinkId, author: PeerId, out: &mut Vec<Output>) {
+    /// Requests pieces of an author's messages until its window on this link is full. Ordered messages are fetched
+    /// in order. Otherwise the one with the fewest pieces in flight goes first, so that a short message does not
+    /// wait for a long one.
+    fn request_pieces(&mut self, now: Mono, link: LinkId, author: PeerId, out: &mut Vec<Output>) {
         let Some(path) = path(&mut self.paths, now, link) else {
             return;
         };
-        // What the path has carried for one author, it carries for the next.
+        // A new author's window starts at the size that the link has sustained for others.
         let known = path.windows.values().map(|window| window.pieces).max();
         let new = || Window::new(now, known.unwrap_or(0));
         let Some(window) = path.windows.get_or_insert_with(author, new) else {
             return;
         };
-        // Every request costs as much as a small frame, so none is made for single pieces.
+        // Each request costs a frame, so pieces are requested in batches.
         let batch = (window.pieces / 4).min(MAX_INDICES);
         loop {
-            let (mut all, mut asked) = (0usize, 0usize);
+            let (mut all, mut in_flight) = (0usize, 0usize);
             let mut next: Option<(&MessageId, &mut LargeMessage)> = None;
-            for (id, held) in self.held.under_way.iter_mut() {
+            for (id, held) in self.held.incomplete.iter_mut() {
                 if held.sources.front() != Some(&link) {
                     continue;
                 }
-                all = all.saturating_add(held.asked);
+                all = all.saturating_add(held.in_flight);
                 if held.message.origin != author {
                     continue;
                 }
-                asked = asked.saturating_add(held.asked);
-                if held.here.saturating_add(held.asked) < held.pieces.len()
+                in_flight = in_flight.saturating_add(held.in_flight);
+                if held.received.saturating_add(held.in_flight) < held.pieces.len()
                     && next.as_ref().is_none_or(|(_, next)| held.goes_before(next))
                 {
                     next = Some((id, held));
@@ -482,60 +524,67 @@ impl LargeMessages {
             if all == 0 {
                 path.heard = now;
             }
-            // Other authors may be slow. They always leave some room for this one.
-            let batch = if asked == 0 { path::LEAST } else { batch };
-            let free = path::MOST.saturating_sub(all);
-            let most = window.pieces.min(free.saturating_mul(path::SHARE));
-            let is_full = asked.saturating_add(batch) > most || batch > free;
+            // Slow authors may occupy most of the link's limit, so start with a batch that is small enough to fit.
+            let batch = if in_flight == 0 {
+                path::MIN_WINDOW
+            } else {
+                batch
+            };
+            let free = path::MAX_WINDOW.saturating_sub(all);
+            let most = window
+                .pieces
+                .min(free.saturating_mul(path::AUTHOR_SHARE_FACTOR));
+            let is_full = in_flight.saturating_add(batch) > most || batch > free;
             window.is_limited = is_full && next.is_some();
             let Some((id, held)) = next.filter(|_| !is_full) else {
                 return;
             };
             let frame = ChunkRequest {
                 message: *id,
-                indices: held.ask(now, batch),
+                indices: held.request_pieces(now, batch),
             };
             out.push(send(link, frame));
         }
     }
 
-    /// Asks elsewhere for what did not come, and drops what is no longer needed.
+    /// Switches stalled downloads to their next sources, and drops expired and failed messages.
     pub(super) fn on_timeout(&mut self, now: Mono, neighbors: &Neighbors, out: &mut Vec<Output>) {
         let lost = self.queue.on_timeout(now) as u64;
         self.lost_count = self.lost_count.saturating_add(lost);
-        // No piece can pass a paused link, so nothing that waits there is given up.
+        // No piece can cross a paused link, so its transfers must not time out.
         let is_paused = |link| neighbors.get(link).is_some_and(Link::is_paused);
         for (_, path) in self.paths.iter_mut().filter(|(link, _)| is_paused(**link)) {
             (path.heard, path.served) = (now, now);
         }
         let is_wanted = |held: &LargeMessage| held.is_wanted(now, &self.paths);
         let (mut old, mut idle) = (self.held.expired(now, is_wanted), Vec::new());
-        for (id, held) in self.held.under_way.iter_mut() {
+        for (id, held) in self.held.incomplete.iter_mut() {
             if now < held.deadline() {
                 continue;
             }
-            if held.failures >= GIVE_UP {
+            if held.timeouts >= MAX_TIMEOUTS {
                 old.push(*id);
                 continue;
             }
-            held.due = now + PATIENCE;
+            held.due = now + PIECE_TIMEOUT;
             let source = held.sources.front().copied();
             if source.is_some_and(is_paused) {
-                held.moved = now;
+                held.last_progress = now;
             }
             let path = source.and_then(|source| self.paths.get(&source));
-            let is_moving = path.is_some_and(|path| now < path.heard + PATIENCE);
-            let in_vain = held.asked > 0 && (!is_moving || now >= held.moved + TURN);
-            if in_vain || source.is_none() {
-                held.release();
-                held.failures = held.failures.saturating_add(1);
-                // A neighbour that has passed nothing on may have been given it by others since.
+            let is_moving = path.is_some_and(|path| now < path.heard + PIECE_TIMEOUT);
+            let has_timed_out = held.in_flight > 0
+                && (!is_moving || now >= held.last_progress + BUSY_SOURCE_TIMEOUT);
+            if has_timed_out || source.is_none() {
+                held.cancel_requests();
+                held.timeouts = held.timeouts.saturating_add(1);
+                // Any neighbour may have the message by now, even if it never sent us the manifest.
                 for (link, _) in neighbors.mesh_links() {
                     if !held.sources.contains(&link) {
                         held.sources.push_back(link);
                     }
                 }
-                if in_vain {
+                if has_timed_out {
                     held.sources.rotate_left(1);
                 }
             }
@@ -546,7 +595,7 @@ impl LargeMessages {
             self.lose(&id);
         }
         for (link, author) in idle {
-            self.ask(now, link, author, out);
+            self.request_pieces(now, link, author, out);
         }
     }
 }

@@ -1,9 +1,9 @@
-//! How many pieces are under way along a link.
+//! Flow control: limits the number of pieces in flight on a link.
 //!
-//! Each author's window follows the path (as in LEDBAT, RFC 6817): it grows while pieces come about as fast as the first
-//! one did, and shrinks when they wait in a queue. So a long, fast path is kept busy, and a slow one is not asked for more
-//! than it carries in half a second. Authors have windows of their own, because a neighbour may itself be waiting for the
-//! pieces of one author, but not for those of another.
+//! The window is based on latency, as in LEDBAT (RFC 6817). It grows while requests are answered about as quickly
+//! as the fastest one was, and shrinks when pieces wait in a queue. So a fast path with a long round trip stays
+//! busy, and a slow one queues no more than half a second of data. Each author has its own window, because a
+//! neighbour may itself be waiting for the pieces of one author but not for those of another.
 
 use std::time::Duration;
 
@@ -12,29 +12,29 @@ use easypeers_proto::PeerId;
 use crate::map::Map;
 use crate::time::Mono;
 
-/// The first window and the largest one, in pieces: 256 KiB and 3.75 MiB. The latter keeps 200 Mbit/s busy between
-/// continents, and a neighbour's queue has room for it. It is also the limit for all authors together.
-const START: usize = 16;
-pub(super) const MOST: usize = 240;
+/// The initial and the largest window, in pieces: 256 KiB and 3.75 MiB. The largest sustains 200 Mbit/s between
+/// continents, and fits into a neighbour's send queue. It also limits all authors of a link together.
+const INITIAL_WINDOW: usize = 16;
+pub(super) const MAX_WINDOW: usize = 240;
 
-/// An author may have this many times as many pieces under way as are still free. So one author alone gets three quarters of
-/// [`MOST`], two get three sevenths each, and there is always something left for the next.
-pub(super) const SHARE: usize = 3;
+/// An author's pieces in flight are limited to this multiple of the unused part of [`MAX_WINDOW`]. So one author
+/// gets three quarters, two get three sevenths each, and something is always left for another.
+pub(super) const AUTHOR_SHARE_FACTOR: usize = 3;
 
-/// The smallest window. With fewer pieces the link would rest between two of them.
-pub(super) const LEAST: usize = 4;
+/// The smallest window. With fewer pieces in flight, the link would idle between them.
+pub(super) const MIN_WINDOW: usize = 4;
 
-/// Pieces may wait this long in the neighbour's queue, on top of two round trips. It is the time that the window
-/// grows by, and a quarter of the time at which it shrinks.
-const QUEUED: Duration = Duration::from_millis(100);
+/// The window grows while pieces take at most this much longer than two round trips. It shrinks above four times
+/// this delay.
+const TARGET_QUEUE_DELAY: Duration = Duration::from_millis(100);
 
-/// What is known of the path to a neighbour.
+/// The flow control state of one link.
 #[derive(Debug)]
 pub(super) struct Path {
-    /// When the last piece came, and when the last one went out.
+    /// When we last received a piece along the link, and when we last sent one.
     pub(super) heard: Mono,
     pub(super) served: Mono,
-    /// For the authors of the messages that are held.
+    /// An author's window is removed with the last of its messages that we hold.
     pub(super) windows: Map<PeerId, Window>,
 }
 
@@ -48,40 +48,41 @@ impl Path {
     }
 }
 
-/// How many pieces of one author's messages may be under way along a link.
+/// Limits the pieces of one author's messages that are in flight on a link.
 #[derive(Debug)]
 pub(super) struct Window {
     pub(super) pieces: usize,
-    /// More pieces would be asked for if the window were larger.
+    /// We would request more pieces if the window were larger.
     pub(super) is_limited: bool,
     /// The shortest time from a request to its piece.
     fastest: Duration,
-    /// Pieces that were asked for before this say nothing about the window as it is now.
+    /// When the window last shrank. Pieces that were requested earlier cannot shrink it again.
     shrunk: Mono,
 }
 
 impl Window {
-    /// `known` is the largest window of other authors. A small one may be their own fault.
+    /// `known` is the largest window of another author on this link. It can only raise the initial size, because a
+    /// small window may be that author's fault.
     pub(super) fn new(now: Mono, known: usize) -> Self {
         Self {
-            pieces: known.max(START),
+            pieces: known.max(INITIAL_WINDOW),
             is_limited: false,
             fastest: Duration::MAX,
             shrunk: now,
         }
     }
 
-    /// A piece came that was asked for at this time.
+    /// Adjusts the window when a piece arrives that was requested at `asked`.
     pub(super) fn on_piece(&mut self, now: Mono, asked: Mono) {
         let time = now.saturating_sub(asked);
         self.fastest = self.fastest.min(time);
         let queued = time.saturating_sub(self.fastest * 2);
-        if queued <= QUEUED {
+        if queued <= TARGET_QUEUE_DELAY {
             self.pieces = (self.pieces)
                 .saturating_add(usize::from(self.is_limited))
-                .min(MOST);
-        } else if queued > QUEUED * 4 && asked >= self.shrunk {
-            self.pieces = (self.pieces / 4).saturating_mul(3).max(LEAST);
+                .min(MAX_WINDOW);
+        } else if queued > TARGET_QUEUE_DELAY * 4 && asked >= self.shrunk {
+            self.pieces = (self.pieces / 4).saturating_mul(3).max(MIN_WINDOW);
             self.shrunk = now;
         }
     }
@@ -91,19 +92,19 @@ impl Window {
 mod tests {
     use super::*;
 
-    /// Asks for pieces along a path that carries one in `each` and has a round trip of `rtt`. Returns the window after
-    /// a while, and how many pieces came in the last second.
+    /// Simulates a path that needs `each` per piece and has a round trip of `rtt`. Returns the window after a
+    /// minute, and the number of pieces that arrived in the last second.
     fn steady(each: Duration, rtt: Duration) -> (usize, usize) {
         let mut window = Window::new(Mono::ZERO, 0);
         window.is_limited = true;
-        let (mut now, mut free, mut under_way) = (Mono::ZERO, Mono::ZERO, Vec::new());
+        let (mut now, mut free, mut in_flight) = (Mono::ZERO, Mono::ZERO, Vec::new());
         let (end, mut came) = (Duration::from_secs(60), 0);
         while now < end {
-            while under_way.len() < window.pieces {
+            while in_flight.len() < window.pieces {
                 free = free.max(now + rtt / 2) + each;
-                under_way.push((now, free + rtt / 2));
+                in_flight.push((now, free + rtt / 2));
             }
-            let (asked, comes) = under_way.remove(0);
+            let (asked, comes) = in_flight.remove(0);
             now = comes;
             window.on_piece(now, asked);
             came += usize::from(now + Duration::from_secs(1) >= end);
@@ -116,12 +117,12 @@ mod tests {
         let ms = Duration::from_millis;
         // 1 Gbit/s and 50 ms: 4 MiB.
         let (window, came) = steady(Duration::from_micros(131), ms(50));
-        assert_eq!(window, MOST);
+        assert_eq!(window, MAX_WINDOW);
         assert!(came > 4000, "{came}");
         // 100 Mbit/s and 150 ms.
         let (window, came) = steady(Duration::from_micros(1310), ms(150));
         assert!(came > 700, "{window} {came}");
-        // 1 Mbit/s: no more than a second of it.
+        // At 1 Mbit/s, the window holds at most a second of data.
         let (window, came) = steady(ms(131), ms(50));
         assert!(window <= 8 && came >= 7, "{window} {came}");
     }

@@ -1,6 +1,7 @@
-//! Large messages that there is no room for yet. Only the id, the author and the size are kept, and who has the
-//! manifest: we ask for it again when there is room. Until then we do not pass it on. A neighbour that hears of it from us
-//! can then fetch its pieces from us.
+//! Queues the large messages that do not fit into memory yet.
+//!
+//! Only the id, author, size and sources are kept, and the manifest is pulled again once the message fits. We do
+//! not forward the manifest before that, because neighbours would request pieces that we cannot serve.
 
 use std::time::Duration;
 
@@ -10,14 +11,14 @@ use crate::budget::LARGE;
 use crate::message::{LinkId, Signed};
 use crate::time::Mono;
 
-/// Neighbours remembered for each of them.
-const SOURCES: usize = 8;
+/// The most sources that are remembered for each message.
+const MAX_SOURCES: usize = 8;
 
-/// Time for a manifest to come after it was asked for.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long we wait for a pulled manifest before the message is given up.
+const MANIFEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Between two looks whether there is room.
-const INTERVAL: Duration = Duration::from_secs(1);
+/// How often we check whether a queued message fits.
+const MEMORY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 struct Waiting {
@@ -25,11 +26,11 @@ struct Waiting {
     author: PeerId,
     size: usize,
     sources: Vec<LinkId>,
-    /// When its manifest was asked for. It has its room since.
+    /// When we pulled the manifest. Memory is reserved for the message from then on.
     asked: Option<Mono>,
 }
 
-/// The next message that there may be room for.
+/// The next candidate to leave the queue.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Next {
     pub(super) id: MessageId,
@@ -37,11 +38,11 @@ pub(super) struct Next {
     pub(super) size: usize,
 }
 
-/// The messages that wait, oldest first.
+/// The queued messages, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     waiting: Vec<Waiting>,
-    looked: Mono,
+    last_check: Mono,
 }
 
 impl Queue {
@@ -54,10 +55,10 @@ impl Queue {
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        (!self.waiting.is_empty()).then_some(self.looked + INTERVAL)
+        (!self.waiting.is_empty()).then_some(self.last_check + MEMORY_CHECK_INTERVAL)
     }
 
-    /// The messages whose manifests were asked for: their authors and sizes.
+    /// The authors and sizes of the messages for which memory is reserved.
     pub(super) fn reserved(&self) -> impl Iterator<Item = (PeerId, usize)> {
         let asked = self
             .waiting
@@ -66,11 +67,11 @@ impl Queue {
         asked.map(|waiting| (waiting.author, waiting.size))
     }
 
-    /// Notes that there is no room for a message. `false` if too many wait already.
+    /// Queues a message. Returns `false` if the queue, or this link's share of it, is full.
     pub(super) fn push(&mut self, link: LinkId, message: &Signed, size: usize) -> bool {
         let first = (self.waiting.iter()).filter(|waiting| waiting.sources.first() == Some(&link));
-        let room = first.count() < LARGE.per_link && self.waiting.len() < LARGE.in_all;
-        if room {
+        let fits = first.count() < LARGE.per_link && self.waiting.len() < LARGE.in_all;
+        if fits {
             self.waiting.push(Waiting {
                 id: message.id,
                 author: message.origin,
@@ -79,14 +80,14 @@ impl Queue {
                 asked: None,
             });
         }
-        room
+        fits
     }
 
-    /// Notes that a neighbour has a manifest. `false` if its message does not wait.
+    /// Records that a neighbour has a manifest. Returns `false` if the message is not queued.
     pub(super) fn add_source(&mut self, link: LinkId, id: &MessageId) -> bool {
         let waiting = self.waiting.iter_mut().find(|waiting| waiting.id == *id);
         waiting.is_some_and(|waiting| {
-            if waiting.sources.len() < SOURCES && !waiting.sources.contains(&link) {
+            if waiting.sources.len() < MAX_SOURCES && !waiting.sources.contains(&link) {
                 waiting.sources.push(link);
             }
             true
@@ -97,13 +98,13 @@ impl Queue {
         self.waiting.iter().any(|waiting| waiting.id == *id)
     }
 
-    /// The message whose author has the fewest bytes under way.
-    pub(super) fn next(&self, under_way: impl Fn(PeerId) -> usize) -> Option<Next> {
+    /// Among the messages without a reservation, the one whose author has the fewest bytes in incomplete messages.
+    pub(super) fn next(&self, incomplete: impl Fn(PeerId) -> usize) -> Option<Next> {
         let waiting = self
             .waiting
             .iter()
             .filter(|waiting| waiting.asked.is_none());
-        let next = waiting.min_by_key(|waiting| under_way(waiting.author))?;
+        let next = waiting.min_by_key(|waiting| incomplete(waiting.author))?;
         Some(Next {
             id: next.id,
             author: next.author,
@@ -111,8 +112,8 @@ impl Queue {
         })
     }
 
-    /// There is room for this message now. The neighbours that have its manifest.
-    pub(super) fn ask(&mut self, now: Mono, id: &MessageId) -> Vec<LinkId> {
+    /// Reserves memory for a message, and returns the neighbours from which to pull its manifest.
+    pub(super) fn reserve(&mut self, now: Mono, id: &MessageId) -> Vec<LinkId> {
         let waiting = self.waiting.iter_mut().find(|waiting| waiting.id == *id);
         waiting.map_or_else(Vec::new, |waiting| {
             waiting.asked = Some(now);
@@ -120,7 +121,7 @@ impl Queue {
         })
     }
 
-    /// The message is here.
+    /// Removes a message whose manifest has arrived again.
     pub(super) fn remove(&mut self, id: &MessageId) {
         self.waiting.retain(|waiting| waiting.id != *id);
     }
@@ -132,11 +133,11 @@ impl Queue {
         });
     }
 
-    /// Forgets the messages whose manifests did not come. How many there were.
+    /// Gives up the messages whose manifests did not arrive in time, and returns their number.
     pub(super) fn on_timeout(&mut self, now: Mono) -> usize {
-        self.looked = now;
+        self.last_check = now;
         let before = self.waiting.len();
-        let is_late = |asked: Mono| now >= asked + PATIENCE;
+        let is_late = |asked: Mono| now >= asked + MANIFEST_TIMEOUT;
         (self.waiting).retain(|waiting| !waiting.asked.is_some_and(is_late));
         before.saturating_sub(self.waiting.len())
     }

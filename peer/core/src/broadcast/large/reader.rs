@@ -1,26 +1,26 @@
-//! A neighbour that was told of a large message and may ask for its pieces.
+//! Tracks what one neighbour has requested of one large message, and limits how often it gets each piece.
 
 use super::path;
 use crate::time::Mono;
 
-/// Pieces that a neighbour may wait for while they are not here yet: all that it may have under way.
-pub(super) const WAITING: usize = path::MOST;
+/// The most pieces that a reader may request before we have them. This is as many as it may have in flight.
+pub(super) const MAX_AWAITED_PIECES: usize = path::MAX_WINDOW;
 
-/// How often one neighbour gets the same piece. The first copy may have been dropped for a slow reader.
-const COPIES: u8 = 2;
+/// The most times that a reader gets the same piece. The first copy may have been dropped from a full send queue.
+const MAX_COPIES_PER_PIECE: u8 = 2;
 
-/// A neighbour that was told of a large message.
+/// A neighbour that may fetch a large message from us.
 #[derive(Debug)]
 pub(super) struct Reader {
-    /// When it was told.
+    /// When the neighbour became a reader.
     pub(super) told: Mono,
-    /// Copies of each piece that it was sent. Empty if it has asked for none.
+    /// How often each piece was sent. It is empty until the first request.
     sent: Vec<u8>,
-    /// Pieces that it waits for.
+    /// The requested pieces that we do not have yet.
     pub(super) waiting: Vec<u32>,
-    /// It says that it has the whole message.
+    /// The neighbour has reported that it has the complete message.
     pub(super) is_done: bool,
-    /// It was asked for the message in place of a slow source.
+    /// We have already tried this neighbour in place of a slow source.
     pub(super) was_preferred: bool,
 }
 
@@ -35,7 +35,7 @@ impl Reader {
         }
     }
 
-    /// It asks for pieces of a message with this many pieces.
+    /// Allocates the counters for a message with this many pieces.
     pub(super) fn on_request(&mut self, pieces: usize) {
         self.sent.resize(pieces, 0);
     }
@@ -43,35 +43,35 @@ impl Reader {
     /// Whether a request for this piece would have an effect. `is_here` says whether the piece can be sent at once.
     pub(super) fn may_ask(&self, index: u32, is_here: bool) -> bool {
         let sent = self.sent.get(index as usize).copied().unwrap_or(0);
-        let may_wait = self.waiting.len() < WAITING && !self.waiting.contains(&index);
-        sent < COPIES && (is_here || may_wait)
+        let may_wait = self.waiting.len() < MAX_AWAITED_PIECES && !self.waiting.contains(&index);
+        sent < MAX_COPIES_PER_PIECE && (is_here || may_wait)
     }
 
-    /// Counts another copy. Returns whether it may be sent.
-    pub(super) fn may_have(&mut self, index: u32) -> bool {
+    /// Counts another copy of a piece. Returns whether that copy may be sent.
+    pub(super) fn take_copy(&mut self, index: u32) -> bool {
         let sent = self.sent.get_mut(index as usize);
         sent.is_some_and(|sent| {
-            let may = *sent < COPIES;
+            let may = *sent < MAX_COPIES_PER_PIECE;
             *sent = sent.saturating_add(1);
             may
         })
     }
 
-    /// Notes that it waits for a piece. Returns whether there is room.
+    /// Remembers a request for a piece that we lack. Returns `false` if too many are remembered.
     pub(super) fn wait_for(&mut self, index: u32) -> bool {
         if self.waiting.contains(&index) {
             return true;
         }
-        let room = self.waiting.len() < WAITING;
-        if room {
+        let fits = self.waiting.len() < MAX_AWAITED_PIECES;
+        if fits {
             self.waiting.push(index);
         }
-        room
+        fits
     }
 
-    /// A piece is here. Returns whether the neighbour is to get it.
+    /// Returns whether to send a newly arrived piece to this reader, and clears its request.
     pub(super) fn on_piece(&mut self, index: u32) -> bool {
         let at = self.waiting.iter().position(|waiting| *waiting == index);
-        at.map(|at| self.waiting.swap_remove(at)).is_some() && self.may_have(index)
+        at.map(|at| self.waiting.swap_remove(at)).is_some() && self.take_copy(index)
     }
 }

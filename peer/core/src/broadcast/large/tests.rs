@@ -4,7 +4,7 @@ use easypeers_proto::crypto::manifest::MAX_SIZE;
 use easypeers_proto::wire::frame::Frame;
 use rand::SeedableRng;
 
-use super::room::BUDGET;
+use super::memory::MEMORY_BUDGET;
 use super::*;
 use crate::random::Random;
 use crate::testing::{link_up, neighbors, signed};
@@ -18,7 +18,7 @@ fn large(sequence: u64, pieces: usize) -> (Arc<Signed>, Vec<Arc<[u8]>>) {
     (message, data.chunks(CHUNK).map(Arc::from).collect())
 }
 
-/// The same by this author.
+/// The manifest of a large message by this author.
 fn of(author: u8, sequence: u64, pieces: usize) -> Arc<Signed> {
     let (mut message, _) = large(sequence, pieces);
     Arc::get_mut(&mut message).unwrap().origin = PeerId::new([author; 20]);
@@ -72,7 +72,7 @@ fn pieces_are_asked_for_in_a_window_and_passed_on_to_those_that_wait() {
     assert_eq!(started, Started::Yes);
     assert_eq!(asked(&mut out), [(FIRST, 4); 4], "16 pieces");
     let waits = all.on_request(Mono::ZERO, OTHER, &request(&message, vec![0]), &mut out);
-    assert_eq!(waits, Served::default());
+    assert_eq!(waits, RequestOutcome::default());
     let mut forwarded = 0;
     for index in 0..40 {
         let taken = all.on_chunk(Mono::ZERO, &nobody, chunk(&message, index), &mut out);
@@ -83,11 +83,11 @@ fn pieces_are_asked_for_in_a_window_and_passed_on_to_those_that_wait() {
         all.check();
     }
     assert_eq!(forwarded, 1);
-    let whole = out.iter().find_map(|output| match output {
+    let complete = out.iter().find_map(|output| match output {
         Output::DeliverLarge { data, .. } => Some(data.len()),
         _ => None,
     });
-    assert_eq!(whole, Some(40 * CHUNK));
+    assert_eq!(complete, Some(40 * CHUNK));
     assert!(all.manifest(&message.id).is_none(), "it is complete");
 }
 
@@ -114,14 +114,19 @@ fn a_piece_goes_to_one_neighbour_twice_at_most() {
     all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
     all.on_chunk(Mono::ZERO, &nobody, chunk(&message, 0), &mut out);
     out.clear();
-    let mut ask = |link, indices| {
+    let mut request_pieces = |link, indices| {
         all.on_request(Mono::ZERO, link, &request(&message, indices), &mut out);
         out.drain(..).count()
     };
     let greedy = LinkId(3);
-    assert_eq!(ask(greedy, vec![0; 64]), 1, "twice in one frame");
-    assert_eq!((0..100).map(|_| ask(greedy, vec![0, 1])).sum::<usize>(), 1);
-    assert_eq!(ask(OTHER, vec![0, 1]), 1);
+    assert_eq!(request_pieces(greedy, vec![0; 64]), 1, "twice in one frame");
+    assert_eq!(
+        (0..100)
+            .map(|_| request_pieces(greedy, vec![0, 1]))
+            .sum::<usize>(),
+        1
+    );
+    assert_eq!(request_pieces(OTHER, vec![0, 1]), 1);
     let taken = all.on_chunk(Mono::ZERO, &nobody, chunk(&message, 1), &mut out);
     assert_eq!(taken.forwarded, 2, "one copy for each that waits");
 }
@@ -133,7 +138,7 @@ fn fetching_costs_nothing_and_asking_again_does() {
     all.keep(Mono::ZERO, &message, chunks);
     let mut is_free = |indices| {
         let request = request(&message, indices);
-        let free = all.is_due(OTHER, &request);
+        let free = all.is_free_request(OTHER, &request);
         all.on_request(Mono::ZERO, OTHER, &request, &mut out);
         free
     };
@@ -149,23 +154,27 @@ fn fetching_costs_nothing_and_asking_again_does() {
         assert_eq!(is_free(indices.clone()), free, "{indices:?}");
     }
     let (unknown, _) = large(2, 2);
-    assert!(!all.is_due(OTHER, &request(&unknown, vec![0])));
+    assert!(!all.is_free_request(OTHER, &request(&unknown, vec![0])));
 }
 
 #[test]
 fn asking_for_more_missing_pieces_than_one_may_wait_for_costs_something() {
-    let (message, _) = large(1, reader::WAITING + 1);
+    let (message, _) = large(1, reader::MAX_AWAITED_PIECES + 1);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
-    let last = reader::WAITING as u32;
+    let last = reader::MAX_AWAITED_PIECES as u32;
     for index in 0..=last {
         let request = request(&message, vec![index]);
-        assert_eq!(all.is_due(OTHER, &request), index < last, "{index}");
+        assert_eq!(
+            all.is_free_request(OTHER, &request),
+            index < last,
+            "{index}"
+        );
         all.on_request(Mono::ZERO, OTHER, &request, &mut out);
     }
 }
 
-/// Lets time pass until the next look. Returns what is asked for then.
+/// Advances to the next deadline. Returns that time and the requests made then.
 fn wait(all: &mut LargeMessages, neighbors: &Neighbors) -> (Mono, Vec<(LinkId, usize)>) {
     let (due, mut out) = (all.deadline().unwrap(), Vec::new());
     all.on_timeout(due, neighbors, &mut out);
@@ -224,13 +233,13 @@ fn patience_is_measured_in_progress() {
         .into_iter()
         .filter(|(link, _)| *link == other);
     assert_eq!(asked_there.count(), 0);
-    all.on_timeout(now + PATIENCE, &neighbors, &mut out);
+    all.on_timeout(now + PIECE_TIMEOUT, &neighbors, &mut out);
     let links: Vec<LinkId> = asked(&mut out).into_iter().map(|(link, _)| link).collect();
     assert!(links.contains(&other), "nothing comes any more");
 }
 
 #[test]
-fn what_there_is_no_room_for_is_fetched_later() {
+fn what_there_is_no_space_for_is_fetched_later() {
     let nobody = neighbors(6);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let mib: Vec<_> = (0..20).map(|at| large(at, 64).0).collect();
@@ -240,7 +249,7 @@ fn what_there_is_no_room_for_is_fetched_later() {
     let started: Vec<_> = started.collect();
     assert_eq!(started[..16], [Started::Yes; 16], "the share of an author");
     assert_eq!(started[16..], [Started::Later; 4]);
-    assert!(all.is_queued(OTHER, &mib[16].id) && !all.is_queued(OTHER, &mib[0].id));
+    assert!(all.add_queued_source(OTHER, &mib[16].id) && !all.add_queued_source(OTHER, &mib[0].id));
     assert!(all.next_queued(Mono::ZERO).is_none());
     for index in 0..64 {
         all.on_chunk(Mono::ZERO, &nobody, chunk(&mib[0], index), &mut out);
@@ -262,7 +271,7 @@ fn claim(sequence: u64, author: u8) -> Arc<Signed> {
 }
 
 #[test]
-fn who_names_large_messages_and_sends_none_takes_no_room() {
+fn who_names_large_messages_and_sends_none_takes_no_space() {
     let nobody = neighbors(6);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let mut start = |message: &Arc<Signed>| all.start(Mono::ZERO, FIRST, 1, message, &mut out);
@@ -280,7 +289,7 @@ fn who_names_large_messages_and_sends_none_takes_no_room() {
     all.check();
 }
 
-/// It fetches another one, for as long as it likes.
+/// The neighbour stays an active reader by fetching another message indefinitely.
 #[test]
 fn a_message_that_its_only_neighbour_does_not_want_holds_up_the_next_for_minutes_only() {
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
@@ -290,17 +299,20 @@ fn a_message_that_its_only_neighbour_does_not_want_holds_up_the_next_for_minutes
         all.keep(Mono::ZERO, message, chunks);
     }
     all.on_request(Mono::ZERO, OTHER, &request(&wanted, vec![]), &mut out);
-    all.told(Mono::ZERO, &ours.id, [FIRST].into_iter());
+    all.add_readers(Mono::ZERO, &ours.id, [FIRST].into_iter());
     let mut now = Mono::ZERO;
     for index in 0.. {
         all.on_request(now, FIRST, &request(&wanted, vec![index]), &mut out);
-        if all.has_room_for_ours(now, CHUNK) {
+        if all.may_publish(now, CHUNK) {
             break;
         }
-        assert!(now < KEEP, "{now:?}");
+        assert!(now < COMPLETE_MESSAGE_TTL, "{now:?}");
         now += Duration::from_secs(10);
     }
-    assert!(now > IDLE * 2, "it may fetch the other one first");
+    assert!(
+        now > READER_IDLE_TIMEOUT * 2,
+        "it may fetch the other one first"
+    );
 }
 
 /// Fills the budget with messages of different authors. In each of 30 rounds, `pieces` pieces of each message arrive, but one
@@ -311,7 +323,7 @@ fn fill_with_others(
     pieces: u32,
 ) -> (Vec<Arc<Signed>>, Mono) {
     let nobody = neighbors(6);
-    let authors = 1..=(BUDGET / MAX_SIZE) as u8;
+    let authors = 1..=(MEMORY_BUDGET / MAX_SIZE) as u8;
     let others: Vec<_> = authors.map(|at| claim(at.into(), at)).collect();
     let (mut now, mut out) = (Mono::ZERO, Vec::new());
     for message in &others {
@@ -336,17 +348,17 @@ fn fill_with_others(
 fn what_others_send_does_not_hold_up_ours_for_ever() {
     let mut all = LargeMessages::default();
     let (others, now) = fill_with_others(&mut all, SECOND, 25);
-    assert!(!all.make_room(now, CHUNK), "they will be here soon");
-    assert!(all.take_room(now, CHUNK));
+    assert!(!all.make_space(now, CHUNK), "they will be here soon");
+    assert!(all.force_space(now, CHUNK));
     let lost = others.iter().filter(|other| all.has_lost(&other.id));
     assert_eq!(lost.count(), 1);
     assert!(all.has_lost(&others[0].id), "the slowest");
     all.check();
 }
 
-/// It costs next to nothing to send a piece of each now and then.
+/// An attacker can cheaply keep many messages alive by sending an occasional piece of each.
 #[test]
-fn slow_messages_take_no_room_from_those_of_other_authors() {
+fn slow_messages_take_no_space_from_those_of_other_authors() {
     let nobody = neighbors(6);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let (slow, now) = fill_with_others(&mut all, SECOND * 10, 2);
@@ -364,17 +376,17 @@ fn slow_messages_take_no_room_from_those_of_other_authors() {
         all.check();
     }
     let lost = slow.iter().filter(|slow| all.has_lost(&slow.id));
-    assert_eq!(lost.count(), 0, "there is room for what they sent");
+    assert_eq!(lost.count(), 0, "there is space for what they sent");
 }
 
-/// It costs nothing to name a size.
+/// An attacker can state any size in a manifest for free.
 #[test]
 fn what_comes_along_a_slow_line_does_not_give_way_to_what_is_only_named() {
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let (honest, now) = fill_with_others(&mut all, SECOND, 4);
     let started = all.start(now, FIRST, 1, &claim(50, 50), &mut out);
     assert_eq!(started, Started::Later);
-    assert!(honest.iter().all(|message| !all.queues(&message.id)));
+    assert!(honest.iter().all(|message| !all.is_queued(&message.id)));
 }
 
 #[test]
@@ -398,17 +410,20 @@ fn a_small_message_is_not_taken_as_a_large_one() {
 }
 
 #[test]
-fn slow_messages_give_way_when_there_is_no_room_for_what_they_sent() {
+fn slow_messages_give_way_when_there_is_no_space_for_what_they_sent() {
     let mut all = LargeMessages::default();
     let (slow, now) = fill_with_others(&mut all, SECOND, 10);
     let later = now + Duration::from_secs(3600);
-    assert!(all.make_room(later, BUDGET - MAX_SIZE));
+    assert!(all.make_space(later, MEMORY_BUDGET - MAX_SIZE));
     assert!(all.has_lost(&slow[0].id), "the slowest");
-    assert!(all.queues(&slow[0].id), "it is fetched when there is room");
+    assert!(
+        all.is_queued(&slow[0].id),
+        "it is fetched when there is space"
+    );
     all.check();
 }
 
-/// The neighbour waits for them itself.
+/// The source is itself waiting for that author's pieces.
 #[test]
 fn an_author_whose_pieces_do_not_come_holds_up_no_other() {
     let nobody = neighbors(6);
@@ -447,7 +462,7 @@ fn an_author_whose_pieces_do_not_come_holds_up_no_other() {
 /// Fills the budget with messages of our own. Returns them.
 fn fill(all: &mut LargeMessages) -> Vec<Arc<Signed>> {
     let mut ours = Vec::new();
-    while all.make_room(Mono::ZERO, MAX_SIZE) {
+    while all.make_space(Mono::ZERO, MAX_SIZE) {
         let message = claim(ours.len() as u64, 1);
         let chunks = vec![Arc::from([7; 1]); MAX_SIZE / CHUNK];
         all.keep(Mono::ZERO, &message, chunks);
@@ -460,7 +475,7 @@ fn fill(all: &mut LargeMessages) -> Vec<Arc<Signed>> {
 fn what_neighbours_fetch_is_not_dropped_for_another_message() {
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     let ours = fill(&mut all);
-    assert_eq!(ours.len(), BUDGET / MAX_SIZE);
+    assert_eq!(ours.len(), MEMORY_BUDGET / MAX_SIZE);
     let mut now = Mono::ZERO;
     // One neighbour fetches the first one, slowly.
     for index in 0..10 {
@@ -468,7 +483,7 @@ fn what_neighbours_fetch_is_not_dropped_for_another_message() {
         all.on_request(now, FIRST, &request(&ours[0], vec![index]), &mut out);
     }
     assert!(
-        all.make_room(now, MAX_SIZE),
+        all.make_space(now, MAX_SIZE),
         "nobody was told of the others"
     );
     assert!(all.held.get(&ours[0].id).is_some());
@@ -477,9 +492,9 @@ fn what_neighbours_fetch_is_not_dropped_for_another_message() {
     for message in &ours[1..] {
         all.drop(&message.id);
     }
-    assert!(!all.make_room(now, BUDGET));
+    assert!(!all.make_space(now, MEMORY_BUDGET));
     all.on_request(now, FIRST, &request(&ours[0], vec![]), &mut out);
-    assert!(all.make_room(now, BUDGET), "it has the message");
+    assert!(all.make_space(now, MEMORY_BUDGET), "it has the message");
     assert_eq!(all.lost(), 0);
 }
 
@@ -487,11 +502,11 @@ fn what_neighbours_fetch_is_not_dropped_for_another_message() {
 fn ours_that_has_reached_nobody_is_dropped_only_if_it_must_be() {
     let mut all = LargeMessages::default();
     let mib = |at| large(at, 64);
-    let count = (BUDGET >> 20) as u64;
+    let count = (MEMORY_BUDGET >> 20) as u64;
     for (message, chunks) in (0..count).map(mib) {
         all.keep(Mono::ZERO, &message, chunks);
     }
-    assert!(all.make_room(IDLE, 1 << 20));
+    assert!(all.make_space(READER_IDLE_TIMEOUT, 1 << 20));
     let dropped = (0..count).filter(|at| all.held.get(&mib(*at).0.id).is_none());
     assert_eq!(dropped.count(), 1);
 }
@@ -522,8 +537,8 @@ fn a_slow_source_is_replaced_by_a_neighbour_that_has_all_of_it() {
     let (message, _) = large(1, 64);
     let (mut all, mut out) = (LargeMessages::default(), Vec::new());
     all.start(Mono::ZERO, FIRST, 1, &message, &mut out);
-    let whole = request(&message, Vec::new());
-    assert!(all.on_request(SECOND, OTHER, &whole, &mut out).done);
+    let complete = request(&message, Vec::new());
+    assert!(all.on_request(SECOND, OTHER, &complete, &mut out).done);
     out.clear();
     let mut now = SECOND;
     for index in 0..64 {
@@ -538,7 +553,7 @@ fn a_slow_source_is_replaced_by_a_neighbour_that_has_all_of_it() {
     panic!("the slow one was asked to the end");
 }
 
-/// A liar says that it has all of it, and then sends as little as it can.
+/// An attacker reports that it has the complete message, and then sends as slowly as it can.
 #[test]
 fn a_source_that_is_slower_than_the_one_before_is_replaced_by_that() {
     let nobody = neighbors(6);
@@ -581,7 +596,7 @@ fn a_late_piece_of_a_message_whose_sources_are_all_gone_does_no_harm() {
         all.forget_link(SECOND * 32, link);
     }
     let taken = all.on_chunk(SECOND * 62, &nobody, chunk(&message, 2), &mut out);
-    assert_eq!(taken, Taken::default());
+    assert_eq!(taken, PieceOutcome::default());
 }
 
 /// No other neighbour has all pieces yet.

@@ -1,11 +1,34 @@
-//! Order: which accepted broadcasts the application gets, and when.
+//! Decides which accepted broadcasts the application gets, and in which order.
 //!
-//! Each ordered broadcast names the one before it (its [`Place`]). It is held until that one was delivered, has made no progress
-//! for [`HOLD`], or the room is used up. Meanwhile a neighbour is asked for what is missing.
+//! Messages take different paths and are sometimes lost and pulled, so they arrive out of order. This module
+//! restores each author's order, without letting a lost message block the later ones for long. It also drops
+//! messages that are older than the history that the application asked for.
 //!
-//! Invariants: a message is late exactly if a later ordered one of its author and [`Lane`] was delivered before it. A `latest` message is
-//! never held, and never follows a newer one of its key. Messages of authors that keep no order are never held. Nothing here
-//! affects what is passed on.
+//! # Terms
+//!
+//! - A *run* is the messages that one author sends in one [`Lane`] between two restarts. Each run has its own
+//!   order.
+//! - An *ordered* message refers to its predecessor in the run (its [`Place`]). A `latest` message has a key
+//!   instead, and supersedes earlier messages with that key.
+//! - A run has a *gap* while a predecessor is missing. The messages behind the gap are *held*.
+//! - A message is *late* if it is delivered after a later ordered message of its run.
+//!
+//! # Example: message 2 is lost
+//!
+//! ```text
+//!   0 ms   1 and 3 arrive    Deliver 1, and hold 3.
+//! 300 ms   2 is missing      Send MISSED to the neighbour that brought 3. It announces 2, and we pull it.
+//! 400 ms   2 arrives         Deliver 2 and 3.
+//! ```
+//!
+//! If nothing of 2 arrives for [`GAP_TIMEOUT`], or too much is held, 3 is delivered without it. Should 2 arrive
+//! after that, it is delivered as late.
+//!
+//! # Invariants
+//!
+//! - Only ordered messages are held.
+//! - A `latest` message is never delivered after a newer one with its key.
+//! - Nothing here affects which messages are forwarded.
 
 mod run;
 
@@ -19,127 +42,136 @@ use easypeers_proto::wire::frame::Missed;
 use easypeers_proto::{MessageId, PeerId};
 
 use super::Output;
-use super::authors::{AGE, AUTHORS};
+use super::authors::{AUTHOR_TTL, MAX_AUTHORS};
 use crate::expiring_map::ExpiringMap;
 use crate::map::Map;
 use crate::message::Signed;
 use crate::neighbors::{Neighbors, difference};
 use crate::rate::{Rate, TokenBucket};
 use crate::time::{Mono, Now};
+pub(super) use run::Cutoffs;
 use run::Run;
-pub(super) use run::Since;
 
 /// How long messages wait for an earlier one that makes no progress.
-const HOLD: Duration = Duration::from_secs(2);
+const GAP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The same for the first message that a newcomer gets from an author. The one before it may have passed before the link was up.
-const FIRST_HOLD: Duration = Duration::from_millis(500);
+/// The timeout of a gap just after we joined. It is shorter, because the predecessor may have passed before our
+/// link was up.
+const JOIN_GAP_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Time for a missing message to come by itself. A small message overtakes larger ones.
-const ASK_AFTER: Duration = Duration::from_millis(300);
+/// How long a gap lasts before we send MISSED. It often closes by itself, because small messages overtake bigger
+/// ones.
+const GAP_REQUEST_DELAY: Duration = Duration::from_millis(300);
 
-/// Questions for missing messages. They cost a neighbour a fifth of our points at most, however many gaps authors invent.
-const QUESTIONS: Rate = Rate::new(5.0, 32.0);
+/// The rate of MISSED frames. They use at most a fifth of a link's rate limit, however many gaps authors invent.
+const GAP_REQUEST_RATE: Rate = Rate::new(5.0, 32.0);
 
-/// Bytes that are held: the largest message, and small ones behind it. Beyond that, the author with the most bytes held waits no
-/// longer.
-const BYTES: usize = 20 << 20;
+/// The most bytes that are held: enough for the largest message and small ones behind it. Beyond that, the gap that
+/// holds the most bytes is skipped.
+const MAX_HELD_BYTES: usize = 20 << 20;
 
-/// What a held message takes in addition to its bytes.
-const OVERHEAD: usize = 256;
+/// The bytes of bookkeeping that are counted for each held message.
+const HELD_OVERHEAD_BYTES: usize = 256;
 
-/// Authors whose messages are held. Beyond that, the same happens.
-const GAPS: usize = 256;
+/// The most runs with a gap. Beyond that, the gap that holds the most bytes is skipped.
+const MAX_GAPS: usize = 256;
 
-/// Late messages that the driver can ask about. One input brings one at most.
-const LATE: u32 = 1024;
+/// The most ids that [`Order::is_late`] remembers. Each input adds at most one.
+const MAX_LATE_IDS: u32 = 1024;
 
-/// An author's address and epoch, and one of its lanes.
+/// An author's peer address and epoch, and one of its lanes.
 type RunId = (PeerId, u64, Lane);
 
-/// What a membership has given to its application. A later membership of the same swarm does not deliver it again.
+/// A record of what the application has been given, so that it does not get the same messages again after rejoining
+/// the room.
 #[derive(Debug, Clone, Default)]
 pub struct Delivered(Vec<(RunId, u64)>);
 
-/// A whole message for the application.
+/// A message that is ready for the application. If it is large, all its pieces have arrived.
 #[derive(Debug)]
-pub(super) struct Whole {
+pub(super) struct Complete {
     pub(super) message: Arc<Signed>,
     pub(super) hops: u8,
     /// The content, if the message is a manifest.
     pub(super) data: Option<Vec<u8>>,
 }
 
-impl Whole {
+impl Complete {
     fn size(&self) -> usize {
         let data = self.data.as_ref().map_or(0, Vec::len);
-        (self.message.bytes.len().saturating_add(data)).saturating_add(OVERHEAD)
+        (self.message.bytes.len().saturating_add(data)).saturating_add(HELD_OVERHEAD_BYTES)
     }
 }
 
-/// The messages of one author that wait for an earlier one.
+/// The messages of one run that wait for a predecessor.
 #[derive(Debug)]
 struct Gap {
-    /// By sequence, with the times of their arrival.
-    held: BTreeMap<u64, (Mono, Whole)>,
+    /// The messages and their arrival times, by sequence number.
+    held: BTreeMap<u64, (Mono, Complete)>,
     bytes: usize,
-    /// When the first of them arrived, or when something before them last made progress.
+    /// When the gap opened, or when a missing message last made progress.
     since: Mono,
-    /// We are new, and nothing is known of the missing message.
-    is_first: bool,
+    /// We have just joined, and have seen nothing of the missing message.
+    is_after_join: bool,
     has_asked: bool,
 }
 
 impl Gap {
     fn end(&self) -> Mono {
-        self.since + if self.is_first { FIRST_HOLD } else { HOLD }
+        self.since
+            + if self.is_after_join {
+                JOIN_GAP_TIMEOUT
+            } else {
+                GAP_TIMEOUT
+            }
     }
 
     fn due(&self) -> Mono {
-        match (self.has_asked, self.is_first) {
+        match (self.has_asked, self.is_after_join) {
             (true, _) => self.end(),
             (false, true) => self.since,
-            (false, false) => self.since + ASK_AFTER,
+            (false, false) => self.since + GAP_REQUEST_DELAY,
         }
     }
 
     fn head(&self) -> Option<&Signed> {
-        let (_, (_, whole)) = self.held.first_key_value()?;
-        Some(&whole.message)
+        let (_, (_, complete)) = self.held.first_key_value()?;
+        Some(&complete.message)
     }
 
-    /// Something of this message has arrived. Returns whether the held ones wait for it.
+    /// Restarts the timeout if the message with this sequence number precedes the held ones. Returns whether it
+    /// does.
     fn note_progress(&mut self, now: Mono, sequence: u64) -> bool {
         let is_awaited = self.head().is_some_and(|head| sequence < head.sequence);
         if is_awaited {
-            (self.since, self.is_first) = (now, false);
+            (self.since, self.is_after_join) = (now, false);
         }
         is_awaited
     }
 
-    fn pop(&mut self) -> Option<Whole> {
-        let (_, (_, whole)) = self.held.pop_first()?;
-        self.bytes = self.bytes.saturating_sub(whole.size());
-        Some(whole)
+    fn pop(&mut self) -> Option<Complete> {
+        let (_, (_, complete)) = self.held.pop_first()?;
+        self.bytes = self.bytes.saturating_sub(complete.size());
+        Some(complete)
     }
 }
 
-/// The broadcasts between their acceptance and the application.
+/// The reorder buffer between accepted broadcasts and the application.
 #[derive(Debug)]
 pub(super) struct Order {
     /// When we started, in milliseconds since 1970.
     started_ms: u64,
-    /// How much from before the start is wanted.
+    /// How far before our start the application wants messages.
     history: Duration,
     /// The kinds of extensions that are delivered.
     extensions: Vec<u8>,
     runs: ExpiringMap<RunId, Run>,
     gaps: Map<RunId, Gap>,
-    /// When the first of the gaps is due.
+    /// The earliest deadline of any gap.
     due: Option<Mono>,
-    /// When we last came from no link to one.
+    /// When we last got a link after having none.
     linked: Mono,
-    questions: TokenBucket,
+    requests: TokenBucket,
     late: ExpiringMap<MessageId, ()>,
     delivered: u64,
 }
@@ -154,12 +186,12 @@ impl Order {
             started_ms,
             history,
             extensions: Vec::new(),
-            runs: ExpiringMap::new(AUTHORS, AGE),
+            runs: ExpiringMap::new(MAX_AUTHORS, AUTHOR_TTL),
             gaps: Map::default(),
             due: None,
             linked: Mono::ZERO,
-            questions: TokenBucket::full(Mono::ZERO, QUESTIONS),
-            late: ExpiringMap::new(LATE, AGE),
+            requests: TokenBucket::full(Mono::ZERO, GAP_REQUEST_RATE),
+            late: ExpiringMap::new(MAX_LATE_IDS, AUTHOR_TTL),
             delivered: 0,
         }
     }
@@ -168,8 +200,8 @@ impl Order {
     #[cfg(any(test, fuzzing, debug_assertions))]
     pub(super) fn check(&self) {
         self.runs.check("authors of the application");
-        assert!(self.gaps.len() <= GAPS, "authors that are held");
-        assert!(self.bytes() <= BYTES, "bytes that are held");
+        assert!(self.gaps.len() <= MAX_GAPS, "authors that are held");
+        assert!(self.bytes() <= MAX_HELD_BYTES, "bytes that are held");
         assert!(self.gaps.values().all(|gap| !gap.held.is_empty()));
         assert_eq!(self.due, self.gaps.values().map(Gap::due).min());
     }
@@ -178,7 +210,7 @@ impl Order {
         self.due
     }
 
-    /// Messages that the application got.
+    /// The number of messages delivered to the application.
     pub(super) const fn count(&self) -> u64 {
         self.delivered
     }
@@ -188,7 +220,7 @@ impl Order {
     }
 
     pub(super) fn expire(&mut self, now: Mono) {
-        let is_speaking = |run: &Run| now.saturating_sub(run.heard.into()) < AGE;
+        let is_speaking = |run: &Run| now.saturating_sub(run.heard.into()) < AUTHOR_TTL;
         self.runs.expire_unless(now, is_speaking);
         self.late.expire(now);
     }
@@ -210,7 +242,8 @@ impl Order {
         self.linked = now;
     }
 
-    /// What was delivered so far. Our own messages count too: under another address they would come back as history.
+    /// Records what has been delivered. Our own messages are included, because they would come back as history if
+    /// we rejoined under another peer address.
     pub(super) fn delivered(&self, me: PeerId) -> Delivered {
         let runs = self.runs.iter().map(|(id, run)| (*id, run.highest));
         Delivered(
@@ -225,15 +258,16 @@ impl Order {
         }
     }
 
-    fn since(&self, now: Now) -> Since {
-        Since::new(now, self.started_ms, self.history)
+    fn cutoffs(&self, now: Now) -> Cutoffs {
+        Cutoffs::new(now, self.started_ms, self.history)
     }
 
     fn bytes(&self) -> usize {
         self.gaps.values().map(|gap| gap.bytes).sum()
     }
 
-    /// A message or a manifest is accepted. `is_pushed` says that it is on its first way through the mesh.
+    /// Decides whether the application wants a newly accepted message or manifest. `is_pushed` says that it is live
+    /// traffic, so that its timestamp shows the author's current time.
     pub(super) fn on_accepted(
         &mut self,
         now: Now,
@@ -246,7 +280,7 @@ impl Order {
         if is_unknown || matches!(message.kind, Kind::Beacon | Kind::Lookup) {
             return;
         }
-        let (id, since) = (run_of(message), self.since(now));
+        let (id, cutoffs) = (run_of(message), self.cutoffs(now));
         if !self.runs.contains(&id) {
             self.expire(now.mono);
             self.runs.insert(now.mono, id, Run::new(now.mono));
@@ -257,10 +291,10 @@ impl Order {
         let link = neighbors.link_to(message.origin);
         let told_ms = link.and_then(|link| neighbors.wall_ms_at(now, link));
         let ahead = |time_ms| difference(time_ms, now.wall_ms);
-        // An old message that is pushed again must not vouch for itself if we know better.
+        // The time that the author reports as our neighbour keeps a replayed message from passing as new.
         let seen_ms = is_pushed.then_some(message.time_ms);
         run.note_clock(told_ms.map(ahead), seen_ms.map(ahead));
-        if run.admit(since, message, is_pushed) {
+        if run.admit(cutoffs, message, is_pushed) {
             return self.on_progress(now.mono, message);
         }
         run.heard = now.mono.into();
@@ -268,7 +302,8 @@ impl Order {
         self.release(now, id, false, out);
     }
 
-    /// A message has arrived in part or in whole.
+    /// Records that a message or one of its pieces has arrived, which restarts the timeout of a gap that waits for
+    /// it.
     pub(super) fn on_progress(&mut self, now: Mono, message: &Signed) {
         let id = run_of(message);
         let Some(run) = self.runs.get_mut(&id) else {
@@ -280,38 +315,39 @@ impl Order {
             && message.sequence > run.last
             && gap.note_progress(now, message.sequence)
         {
-            self.plan();
+            self.update_deadline();
         }
     }
 
-    /// All of a message is here. It is dropped unless [`on_accepted`](Self::on_accepted) found it wanted.
-    pub(super) fn on_whole(&mut self, now: Now, whole: Whole, out: &mut Vec<Output>) {
-        let (id, sequence) = (run_of(&whole.message), whole.message.sequence);
-        let since = self.since(now);
+    /// Delivers or holds a complete message. It is dropped unless [`on_accepted`](Self::on_accepted) found it
+    /// wanted.
+    pub(super) fn on_complete(&mut self, now: Now, complete: Complete, out: &mut Vec<Output>) {
+        let (id, sequence) = (run_of(&complete.message), complete.message.sequence);
+        let cutoffs = self.cutoffs(now);
         let Some(run) = self.runs.get_mut(&id).filter(|run| run.wants(sequence)) else {
             return;
         };
-        let missing = run.missing_before(since, &whole.message);
-        match whole.message.place() {
+        let missing = run.missing_before(cutoffs, &complete.message);
+        match complete.message.place() {
             Some(Place::Latest(key)) if !run.is_newest(key, sequence) => {}
             Some(Place::Ordered { .. })
                 if sequence > run.last && (missing.is_some() || self.gaps.contains_key(&id)) =>
             {
-                let is_first = now.mono < self.linked + HOLD
+                let is_after_join = now.mono < self.linked + GAP_TIMEOUT
                     && missing.is_some_and(|missing| !run.wants(missing));
-                self.hold(now, whole, is_first, out);
+                self.hold(now, complete, is_after_join, out);
             }
-            _ => self.deliver(now.mono, whole, out),
+            _ => self.deliver(now.mono, complete, out),
         }
     }
 
-    fn hold(&mut self, now: Now, whole: Whole, is_first: bool, out: &mut Vec<Output>) {
-        let (id, sequence) = (run_of(&whole.message), whole.message.sequence);
+    fn hold(&mut self, now: Now, complete: Complete, is_after_join: bool, out: &mut Vec<Output>) {
+        let (id, sequence) = (run_of(&complete.message), complete.message.sequence);
         let new = || Gap {
             held: BTreeMap::new(),
             bytes: 0,
             since: now.mono,
-            is_first,
+            is_after_join,
             has_asked: false,
         };
         let Some(gap) = self.gaps.get_or_insert_with(id, new) else {
@@ -320,34 +356,34 @@ impl Order {
         if gap.note_progress(now.mono, sequence) {
             gap.has_asked = false;
         }
-        // An author can sign two manifests with one number.
+        // A hostile author can sign two manifests with one sequence number.
         if !gap.held.contains_key(&sequence) {
-            gap.bytes = gap.bytes.saturating_add(whole.size());
-            gap.held.insert(sequence, (now.mono, whole));
+            gap.bytes = gap.bytes.saturating_add(complete.size());
+            gap.held.insert(sequence, (now.mono, complete));
         }
         self.release(now, id, false, out);
-        while (self.gaps.len() > GAPS || self.bytes() > BYTES)
+        while (self.gaps.len() > MAX_GAPS || self.bytes() > MAX_HELD_BYTES)
             && let Some((largest, _)) = self.gaps.iter().max_by_key(|(_, gap)| gap.bytes)
         {
             self.release(now, *largest, true, out);
         }
     }
 
-    /// Delivers the held messages of an author whose turn it is. With `give_up`, the first one waits no longer.
+    /// Delivers a run's held messages up to the next missing one. With `give_up`, the first gap is skipped.
     fn release(&mut self, now: Now, id: RunId, give_up: bool, out: &mut Vec<Output>) {
         let Some(mut gap) = self.gaps.remove(&id) else {
             return;
         };
-        let (since, mut skip) = (self.since(now), give_up);
+        let (cutoffs, mut skip) = (self.cutoffs(now), give_up);
         while let Some(head) = gap.head() {
             let run = self.runs.get(&id);
-            let waits = run.is_some_and(|run| run.missing_before(since, head).is_some());
+            let waits = run.is_some_and(|run| run.missing_before(cutoffs, head).is_some());
             if !std::mem::take(&mut skip) && waits {
                 break;
             }
-            if let Some(whole) = gap.pop() {
-                (gap.has_asked, gap.is_first) = (false, false);
-                self.deliver(now.mono, whole, out);
+            if let Some(complete) = gap.pop() {
+                (gap.has_asked, gap.is_after_join) = (false, false);
+                self.deliver(now.mono, complete, out);
             }
         }
         if give_up && let Some(arrived) = gap.held.values().map(|(at, _)| *at).min() {
@@ -356,15 +392,15 @@ impl Order {
         if !gap.held.is_empty() {
             self.gaps.insert(id, gap);
         }
-        self.plan();
+        self.update_deadline();
     }
 
-    fn deliver(&mut self, now: Mono, whole: Whole, out: &mut Vec<Output>) {
-        let Whole {
+    fn deliver(&mut self, now: Mono, complete: Complete, out: &mut Vec<Output>) {
+        let Complete {
             message,
             hops,
             data,
-        } = whole;
+        } = complete;
         if let Some(run) = self.runs.get_mut(&run_of(&message)) {
             run.highest = run.highest.max(message.sequence);
             if !matches!(message.place(), Some(Place::Latest(_))) {
@@ -385,39 +421,40 @@ impl Order {
         });
     }
 
-    fn plan(&mut self) {
+    fn update_deadline(&mut self) {
         self.due = self.gaps.values().map(Gap::due).min();
     }
 
-    /// Gives up what has been missing for too long. Returns the questions for what is missing, each with the first message that
-    /// waits for it.
+    /// Skips the gaps that have timed out. Returns the MISSED frames that are due, each with the id of the first
+    /// message behind its gap.
     pub(super) fn on_timeout(
         &mut self,
         now: Now,
         out: &mut Vec<Output>,
     ) -> Vec<(MessageId, Missed)> {
-        let mut questions = Vec::new();
+        let mut requests = Vec::new();
         if self.due.is_none_or(|due| due > now.mono) {
-            return questions;
+            return requests;
         }
         while let Some(id) = self.first_overdue(now.mono) {
             self.release(now, id, true, out);
         }
-        let since = self.since(now);
+        let cutoffs = self.cutoffs(now);
         for (id, gap) in self.gaps.iter_mut() {
             if gap.due() > now.mono {
                 continue;
             }
             gap.has_asked = true;
             if let (Some(run), Some(head)) = (self.runs.get(id), gap.head())
-                && self.questions.take(now.mono, QUESTIONS)
+                && self.requests.take(now.mono, GAP_REQUEST_RATE)
             {
-                let (between, from_ms) = (run.last..head.sequence, run.waits_from_ms(since, head));
-                questions.push((head.id, Missed::new(*id, between, from_ms)));
+                let (between, from_ms) =
+                    (run.last..head.sequence, run.waits_from_ms(cutoffs, head));
+                requests.push((head.id, Missed::new(*id, between, from_ms)));
             }
         }
-        self.plan();
-        questions
+        self.update_deadline();
+        requests
     }
 
     fn first_overdue(&self, now: Mono) -> Option<RunId> {

@@ -1,7 +1,8 @@
-//! What the application has had from one run of an author, and what it still wants from it.
+//! Tracks which messages of one run have been delivered, and which ones the application still wants.
 //!
-//! A message is dated by its author's clock, so "older than the application asked for" needs that clock. A neighbour tells
-//! its time. For other authors, the freshest message that came unasked shows it.
+//! Timestamps come from the author's clock, so we need that clock's offset to tell whether a message is older than
+//! the wanted history. A neighbour reports its time. For other authors, we estimate the offset from the timestamps
+//! of pushed messages.
 
 use std::time::Duration;
 
@@ -12,23 +13,24 @@ use crate::map::Map;
 use crate::message::Signed;
 use crate::time::{Mono, Now, Short, ms};
 
-/// Keys of `latest` broadcasts that are told apart, for each author.
-const KEYS: usize = 1024;
+/// The most keys of `latest` broadcasts that are remembered for each run.
+const MAX_LATEST_KEYS: usize = 1024;
 
-/// A clock that seems to be behind by less than this may be right: what shows it has been on its way.
-const DELAY_MS: i64 = 2000;
+/// A clock that seems to be behind by no more than this may be right, because latency looks the same.
+const MAX_ASSUMED_LATENCY_MS: i64 = 2000;
 
-/// The times from which on the application wants messages, in milliseconds since 1970 by our clock.
+/// The times from which the application wants live messages and history, in milliseconds since 1970 by our clock.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::broadcast) struct Since {
+pub(in crate::broadcast) struct Cutoffs {
     pub(in crate::broadcast) start_ms: u64,
-    /// The start, less the history that is wanted.
+    /// Our start, minus the length of the wanted history.
     pub(in crate::broadcast) history_ms: u64,
 }
 
-impl Since {
+impl Cutoffs {
     pub(in crate::broadcast) fn new(now: Now, started_ms: u64, history: Duration) -> Self {
-        // The wall clock may have been ahead at the start. The monotonic one may have slept since.
+        // Take the earlier estimate: the wall clock may have been ahead at the start, and the monotonic clock may
+        // have stopped during sleep.
         let start_ms = started_ms.min(now.wall_ms.saturating_sub(ms(now.mono)));
         Self {
             start_ms,
@@ -37,23 +39,24 @@ impl Since {
     }
 }
 
-/// One run of an author, as the application knows it.
+/// The delivery state of one run.
 #[derive(Debug)]
 pub(super) struct Run {
     pub(super) heard: Short,
-    /// How far the author's clock is ahead of ours, at least.
+    /// A lower bound for how far the author's clock is ahead of ours.
     ahead_ms: Option<i64>,
-    /// Lower sequences belong to an earlier membership of the application.
-    first: u64,
-    /// The lowest sequence that was new enough. All higher ones are, whatever their dates say.
-    oldest: u64,
-    /// The highest sequence of an ordered message that was delivered or not wanted.
+    /// Lower sequence numbers were dealt with before we rejoined the room.
+    resume_from: u64,
+    /// The lowest sequence number whose timestamp was recent enough. All higher ones are wanted, whatever their
+    /// timestamps.
+    oldest_wanted: u64,
+    /// The highest sequence number that was delivered in order or skipped as unwanted.
     pub(super) last: u64,
-    /// The highest sequence that was delivered.
+    /// The highest sequence number that was delivered, including `latest` messages.
     pub(super) highest: u64,
-    /// The newest sequence of each key, and the highest sequence whose key had to make room.
+    /// The newest sequence number of each key, and the highest one whose key was evicted.
     latest: Map<u32, u64>,
-    forgotten: u64,
+    highest_evicted: u64,
 }
 
 impl Run {
@@ -61,60 +64,61 @@ impl Run {
         Self {
             heard: now.into(),
             ahead_ms: None,
-            first: 0,
-            oldest: u64::MAX,
+            resume_from: 0,
+            oldest_wanted: u64::MAX,
             last: 0,
             highest: 0,
             latest: Map::default(),
-            forgotten: 0,
+            highest_evicted: 0,
         }
     }
 
-    /// A run that an earlier membership has delivered up to this sequence.
+    /// Creates a run that was delivered up to `highest` before we rejoined the room.
     pub(super) fn resumed(now: Mono, highest: u64) -> Self {
         Self {
-            first: highest.saturating_add(1),
+            resume_from: highest.saturating_add(1),
             last: highest,
             highest,
             ..Self::new(now)
         }
     }
 
-    /// Notes how far the author's clock is ahead: by its own word as a neighbour, and by a message that came unasked.
+    /// Updates the author's clock offset, from the one that it reported as a neighbour and the one seen in a pushed
+    /// message.
     pub(super) fn note_clock(&mut self, told_ms: Option<i64>, seen_ms: Option<i64>) {
         self.ahead_ms = told_ms.or(self.ahead_ms).max(seen_ms);
     }
 
     /// Decides whether a message is new enough for the application.
-    pub(super) fn admit(&mut self, since: Since, message: &Signed, is_pushed: bool) -> bool {
+    pub(super) fn admit(&mut self, cutoffs: Cutoffs, message: &Signed, is_pushed: bool) -> bool {
         let ahead_ms = match self.ahead_ms.unwrap_or(0) {
-            ahead_ms if !is_pushed && (-DELAY_MS..0).contains(&ahead_ms) => 0,
+            ahead_ms if !is_pushed && (-MAX_ASSUMED_LATENCY_MS..0).contains(&ahead_ms) => 0,
             ahead_ms => ahead_ms,
         };
-        if message.time_ms >= since.history_ms.saturating_add_signed(ahead_ms) {
-            self.oldest = self.oldest.min(message.sequence);
+        if message.time_ms >= cutoffs.history_ms.saturating_add_signed(ahead_ms) {
+            self.oldest_wanted = self.oldest_wanted.min(message.sequence);
         }
         self.wants(message.sequence)
     }
 
-    /// Whether this message, or an earlier one, was new enough.
+    /// Whether this message or an earlier one was recent enough, and it was not dealt with before we rejoined.
     pub(super) const fn wants(&self, sequence: u64) -> bool {
-        sequence >= self.first && sequence >= self.oldest
+        sequence >= self.resume_from && sequence >= self.oldest_wanted
     }
 
-    /// The earliest date, by the author's clock, of what this message may have to wait for. What is said now does not wait for
-    /// history.
-    pub(super) fn waits_from_ms(&self, since: Since, message: &Signed) -> u64 {
+    /// The earliest timestamp, by the author's clock, of a predecessor for which this message would wait. A live
+    /// message never waits for history.
+    pub(super) fn waits_from_ms(&self, cutoffs: Cutoffs, message: &Signed) -> u64 {
         let by_author = |time_ms: u64| time_ms.saturating_add_signed(self.ahead_ms.unwrap_or(0));
-        if message.time_ms >= by_author(since.start_ms) {
-            by_author(since.start_ms)
+        if message.time_ms >= by_author(cutoffs.start_ms) {
+            by_author(cutoffs.start_ms)
         } else {
-            by_author(since.history_ms)
+            by_author(cutoffs.history_ms)
         }
     }
 
-    /// The sequence of the message that this one has to wait for.
-    pub(super) fn missing_before(&self, since: Since, message: &Signed) -> Option<u64> {
+    /// The sequence number of the predecessor for which this message has to wait, if any.
+    pub(super) fn missing_before(&self, cutoffs: Cutoffs, message: &Signed) -> Option<u64> {
         let Some(Place::Ordered {
             distance: distance @ 1..,
             age_ms,
@@ -124,21 +128,27 @@ impl Run {
             return None;
         };
         let previous = message.sequence.saturating_sub(distance.into());
-        let may_come = age_ms < ms(cache::AGE)
-            && message.time_ms.saturating_sub(age_ms) >= self.waits_from_ms(since, message);
+        let may_come = age_ms < ms(cache::MAX_AGE)
+            && message.time_ms.saturating_sub(age_ms) >= self.waits_from_ms(cutoffs, message);
         (previous > self.last && (self.wants(previous) || may_come)).then_some(previous)
     }
 
     /// Notes a `latest` message. Returns whether it is the newest of its key.
     pub(super) fn is_newest(&mut self, key: u32, sequence: u64) -> bool {
-        if sequence < self.latest.get(&key).copied().unwrap_or(self.forgotten) {
+        if sequence
+            < self
+                .latest
+                .get(&key)
+                .copied()
+                .unwrap_or(self.highest_evicted)
+        {
             return false;
         }
         self.latest.insert(key, sequence);
-        if self.latest.len() > KEYS
+        if self.latest.len() > MAX_LATEST_KEYS
             && let Some(lowest) = self.latest.values().copied().min()
         {
-            self.forgotten = lowest;
+            self.highest_evicted = lowest;
             self.latest.retain(|_, sequence| *sequence > lowest);
         }
         true
