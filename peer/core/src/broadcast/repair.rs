@@ -291,7 +291,7 @@ impl Broadcast {
             let hop_latency = all / 2 / neighbors.mesh_links().count().max(1) as u32;
             let hops = self.tree.distance(link).min(MAX_AWAITED_HOPS) as u32;
             // With less traffic, messages spend less time in queues, and a premature pull costs less.
-            let queueing = pace::UPWARD * hops + ARRIVAL_MARGIN;
+            let queueing = pace::MAX_UPWARD_DELAY * hops + ARRIVAL_MARGIN;
             hop_latency * hops + queueing.mul_f32(self.traffic.load(missing))
         };
         Timeouts { push, pull }

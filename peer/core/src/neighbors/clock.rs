@@ -3,12 +3,12 @@
 
 use crate::time::{Now, ms};
 
-/// How far our clock may be off before we say so.
-pub(super) const WRONG_MS: i64 = 60_000;
+/// How far our clock may differ from our neighbours' before we report it as wrong.
+pub(super) const MAX_CLOCK_ERROR_MS: i64 = 60_000;
 
 /// How far the wall clock may move away from the monotonic one between two turns. Beyond that it was set, or
 /// the machine has slept.
-const STEP_MS: i64 = 10_000;
+const CLOCK_JUMP_THRESHOLD_MS: i64 = 10_000;
 
 /// Notices when the wall clock jumps, and when it is wrong.
 #[derive(Debug, Default)]
@@ -24,14 +24,16 @@ impl WallClock {
     pub(super) fn has_jumped(&mut self, now: Now) -> bool {
         let apart = difference(now.wall_ms, ms(now.mono));
         let last = self.apart.replace(apart);
-        last.is_some_and(|last| last.saturating_sub(apart).saturating_abs() >= STEP_MS)
+        last.is_some_and(|last| {
+            last.saturating_sub(apart).saturating_abs() >= CLOCK_JUMP_THRESHOLD_MS
+        })
     }
 
     /// Compares our clock with those of the neighbours. Returns how far it is ahead of them if that is news,
     /// or `Some(None)` if it is right again.
     pub(super) fn compare(&mut self, ahead: impl Iterator<Item = i64>) -> Option<Option<i64>> {
         let ahead = median(ahead.collect())?;
-        let wrong = (ahead.saturating_abs() > WRONG_MS).then_some(ahead);
+        let wrong = (ahead.saturating_abs() > MAX_CLOCK_ERROR_MS).then_some(ahead);
         let news = wrong.is_some() != self.wrong.is_some();
         self.wrong = wrong;
         news.then_some(wrong)

@@ -42,30 +42,30 @@ pub use interface::{Goodbye, Input, NeighborView, Output, Penalty, Reason};
 pub const SLACK: usize = 2;
 
 /// Silence after which a neighbour is probed.
-const IDLE: Duration = Duration::from_secs(5);
+const PROBE_AFTER_SILENCE: Duration = Duration::from_secs(5);
 
 /// Shortest and longest time for the answer to a probe. Between them, it is five round trips.
-const PROBE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
+const PROBE_TIMEOUT_BOUNDS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
 
 /// Most time added for timers that run late on either side: a hidden tab, a suspended machine.
-const LATE: Duration = Duration::from_secs(60);
+const MAX_LATENESS_ALLOWANCE: Duration = Duration::from_secs(60);
 
 /// Unanswered probes after which a neighbour is dead.
-const MISSES: u8 = 3;
+const MAX_MISSED_PROBES: u8 = 3;
 
-/// Time from our NEIGHBOR to theirs: a proof and a full round trip on a bad line take this long. A peer
-/// that neither accepts nor refuses by then is let go.
-const ACCEPT: Duration = Duration::from_secs(10);
+/// How long we wait for the answer to our NEIGHBOR before we close the link. It allows for a proof and a round trip
+/// on a bad network.
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Peers named in a goodbye, for a peer that needs others to try.
-const PEERS_TO_TRY: usize = 8;
+const MAX_PEERS_IN_GOODBYE: usize = 8;
 
-/// Points at which a neighbour is let go. One point is forgiven each second.
-const LIMIT: f32 = 100.0;
+/// The penalty points at which a neighbour is disconnected and banned. One point is forgiven each second.
+const BAN_THRESHOLD: f32 = 100.0;
 
 /// How long a neighbour that broke the rules is kept out, and how many of them are remembered.
-const BAN: Duration = Duration::from_secs(600);
-const BANS: u32 = 1024;
+const BAN_DURATION: Duration = Duration::from_secs(600);
+const MAX_BANS: u32 = 1024;
 
 /// A probe without an answer yet.
 #[derive(Debug, Clone, Copy)]
@@ -150,7 +150,7 @@ impl Link {
             // Easypeers 1 answers no probes. Its connection's own checks have to do.
             _ if self.is_v1() => Mono::MAX,
             (Some(probe), _) => probe.deadline.into(),
-            (None, None) => Mono::from(self.admitted) + ACCEPT,
+            (None, None) => Mono::from(self.admitted) + ACCEPT_TIMEOUT,
             (None, Some(_)) => Mono::from(self.last_heard) + self.idle(),
         };
         let excused_until = self.succession.and_then(|it| it.excused_until);
@@ -200,7 +200,7 @@ impl Neighbors {
             due: Mono::MAX,
             late: Lateness::default(),
             wall: WallClock::default(),
-            banned: ExpiringMap::new(BANS, BAN),
+            banned: ExpiringMap::new(MAX_BANS, BAN_DURATION),
             opened: 0,
             next_succession: None,
             survey: None,
@@ -377,7 +377,7 @@ impl Neighbors {
             Reason::Full => self
                 .mesh_links()
                 .map(|(_, link)| link.peer)
-                .take(PEERS_TO_TRY)
+                .take(MAX_PEERS_IN_GOODBYE)
                 .collect(),
             Reason::Duplicate | Reason::Protocol | Reason::Leaving | Reason::Split => Vec::new(),
         };
@@ -388,8 +388,8 @@ impl Neighbors {
     /// have waited in a queue.
     fn seems_delayed(&self, now: Now, id: LinkId, theirs_ms: u64) -> bool {
         let known = self.links.get(&id).and_then(|link| link.ahead_ms);
-        known.is_some_and(|ahead_ms| ahead_ms <= clock::WRONG_MS)
-            && difference(now.wall_ms, theirs_ms) > clock::WRONG_MS
+        known.is_some_and(|ahead_ms| ahead_ms <= clock::MAX_CLOCK_ERROR_MS)
+            && difference(now.wall_ms, theirs_ms) > clock::MAX_CLOCK_ERROR_MS
     }
 
     fn compare_clocks(&mut self, now: Now, id: LinkId, theirs_ms: u64) {
@@ -439,7 +439,7 @@ impl Neighbors {
         let forgiven = now.saturating_sub(link.scored.into()).as_secs_f32();
         link.score = (link.score - forgiven).max(0.0) + penalty.points();
         link.scored = now.into();
-        let banned = (link.score >= LIMIT).then_some(link.peer);
+        let banned = (link.score >= BAN_THRESHOLD).then_some(link.peer);
         if let Some(peer) = banned {
             self.ban(now, peer);
         }

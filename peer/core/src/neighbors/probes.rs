@@ -5,29 +5,34 @@ use std::time::Duration;
 use easypeers_proto::wire::frame::{Ping, Pong};
 use rand::RngExt;
 
-use super::{IDLE, LATE, MISSES, Neighbors, Output, PROBE, Probe};
+use super::{
+    MAX_LATENESS_ALLOWANCE, MAX_MISSED_PROBES, Neighbors, Output, PROBE_AFTER_SILENCE,
+    PROBE_TIMEOUT_BOUNDS, Probe,
+};
 use crate::message::LinkId;
 use crate::random::Random;
 use crate::time::{Mono, Now, Short, ms};
 
 /// A link with a heartbeat of its own is still probed this often, which keeps its round trip and its peer's clock known.
-const RARELY: Duration = Duration::from_secs(120);
+const MAX_PROBE_INTERVAL: Duration = Duration::from_secs(120);
 
 /// If our own timers run this late, a heartbeat that seems to be missing may only be waiting to be read.
-const OVERLOADED: Duration = Duration::from_millis(500);
+const OVERLOAD_LATENESS: Duration = Duration::from_millis(500);
 
 impl Neighbors {
     /// The link's own heartbeat takes the place of probes. A young link gets more of them: the pause doubles with its age.
     pub(crate) fn note_heartbeat(&mut self, since: Mono, id: LinkId) {
         if let Some(link) = self.links.get_mut(&id).filter(|it| it.probe.is_none()) {
             let answered = Mono::from(link.answered);
-            let pause = answered.saturating_sub(link.admitted.into()).min(RARELY);
+            let pause = answered
+                .saturating_sub(link.admitted.into())
+                .min(MAX_PROBE_INTERVAL);
             link.last_heard = link.last_heard.max(since.min(answered + pause).into());
         }
     }
 
     pub(super) fn on_suspect(&mut self, now: Now, rng: &mut Random, id: LinkId) {
-        let is_overloaded = self.lateness(now.mono) >= OVERLOADED;
+        let is_overloaded = self.lateness(now.mono) >= OVERLOAD_LATENESS;
         let link = self.links.get_mut(&id);
         let Some(link) = link.filter(|link| link.up_since.is_some() && !link.is_v1()) else {
             return;
@@ -38,11 +43,11 @@ impl Neighbors {
                 succession.is_busy = false;
                 succession.is_in_doubt |= !is_overloaded;
                 if link.probe.is_none() {
-                    self.probe_with(now, rng, id, MISSES - 2, None);
+                    self.probe_with(now, rng, id, MAX_MISSED_PROBES - 2, None);
                 }
             }
             // One probe decides: the connection itself has already missed several checks.
-            None => self.probe_with(now, rng, id, MISSES - 1, None),
+            None => self.probe_with(now, rng, id, MAX_MISSED_PROBES - 1, None),
         }
     }
 
@@ -122,10 +127,10 @@ impl Neighbors {
             Some(probe) => {
                 link.note_unanswered(now.mono.saturating_sub(probe.first.1.into()));
                 // Early probes of a busy link raise doubt, but do not end the link any sooner.
-                let idle_at = Mono::from(link.last_heard) + IDLE;
+                let idle_at = Mono::from(link.last_heard) + PROBE_AFTER_SILENCE;
                 let is_early = link.is_busy() && Mono::from(probe.sent) < idle_at;
                 match probe.misses.saturating_add((!is_early).into()) {
-                    MISSES.. => self.out.push(Output::Close(id, None)),
+                    MAX_MISSED_PROBES.. => self.out.push(Output::Close(id, None)),
                     misses => self.probe_with(now, rng, id, misses, Some(probe.first)),
                 }
             }
@@ -152,9 +157,10 @@ impl Neighbors {
         let token = rng.random();
         let own = self.lateness(now) * 2;
         if let Some(link) = self.links.get_mut(&id) {
-            let round_trips = link.rtt().map_or(PROBE.1, |rtt| rtt * 5);
+            let round_trips = link.rtt().map_or(PROBE_TIMEOUT_BOUNDS.1, |rtt| rtt * 5);
             let lateness = Duration::from_millis(link.lateness_ms.into()) + own;
-            let patience = round_trips.clamp(PROBE.0, PROBE.1) + lateness.min(LATE);
+            let patience = round_trips.clamp(PROBE_TIMEOUT_BOUNDS.0, PROBE_TIMEOUT_BOUNDS.1)
+                + lateness.min(MAX_LATENESS_ALLOWANCE);
             link.probe = Some(Probe {
                 token,
                 sent: now.into(),

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::{IDLE, Link, Neighbors, PROBE};
+use super::{Link, Neighbors, PROBE_AFTER_SILENCE, PROBE_TIMEOUT_BOUNDS};
 use crate::message::LinkId;
 use crate::time::{Mono, Short};
 
@@ -18,16 +18,17 @@ const DEFAULT_RANK: u32 = 1;
 ///
 /// A successor needs both ends. The sending end may notice a failure at any moment, so the receiving
 /// end must not wait for the usual idle time.
-const BUSY_IDLE: Duration = Duration::from_millis(1500);
+const BUSY_PROBE_AFTER_SILENCE: Duration = Duration::from_millis(1500);
 
 /// The offerer of a link through a tracker probes sooner than the other end, by a round trip and the
 /// first of these times, up to the second. Otherwise both ends would probe at the same moment, and the
 /// tracker would carry twice as much.
-const HEAD_START: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
+const PROBE_HEAD_START_BOUNDS: (Duration, Duration) =
+    (Duration::from_millis(100), Duration::from_secs(1));
 
 /// For this long after a tracker has said that it slows a link down, silence means nothing. The
 /// tracker repeats that every five seconds, and may be a second late.
-const EXCUSED: Duration = Duration::from_secs(7);
+const THROTTLE_GRACE: Duration = Duration::from_secs(7);
 
 /// What is known of a link that can be replaced.
 #[derive(Debug, Clone, Copy)]
@@ -59,12 +60,15 @@ impl Link {
     /// The silence after which it is probed.
     pub(super) fn idle(&self) -> Duration {
         if self.is_busy() {
-            BUSY_IDLE
+            BUSY_PROBE_AFTER_SILENCE
         } else if self.is_through_tracker() && self.offered {
-            let head_start = self.rtt().unwrap_or_default().saturating_add(HEAD_START.0);
-            IDLE.saturating_sub(head_start.min(HEAD_START.1))
+            let head_start = self
+                .rtt()
+                .unwrap_or_default()
+                .saturating_add(PROBE_HEAD_START_BOUNDS.0);
+            PROBE_AFTER_SILENCE.saturating_sub(head_start.min(PROBE_HEAD_START_BOUNDS.1))
         } else {
-            IDLE
+            PROBE_AFTER_SILENCE
         }
     }
 
@@ -74,7 +78,7 @@ impl Link {
 
     /// A probe has gone unanswered for this long. That raises doubt unless the path is known to be slow.
     pub(super) fn note_unanswered(&mut self, waited: Duration) {
-        let expected = self.rtt().map_or(2 * PROBE.1, |rtt| 2 * rtt);
+        let expected = self.rtt().map_or(2 * PROBE_TIMEOUT_BOUNDS.1, |rtt| 2 * rtt);
         if let Some(succession) = &mut self.succession {
             succession.is_in_doubt |= waited >= expected;
         }
@@ -106,7 +110,7 @@ impl Neighbors {
     pub(crate) fn note_throttled(&mut self, now: Mono, id: LinkId) {
         self.note_heard(now, id, false);
         if let Some(succession) = self.succession(id) {
-            succession.excused_until = Some((now + EXCUSED).into());
+            succession.excused_until = Some((now + THROTTLE_GRACE).into());
         }
     }
 

@@ -9,10 +9,10 @@ use super::{Neighbors, Output};
 use crate::time::{Mono, Now, nanos};
 
 /// The shortest time from the start of one survey to the next. Twice our own lateness is added, because surveys add to an overload.
-const PAUSE: Duration = Duration::from_secs(3);
+const MIN_SURVEY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// A survey that began longer ago says nothing about the present.
-const OUTDATED: Duration = Duration::from_secs(60);
+const MAX_SURVEY_AGE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Survey {
@@ -33,9 +33,12 @@ impl Neighbors {
     /// The present round trip to the neighbours. It starts a survey if it is time for one, so call it only while the result matters.
     pub(crate) fn survey(&mut self, clocks: Now) -> Duration {
         let now = clocks.mono;
-        let (links, pause) = (self.others(None), PAUSE + self.lateness(now) * 2);
+        let (links, pause) = (
+            self.others(None),
+            MIN_SURVEY_INTERVAL + self.lateness(now) * 2,
+        );
         self.survey
-            .take_if(|it| links.is_empty() || now >= it.started + OUTDATED);
+            .take_if(|it| links.is_empty() || now >= it.started + MAX_SURVEY_AGE);
         let has_half = self.survey.is_some_and(|it| self.has_half(it));
         let mut round_trip = Duration::ZERO;
         if let Some(survey) = &mut self.survey {

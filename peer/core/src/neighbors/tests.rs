@@ -140,8 +140,11 @@ fn a_silent_neighbour_is_probed_and_given_up() {
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(probes, u32::from(MISSES));
-    assert_eq!(closed, IDLE + PROBE.1 * MISSES.into());
+    assert_eq!(probes, u32::from(MAX_MISSED_PROBES));
+    assert_eq!(
+        closed,
+        PROBE_AFTER_SILENCE + PROBE_TIMEOUT_BOUNDS.1 * MAX_MISSED_PROBES.into()
+    );
 }
 
 #[test]
@@ -162,7 +165,9 @@ fn broken_rules_end_a_link_and_are_forgiven_with_time() {
         out[..],
         [Output::Close(LinkId(2), Some(Reason::Protocol))]
     ));
-    world.neighbors.expire(Duration::from_secs(60) + BAN);
+    world
+        .neighbors
+        .expire(Duration::from_secs(60) + BAN_DURATION);
     assert!(!world.neighbors.is_banned(peer));
 }
 

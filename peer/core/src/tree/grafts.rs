@@ -17,8 +17,9 @@ use crate::neighbors::Neighbors;
 use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 
-/// Two pulls show a fault if they are this far apart. Closer ones are of one mishap.
-const TWICE: std::ops::Range<Duration> = Duration::from_millis(200)..Duration::from_secs(10);
+/// Two pulls lead to a graft if the time between them is in this range. Closer pulls stem from a single loss.
+const GRAFTING_PULL_GAP: std::ops::Range<Duration> =
+    Duration::from_millis(200)..Duration::from_secs(10);
 
 /// The shortest and the longest time of a first graft. If another is needed soon after its end, that one lasts four times as long,
 /// up to the third limit.
@@ -27,11 +28,12 @@ const MAX_FIRST_GRAFT_TIME: Duration = Duration::from_secs(64);
 const MAX_GRAFT_TIME: Duration = Duration::from_secs(256);
 
 /// How long a mute lasts, and how many authors one neighbour may mute.
-const MUTED: Duration = Duration::from_secs(30);
-const AUTHORS: usize = 128;
+const MUTE_DURATION: Duration = Duration::from_secs(30);
+const MAX_MUTED_AUTHORS: usize = 128;
 
-/// Messages that are announced to one neighbour because of its mutes. They cost less than half of its points. More are sent.
-const ANNOUNCED: Rate = Rate::new(1000.0, 2000.0);
+/// The rate at which muted authors' messages are announced to one neighbour, which uses less than half of the
+/// link's rate limit. Further messages are pushed.
+const MUTED_ANNOUNCEMENT_RATE: Rate = Rate::new(1000.0, 2000.0);
 
 #[derive(Debug, Default)]
 pub(crate) struct Grafts {
@@ -52,7 +54,10 @@ impl Grafts {
         let links = self.links.keys().chain(self.mutes.keys());
         assert!(neighbors.have(links), "grafts");
         let mut mutes = self.mutes.values();
-        assert!(mutes.all(|(it, _)| it.len() <= AUTHORS), "muted authors");
+        assert!(
+            mutes.all(|(it, _)| it.len() <= MAX_MUTED_AUTHORS),
+            "muted authors"
+        );
     }
 
     pub(crate) fn has(&self, link: LinkId) -> bool {
@@ -75,10 +80,10 @@ impl Grafts {
     /// A message had to be pulled. Returns whether its link is to be grafted.
     pub(crate) fn on_pulled(&mut self, now: Mono) -> bool {
         let since = self.pulled.map(|at| now.saturating_sub(at));
-        if since.is_none_or(|since| since >= TWICE.end) {
+        if since.is_none_or(|since| since >= GRAFTING_PULL_GAP.end) {
             self.pulled = Some(now);
         }
-        let is_again = since.is_some_and(|since| TWICE.contains(&since));
+        let is_again = since.is_some_and(|since| GRAFTING_PULL_GAP.contains(&since));
         self.pulled.take_if(|_| is_again).is_some()
     }
 
@@ -107,11 +112,16 @@ impl Grafts {
 
     /// A neighbour without the tree mutes an author, or takes that back.
     pub(crate) fn on_mute(&mut self, now: Mono, link: LinkId, mute: Mute) {
-        let new = || (Map::default(), TokenBucket::full(now, ANNOUNCED));
+        let new = || {
+            (
+                Map::default(),
+                TokenBucket::full(now, MUTED_ANNOUNCEMENT_RATE),
+            )
+        };
         if let Some((authors, _)) = self.mutes.get_or_insert_with(link, new) {
             authors.retain(|author, end| *author != mute.author && now < *end);
-            if mute.on && authors.len() < AUTHORS {
-                authors.insert(mute.author, now + MUTED);
+            if mute.on && authors.len() < MAX_MUTED_AUTHORS {
+                authors.insert(mute.author, now + MUTE_DURATION);
             }
         }
     }
@@ -119,14 +129,15 @@ impl Grafts {
     /// Whether this author's next small message is only announced along this link.
     pub(crate) fn is_muted(&self, now: Mono, link: LinkId, author: PeerId) -> bool {
         self.mutes.get(&link).is_some_and(|(authors, announced)| {
-            authors.get(&author).is_some_and(|end| now < *end) && announced.has(now, ANNOUNCED)
+            authors.get(&author).is_some_and(|end| now < *end)
+                && announced.has(now, MUTED_ANNOUNCEMENT_RATE)
         })
     }
 
     /// A message was announced along this link because of a mute.
     pub(crate) fn note_muted(&mut self, now: Mono, link: LinkId) {
         if let Some((_, announced)) = self.mutes.get_mut(&link) {
-            announced.take(now, ANNOUNCED);
+            announced.take(now, MUTED_ANNOUNCEMENT_RATE);
         }
     }
 }

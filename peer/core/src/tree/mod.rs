@@ -25,29 +25,31 @@ use crate::time::{Mono, Now};
 pub(crate) use grafts::Grafts;
 
 /// Time for our children to find other parents, before we give up the root.
-const DETACHED: Duration = Duration::from_secs(1);
+const ROOT_LOSS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long messages may be lost around a member that has lost its way.
-const UNSETTLED: Duration = Duration::from_millis(700);
+/// How long messages may still get lost near a member that has lost its path to the root.
+const SETTLING_TIME: Duration = Duration::from_millis(700);
 
 /// A path that has grown by more members than this most likely leads to a root that is gone.
-const DETOUR: usize = 6;
+const MAX_DETOUR_HOPS: usize = 6;
 
-/// The same as a cost, for paths so long that members are left out of them.
-const DETOUR_COST: u32 = DETOUR as u32 * COSTS.1;
+/// [`MAX_DETOUR_HOPS`] as a cost, for paths that are too long to list all their members.
+const MAX_DETOUR_COST: u32 = MAX_DETOUR_HOPS as u32 * LINK_COST_BOUNDS.1;
 
 /// The round trip for which a link costs 1.
-const STEP_MS: u128 = 16;
+const ROUND_TRIP_MS_PER_COST: u128 = 16;
 
-/// The least and the most that a link costs. Links as fast as the first are all alike, which keeps the tree of nearby members shallow.
-const COSTS: (u32, u32) = (4, 32);
+/// The lowest and the highest cost of a link. All fast links cost the same, which keeps a tree of nearby members
+/// shallow.
+const LINK_COST_BOUNDS: (u32, u32) = (4, 32);
 
-/// How long a new link costs the most. It knows nothing of the messages that were on their way when it came up, so the old way must
-/// still bring those.
-const NEW: Duration = Duration::from_secs(1);
+/// How long a new link has the highest cost. The old path must stay in use for the messages that were already in
+/// flight.
+const NEW_LINK_WARM_UP: Duration = Duration::from_secs(1);
 
-/// How often we tell our place. It costs the neighbours a twelfth of our points, however often a liar changes the tree.
-const UPDATES: Rate = Rate::new(10.0, 20.0);
+/// The rate of our TREE frames. They use at most a twelfth of a link's rate limit, however often an attacker
+/// changes the tree.
+const PATH_UPDATE_RATE: Rate = Rate::new(10.0, 20.0);
 
 /// The generation and the root of a place. The greatest one wins.
 type Rank = (u64, Reverse<Prefix>);
@@ -75,8 +77,9 @@ impl Offer {
     /// Returns whether the link costs less now.
     fn measure(&mut self, neighbors: &Neighbors, link: LinkId) -> bool {
         let round_trip = neighbors.get(link).and_then(|it| it.rtt());
-        let steps = round_trip.and_then(|it| u32::try_from(it.as_millis() / STEP_MS).ok());
-        let cost = steps.unwrap_or(COSTS.1).max(COSTS.0);
+        let steps =
+            round_trip.and_then(|it| u32::try_from(it.as_millis() / ROUND_TRIP_MS_PER_COST).ok());
+        let cost = steps.unwrap_or(LINK_COST_BOUNDS.1).max(LINK_COST_BOUNDS.0);
         let is_less = self.is_new_until.is_none() && cost < self.link_cost;
         if is_less {
             self.link_cost = cost;
@@ -121,7 +124,7 @@ impl Tree {
             gives_up: None,
             is_news: false,
             settles: Mono::ZERO,
-            updates: TokenBucket::full(Mono::ZERO, UPDATES),
+            updates: TokenBucket::full(Mono::ZERO, PATH_UPDATE_RATE),
         }
     }
 
@@ -171,8 +174,8 @@ impl Tree {
         }
         let offer = Offer {
             place: Place::default(),
-            link_cost: COSTS.1,
-            is_new_until: Some(now + NEW),
+            link_cost: LINK_COST_BOUNDS.1,
+            is_new_until: Some(now + NEW_LINK_WARM_UP),
             is_early_until: None,
         };
         self.theirs.insert(link, offer);
@@ -231,7 +234,7 @@ impl Tree {
         let old = self.ours.clone();
         self.take_parent(now, neighbors, lost);
         if is_loss(&old, &self.ours) {
-            self.settles = now + UNSETTLED;
+            self.settles = now + SETTLING_TIME;
         }
     }
 
@@ -264,8 +267,8 @@ impl Tree {
                     way
                 };
                 let is_cut = path.len() > Place::MAX_PATH;
-                if path.len() > cheapest.1.saturating_add(DETOUR)
-                    || is_cut && offer.cost() > cheapest.0.saturating_add(DETOUR_COST)
+                if path.len() > cheapest.1.saturating_add(MAX_DETOUR_HOPS)
+                    || is_cut && offer.cost() > cheapest.0.saturating_add(MAX_DETOUR_COST)
                 {
                     return self.take_root(neighbors, current.0.saturating_add(1));
                 }
@@ -280,7 +283,7 @@ impl Tree {
                 self.take_root(neighbors, current.0.saturating_add(1));
             }
             None => {
-                let end = self.gives_up.unwrap_or(now + DETACHED);
+                let end = self.gives_up.unwrap_or(now + ROOT_LOSS_TIMEOUT);
                 self.settle(None, Place::new(current.0, 0, Vec::new()));
                 self.gives_up = Some(end);
             }
@@ -299,7 +302,7 @@ impl Tree {
     }
 
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        let update = self.is_news.then(|| self.updates.next(UPDATES));
+        let update = self.is_news.then(|| self.updates.next(PATH_UPDATE_RATE));
         let offers = self.theirs.values();
         let waits = offers.flat_map(|it| it.is_new_until.into_iter().chain(it.is_early_until));
         waits.chain(update).chain(self.gives_up).min()
@@ -321,7 +324,7 @@ impl Tree {
         if is_due {
             self.choose(now, neighbors, None);
         }
-        (self.is_news && self.updates.take(now, UPDATES)).then(|| {
+        (self.is_news && self.updates.take(now, PATH_UPDATE_RATE)).then(|| {
             self.is_news = false;
             (self.theirs.keys().copied().collect(), self.ours.clone())
         })

@@ -5,16 +5,18 @@
 
 use std::time::Duration;
 
-const TICK: Duration = Duration::from_millis(48);
+/// The length of a tick: how often the root sends the broadcasts that it has collected.
+const BATCH_INTERVAL: Duration = Duration::from_millis(48);
 
 /// The longest wait on each link towards the root.
-pub(crate) const UPWARD: Duration = Duration::from_millis(32);
+pub(crate) const MAX_UPWARD_DELAY: Duration = Duration::from_millis(32);
 
-/// What comes from our parent waits only if that sends far too often, as a hidden page does.
-const FOLLOWING: Duration = Duration::from_millis(24);
+/// Messages from our parent are delayed only if its packets come more often than this, as those of a hidden browser
+/// tab do.
+const MIN_DOWNWARD_INTERVAL: Duration = Duration::from_millis(24);
 
-/// What else is for our children waits for our parent's next packet, unless that is overdue.
-const OVERDUE: Duration = Duration::from_millis(72);
+/// Other messages for our children leave with our parent's next packet, or after this time.
+const PARENT_PACKET_TIMEOUT: Duration = Duration::from_millis(72);
 
 /// When a frame leaves.
 #[doc(hidden)]
@@ -42,10 +44,10 @@ impl From<Way> for Pace {
     fn from(way: Way) -> Self {
         let gap = match way {
             Way::Direct => Duration::ZERO,
-            Way::Leading => TICK,
-            Way::ToParent => UPWARD,
-            Way::FromParent => FOLLOWING,
-            Way::Sideways => OVERDUE,
+            Way::Leading => BATCH_INTERVAL,
+            Way::ToParent => MAX_UPWARD_DELAY,
+            Way::FromParent => MIN_DOWNWARD_INTERVAL,
+            Way::Sideways => PARENT_PACKET_TIMEOUT,
         };
         let is_upward = matches!(way, Way::ToParent);
         Self { gap, is_upward }

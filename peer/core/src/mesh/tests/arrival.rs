@@ -32,8 +32,8 @@ fn whole(world: &World, at: usize) -> usize {
 /// room reach members further away as well.
 #[test]
 fn on_a_slow_link_all_large_broadcasts_arrive() {
-    const COUNT: u8 = 20;
-    const SIZE: usize = 1 << 20;
+    const MESSAGE_COUNT: u8 = 20;
+    const MESSAGE_BYTES: usize = 1 << 20;
     for (nodes, waits_for_room) in [(2, false), (4, true)] {
         let mut world = World::new(nodes, 4, 40);
         for at in 1..nodes {
@@ -41,11 +41,11 @@ fn on_a_slow_link_all_large_broadcasts_arrive() {
         }
         world.run(Duration::from_secs(1));
         world.piece = Duration::from_millis(800);
-        for at in 0..COUNT {
-            while waits_for_room && !world.nodes[0].mesh().has_room(world.now, SIZE) {
+        for at in 0..MESSAGE_COUNT {
+            while waits_for_room && !world.nodes[0].mesh().has_room(world.now, MESSAGE_BYTES) {
                 world.run(Duration::from_secs(1));
             }
-            publish_large(&mut world, at, SIZE);
+            publish_large(&mut world, at, MESSAGE_BYTES);
         }
         let mut moved = world.now;
         while let Some(last) = world.nodes[0].mesh().unconfirmed().map(|(_, at)| at).max() {
@@ -59,7 +59,7 @@ fn on_a_slow_link_all_large_broadcasts_arrive() {
         for at in 1..nodes {
             assert_eq!(
                 whole(&world, at),
-                usize::from(COUNT),
+                usize::from(MESSAGE_COUNT),
                 "node {at} of {nodes}"
             );
         }

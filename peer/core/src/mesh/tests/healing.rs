@@ -10,7 +10,7 @@ use crate::peer::world::{Arrival, SECOND, World};
 use crate::peer::{Outgoing, Output};
 
 const MEMBERS: usize = 100;
-const STEP: Duration = Duration::from_millis(10);
+const TIME_STEP: Duration = Duration::from_millis(10);
 
 /// A room that uses its tree. Without a `latency`, its links take 10 to 100 ms.
 fn room(seed: u64, latency: Option<Duration>, rate: u32) -> World {
@@ -48,7 +48,7 @@ fn talk(world: &mut World, rate: u32, mut at_each_message: impl FnMut(&mut World
             sent.insert(message.id, world.now);
             at_each_message(world);
         }
-        world.run(STEP);
+        world.run(TIME_STEP);
         for event in world.nodes.iter_mut().flat_map(|it| it.events.drain(..)) {
             if let Output::Broadcast { message, .. } = event {
                 latencies.push(world.now - sent[&message.id]);

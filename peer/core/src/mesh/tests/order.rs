@@ -17,7 +17,7 @@ const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Sizes that are flooded, go along the tree, and are fetched in pieces.
-const SIZES: [usize; 6] = [1, 100, 1000, 2000, 16_000, 70_000];
+const PAYLOAD_SIZES: [usize; 6] = [1, 100, 1000, 2000, 16_000, 70_000];
 
 /// Members in a row, of which those with these numbers have no capabilities.
 pub(super) fn chain(count: usize, old: &[usize], seed: u64) -> (World, Vec<LinkId>) {
@@ -35,7 +35,11 @@ pub(super) fn chain(count: usize, old: &[usize], seed: u64) -> (World, Vec<LinkI
 fn small_and_large_broadcasts_keep_their_order_also_through_old_relays() {
     for old in [&[][..], &[1, 2]] {
         let (mut world, _) = chain(4, old, 80);
-        let sizes = SIZES.iter().rev().chain(&SIZES).chain(SIZES.iter().rev());
+        let sizes = PAYLOAD_SIZES
+            .iter()
+            .rev()
+            .chain(&PAYLOAD_SIZES)
+            .chain(PAYLOAD_SIZES.iter().rev());
         let sent: Vec<_> = sizes.map(|size| world.say(0, *size, None).id).collect();
         world.run(5 * SECOND);
         for at in 1..4 {
@@ -61,7 +65,7 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
         let mut sent = Vec::new();
         for step in 0..300 {
             let from = world.rng.random_range(0..3);
-            let size = SIZES[world.rng.random_range(0..SIZES.len())];
+            let size = PAYLOAD_SIZES[world.rng.random_range(0..PAYLOAD_SIZES.len())];
             // Members keep 1 MiB for each other, and nothing older can be repaired.
             let kept: usize = sent.iter().map(|it: &Arc<Signed>| it.bytes.len()).sum();
             let size = if kept < 1_000_000 { size } else { 1 };

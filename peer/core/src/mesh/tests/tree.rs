@@ -11,7 +11,7 @@ use crate::peer::Outgoing;
 use crate::peer::world::{Arrival, World};
 use crate::testing::STARTED_MS;
 
-const LARGE: [u8; 2000] = [7; 2000];
+const LARGE_PAYLOAD: [u8; 2000] = [7; 2000];
 
 /// A mesh whose tree has grown.
 fn grown(seed: u64) -> World {
@@ -29,7 +29,7 @@ fn grown(seed: u64) -> World {
 }
 
 fn publish(world: &mut World, from: usize) -> MessageId {
-    let message = world.message(from, Kind::Broadcast, &LARGE);
+    let message = world.message(from, Kind::Broadcast, &LARGE_PAYLOAD);
     let id = message.id;
     let chunks = Vec::new();
     world.input(from, Input::Publish { message, chunks });
