@@ -1,6 +1,6 @@
 //! Which local addresses links use, and in which order.
 //!
-//! A wildcard cannot be used, because the address of a candidate is that of its socket. A host may have dozens of
+//! A wildcard cannot be used, because the address of a candidate is that of its socket. A machine may have dozens of
 //! addresses, most of them on bridges of containers, so only the best are used: first those that reached a tracker.
 
 use std::io::ErrorKind;
@@ -13,15 +13,15 @@ use crate::open_files;
 const MAX_ADDRESSES: usize = 8;
 
 /// Addresses that reached a tracker and are remembered.
-const MAX_REACHED: usize = 4;
+const MAX_REACHED_ADDRESSES: usize = 4;
 
-/// How the names of interfaces start that lead only to containers and virtual machines of this host.
-const BRIDGES: [&str; 14] = [
+/// The name prefixes of interfaces that lead only to local containers and virtual machines.
+const VIRTUAL_INTERFACE_PREFIXES: [&str; 14] = [
     "br-", "bridge", "cali", "cni", "docker", "flannel", "incusbr", "lxcbr", "lxdbr", "podman",
     "vboxnet", "veth", "virbr", "vmnet",
 ];
 
-/// An address of this host, and the name of its interface.
+/// An address of this machine, and the name of its interface.
 type Found = (IpAddr, String);
 
 /// The addresses of one peer.
@@ -67,7 +67,7 @@ impl Addresses {
     pub(super) fn reached_tracker_from(&mut self, address: IpAddr) -> bool {
         self.reached.retain(|other| *other != address);
         self.reached.insert(0, address);
-        self.reached.truncate(MAX_REACHED);
+        self.reached.truncate(MAX_REACHED_ADDRESSES);
         let now = self.now().unwrap_or_default();
         let lacks =
             |common: &mut Vec<IpAddr>| now.first().is_some_and(|best| !common.contains(best));
@@ -99,7 +99,7 @@ impl Addresses {
         let (loopback, routable): (Vec<&Found>, Vec<&Found>) = (found.iter())
             .filter(|(address, _)| is_wanted(*address))
             .partition(|(address, _)| address.is_loopback());
-        // Loopback is used if a tracker is there, or if this host has no other address: then all peers are on it. That of
+        // Loopback is used if a tracker is there, or if this machine has no other address: then all peers are on it. That of
         // IPv6 is used only where IPv4 has none.
         let loopback = loopback.iter().map(|(address, _)| *address);
         let loopback = loopback.min_by_key(IpAddr::is_ipv6);
@@ -109,7 +109,9 @@ impl Addresses {
             let (address, name) = routable[*at];
             let on_interface = || routable.iter().filter(|(_, other)| other == name);
             let is_uplink = on_interface().any(|(other, _)| self.reached.contains(other));
-            let is_bridge = BRIDGES.iter().any(|start| name.starts_with(start));
+            let is_bridge = VIRTUAL_INTERFACE_PREFIXES
+                .iter()
+                .any(|start| name.starts_with(start));
             // IPv6 gives an interface a new temporary address each day.
             let first = on_interface().find(|(other, _)| other.is_ipv4() == address.is_ipv4());
             let is_further = first.is_some_and(|(first, _)| first != address);
@@ -128,14 +130,14 @@ impl Addresses {
         }
         all.sort_by_key(|address| {
             let reached = self.reached.iter().position(|other| other == address);
-            reached.unwrap_or(MAX_REACHED)
+            reached.unwrap_or(MAX_REACHED_ADDRESSES)
         });
         all.truncate(MAX_ADDRESSES);
         all
     }
 }
 
-/// Link-local addresses mean nothing to another host without their zone.
+/// Link-local addresses mean nothing to another machine without their zone.
 fn is_usable(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(v4) => !v4.is_link_local() && !v4.is_unspecified(),
@@ -196,7 +198,7 @@ mod tests {
             // The user wants it.
             (&["127.0.0.1"], &host, false, &["127.0.0.1"]),
         ] {
-            // As through a proxy on this host.
+            // As through a proxy on this machine.
             let addresses = addresses(asked, wants_loopback, &["127.0.0.1"]);
             let chosen = addresses.choose(&on("eth0", interfaces));
             assert_eq!(chosen, all(expected), "{asked:?} of {interfaces:?}");

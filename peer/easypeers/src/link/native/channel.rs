@@ -15,15 +15,15 @@ use tokio::time::Instant;
 use webrtc::data_channel::{DataChannel, DataChannelEvent};
 
 use super::connection::Connection;
-use super::window::{MOST, Window};
+use super::window::{MAX_WINDOW, Window};
 use super::{LinkError, LinkEvent, MAX_PIECE, Terms};
 use crate::link::state::State;
 
 /// How often the sender looks at what is not acknowledged while nothing arrives. It is longer than SCTP delays an acknowledgement.
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// What Chromium's sockets have room for. What comes beyond that is lost while its process waits for a processor.
-const BROWSER_SOCKET: usize = 64 << 10;
+/// The receive buffer of Chromium's sockets. Anything beyond it is lost while the browser waits for a processor.
+const BROWSER_SOCKET_BUFFER_BYTES: usize = 64 << 10;
 
 /// Shared by both halves. Dropping the last one closes the connection.
 pub(super) struct Open {
@@ -101,9 +101,9 @@ impl Link {
     pub fn split(self) -> (LinkSender, LinkReceiver) {
         let state = self.open.state.clone();
         let spare = if self.terms.is_browser() {
-            BROWSER_SOCKET
+            BROWSER_SOCKET_BUFFER_BYTES
         } else {
-            MOST
+            MAX_WINDOW
         };
         let window = match self.terms.is_browser() || self.is_extra {
             true => Window::new(Instant::now(), spare),

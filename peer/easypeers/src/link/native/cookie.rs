@@ -143,13 +143,13 @@ pub(super) fn has_cookie(datagram: &[u8]) -> Option<bool> {
 
 /// A HelloVerifyRequest as the first message of a server (RFC 6347, sections 4.1, 4.2.1 and 4.2.2).
 fn hello_verify_request(cookie: &Cookie) -> Vec<u8> {
-    const VERSION: [u8; 2] = [0xfe, 0xfd];
+    const DTLS_VERSION: [u8; 2] = [0xfe, 0xfd];
     let cookie_length = cookie.len() as u8;
     let length = [0, 0, cookie_length + 3];
-    let body = [&VERSION[..], &[cookie_length], cookie].concat();
+    let body = [&DTLS_VERSION[..], &[cookie_length], cookie].concat();
     // Type, length, number of the message, and the fragment, which is all of it.
     let message = [&[3][..], &length, &[0, 0], &[0; 3], &length, &body].concat();
     let length = [0, message.len() as u8];
     // Type, version, epoch and number of the record, length.
-    [&[22][..], &VERSION, &[0; 8], &length, &message].concat()
+    [&[22][..], &DTLS_VERSION, &[0; 8], &length, &message].concat()
 }

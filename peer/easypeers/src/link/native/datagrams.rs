@@ -8,7 +8,7 @@ use super::channel::{Link, Open};
 use crate::link::{CHANNEL_LABEL, DATAGRAM_STREAM};
 
 /// Bytes that may be unacknowledged: what the highest rate sends in a round trip of 250 ms. More would only get old in a queue.
-const UNACKNOWLEDGED: usize = 64 << 10;
+const MAX_UNACKNOWLEDGED_BYTES: usize = 64 << 10;
 
 /// Sends and receives datagrams. It keeps its link open.
 pub(crate) struct Datagrams {
@@ -39,7 +39,7 @@ impl Datagrams {
     /// Returns whether the stack has taken it.
     pub(crate) async fn send(&self, bytes: &[u8]) -> bool {
         let outstanding = self.channel.outstanding_bytes().await;
-        outstanding.is_ok_and(|it| it < UNACKNOWLEDGED)
+        outstanding.is_ok_and(|it| it < MAX_UNACKNOWLEDGED_BYTES)
             && self.channel.send(bytes.into()).await.is_ok()
     }
 

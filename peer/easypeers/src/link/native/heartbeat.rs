@@ -17,20 +17,21 @@ use super::sctp_timers::SctpTimers;
 use super::stun;
 
 /// Time between two checks of the end that leads.
-const PERIOD: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// After this much silence, a check or its answer was lost, and either end sends checks at the pace of [`RETRY`].
-const SILENCE: Duration = Duration::from_millis(2250);
-const RETRY: Duration = Duration::from_millis(250);
+/// After this much silence, a check or its answer was lost, and either end sends checks at the pace of [`CHECK_RETRY_INTERVAL`].
+const RETRY_AFTER_SILENCE: Duration = Duration::from_millis(2250);
+const CHECK_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// After this much silence, the stack reports the connection as suspect at its next check.
-pub(super) const SUSPECT: Duration = Duration::from_millis(2600);
+pub(super) const SUSPECT_AFTER_SILENCE: Duration = Duration::from_millis(2600);
 
 /// A connection that is not suspect has been heard from within this time.
-pub(crate) const HEARD_WITHIN: Duration = SUSPECT.saturating_add(RETRY);
+pub(crate) const HEARD_WITHIN: Duration =
+    SUSPECT_AFTER_SILENCE.saturating_add(CHECK_RETRY_INTERVAL);
 
-/// How often the stack offers a check at most. It must be less than [`RETRY`].
-pub(super) const OFFERED: Duration = Duration::from_millis(200);
+/// How often the stack offers a check at most. It must be less than [`CHECK_RETRY_INTERVAL`].
+pub(super) const STACK_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// All connections of a process check at the same moments, so that it wakes once for all of them.
 static FIRST_BEAT: LazyLock<Instant> = LazyLock::new(Instant::now);
@@ -47,11 +48,11 @@ struct Beats {
 
 impl Beats {
     fn next_check(&self) -> Instant {
-        let retry = (self.checked + RETRY).max(self.heard + SILENCE);
+        let retry = (self.checked + CHECK_RETRY_INTERVAL).max(self.heard + RETRY_AFTER_SILENCE);
         let age = self.checked.saturating_duration_since(*FIRST_BEAT);
-        let phase = Duration::from_nanos((age.as_nanos() % PERIOD.as_nanos()) as u64);
+        let phase = Duration::from_nanos((age.as_nanos() % CHECK_INTERVAL.as_nanos()) as u64);
         match self.leads {
-            true => retry.min(self.checked + (PERIOD - phase)),
+            true => retry.min(self.checked + (CHECK_INTERVAL - phase)),
             false => retry,
         }
     }
@@ -166,7 +167,7 @@ mod tests {
     async fn minute(end: &Heartbeat, is_answered: bool) -> (u32, u32) {
         let (start, mut wakes, mut checks) = (Instant::now(), 0, 0);
         while start.elapsed() < Duration::from_secs(60) {
-            tokio::time::sleep(end.stretch(OFFERED)).await;
+            tokio::time::sleep(end.stretch(STACK_CHECK_INTERVAL)).await;
             wakes += 1;
             if sends(end, CHECK, 1) {
                 checks += 1;
@@ -189,12 +190,12 @@ mod tests {
     async fn the_end_that_follows_checks_only_after_a_silence_and_then_quickly() {
         let end = open(false);
         for _ in 0..10 {
-            tokio::time::sleep(PERIOD).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
             end.on_received(CHECK, address(1));
             assert!(sends(&end, ANSWER, 1) && !sends(&end, CHECK, 1));
             assert!(sends(&end, CHECK, 2), "another candidate");
         }
-        assert_eq!(end.stretch(OFFERED), SILENCE);
+        assert_eq!(end.stretch(STACK_CHECK_INTERVAL), RETRY_AFTER_SILENCE);
         let (_, checks) = minute(&end, false).await;
         assert!(checks > 200, "{checks}");
     }
@@ -203,12 +204,19 @@ mod tests {
     async fn timers_stay_on_time_while_data_is_under_way() {
         let end = open(false);
         end.sctp().on_received(&data(1));
-        assert_eq!(end.stretch(OFFERED), OFFERED, "an acknowledgement is owed");
+        assert_eq!(
+            end.stretch(STACK_CHECK_INTERVAL),
+            STACK_CHECK_INTERVAL,
+            "an acknowledgement is owed"
+        );
         end.sctp().on_sent(&sack(1));
-        assert_eq!(end.stretch(OFFERED), SILENCE);
+        assert_eq!(end.stretch(STACK_CHECK_INTERVAL), RETRY_AFTER_SILENCE);
         end.sctp().on_sent(&data(5));
-        assert_eq!(end.stretch(OFFERED), MIN_RETRANSMISSION_TIMEOUT);
+        assert_eq!(
+            end.stretch(STACK_CHECK_INTERVAL),
+            MIN_RETRANSMISSION_TIMEOUT
+        );
         tokio::time::sleep(MIN_RETRANSMISSION_TIMEOUT).await;
-        assert_eq!(end.stretch(OFFERED), OFFERED);
+        assert_eq!(end.stretch(STACK_CHECK_INTERVAL), STACK_CHECK_INTERVAL);
     }
 }

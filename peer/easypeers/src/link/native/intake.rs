@@ -14,26 +14,26 @@ use std::time::{Duration, Instant};
 use easypeers_core::rate::{Rate, TokenBucket};
 
 use super::stun;
-use super::window::MOST;
+use super::window::MAX_WINDOW;
 
 /// Records and fragments until the channel is open. A handshake has some twenty, and sends them again each second.
-const RECORDS: u32 = 1024;
+const MAX_HANDSHAKE_RECORDS: u32 = 1024;
 
 /// Addresses of the other side. Beyond that, no more are checked until the channel is open. A description has at most 32
 /// candidates.
-const ADDRESSES: usize = 128;
+const MAX_REMOTE_ADDRESSES: usize = 128;
 
 /// Connection checks until the channel is open, and after that. A pair of candidates has 50 a second.
-const CHECKS: [Rate; 2] = [Rate::new(2000.0, 4000.0), Rate::new(100.0, 1000.0)];
+const CHECK_RATES: [Rate; 2] = [Rate::new(2000.0, 4000.0), Rate::new(100.0, 1000.0)];
 
-/// Memory for data that the channel has not delivered. No more than [`MOST`] is under way.
-const UNDELIVERED: usize = 4 * MOST;
+/// Memory for data that the channel has not delivered. No more than [`MAX_WINDOW`] is under way.
+const MAX_UNDELIVERED_BYTES: usize = 4 * MAX_WINDOW;
 
 /// Memory that the stack needs for a chunk of data besides that data.
-pub(super) const STORED: usize = 530;
+pub(super) const CHUNK_OVERHEAD_BYTES: usize = 530;
 
 /// Bytes a second that are forgiven, because lost data arrives more than once.
-const FORGIVEN: f32 = (1 << 20) as f32;
+const FORGIVEN_BYTES_PER_SECOND: f32 = (1 << 20) as f32;
 
 #[derive(Debug)]
 struct State {
@@ -56,7 +56,7 @@ impl Default for Intake {
         let now = now();
         Self(Mutex::new(State {
             started: now,
-            checks: TokenBucket::full(Duration::ZERO, CHECKS[0]),
+            checks: TokenBucket::full(Duration::ZERO, CHECK_RATES[0]),
             records: 0,
             known: Vec::new(),
             undelivered: 0,
@@ -79,7 +79,8 @@ impl Intake {
         match stun::relayed(datagram) {
             [0, 1, ..] => {
                 let mut state = self.lock();
-                let has_place = state.known.len() < ADDRESSES || state.known.contains(&from);
+                let has_place =
+                    state.known.len() < MAX_REMOTE_ADDRESSES || state.known.contains(&from);
                 (is_open || has_place) && state.takes_check(now(), is_open)
             }
             [0..=3, ..] => true,
@@ -95,7 +96,7 @@ impl Intake {
                 if !is_open {
                     state.records = state.records.saturating_add(count);
                 }
-                is_open || state.records <= RECORDS
+                is_open || state.records <= MAX_HANDSHAKE_RECORDS
             }
             _ => false,
         }
@@ -107,7 +108,7 @@ impl Intake {
         if known.first() != Some(&to) {
             known.retain(|other| *other != to);
             known.insert(0, to);
-            known.truncate(ADDRESSES);
+            known.truncate(MAX_REMOTE_ADDRESSES);
         }
     }
 
@@ -119,8 +120,8 @@ impl Intake {
     /// Notes that the channel has delivered a message of this many bytes.
     pub(super) fn on_delivered(&self, bytes: usize) {
         /// Data of a chunk, at least, except for the last one of a message.
-        const CHUNK: usize = 1024;
-        let stored = bytes + (bytes / CHUNK + 1) * STORED;
+        const MIN_CHUNK_BYTES: usize = 1024;
+        let stored = bytes + (bytes / MIN_CHUNK_BYTES + 1) * CHUNK_OVERHEAD_BYTES;
         let mut state = self.lock();
         state.undelivered = state.undelivered.saturating_sub(stored + stored / 4);
     }
@@ -129,17 +130,17 @@ impl Intake {
 impl State {
     fn takes_check(&mut self, now: Instant, is_open: bool) -> bool {
         let passed = now.saturating_duration_since(self.started);
-        self.checks.take(passed, CHECKS[usize::from(is_open)])
+        self.checks.take(passed, CHECK_RATES[usize::from(is_open)])
     }
 
     fn has_room(&mut self, now: Instant, bytes: usize) -> bool {
-        if self.undelivered + bytes > UNDELIVERED {
+        if self.undelivered + bytes > MAX_UNDELIVERED_BYTES {
             let passed = now.saturating_duration_since(self.forgiven);
-            let forgiven = (passed.as_secs_f32() * FORGIVEN) as usize;
+            let forgiven = (passed.as_secs_f32() * FORGIVEN_BYTES_PER_SECOND) as usize;
             self.undelivered = self.undelivered.saturating_sub(forgiven);
             self.forgiven = now;
         }
-        let has_room = self.undelivered + bytes <= UNDELIVERED;
+        let has_room = self.undelivered + bytes <= MAX_UNDELIVERED_BYTES;
         if has_room {
             self.undelivered += bytes;
         }
@@ -168,7 +169,7 @@ fn count(mut records: &[u8], is_open: bool) -> Option<u32> {
             // The stack would take it from anybody, and then expect other keys.
             CHANGE_CIPHER_SPEC if !is_plain => return None,
             // As many as there is room for.
-            HANDSHAKE => record.len() / FRAGMENT + 1,
+            HANDSHAKE => record.len() / FRAGMENT_HEADER_LEN + 1,
             CHANGE_CIPHER_SPEC | ALERT | DATA => 1,
             _ => return None,
         };
@@ -179,13 +180,13 @@ fn count(mut records: &[u8], is_open: bool) -> Option<u32> {
 }
 
 /// Length of the header of a fragment.
-const FRAGMENT: usize = 12;
+const FRAGMENT_HEADER_LEN: usize = 12;
 
 /// How many fragments the stack finds here. It steps over whole messages, even if less of them is there.
 fn fragments(mut messages: &[u8]) -> Option<usize> {
     let mut count = 0;
     while !messages.is_empty() {
-        let (header, rest) = messages.split_first_chunk::<FRAGMENT>()?;
+        let (header, rest) = messages.split_first_chunk::<FRAGMENT_HEADER_LEN>()?;
         let [_, l0, l1, l2, _, _, o0, o1, o2, f0, f1, f2] = *header;
         let [length, offset, fragment] =
             [[0, l0, l1, l2], [0, o0, o1, o2], [0, f0, f1, f2]].map(u32::from_be_bytes);
@@ -229,7 +230,7 @@ mod tests {
         let intake = intake();
         assert_eq!(count(&good, false), Some(2));
         let taken = (0..10_000).filter(|_| intake.takes(false, &good, FROM));
-        assert_eq!(taken.count(), RECORDS as usize / 2);
+        assert_eq!(taken.count(), MAX_HANDSHAKE_RECORDS as usize / 2);
         let forged = record(22, 0, &fragment(0, 1, 1));
         let cut = record(22, 0, &fragment(20, 0, 10)[..15]);
         let odd = [record(26, 0, &[]), good.clone()].concat();
@@ -270,7 +271,7 @@ mod tests {
         let (now, intake) = (now(), intake());
         let taken = |now| {
             let taken = (0..1_000_000).filter(|_| intake.lock().has_room(now, 1200));
-            taken.count() * 1200 / MOST
+            taken.count() * 1200 / MAX_WINDOW
         };
         assert_eq!((taken(now), taken(now)), (3, 0));
         assert_eq!(taken(now + Duration::from_secs(5)), 1, "some is forgiven");
@@ -281,7 +282,7 @@ mod tests {
         let intake = intake();
         for _ in 0..100_000 {
             for _ in 0..15 {
-                assert!(intake.has_room_for(1100 + STORED));
+                assert!(intake.has_room_for(1100 + CHUNK_OVERHEAD_BYTES));
             }
             intake.on_delivered(16_384);
         }
@@ -305,7 +306,7 @@ mod tests {
             }
         }
         assert!(intake.takes(false, &request, from(1)));
-        assert!(!intake.takes(false, &request, from(ADDRESSES as u16 + 1)));
+        assert!(!intake.takes(false, &request, from(MAX_REMOTE_ADDRESSES as u16 + 1)));
     }
 
     /// The stack ignores the first two bits of a STUN message.

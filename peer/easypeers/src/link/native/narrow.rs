@@ -9,17 +9,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The limit of a new link, and the lowest one.
-const FIRST: usize = 8 << 10;
-const LEAST: usize = 4 << 10;
+const INITIAL_LIMIT_BYTES: usize = 8 << 10;
+const MIN_LIMIT_BYTES: usize = 4 << 10;
 
 /// A path that takes this much without a long queue is not narrow, and is left to the window for good.
-const WIDE: usize = 16 << 10;
+const WIDE_PATH_BYTES: usize = 16 << 10;
 
 /// An acknowledgement is prompt within two round trips and this time. SCTP may delay one by 200 ms.
-const PROMPT: Duration = Duration::from_millis(250);
+const PROMPT_ACK_MARGIN: Duration = Duration::from_millis(250);
 
 /// How long the shortest recent round trip is remembered. Another program may have filled the path's queue since the link began.
-const RECENT: Duration = Duration::from_secs(20);
+const MIN_ROUND_TRIP_TTL: Duration = Duration::from_secs(20);
 
 #[derive(Debug)]
 pub(super) struct Narrow {
@@ -34,7 +34,7 @@ pub(super) struct Narrow {
 impl Narrow {
     pub(super) fn new(now: Instant) -> Self {
         Self {
-            limit: FIRST,
+            limit: INITIAL_LIMIT_BYTES,
             shortest: Duration::MAX,
             recent: (Duration::MAX, now),
             was_reached: false,
@@ -42,7 +42,7 @@ impl Narrow {
     }
 
     pub(super) const fn is_wide(&self) -> bool {
-        self.limit >= WIDE
+        self.limit >= WIDE_PATH_BYTES
     }
 
     /// The longest piece to send at once.
@@ -65,11 +65,11 @@ impl Narrow {
         outstanding: usize,
     ) {
         self.shortest = self.shortest.min(took);
-        if took < self.recent.0 || now >= self.recent.1 + RECENT {
+        if took < self.recent.0 || now >= self.recent.1 + MIN_ROUND_TRIP_TTL {
             self.recent = (took, now);
         }
-        if took > self.shortest + self.recent.0 + PROMPT {
-            self.limit = self.limit.saturating_sub(bytes / 2).max(LEAST);
+        if took > self.shortest + self.recent.0 + PROMPT_ACK_MARGIN {
+            self.limit = self.limit.saturating_sub(bytes / 2).max(MIN_LIMIT_BYTES);
         } else if self.was_reached {
             self.limit += bytes;
         }
@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn a_path_of_64_kbit_never_has_much_more_in_flight_than_at_first() {
         let most = run(8000.0, Duration::from_millis(50)).unwrap_err();
-        assert!(most < FIRST * 3 / 2, "{most}");
+        assert!(most < INITIAL_LIMIT_BYTES * 3 / 2, "{most}");
     }
 
     #[test]

@@ -26,10 +26,10 @@ use super::stun;
 
 /// Requests that are remembered until their answer arrives. The oldest one is forgotten first. A connection asks for one
 /// permission and one channel for each candidate of the other side.
-const REQUESTS: usize = 64;
+const MAX_PENDING_REQUESTS: usize = 64;
 
 /// Bytes of the longest nonce (RFC 8489, section 14.10).
-const MAX_NONCE: usize = 763;
+const MAX_NONCE_LEN: usize = 763;
 
 /// The credentials that a connection has for its TURN servers.
 pub(super) struct Accounts {
@@ -113,7 +113,7 @@ impl Nonces {
         let request = (transaction(datagram)?, to);
         let mut state = self.lock();
         if !state.requests.contains(&request) {
-            state.requests.truncate(REQUESTS - 1);
+            state.requests.truncate(MAX_PENDING_REQUESTS - 1);
             state.requests.push_front(request);
         }
         self.accounts.with_nonce(datagram, state.renewed.get(&to)?)
@@ -147,5 +147,5 @@ fn new_nonce(datagram: &[u8]) -> Option<&[u8]> {
     let [_, _, 4, 38, ..] = stun::attribute(datagram, ATTR_ERROR_CODE.0)? else {
         return None;
     };
-    stun::attribute(datagram, ATTR_NONCE.0).filter(|nonce| nonce.len() <= MAX_NONCE)
+    stun::attribute(datagram, ATTR_NONCE.0).filter(|nonce| nonce.len() <= MAX_NONCE_LEN)
 }

@@ -18,26 +18,26 @@ use rtc::crypto::{
     RTCCryptoProvider, RTCRandom, SignatureScheme, SigningKey, StreamCipher, StreamCipherAlgorithm,
 };
 
-use super::intake::STORED;
+use super::intake::CHUNK_OVERHEAD_BYTES;
 use super::socket::Setup;
 use crate::link::DATAGRAM_STREAM;
 use crate::rt::Clock;
 
 /// INIT chunks of a connection. Each is sent once, or again after a loss.
-const INITS: u8 = 16;
+const MAX_INIT_CHUNKS: u8 = 16;
 
 /// Requests to reset streams. Ours is reset once, when the other side closes it.
-const RESETS: usize = 2;
+const MAX_STREAM_RESETS: usize = 2;
 
 /// Packets that a SACK may name beyond the first that is missing.
-const GAPS: usize = 1 << 16;
+const MAX_GAP_ACKED_PACKETS: usize = 1 << 16;
 
 /// Streams of a connection. Two have our channels.
-const STREAMS: usize = 16;
+const MAX_STREAMS: usize = 16;
 
 /// The rate of fragments of datagrams. The stack may keep each one, and searches them all for each unordered chunk.
 /// Chromium cuts a datagram in two whenever it fills a packet, so on a lossy network most of them arrive that way.
-const FRAGMENTS: Rate = Rate::new(ACCEPTED.per_second / 2.0, 4096.0);
+const FRAGMENT_RATE: Rate = Rate::new(ACCEPTED.per_second / 2.0, 4096.0);
 
 /// The stack's cryptography for one connection.
 pub(super) struct CheckedPackets {
@@ -209,8 +209,8 @@ impl Packets {
     ///
     /// The stack steps over as much of a chunk as it understands, so nothing may be left over in one.
     fn check(&mut self, packet: &[u8]) -> Option<usize> {
-        const HEADER: usize = 12;
-        let mut chunks = packet.get(HEADER..)?;
+        const HEADER_LEN: usize = 12;
+        let mut chunks = packet.get(HEADER_LEN..)?;
         let (mut stored, mut has_skipped) = (0, false);
         while let Some((&[kind, flags, high, low], _)) = chunks.split_first_chunk() {
             let length = usize::from(u16::from_be_bytes([high, low]));
@@ -225,7 +225,9 @@ impl Packets {
                 // INIT and INIT ACK are alone in a packet
                 1 | 2 => {
                     self.inits = self.inits.saturating_add(1);
-                    self.inits <= INITS && next.is_empty() && chunks.len() + HEADER == packet.len()
+                    self.inits <= MAX_INIT_CHUNKS
+                        && next.is_empty()
+                        && chunks.len() + HEADER_LEN == packet.len()
                 }
                 3 => is_sack(value),
                 // HEARTBEAT and its ACK
@@ -253,48 +255,52 @@ impl Packets {
     }
 
     fn data(&mut self, flags: u8, value: &[u8]) -> Option<usize> {
-        const UNORDERED: u8 = 4;
-        const WHOLE: u8 = 3;
+        const UNORDERED_FLAG: u8 = 4;
+        const UNFRAGMENTED_FLAGS: u8 = 3;
         const SETS_UP_CHANNEL: [u8; 4] = 50u32.to_be_bytes();
         let ([_, _, _, _, high, low, _, _, protocol @ ..], data) =
             value.split_first_chunk::<12>()?;
         let stream = u16::from_be_bytes([*high, *low]);
         if !self.streams.contains(&stream) {
-            if self.streams.len() >= STREAMS {
+            if self.streams.len() >= MAX_STREAMS {
                 return None;
             }
             self.streams.push(stream);
         }
         let is_good = if *protocol == SETS_UP_CHANNEL {
-            flags & WHOLE == WHOLE && sets_up_channel(data)
+            flags & UNFRAGMENTED_FLAGS == UNFRAGMENTED_FLAGS && sets_up_channel(data)
         } else {
             !data.is_empty()
         };
-        if flags & UNORDERED != 0 {
-            let is_whole = flags & WHOLE == WHOLE;
-            let full = TokenBucket::full(self.now, FRAGMENTS);
-            let is_taken = is_whole || self.fragments.get_or_insert(full).take(self.now, FRAGMENTS);
+        if flags & UNORDERED_FLAG != 0 {
+            let is_whole = flags & UNFRAGMENTED_FLAGS == UNFRAGMENTED_FLAGS;
+            let full = TokenBucket::full(self.now, FRAGMENT_RATE);
+            let is_taken = is_whole
+                || self
+                    .fragments
+                    .get_or_insert(full)
+                    .take(self.now, FRAGMENT_RATE);
             if stream != DATAGRAM_STREAM || !is_taken {
                 return None;
             }
         }
-        is_good.then_some(data.len() + STORED)
+        is_good.then_some(data.len() + CHUNK_OVERHEAD_BYTES)
     }
 
     fn resets(&mut self, value: &[u8]) -> bool {
-        const REQUEST: u16 = 13;
-        const RESPONSE: u16 = 16;
+        const RESET_REQUEST: u16 = 13;
+        const RESET_RESPONSE: u16 = 16;
         let mut is_known = |kind, value: &[u8]| match (kind, value.first_chunk()) {
-            (REQUEST, Some(number)) => {
+            (RESET_REQUEST, Some(number)) => {
                 let number = u32::from_be_bytes(*number);
                 let is_known = self.resets.contains(&number);
-                if !is_known && self.resets.len() < RESETS {
+                if !is_known && self.resets.len() < MAX_STREAM_RESETS {
                     self.resets.push(number);
                     return true;
                 }
                 is_known
             }
-            (RESPONSE, Some(_)) => value.len() == 8,
+            (RESET_RESPONSE, Some(_)) => value.len() == 8,
             _ => false,
         };
         parameters(value, &mut is_known).is_some_and(|count| count <= 2)
@@ -329,7 +335,9 @@ fn is_sack(value: &[u8]) -> bool {
         let [start, end] = [[*s0, *s1], [*e0, *e1]].map(u16::from_be_bytes);
         usize::from(end.saturating_sub(start)) + 1
     });
-    rest.is_empty() && blocks.len() == gaps + duplicates && sizes.sum::<usize>() <= GAPS
+    rest.is_empty()
+        && blocks.len() == gaps + duplicates
+        && sizes.sum::<usize>() <= MAX_GAP_ACKED_PACKETS
 }
 
 /// Whether a FORWARD TSN gives up nothing but datagrams. It need not name their stream, which is unordered.
@@ -409,12 +417,24 @@ mod tests {
         for (chunks, stored) in [
             (vec![chunk(1, 0, &[0; 20])], 0),
             (vec![chunk(9, 0, &error), chunk(10, 0, &[1; 33])], 0),
-            (vec![chunk(11, 0, &[]), data(0, 50, &open)], 13 + STORED),
-            (vec![chunk(3, 0, &sack), data(0, 53, b"hello")], 5 + STORED),
-            (vec![chunk(4, 0, &heartbeat), data(0, 53, b"!")], 1 + STORED),
+            (
+                vec![chunk(11, 0, &[]), data(0, 50, &open)],
+                13 + CHUNK_OVERHEAD_BYTES,
+            ),
+            (
+                vec![chunk(3, 0, &sack), data(0, 53, b"hello")],
+                5 + CHUNK_OVERHEAD_BYTES,
+            ),
+            (
+                vec![chunk(4, 0, &heartbeat), data(0, 53, b"!")],
+                1 + CHUNK_OVERHEAD_BYTES,
+            ),
             (vec![chunk(7, 0, &[0; 4])], 0),
             (vec![reset(1)], 0),
-            (vec![chunk(192, 0, &[0; 4]), unordered(2, true)], 1 + STORED),
+            (
+                vec![chunk(192, 0, &[0; 4]), unordered(2, true)],
+                1 + CHUNK_OVERHEAD_BYTES,
+            ),
             (
                 vec![chunk(130, 0, &[0, 16, 0, 12, 0, 0, 0, 1, 0, 0, 0, 1])],
                 0,
@@ -463,13 +483,16 @@ mod tests {
             let taken = (0..=255).filter(|at| packets.check(&packet(&[&chunk(*at)])).is_some());
             taken.count()
         };
-        assert_eq!(taken(&|_| chunk(1, 0, &[0; 20])), usize::from(INITS));
-        assert_eq!(taken(&reset), RESETS);
+        assert_eq!(
+            taken(&|_| chunk(1, 0, &[0; 20])),
+            usize::from(MAX_INIT_CHUNKS)
+        );
+        assert_eq!(taken(&reset), MAX_STREAM_RESETS);
         assert_eq!(taken(&|_| reset(1)), 256, "the same one");
-        assert_eq!(taken(&|stream| data(stream, 53, b"x")), STREAMS);
+        assert_eq!(taken(&|stream| data(stream, 53, b"x")), MAX_STREAMS);
         let mut is_taken = |is_whole| packets.check(&packet(&[&unordered(2, is_whole)])).is_some();
         let fragments = (0..10_000).filter(|_| is_taken(false)).count();
-        assert_eq!(fragments as f32, FRAGMENTS.burst);
+        assert_eq!(fragments as f32, FRAGMENT_RATE.burst);
         assert!(is_taken(true));
     }
 

@@ -12,17 +12,18 @@ use std::time::{Duration, Instant};
 use super::stun;
 
 /// Requests for an address that are sent without a pause.
-const AT_ONCE: u32 = 2;
+const MAX_IMMEDIATE_REQUESTS: u32 = 2;
 
 /// First and longest pause between two requests for an address.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
+const RETRY_INTERVAL_BOUNDS: (Duration, Duration) =
+    (Duration::from_millis(500), Duration::from_secs(60));
 
 /// After this long without a request the server has given its permission. The stack renews it every two minutes, and each
 /// renewal may be lost.
-const GIVEN: Duration = Duration::from_secs(30);
+const GRANTED_AFTER_SILENCE: Duration = Duration::from_secs(30);
 
 /// Addresses that are remembered. A description has at most 32 candidates.
-const ADDRESSES: usize = 64;
+const MAX_ADDRESSES: usize = 64;
 
 /// The requests for one address.
 #[derive(Debug)]
@@ -48,7 +49,7 @@ impl Permissions {
         };
         let known = self.0.iter_mut().find(|asked| asked.address == address);
         let Some(asked) = known else {
-            let has_room = self.0.len() < ADDRESSES;
+            let has_room = self.0.len() < MAX_ADDRESSES;
             if has_room {
                 self.0.push(Asked {
                     address,
@@ -59,11 +60,11 @@ impl Permissions {
             }
             return has_room;
         };
-        if now >= asked.made + GIVEN {
+        if now >= asked.made + GRANTED_AFTER_SILENCE {
             asked.count = 0;
         }
         asked.made = now;
-        let allowed = asked.count < AT_ONCE || now >= asked.last + asked.pause();
+        let allowed = asked.count < MAX_IMMEDIATE_REQUESTS || now >= asked.last + asked.pause();
         if allowed {
             asked.count += 1;
             asked.last = now;
@@ -74,17 +75,17 @@ impl Permissions {
 
 impl Asked {
     fn pause(&self) -> Duration {
-        let (first, longest) = PAUSES;
-        let doublings = (self.count - AT_ONCE).min(16);
+        let (first, longest) = RETRY_INTERVAL_BOUNDS;
+        let doublings = (self.count - MAX_IMMEDIATE_REQUESTS).min(16);
         longest.min(first * (1 << doublings))
     }
 }
 
 /// The first address that a CreatePermission request names.
 fn peer_address(datagram: &[u8]) -> Option<IpAddr> {
-    const REQUEST: [u8; 2] = [0x00, 0x08];
+    const CREATE_PERMISSION_REQUEST: [u8; 2] = [0x00, 0x08];
     const XOR_PEER_ADDRESS: u16 = 0x0012;
-    datagram.strip_prefix(&REQUEST)?;
+    datagram.strip_prefix(&CREATE_PERMISSION_REQUEST)?;
     // The magic cookie and the transaction id.
     let mask: &[u8; 16] = datagram.get(4..20)?.try_into().ok()?;
     // A zero, the family and the port come first.
@@ -173,6 +174,6 @@ mod tests {
         for number in 0..1000 {
             permissions.allow(now, &tests::request(1, Ipv4Addr::from(number).into()));
         }
-        assert_eq!(permissions.0.len(), ADDRESSES);
+        assert_eq!(permissions.0.len(), MAX_ADDRESSES);
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn free_port(
     Err(LinkError::Port { address, source })
 }
 
-/// Checks that a requested address belongs to this host. The stack would ignore it silently.
+/// Checks that a requested address belongs to this machine. The stack would ignore it silently.
 pub(super) fn usable(address: IpAddr) -> Result<(), LinkError> {
     match UdpSocket::bind((address, 0)) {
         Ok(_) => Ok(()),

@@ -33,8 +33,8 @@ use super::streams::{StreamSocket, Streams};
 
 type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Time to find the names of all ICE servers of a connection.
-const NAMES: Duration = Duration::from_secs(2);
+/// The time allowed for resolving the names of all ICE servers of a connection.
+const DNS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The runtime of one connection.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl LinkRuntime {
     }
 
     async fn in_time<T>(&self, lookup: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-        let by = (self.names_by).get_or_init(|| tokio::time::Instant::now() + NAMES);
+        let by = (self.names_by).get_or_init(|| tokio::time::Instant::now() + DNS_TIMEOUT);
         let found = tokio::time::timeout_at(*by, lookup).await;
         found.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
@@ -155,7 +155,7 @@ mod tests {
             let found = runtime.in_time(pending::<io::Result<()>>()).await;
             assert_eq!(found.unwrap_err().kind(), io::ErrorKind::TimedOut);
         }
-        assert_eq!(start.elapsed(), NAMES);
+        assert_eq!(start.elapsed(), DNS_TIMEOUT);
         runtime.in_time(ready(Ok(()))).await.unwrap();
     }
 }

@@ -38,7 +38,7 @@ use crate::rt;
 const MAX_DATAGRAM: usize = 2048;
 
 /// Datagrams that may wait for one connection, about 1.2 MB.
-const QUEUE: usize = 1024;
+const MAX_QUEUED_DATAGRAMS: usize = 1024;
 
 /// Requests remembered until their response comes. A connection that starts sends about 50 a
 /// second to each of its candidate pairs.
@@ -46,14 +46,14 @@ const MAX_REQUESTS: usize = 4096;
 
 /// Most addresses one connection is known under, and most connections of one address.
 const MAX_ADDRESSES: usize = 32;
-const MAX_SHARING: usize = 4;
+const MAX_CONNECTIONS_PER_ADDRESS: usize = 4;
 
 /// Errors in a row after which the socket counts as broken. A few are normal: each ICMP error of a datagram
 /// that was sent before is one, and the socket is still good.
-const BROKEN: u32 = 32;
+const MAX_CONSECUTIVE_ERRORS: u32 = 32;
 
 /// Time between two tries to read from a broken socket.
-const PAUSE: Duration = Duration::from_millis(100);
+const READ_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The socket of one local address, shared by all connections.
 pub(super) struct SharedPort {
@@ -96,7 +96,7 @@ impl SharedPort {
         alias: SocketAddr,
         setup: Arc<Setup>,
     ) -> VirtualSocket {
-        let (queue, incoming) = mpsc::channel(QUEUE);
+        let (queue, incoming) = mpsc::channel(MAX_QUEUED_DATAGRAMS);
         let id = lock(&self.table).add(ufrag, queue);
         VirtualSocket {
             port: Arc::clone(self),
@@ -137,13 +137,13 @@ async fn read(socket: Arc<Udp>, table: Weak<Mutex<Table>>) {
             Err(error) => {
                 errors = errors.saturating_add(1);
                 tracing::debug!(%error, "shared UDP port");
-                if errors == BROKEN {
+                if errors == MAX_CONSECUTIVE_ERRORS {
                     tracing::warn!(%error, "cannot read from the shared UDP port, trying on");
                 }
             }
         }
-        if errors >= BROKEN {
-            rt::sleep(PAUSE).await;
+        if errors >= MAX_CONSECUTIVE_ERRORS {
+            rt::sleep(READ_RETRY_INTERVAL).await;
         }
     }
 }
@@ -212,7 +212,7 @@ impl Table {
             return;
         }
         let sharing = self.by_address.entry(address).or_default();
-        if sharing.len() >= MAX_SHARING {
+        if sharing.len() >= MAX_CONNECTIONS_PER_ADDRESS {
             return;
         }
         sharing.push(id);
@@ -320,7 +320,7 @@ enum Datum<'a> {
 }
 
 impl<'a> Datum<'a> {
-    const STUN_HEADER: usize = 20;
+    const STUN_HEADER_LEN: usize = 20;
     const MAGIC_COOKIE: [u8; 4] = [0x21, 0x12, 0xa4, 0x42];
     const USERNAME: u16 = 0x0006;
 
@@ -334,7 +334,7 @@ impl<'a> Datum<'a> {
     }
 
     fn stun(bytes: &'a [u8]) -> Option<Self> {
-        let header = bytes.get(..Self::STUN_HEADER)?;
+        let header = bytes.get(..Self::STUN_HEADER_LEN)?;
         let kind = u16::from_be_bytes([header[0], header[1]]);
         if header.get(4..8)? != Self::MAGIC_COOKIE {
             return None;
@@ -491,7 +491,7 @@ mod tests {
     #[cfg(unix)]
     #[tokio::test(start_paused = true)]
     async fn a_socket_that_only_gives_errors_is_not_read_without_a_pause() {
-        // A TCP listener with a guest is readable, and reading from it is an error.
+        // A TCP listener with a pending connection is readable, and reading from it is an error.
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let _guest = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         listener.set_nonblocking(true).unwrap();

@@ -22,7 +22,7 @@ use super::sctp_timers::MIN_RETRANSMISSION_TIMEOUT;
 use super::udp::Udp;
 
 /// Datagrams that the driver takes in at most before it acknowledges them.
-const AT_ONCE: u8 = 64;
+const MAX_DATAGRAMS_PER_ACK: u8 = 64;
 
 /// The state of a socket between two bursts of datagrams.
 ///
@@ -61,7 +61,7 @@ pub(super) struct Setup {
 impl Setup {
     /// Turns that it takes the driver to send everything: what it reads from a TURN server becomes an event in the
     /// next one, and what it makes of an event is sent in the one after that.
-    const TURNS: u8 = 2;
+    const TURNS_TO_FLUSH: u8 = 2;
 
     fn is_open(&self) -> bool {
         self.is_open.load(Ordering::Relaxed)
@@ -83,7 +83,7 @@ impl Setup {
         if self.is_browser.load(Ordering::Relaxed) {
             2
         } else {
-            AT_ONCE
+            MAX_DATAGRAMS_PER_ACK
         }
     }
 
@@ -102,7 +102,7 @@ impl Setup {
         if self.is_open() || self.is_closing.load(Ordering::Relaxed) {
             return false;
         }
-        let needs_turn = self.turns.load(Ordering::Relaxed) < Self::TURNS;
+        let needs_turn = self.turns.load(Ordering::Relaxed) < Self::TURNS_TO_FLUSH;
         if !needs_turn {
             self.turns.store(0, Ordering::Relaxed);
         }
@@ -372,6 +372,6 @@ mod tests {
             ..Setup::default()
         };
         assert_eq!(burst(open(true)), 2);
-        assert_eq!(burst(open(false)), AT_ONCE);
+        assert_eq!(burst(open(false)), MAX_DATAGRAMS_PER_ACK);
     }
 }

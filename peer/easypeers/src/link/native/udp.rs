@@ -19,7 +19,7 @@ const RECEIVE_BUFFER: usize = 2 * 1024 * 1024;
 
 /// Datagrams in one call: the full ones of a piece of 16 KiB. The driver sends fewer one by one (and
 /// with more here, fewer than 16).
-const SEGMENTS: usize = 14;
+const MAX_SEGMENTS_PER_SEND: usize = 14;
 
 thread_local! {
     /// Room for the most that one call receives. All sockets of a thread share it.
@@ -58,7 +58,9 @@ impl Udp {
     /// How many datagrams [`try_send`](Self::try_send) takes in one call.
     pub(super) fn max_segments(&self) -> usize {
         let batches = self.batches.as_ref();
-        batches.map_or(1, |batches| batches.max_gso_segments().min(SEGMENTS))
+        batches.map_or(1, |batches| {
+            batches.max_gso_segments().min(MAX_SEGMENTS_PER_SEND)
+        })
     }
 
     /// Sends one datagram, or several of the same size, of which the last may be shorter.

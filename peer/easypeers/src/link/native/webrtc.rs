@@ -24,7 +24,7 @@ use webrtc::peer_connection::{
 use super::addresses::Addresses;
 use super::connection::{Connection, Handler, Signals};
 use super::cookie::{CookieProvider, ServerCookie};
-use super::heartbeat::{OFFERED, SUSPECT};
+use super::heartbeat::{STACK_CHECK_INTERVAL, SUSPECT_AFTER_SILENCE};
 use super::nonces::Accounts;
 use super::packets::CheckedPackets;
 use super::pending::{PendingAnswer, PendingOffer, named_channel};
@@ -33,7 +33,7 @@ use super::runtime::LinkRuntime;
 use super::server::{Usable, check_all, check_one_port};
 use super::shared_port::SharedPort;
 use super::streams::{Experience, Streams};
-use super::window::MOST;
+use super::window::MAX_WINDOW;
 use super::{GATHER_TIMEOUT, IceServer, LinkError, LinkOptions, OPEN_TIMEOUT, UdpPorts};
 use crate::link::relay_patience;
 use crate::open_files;
@@ -44,10 +44,10 @@ use easypeers_proto::wire::sdp::{
 };
 
 /// Ports of a range that are tried for one link. The first one is seldom lost to a race.
-const PORT_TRIES: u32 = 4;
+const MAX_PORT_TRIES: u32 = 4;
 
 /// Most extra connections that are open at once. Each has a socket for every address.
-const MOST_EXTRA: usize = 96;
+const MAX_EXTRA_CONNECTIONS: usize = 96;
 
 /// Makes links. Cheap to clone; all clones share one DTLS certificate.
 #[derive(Clone)]
@@ -78,14 +78,14 @@ type Ports = Arc<[Arc<SharedPort>]>;
 /// The sockets of one port.
 #[derive(Debug, Default)]
 pub(super) struct SharedPorts {
-    /// Those of the addresses that this host has now.
+    /// Those of the addresses that this machine has now.
     pub(super) current: Ports,
     /// All that links may still use. An address may come back.
     known: Vec<Weak<SharedPort>>,
 }
 
 impl SharedPorts {
-    /// Follows this host to other addresses. Returns the first error, if an address cannot be used.
+    /// Follows this machine to other addresses. Returns the first error, if an address cannot be used.
     pub(super) fn follow(&mut self, addresses: &[IpAddr], port: u16) -> Option<LinkError> {
         let mut error = None;
         let bind = |address| {
@@ -176,8 +176,8 @@ impl Transport {
     /// # Errors
     ///
     /// [`LinkError::IceServer`] for a malformed server or if none can be used, [`LinkError::Port`] when a port
-    /// asked for is taken, [`LinkError::Address`] for an address that this host does not have,
-    /// [`LinkError::NoAddress`] on a host without any.
+    /// asked for is taken, [`LinkError::Address`] for an address that this machine does not have,
+    /// [`LinkError::NoAddress`] on a machine without any.
     pub async fn new(options: LinkOptions) -> Result<Self, LinkError> {
         Self::with_deadline(options, OPEN_TIMEOUT)
             .await
@@ -284,8 +284,8 @@ impl Transport {
     /// Most extra connections that are open at once. Links keep most of a range of ports.
     pub(crate) fn most_extra(&self) -> usize {
         match &self.inner.options.udp_ports {
-            UdpPorts::Range(range) => MOST_EXTRA.min(range.len() / 4),
-            UdpPorts::Any | UdpPorts::One(_) => MOST_EXTRA,
+            UdpPorts::Range(range) => MAX_EXTRA_CONNECTIONS.min(range.len() / 4),
+            UdpPorts::Any | UdpPorts::One(_) => MAX_EXTRA_CONNECTIONS,
         }
     }
 
@@ -313,7 +313,7 @@ impl Transport {
     }
 
     /// Reads the description of another peer. Candidates on its loopback addresses would lead us to our own
-    /// host, and make us ask TURN servers for permissions that they do not give.
+    /// machine, and make us ask TURN servers for permissions that they do not give.
     pub(super) fn read(&self, sdp: &str, kind: Kind) -> Result<Description, SdpError> {
         let description = Description::read(sdp, kind)?;
         Ok(if self.inner.uses_loopback() {
@@ -350,7 +350,7 @@ impl Transport {
     /// the range between our check and the stack's use. Then another one is tried.
     async fn connect(&self) -> Result<(Connection, Signals), LinkError> {
         let mut left = match self.inner.options.udp_ports {
-            UdpPorts::Range(_) => PORT_TRIES,
+            UdpPorts::Range(_) => MAX_PORT_TRIES,
             UdpPorts::Any | UdpPorts::One(_) => 1,
         };
         loop {
@@ -399,7 +399,7 @@ impl Transport {
         } else {
             settings = settings.with_crypto_provider(stack);
             // The shared port tells by our user fragment which connection a STUN request is for.
-            let (ufrag, password) = (ice_text(UFRAG), ice_text(PASSWORD));
+            let (ufrag, password) = (ice_text(UFRAG_LEN), ice_text(PASSWORD_LEN));
             settings = settings.with_ice_credentials(ufrag.clone(), password);
             runtime.shared = Some((shared, ufrag));
         }
@@ -421,7 +421,7 @@ impl Transport {
     }
 
     /// Our description for other peers: the best candidates, with the shared port, and with the public address in place of
-    /// our own. Loopback addresses stay for peers on the same host, unless the family has no other.
+    /// our own. Loopback addresses stay for peers on the same machine, unless the family has no other.
     pub(super) fn told(&self, sdp: &str) -> String {
         let options = &self.inner.options;
         let shared = Arc::clone(&self.inner.shared().current);
@@ -487,9 +487,13 @@ impl Transport {
             .with_relay_acceptance_min_wait(ms(300))
             .with_ice_connection_attempts(ms(20), Some(100))
             // A shorter time to fail would lose answers that come late.
-            .with_ice_timeouts(Some(SUSPECT), ms(15_400), Some(OFFERED))
+            .with_ice_timeouts(
+                Some(SUSPECT_AFTER_SILENCE),
+                ms(15_400),
+                Some(STACK_CHECK_INTERVAL),
+            )
             .with_sctp_max_message_size(SctpMaxMessageSize::Bounded(self.inner.options.max_message))
-            .with_sctp_max_receive_buffer_size(MOST as u32)
+            .with_sctp_max_receive_buffer_size(MAX_WINDOW as u32)
     }
 }
 
@@ -519,8 +523,8 @@ fn new_certificate(crypto: &dyn RTCCryptoProvider) -> Result<RTCCertificate, Lin
 
 /// Characters of an ICE user fragment and password: 95 and 190 bits (RFC 8445, section 5.3, asks
 /// for 24 and 128).
-const UFRAG: usize = 16;
-const PASSWORD: usize = 32;
+const UFRAG_LEN: usize = 16;
+const PASSWORD_LEN: usize = 32;
 
 fn ice_text(len: usize) -> String {
     let random = rand::rng().sample_iter(rand::distr::Alphanumeric);

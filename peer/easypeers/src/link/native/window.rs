@@ -18,52 +18,52 @@ use super::STALL_TIMEOUT;
 use super::narrow::Narrow;
 
 /// The window of a new or idle link. A path that nothing is known of may hold little.
-const FIRST: usize = 128 << 10;
+const INITIAL_WINDOW: usize = 128 << 10;
 
 /// How much a window grows in a round trip, at least, until a queue was seen.
-const START: f32 = 0.25;
+const MIN_STARTUP_GROWTH: f32 = 0.25;
 
-/// How many windows may be sent in a round trip until then. A window that grows needs more than one.
-const PACE: f32 = 1.25;
+/// How many windows may be sent in a round trip until a queue is seen. A growing window needs more than one.
+const STARTUP_PACING_GAIN: f32 = 1.25;
 
 /// Bytes that may go at once after a pause.
-const AT_ONCE: usize = 32 << 10;
+const MAX_BURST_BYTES: usize = 32 << 10;
 
 /// Bounds of the window. The larger one fills a path of 1 Gbit/s with a round trip of 30 ms. The other side's
 /// receive buffer is as large.
-const LEAST: usize = 64 << 10;
-pub(super) const MOST: usize = 4 << 20;
+const MIN_WINDOW: usize = 64 << 10;
+pub(super) const MAX_WINDOW: usize = 4 << 20;
 
 /// If no acknowledgement of a round trip comes within this time and a 64th of the shortest one, a queue stays on the
 /// path.
-const PROMPT: Duration = Duration::from_millis(5);
+const PROMPT_ACK_MARGIN: Duration = Duration::from_millis(5);
 
 /// How much queue the window may add on the path in a round trip by growing.
-const STEP: Duration = Duration::from_millis(10);
+const MAX_ADDED_QUEUE_DELAY: Duration = Duration::from_millis(10);
 
 /// A queue of this length is too long: the window shrinks.
-const TOO_LONG: Duration = Duration::from_millis(50);
+const MAX_QUEUE_DELAY: Duration = Duration::from_millis(50);
 
 /// Bytes and time over which the rate of arrivals is measured, at least. Acknowledgements of a millisecond may come at
 /// once.
-const TRAIN: u64 = 64 << 10;
-const TRAIN_TIME: Duration = Duration::from_millis(10);
+const MIN_RATE_SAMPLE_BYTES: u64 = 64 << 10;
+const MIN_RATE_SAMPLE_TIME: Duration = Duration::from_millis(10);
 
 /// How often the shortest time to an acknowledgement is looked for again, with an empty queue.
-const PERIOD: Duration = Duration::from_secs(10);
+const ROUND_TRIP_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A link on which nothing was sent for this long is idle.
-const IDLE: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often to look whether SCTP is stuck repairing losses.
-const WATCH: Duration = Duration::from_secs(1);
+const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// It can only be stuck if more bytes than this are missing.
-const MANY: usize = 24 * 1200;
+/// SCTP counts as stuck only if more bytes than this are missing.
+const STALL_MIN_MISSING_BYTES: usize = 24 * 1200;
 
-/// It can only be stuck if fewer bytes than this are acknowledged in a round trip: one repaired packet and some small
-/// messages.
-const FEW: f32 = 4.0 * 1200.0;
+/// SCTP counts as stuck only if fewer bytes than this are acknowledged in a round trip: one retransmitted packet
+/// and some small messages.
+const STALL_MAX_ACKED_BYTES: f32 = 4.0 * 1200.0;
 
 /// A point on the way of the stream: how many bytes were acknowledged, and when.
 #[derive(Debug, Clone, Copy)]
@@ -163,7 +163,7 @@ impl Window {
         };
         Self {
             narrow: None,
-            size: FIRST.min(spare),
+            size: INITIAL_WINDOW.min(spare),
             spare,
             paced: now,
             sent,
@@ -212,7 +212,11 @@ impl Window {
         if shortest == Duration::MAX {
             return Duration::ZERO;
         }
-        let pace = if self.has_queued { 1.0 } else { PACE };
+        let pace = if self.has_queued {
+            1.0
+        } else {
+            STARTUP_PACING_GAIN
+        };
         shortest.mul_f32(bytes as f32 / (self.size as f32 * pace))
     }
 
@@ -240,7 +244,7 @@ impl Window {
     pub(super) fn is_mired(&mut self, now: Instant) -> bool {
         let (since, shortest) = (self.watched, self.shortest());
         let time = now.saturating_duration_since(since.at);
-        if time < WATCH || time / 5 < shortest {
+        if time < STALL_CHECK_INTERVAL || time / 5 < shortest {
             return false;
         }
         let here = Mark {
@@ -253,30 +257,30 @@ impl Window {
         let moved = here.bytes - since.bytes;
         let rate = since.rate(here);
         let is_slow = moved > 0
-            && missing > MANY
+            && missing > STALL_MIN_MISSING_BYTES
             && moved < missing as u64
-            && rate * shortest.as_secs_f32() < FEW
+            && rate * shortest.as_secs_f32() < STALL_MAX_ACKED_BYTES
             && rate * 16.0 < self.peak();
         // Twice, because it also takes a moment to get going after an interruption.
         let was_slow = std::mem::replace(&mut self.was_slow, is_slow);
         let is_mired = is_slow && was_slow;
         if is_mired {
             // It gets this long to catch up.
-            self.watched.at += PERIOD;
+            self.watched.at += ROUND_TRIP_PROBE_INTERVAL;
         }
         is_mired
     }
 
     /// A piece is handed to the stack.
     pub(super) fn on_sent(&mut self, now: Instant, bytes: usize) {
-        if self.pieces.is_empty() && now.saturating_duration_since(self.train.at) > IDLE {
+        if self.pieces.is_empty() && now.saturating_duration_since(self.train.at) > IDLE_TIMEOUT {
             *self = Self {
                 narrow: self.narrow.take(),
                 ..Self::after(now, self.spare, self.sent, self.moved)
             };
         }
         // After a pause, some may go at once.
-        let paced = now.checked_sub(self.takes(AT_ONCE)).unwrap_or(now);
+        let paced = now.checked_sub(self.takes(MAX_BURST_BYTES)).unwrap_or(now);
         self.paced = self.paced.max(paced) + self.takes(bytes);
         self.sent += bytes as u64;
         self.pieces.push_back(Piece {
@@ -307,24 +311,24 @@ impl Window {
             at: now,
             bytes: acknowledged,
         };
-        let is_long = here.at.saturating_duration_since(self.train.at) >= TRAIN_TIME;
-        if is_long && here.bytes - self.train.bytes >= TRAIN {
+        let is_long = here.at.saturating_duration_since(self.train.at) >= MIN_RATE_SAMPLE_TIME;
+        if is_long && here.bytes - self.train.bytes >= MIN_RATE_SAMPLE_BYTES {
             self.peaks[0] = self.peaks[0].max(self.train.rate(here));
             self.train = here;
         }
         let is_full = self.was_full || self.was_full_before;
         let shortest = self.shortest();
-        if is_full && self.queue.max(self.latest) <= PROMPT + shortest / 64 {
+        if is_full && self.queue.max(self.latest) <= PROMPT_ACK_MARGIN + shortest / 64 {
             self.grow(new);
         }
         let Some((took, shows_queue)) = self.arrived(here) else {
             return;
         };
-        if now.saturating_duration_since(self.period) >= PERIOD {
+        if now.saturating_duration_since(self.period) >= ROUND_TRIP_PROBE_INTERVAL {
             self.period = now;
             self.shortest = [Duration::MAX, self.shortest[0]];
             if is_full {
-                self.size = (self.size - self.size / 4).max(LEAST);
+                self.size = (self.size - self.size / 4).max(MIN_WINDOW);
                 self.has_queued = false;
             }
         }
@@ -370,13 +374,20 @@ impl Window {
     }
 
     /// Grows the window after `new` more bytes were acknowledged. Over a whole round trip, it grows by what the path
-    /// carries in [`STEP`], and by [`START`] of it at first.
+    /// carries in [`MAX_ADDED_QUEUE_DELAY`], and by [`MIN_STARTUP_GROWTH`] of it at first.
     fn grow(&mut self, new: usize) {
-        let least = if self.has_queued { 0.0 } else { START };
-        let gain = (STEP.as_secs_f32() * self.peak() / self.size as f32).clamp(least, 1.0);
+        let least = if self.has_queued {
+            0.0
+        } else {
+            MIN_STARTUP_GROWTH
+        };
+        let gain = (MAX_ADDED_QUEUE_DELAY.as_secs_f32() * self.peak() / self.size as f32)
+            .clamp(least, 1.0);
         let shortest = self.shortest();
         let holds = (self.rate * shortest.as_secs_f32()) as usize;
-        let most = holds.saturating_add(self.spare).clamp(self.size, MOST);
+        let most = holds
+            .saturating_add(self.spare)
+            .clamp(self.size, MAX_WINDOW);
         self.size = most.min(self.size + (new as f32 * gain) as usize);
     }
 
@@ -384,12 +395,12 @@ impl Window {
         let rate = self.round.rate(here);
         let rises = rate > 1.2 * std::mem::replace(&mut self.rate, rate);
         // At first SCTP itself sends little, and twice as much in each round trip. A window then takes several of them.
-        let is_starting = rises && self.size <= FIRST;
-        let is_queue = self.queue > PROMPT + shortest / 64 && self.queue < shortest / 2;
-        self.has_queued |= is_queue && self.size > FIRST;
-        if self.queue > TOO_LONG && self.was_full && !is_starting {
-            let holds = self.peak() * (shortest + TOO_LONG).as_secs_f32();
-            self.size = (holds as usize).clamp(LEAST, self.size.max(LEAST));
+        let is_starting = rises && self.size <= INITIAL_WINDOW;
+        let is_queue = self.queue > PROMPT_ACK_MARGIN + shortest / 64 && self.queue < shortest / 2;
+        self.has_queued |= is_queue && self.size > INITIAL_WINDOW;
+        if self.queue > MAX_QUEUE_DELAY && self.was_full && !is_starting {
+            let holds = self.peak() * (shortest + MAX_QUEUE_DELAY).as_secs_f32();
+            self.size = (holds as usize).clamp(MIN_WINDOW, self.size.max(MIN_WINDOW));
         }
         if self.peaks[0] > 0.0 {
             self.peaks = [0.0, self.peaks[0], self.peaks[1]];
@@ -471,12 +482,12 @@ mod tests {
         ] {
             let start = Instant::now();
             let path = Path { delay, per_second };
-            let warm = transfer(&path, 20 << 20, Window::new(start, MOST), start);
+            let warm = transfer(&path, 20 << 20, Window::new(start, MAX_WINDOW), start);
             let long = transfer(&path, 100 << 20, warm.window, start + ms(20_000));
             let share = long.per_second / per_second;
             assert!(share > 0.85, "{share} of {per_second} at {delay:?}");
             // The first window is sent at once.
-            let first = Duration::from_secs_f64(FIRST as f64 / per_second);
+            let first = Duration::from_secs_f64(INITIAL_WINDOW as f64 / per_second);
             let longest = warm.longest_queue.max(long.longest_queue);
             assert!(longest <= first.max(ms(35)), "{longest:?} at {delay:?}");
         }
@@ -489,7 +500,7 @@ mod tests {
             per_second: 12.5e6,
         };
         let start = Instant::now();
-        let warm = transfer(&path, 100 << 20, Window::new(start, MOST), start);
+        let warm = transfer(&path, 100 << 20, Window::new(start, MAX_WINDOW), start);
         assert!(warm.window.size > 1 << 20, "{}", warm.window.size);
         let again = transfer(&path, 4 << 20, warm.window, warm.end + ms(500));
         assert!(
@@ -503,7 +514,7 @@ mod tests {
     /// seconds it takes to notice, if it is noticed.
     fn noticed(path: &Path, lost: usize, repaired: usize) -> Option<f32> {
         let start = Instant::now();
-        let before = transfer(path, 10 << 20, Window::new(start, MOST), start);
+        let before = transfer(path, 10 << 20, Window::new(start, MAX_WINDOW), start);
         let (mut window, start) = (before.window, before.end);
         window.on_sent(start, lost);
         (0..1000).find_map(|look: u32| {
@@ -536,7 +547,7 @@ mod tests {
             delay: ms(50),
             per_second: 25e6,
         };
-        let before = transfer(&fast, 50 << 20, Window::new(start, MOST), start).window;
+        let before = transfer(&fast, 50 << 20, Window::new(start, MAX_WINDOW), start).window;
         assert!(before.size > 1 << 20, "{}", before.size);
         let slow = Path {
             delay: ms(50),
@@ -553,16 +564,16 @@ mod tests {
             delay: ms(50),
             per_second: 25e6,
         };
-        let mut window = transfer(&path, 50 << 20, Window::new(start, MOST), start).window;
+        let mut window = transfer(&path, 50 << 20, Window::new(start, MAX_WINDOW), start).window;
         assert_eq!(window.pieces.capacity(), 0);
         window.on_sent(start + ms(60_000), PIECE);
-        assert_eq!(window.size, FIRST);
+        assert_eq!(window.size, INITIAL_WINDOW);
     }
 
     #[test]
     fn a_neighbour_that_takes_nothing_is_noticed_whatever_is_sent() {
         let start = Instant::now();
-        let mut window = Window::new(start, MOST);
+        let mut window = Window::new(start, MAX_WINDOW);
         // After a long rest.
         let sent = start + ms(60_000);
         window.on_outstanding(sent, 0);
@@ -580,13 +591,13 @@ mod tests {
     #[test]
     fn little_that_is_sent_says_nothing_about_the_path() {
         let start = Instant::now();
-        let mut window = Window::new(start, MOST);
+        let mut window = Window::new(start, MAX_WINDOW);
         for second in 0..100 {
             let now = start + ms(second * 1000);
             window.on_sent(now, 200);
             // The other side may wait 200 ms before it acknowledges a single packet.
             window.on_outstanding(now + ms(50 + second % 2 * 200), 0);
         }
-        assert_eq!(window.size, FIRST);
+        assert_eq!(window.size, INITIAL_WINDOW);
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - It does not learn of losses below 2 % of the packets. The draft has the same threshold, but applies it to each round
 //!   trip, and random loss of 1 % often exceeds that.
-//! - Packets are paced by the window, not by BBR's rate. The pacer saves up 2 ms at most, so on a busy host a sender that is
+//! - Packets are paced by the window, not by BBR's rate. The pacer saves up 2 ms at most, so on a busy machine a sender that is
 //!   paced at the measured rate never reaches it, and measures less each time.
 //!
 //! Both keep a queue full, where TCP with Cubic then starves. So after a loss in a long queue, BBR is left as it is for a while.
@@ -15,17 +15,17 @@ use noq_proto::RttEstimator;
 use noq_proto::congestion::{Bbr3Config, Controller, ControllerFactory, ControllerMetrics};
 
 /// Acknowledged packets that excuse one loss.
-const LOSS: u32 = 50;
+const ACKS_PER_EXCUSED_LOSS: u32 = 50;
 
-/// Losses that are excused at first, and most that can be saved up.
-const FIRST: u32 = 8;
-const MOST: u32 = 16;
+/// The number of losses that a new connection may ignore, and the most that acknowledgements can earn.
+const INITIAL_EXCUSED_LOSSES: u32 = 8;
+const MAX_EXCUSED_LOSSES: u32 = 16;
 
-/// A queue is long if it adds a quarter to the round trip, and at least this. A busy host adds less.
-const LONG_QUEUE: Duration = Duration::from_millis(10);
+/// A queue is long if it adds a quarter to the round trip, and at least this. A busy machine adds less.
+const MIN_LONG_QUEUE_DELAY: Duration = Duration::from_millis(10);
 
 /// How long a path counts as congested. It is about the time in which Cubic fills a queue again.
-const CONGESTED: Duration = Duration::from_secs(3);
+const CONGESTION_HOLD_TIME: Duration = Duration::from_secs(3);
 
 /// The first window, in bytes. The data channel has just had four times as much in flight on this path.
 const INITIAL_WINDOW: u64 = 32 << 10;
@@ -56,26 +56,26 @@ struct Losses {
 impl Losses {
     fn new() -> Self {
         Self {
-            credit: FIRST * LOSS,
+            credit: INITIAL_EXCUSED_LOSSES * ACKS_PER_EXCUSED_LOSS,
             is_queue_long: false,
             congested_until: None,
         }
     }
 
     fn on_ack(&mut self, now: Instant, rtt: Duration, least_rtt: Duration) {
-        self.credit = (self.credit + 1).min(MOST * LOSS);
-        self.is_queue_long = rtt > least_rtt + LONG_QUEUE.max(least_rtt / 4);
+        self.credit = (self.credit + 1).min(MAX_EXCUSED_LOSSES * ACKS_PER_EXCUSED_LOSS);
+        self.is_queue_long = rtt > least_rtt + MIN_LONG_QUEUE_DELAY.max(least_rtt / 4);
         self.congested_until.take_if(|until| *until <= now);
     }
 
     /// Notes a loss, and says whether BBR need not know of it.
     fn excuses(&mut self, now: Instant) -> bool {
         if self.is_queue_long {
-            self.congested_until = Some(now + CONGESTED);
+            self.congested_until = Some(now + CONGESTION_HOLD_TIME);
         }
-        let is_excused = !self.is_congested() && self.credit >= LOSS;
+        let is_excused = !self.is_congested() && self.credit >= ACKS_PER_EXCUSED_LOSS;
         if is_excused {
-            self.credit -= LOSS;
+            self.credit -= ACKS_PER_EXCUSED_LOSS;
         }
         is_excused
     }
@@ -189,8 +189,8 @@ mod tests {
     #[test]
     fn random_losses_are_excused_up_to_two_percent() {
         let (mut losses, now) = (Losses::new(), tokio::time::Instant::now().into_std());
-        assert!((0..FIRST).all(|_| losses.excuses(now)));
-        (1..LOSS).for_each(|_| losses.on_ack(now, RTT, RTT));
+        assert!((0..INITIAL_EXCUSED_LOSSES).all(|_| losses.excuses(now)));
+        (1..ACKS_PER_EXCUSED_LOSS).for_each(|_| losses.on_ack(now, RTT, RTT));
         assert!(!losses.excuses(now));
         losses.on_ack(now, RTT, RTT);
         assert!(losses.excuses(now) && !losses.is_congested());
@@ -201,9 +201,9 @@ mod tests {
         let (mut losses, start) = (Losses::new(), tokio::time::Instant::now().into_std());
         losses.on_ack(start, RTT + Duration::from_millis(20), RTT);
         assert!(!losses.is_congested() && !losses.excuses(start));
-        losses.on_ack(start + CONGESTED / 2, RTT, RTT);
-        assert!(!losses.excuses(start + CONGESTED / 2));
-        losses.on_ack(start + CONGESTED, RTT, RTT);
-        assert!(losses.excuses(start + CONGESTED));
+        losses.on_ack(start + CONGESTION_HOLD_TIME / 2, RTT, RTT);
+        assert!(!losses.excuses(start + CONGESTION_HOLD_TIME / 2));
+        losses.on_ack(start + CONGESTION_HOLD_TIME, RTT, RTT);
+        assert!(losses.excuses(start + CONGESTION_HOLD_TIME));
     }
 }

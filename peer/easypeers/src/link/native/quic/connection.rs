@@ -16,29 +16,30 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use super::{Call, Listener, Path, QuicError, congestion};
 use crate::rt;
 
-/// What QUIC takes for the other side's address. No datagram goes there, because the link knows the way.
-const OTHER: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 1), 1));
+/// The remote address that QUIC is given. Nothing is sent there, because the link routes the datagrams itself.
+const PLACEHOLDER_REMOTE_ADDRESS: SocketAddr =
+    SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 1), 1));
 
 /// Milliseconds of silence after which a connection is lost. Direct messages are sent again after twice as long.
-const SILENCE_MS: u32 = 5000;
+const IDLE_TIMEOUT_MS: u32 = 5000;
 
 /// Time after which a connection with nothing to send shows that it is there.
-const KEEP_ALIVE: Duration = Duration::from_millis(1500);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// What a round trip is taken to be before one was measured. A lost first packet is repeated after three of them.
-const FIRST_RTT: Duration = Duration::from_millis(100);
+const INITIAL_RTT: Duration = Duration::from_millis(100);
 
 /// Bytes of one stream that may be in flight or unread. Enough for 1 Gbit/s at 50 ms.
 pub(super) const STREAM_WINDOW: u32 = 8 << 20;
 
 /// The same for all streams together.
-pub(super) const WINDOW: u32 = 12 << 20;
+pub(super) const CONNECTION_WINDOW: u32 = 12 << 20;
 
 /// Streams of each side: two lanes, and the confirmations.
-const STREAMS: u32 = 3;
+const MAX_STREAMS: u32 = 3;
 
 /// Datagrams that are taken in before they are acknowledged.
-const AT_ONCE: usize = 256;
+const MAX_DATAGRAMS_PER_ACK: usize = 256;
 
 fn now() -> std::time::Instant {
     Instant::now().into_std()
@@ -56,13 +57,13 @@ fn transport() -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
     config
         .max_concurrent_bidi_streams(VarInt::from_u32(0))
-        .max_concurrent_uni_streams(STREAMS.into())
+        .max_concurrent_uni_streams(MAX_STREAMS.into())
         .stream_receive_window(STREAM_WINDOW.into())
-        .receive_window(WINDOW.into())
+        .receive_window(CONNECTION_WINDOW.into())
         .datagram_receive_buffer_size(None)
-        .max_idle_timeout(Some(VarInt::from_u32(SILENCE_MS).into()))
-        .keep_alive_interval(Some(KEEP_ALIVE))
-        .initial_rtt(FIRST_RTT)
+        .max_idle_timeout(Some(VarInt::from_u32(IDLE_TIMEOUT_MS).into()))
+        .keep_alive_interval(Some(KEEP_ALIVE_INTERVAL))
+        .initial_rtt(INITIAL_RTT)
         .mtu_discovery_config(None)
         .congestion_controller_factory(Arc::new(congestion::Factory));
     Arc::new(config)
@@ -90,7 +91,7 @@ impl Connection {
         config.transport_config(transport());
         config.initial_dst_cid_provider(Arc::new(move || id));
         let mut endpoint = endpoint(None);
-        let started = endpoint.connect(now(), config, OTHER, "easypeers");
+        let started = endpoint.connect(now(), config, PLACEHOLDER_REMOTE_ADDRESS, "easypeers");
         let started = started.map_err(|_| QuicError::Setup)?;
         Ok(Self::new(link, endpoint, started))
     }
@@ -99,7 +100,13 @@ impl Connection {
         let mut config = ServerConfig::with_crypto(Arc::new(link.quic.tls.server()?));
         config.transport_config(transport()).migration(false);
         let (mut endpoint, unused) = (endpoint(Some(config)), &mut Vec::new());
-        let event = endpoint.handle(now(), FourTuple::new(OTHER, None), None, datagram, unused);
+        let event = endpoint.handle(
+            now(),
+            FourTuple::new(PLACEHOLDER_REMOTE_ADDRESS, None),
+            None,
+            datagram,
+            unused,
+        );
         let Some(DatagramEvent::NewConnection(incoming)) = event else {
             return Err(QuicError::Setup);
         };
@@ -141,7 +148,7 @@ impl Connection {
         }
         tokio::select! {
             biased;
-            _ = link.datagrams.recv_many(&mut self.arrived, AT_ONCE) => {}
+            _ = link.datagrams.recv_many(&mut self.arrived, MAX_DATAGRAMS_PER_ACK) => {}
             () = &mut self.timer, if due.is_some() => {}
             () = self.path.writable(), if !self.unsent.is_empty() => {}
         }
@@ -169,7 +176,7 @@ impl Connection {
     }
 
     fn take_in(&mut self, now: std::time::Instant, link: &Listener) -> Option<Call> {
-        let (mut call, from) = (None, FourTuple::new(OTHER, None));
+        let (mut call, from) = (None, FourTuple::new(PLACEHOLDER_REMOTE_ADDRESS, None));
         for datagram in self.arrived.drain(..) {
             if self.state.side().is_client() && link.is_call(&datagram) {
                 call = Some(Call(datagram));

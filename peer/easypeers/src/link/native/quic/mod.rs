@@ -35,7 +35,7 @@ use super::Terms;
 use crate::rt;
 
 /// Time for a handshake, however much arrives.
-const HANDSHAKE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The first bytes of the connection id in a client's first packets. Several links may share a pair of addresses.
 type Tag = [u8; 8];
@@ -139,7 +139,7 @@ impl Listener {
             }
             Ok(())
         };
-        let done = rt::timeout(HANDSHAKE, handshake).await;
+        let done = rt::timeout(HANDSHAKE_TIMEOUT, handshake).await;
         done.unwrap_or(Err(QuicError::Stalled))?;
         Streams::open(self, connection)
     }

@@ -13,7 +13,7 @@ use crate::link::native::stun;
 use crate::link::native::udp::Udp;
 
 /// Datagrams that may wait for QUIC, about 5 MB. More are dropped, as by a socket.
-const QUEUE: usize = 4096;
+const MAX_QUEUED_DATAGRAMS: usize = 4096;
 
 /// The bit that every QUIC packet has in its first byte, and no STUN message or DTLS record has.
 const FIXED_BIT: u8 = 0x40;
@@ -22,7 +22,7 @@ const FIXED_BIT: u8 = 0x40;
 const DTLS_DATA: u8 = 23;
 
 /// Length of the header of TURN's ChannelData (RFC 8656, section 12.4).
-const CHANNEL_HEADER: usize = 4;
+const CHANNEL_HEADER_LEN: usize = 4;
 
 #[derive(Debug, Clone)]
 struct Way {
@@ -93,7 +93,7 @@ impl Path {
 
     /// From now on, datagrams for QUIC are kept.
     pub(super) fn listen(&self) -> mpsc::Receiver<BytesMut> {
-        let (inbox, datagrams) = mpsc::channel(QUEUE);
+        let (inbox, datagrams) = mpsc::channel(MAX_QUEUED_DATAGRAMS);
         self.lock().inbox = Some(inbox);
         datagrams
     }
@@ -131,7 +131,7 @@ impl Way {
             destination: self.to,
             ecn: None,
             contents: wrapped.as_deref().unwrap_or(datagrams),
-            segment_size: Some(size + self.channel.map_or(0, |_| CHANNEL_HEADER)),
+            segment_size: Some(size + self.channel.map_or(0, |_| CHANNEL_HEADER_LEN)),
             src_ip: None,
         })
     }
@@ -139,7 +139,7 @@ impl Way {
 
 /// Makes ChannelData of each datagram.
 fn wrap(channel: [u8; 2], datagrams: &[u8], size: usize) -> Vec<u8> {
-    let headers = datagrams.len().div_ceil(size) * CHANNEL_HEADER;
+    let headers = datagrams.len().div_ceil(size) * CHANNEL_HEADER_LEN;
     let mut wrapped = Vec::with_capacity(datagrams.len() + headers);
     for datagram in datagrams.chunks(size) {
         wrapped.extend(channel);

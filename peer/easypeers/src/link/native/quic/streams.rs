@@ -5,12 +5,12 @@ use bytes::Bytes;
 use easypeers_proto::wire::stream::lanes::{self, Counts, CountsReader, Lane, LaneReader};
 use noq_proto::{Dir, PathId, ReadError, StreamId, WriteError};
 
-use super::connection::{Connection, WINDOW};
+use super::connection::{CONNECTION_WINDOW, Connection};
 use super::{Listener, QuicError};
 
 /// Bytes of the bulk lane that may wait in QUIC while its congestion window is full, next to a quarter of that window. Others
 /// wait in the link's queue, where their senders take turns.
-const READY: u64 = 32 << 10;
+const BULK_BACKLOG_BYTES: u64 = 32 << 10;
 
 /// One of our streams.
 #[derive(Debug)]
@@ -89,8 +89,10 @@ impl<'a> Streams<'a> {
         let congestion = self.connection.state.congestion_state(PathId::ZERO);
         let window = congestion.map_or(0, |it| it.window());
         let most = match lane {
-            Lane::Bulk => u64::from(WINDOW).min(window + window / 4 + READY),
-            _ => window + u64::from(WINDOW),
+            Lane::Bulk => {
+                u64::from(CONNECTION_WINDOW).min(window + window / 4 + BULK_BACKLOG_BYTES)
+            }
+            _ => window + u64::from(CONNECTION_WINDOW),
         };
         let writer = &mut self.lanes[lane as usize];
         writer.flush(&mut self.connection, most)?;
@@ -139,7 +141,7 @@ impl<'a> Streams<'a> {
             self.told = self.confirmed;
             self.confirmations.rest = lanes::encode_counts(self.told).into();
         }
-        (self.confirmations).flush(&mut self.connection, 2 * u64::from(WINDOW))?;
+        (self.confirmations).flush(&mut self.connection, 2 * u64::from(CONNECTION_WINDOW))?;
         self.connection.turn(self.link).await.map(drop)
     }
 }

@@ -20,16 +20,16 @@ use crate::rt;
 use crate::socket::{Connector, Stream};
 
 /// Time to connect and to get a relay. It ends before an offer gives up on its first candidate.
-const ALLOCATE: Duration = Duration::from_secs(5);
+const ALLOCATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Silence after which a Binding request is sent. An offer may wait for minutes, and proxies close idle tunnels.
-const KEEP_ALIVE: Duration = Duration::from_secs(25);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(25);
 
 /// Time to write what still waits when the socket is dropped.
-const LINGER: Duration = Duration::from_secs(1);
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Datagrams in one write. They fill about one record of TLS.
-const BATCH: usize = 13;
+const MAX_DATAGRAMS_PER_WRITE: usize = 13;
 
 /// Types of messages (RFC 8489, section 5; RFC 8656, section 17).
 const BINDING: [u8; 2] = [0x00, 0x01];
@@ -58,8 +58,9 @@ impl Carrier {
         let handicap = self.streams.handicap(&self.server);
         let allocate = async {
             sleep(handicap).await;
-            let allocated = timeout(ALLOCATE, Box::pin(self.allocate())).await;
-            allocated.unwrap_or_else(|_| Err(format!("no answer in {} s", ALLOCATE.as_secs())))
+            let allocated = timeout(ALLOCATE_TIMEOUT, Box::pin(self.allocate())).await;
+            allocated
+                .unwrap_or_else(|_| Err(format!("no answer in {} s", ALLOCATE_TIMEOUT.as_secs())))
         };
         let outcome = tokio::select! {
             biased;
@@ -143,7 +144,12 @@ impl Carrier {
         let writing = async {
             let mut batch = Vec::new();
             loop {
-                match timeout(KEEP_ALIVE, self.outgoing.recv_many(&mut batch, BATCH)).await {
+                match timeout(
+                    KEEP_ALIVE_INTERVAL,
+                    self.outgoing.recv_many(&mut batch, MAX_DATAGRAMS_PER_WRITE),
+                )
+                .await
+                {
                     Ok(0) => return writer.shutdown().await,
                     Ok(_) => {}
                     Err(_) => batch.push(bare(BINDING, &rt::random::<12>())),
@@ -159,7 +165,7 @@ impl Carrier {
         let ended: io::Result<()> = tokio::select! {
             ended = reading => ended,
             ended = writing => ended,
-            () = async { self.incoming.closed().await; sleep(LINGER).await } => Ok(()),
+            () = async { self.incoming.closed().await; sleep(LINGER_TIMEOUT).await } => Ok(()),
         };
         if let Err(error) = ended {
             tracing::debug!(url = self.server.url, %error, "the stream to a relay ended");

@@ -29,13 +29,13 @@ use crate::rt::warn_once;
 use crate::socket::Connector;
 
 /// The head start of UDP in a peer's first race. A stream that starts in vain costs a handshake, but no allocation.
-const FIRST_HEAD_START: Duration = Duration::from_millis(100);
+const INITIAL_UDP_HEAD_START: Duration = Duration::from_millis(100);
 
 /// The head start of the way that won the last race. The stack sends a request for the third time after 600 ms.
-const HEAD_START: Duration = Duration::from_millis(700);
+const LAST_WINNER_HEAD_START: Duration = Duration::from_millis(700);
 
 /// The name of the stand-ins. The port says which server is meant, counted from 1.
-const STAND_IN: &str = "stream.invalid";
+const STAND_IN_DOMAIN: &str = "stream.invalid";
 
 /// A way to a relay.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -123,7 +123,7 @@ impl Streams {
     pub(super) fn stand_ins(&self) -> impl Iterator<Item = RTCIceServer> {
         let numbered = self.servers.iter().zip(1..);
         numbered.map(|((server, _), port): (_, u16)| RTCIceServer {
-            urls: vec![format!("turn:{STAND_IN}:{port}")],
+            urls: vec![format!("turn:{STAND_IN_DOMAIN}:{port}")],
             username: server.username.clone(),
             credential: server.credential.clone(),
         })
@@ -131,7 +131,7 @@ impl Streams {
 
     /// The addresses of a stand-in's `NAME:PORT`. `None` for any other name.
     pub(super) fn resolve(name: &str) -> Option<Vec<SocketAddr>> {
-        let port = name.strip_prefix(STAND_IN)?.strip_prefix(':')?;
+        let port = name.strip_prefix(STAND_IN_DOMAIN)?.strip_prefix(':')?;
         let port = port.parse().ok()?;
         Some(vec![
             (Ipv4Addr::UNSPECIFIED, port).into(),
@@ -149,8 +149,8 @@ impl Streams {
     fn handicap(&self, server: &StreamServer) -> Duration {
         match &self.favourite {
             Some(Way::Stream(url)) if *url == server.url => Duration::ZERO,
-            Some(_) => HEAD_START,
-            None if self.has_udp => FIRST_HEAD_START,
+            Some(_) => LAST_WINNER_HEAD_START,
+            None if self.has_udp => INITIAL_UDP_HEAD_START,
             None => Duration::ZERO,
         }
     }

@@ -18,10 +18,10 @@ use super::carrier::{ALLOCATED, Carrier, Incoming};
 use super::{Streams, Way, lock};
 
 /// Datagrams that wait for a stream. More are dropped, as by a router, and SCTP sends them again.
-const OUTGOING: usize = 1024;
+const MAX_OUTGOING_DATAGRAMS: usize = 1024;
 
 /// Datagrams that wait for the stack. While it is full, streams are not read.
-const INCOMING: usize = 256;
+const MAX_INCOMING_DATAGRAMS: usize = 256;
 
 pub(in crate::link::native) struct StreamSocket {
     udp: Arc<dyn AsyncUdpSocket>,
@@ -47,7 +47,7 @@ impl StreamSocket {
         setup: Arc<Setup>,
         accounts: Arc<Accounts>,
     ) -> Self {
-        let (sender, receiver) = mpsc::channel(INCOMING);
+        let (sender, receiver) = mpsc::channel(MAX_INCOMING_DATAGRAMS);
         Self {
             udp,
             streams,
@@ -79,7 +79,7 @@ impl StreamSocket {
         if is_started.swap(true, Ordering::Relaxed) {
             return Err(io::ErrorKind::AddrInUse.into());
         }
-        let (sender, receiver) = mpsc::channel(OUTGOING);
+        let (sender, receiver) = mpsc::channel(MAX_OUTGOING_DATAGRAMS);
         outgoing.insert(to, sender);
         let carrier = Carrier {
             streams: Arc::clone(&self.streams),

@@ -137,7 +137,7 @@ async fn thousand_links_on_one_port() {
     thousand_links(ports.map(UdpPorts::One), 1).await;
 }
 
-/// One range for both, as with two peers on one host. Ports are freed, so 64 are enough.
+/// One range for both, as with two peers on one machine. Ports are freed, so 64 are enough.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "counts the files of its process; run by a test above"]
 async fn thousand_links_in_a_range() {

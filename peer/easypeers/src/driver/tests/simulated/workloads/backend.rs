@@ -15,7 +15,7 @@ use crate::{Identity, InfoHash, PeerId};
 static ISSUER: LazyLock<Identity> = LazyLock::new(|| Identity::from_seed(&[9; 32]));
 
 /// Passes are short, so that every workload sees renewals.
-const LIFETIME_S: f64 = 120.0;
+const PASS_LIFETIME_S: f64 = 120.0;
 
 #[derive(Default)]
 pub(super) struct Backend {
@@ -55,7 +55,7 @@ impl Backend {
         let (room, id) = (InfoHash::of_topic(topic).to_string(), address.to_string());
         let token = json!({"iat": real, "exp": real + 3000.0, "infohashes": [room], "easypeers": {"user": id, "write": true}});
         let pass = json!({
-            "aud": "easypeers-pass", "iat": simulated, "exp": simulated + LIFETIME_S,
+            "aud": "easypeers-pass", "iat": simulated, "exp": simulated + PASS_LIFETIME_S,
             "infohash": room, "address": id, "write": true, "user": {"id": id},
         });
         let text = json!({

@@ -54,13 +54,13 @@ async fn lecture(has_accounts: bool) {
 
 #[tokio::test(start_paused = true)]
 async fn an_office_types_into_kept_documents_while_the_tracker_restarts() {
-    const TEAM: u32 = 5;
+    const TEAM_SIZE: u32 = 5;
     const KEYSTROKES: u32 = 20;
     let tracker = RealTracker::with_store(|_| {});
-    let topics = (0..size(30, 300) / TEAM).map(|team| format!("team {team}"));
+    let topics = (0..size(30, 300) / TEAM_SIZE).map(|team| format!("team {team}"));
     let rooms = topics.map(|it| Room::new(&tracker, &it, Udp::Works));
     let rooms: Vec<_> = rooms.collect();
-    let teams = join_all(rooms.iter().map(|it| it.fill(TEAM, seconds(1)))).await;
+    let teams = join_all(rooms.iter().map(|it| it.fill(TEAM_SIZE, seconds(1)))).await;
     let mut documents = Vec::new();
     for person in teams.iter().flatten() {
         let state = person.peer.state("minutes").unwrap();

@@ -5,10 +5,10 @@ use tracker::settings::FallbackBudget;
 use super::*;
 use crate::{ChannelOptions, Value};
 
-const CLASS: u32 = 30;
+const CLASS_SIZE: u32 = 30;
 
 /// The time between two lines of a class's chat.
-const CHAT_PAUSE: Duration = seconds(10);
+const CHAT_INTERVAL: Duration = seconds(10);
 
 /// Sends lines of 100 bytes, each from another person. Returns how many deliveries that must cause.
 async fn chat(people: &[Person], lines: usize, pause: Duration) -> usize {
@@ -33,17 +33,17 @@ async fn lesson(people: &[Person], time: Duration, photo_size: usize) {
             sleep(seconds(1) / 30).await;
         }
     };
-    let post = paced(CLASS, ms(100), async |number| {
+    let post = paced(CLASS_SIZE, ms(100), async |number| {
         let photos = people[number as usize].peer.channel_sender("photos");
         let photo = Value::Bytes(vec![number as u8; photo_size].into());
         photos.unwrap().try_send(&photo).unwrap();
     });
     let talk = async {
-        for line in 0..time.as_secs() / CHAT_PAUSE.as_secs() {
+        for line in 0..time.as_secs() / CHAT_INTERVAL.as_secs() {
             let author = &people[line as usize * 11 % people.len()].peer;
             let chat = author.channel_sender("chat").unwrap();
             chat.try_send(&"x".repeat(98)).unwrap();
-            sleep(CHAT_PAUSE).await;
+            sleep(CHAT_INTERVAL).await;
             let expected = (line as usize + 1) * (people.len() - 1);
             assert_eq!(tally.total(), expected, "after line {line}");
         }
@@ -58,14 +58,14 @@ async fn lesson(people: &[Person], time: Duration, photo_size: usize) {
 async fn a_lesson_with_chat_a_cursor_and_photos_fits_into_the_default_budget() {
     let tracker = RealTracker::start(|_| {});
     let room = Room::new(&tracker, "lesson", Udp::Blocked);
-    let people = room.fill(CLASS, seconds(30)).await;
+    let people = room.fill(CLASS_SIZE, seconds(30)).await;
     let (photos, cursor) = (Tally::new(&people, "photos"), Tally::new(&people, "cursor"));
     let time = size(seconds(10), seconds(45 * 60));
     lesson(&people, time, size(20_000, 400_000)).await;
-    let all = (CLASS * (CLASS - 1)) as usize;
+    let all = (CLASS_SIZE * (CLASS_SIZE - 1)) as usize;
     let took = until("the photos", || photos.total() == all).await;
     assert!(took < seconds(30), "{took:?}");
-    assert!(cursor.total() as u64 > 20 * time.as_secs() * u64::from(CLASS - 1));
+    assert!(cursor.total() as u64 > 20 * time.as_secs() * u64::from(CLASS_SIZE - 1));
     room.assert_undisturbed(&people);
     assert_no_limit_was_met(&tracker).await;
     let left = tracker.metric("fallback_allowance_bytes").await;
@@ -75,14 +75,14 @@ async fn a_lesson_with_chat_a_cursor_and_photos_fits_into_the_default_budget() {
 
 #[tokio::test(start_paused = true)]
 async fn with_a_hundredth_of_the_budget_a_lesson_is_slow_and_its_room_stays_whole() {
-    const BUDGET: u64 = (80 << 30) / 100;
-    let budget = Some(FallbackBudget::Bytes(BUDGET));
+    const FALLBACK_BUDGET_BYTES: u64 = (80 << 30) / 100;
+    let budget = Some(FallbackBudget::Bytes(FALLBACK_BUDGET_BYTES));
     let (tracker, start) = (
         RealTracker::start(|it| it.fallback_budget = budget),
         Instant::now(),
     );
     let room = Room::new(&tracker, "lesson", Udp::Blocked);
-    let mut people = room.fill(CLASS, seconds(30)).await;
+    let mut people = room.fill(CLASS_SIZE, seconds(30)).await;
     lesson(&people, size(seconds(60), seconds(45 * 60)), 400_000).await;
     room.assert_whole(&people);
     for person in &people {
@@ -95,10 +95,13 @@ async fn with_a_hundredth_of_the_budget_a_lesson_is_slow_and_its_room_stays_whol
     let carried = tracker.metric("fallback_forwarded_bytes_total").await;
     let refill = 0.9 * start.elapsed().as_secs_f64() / (30.0 * 86_400.0);
     println!("the tracker has carried {:.1} MB", carried / 1e6);
-    assert!(carried <= BUDGET as f64 * (0.05 + refill), "{carried}");
+    assert!(
+        carried <= FALLBACK_BUDGET_BYTES as f64 * (0.05 + refill),
+        "{carried}"
+    );
 
     people.push(room.join().await);
-    let newcomer = &people[CLASS as usize].peer;
+    let newcomer = &people[CLASS_SIZE as usize].peer;
     let took = until("a link", || newcomer.wire_count() > 0).await;
     assert!(took < seconds(10), "{took:?}");
     know_each_other(&people).await;
@@ -129,7 +132,7 @@ async fn school(tracker: RealTracker, sizes: &[u32]) {
 #[tokio::test(start_paused = true)]
 async fn a_school_has_rooms_of_seven_and_of_thirty_behind_one_address() {
     let (groups, classes) = size((13, 1), (30, 3));
-    let sizes = [vec![7; groups], vec![CLASS; classes]].concat();
+    let sizes = [vec![7; groups], vec![CLASS_SIZE; classes]].concat();
     school(RealTracker::start(|_| {}), &sizes).await;
 }
 
@@ -146,7 +149,7 @@ async fn a_thousand_people_share_one_address() {
 async fn a_class_costs_the_tracker_few_sockets_and_bytes() {
     let tracker = RealTracker::start(|_| {});
     let room = Room::new(&tracker, "class", Udp::Blocked);
-    let people = room.fill(CLASS, seconds(30)).await;
+    let people = room.fill(CLASS_SIZE, seconds(30)).await;
     let tally = Tally::new(&people, "chat");
     // The first line of each author is flooded.
     let first = chat(&people, people.len(), seconds(1)).await;
@@ -162,7 +165,7 @@ async fn a_class_costs_the_tracker_few_sockets_and_bytes() {
     let (at_rest, before) = ((bytes() - before) / 60, bytes());
     let expected = first + chat(&people, 30, seconds(1)).await;
     let for_a_line = (bytes() - before) / 30 - at_rest;
-    let sockets = tracker.metric("fallback_sockets").await + f64::from(CLASS);
+    let sockets = tracker.metric("fallback_sockets").await + f64::from(CLASS_SIZE);
     println!("{sockets} sockets, {at_rest} bytes a second at rest, {for_a_line} bytes for a line");
     room.assert_undisturbed(&people);
     assert_eq!(tally.total(), expected);

@@ -184,7 +184,7 @@ async fn know_each_other(people: &[Person]) {
 
 /// Asserts that the tracker has refused, dropped and slowed down nothing.
 async fn assert_no_limit_was_met(tracker: &RealTracker) {
-    const SIGNS: [&str; 10] = [
+    const TROUBLE_METRIC_WORDS: [&str; 10] = [
         "refused",
         "rejected",
         "dropped",
@@ -198,7 +198,9 @@ async fn assert_no_limit_was_met(tracker: &RealTracker) {
     ];
     let mut metrics = tracker.metrics().await;
     assert!(metrics.iter().any(|(name, _)| name.contains("refused")));
-    metrics.retain(|(name, value)| *value > 0.0 && SIGNS.iter().any(|it| name.contains(it)));
+    metrics.retain(|(name, value)| {
+        *value > 0.0 && TROUBLE_METRIC_WORDS.iter().any(|it| name.contains(it))
+    });
     // No limit causes these. The first members of a room make more offers than there are others to take them, and an answer
     // may be on its way to somebody who is just leaving.
     metrics.retain(|(name, _)| !name.contains("no_receiver") && !name.contains("receiver_gone"));

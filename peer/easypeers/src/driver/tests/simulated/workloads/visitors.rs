@@ -6,7 +6,7 @@ use super::*;
 use crate::Identity;
 
 /// A visitor that is admitted takes a few round trips. One that has met a limit waits much longer.
-const AT_ONCE: Duration = seconds(2);
+const MAX_ADMISSION_TIME: Duration = seconds(2);
 
 async fn finish(room: &Room<'_>, members: &[Person]) {
     sleep(seconds(60)).await;
@@ -37,7 +37,7 @@ async fn develop(has_accounts: bool) {
         for reload in 0..150 {
             let keep_identity = |it: &mut Options| it.identity.clone_from(&identity);
             let tab = room.join_with(Line::default(), keep_identity).await;
-            sleep(AT_ONCE).await;
+            sleep(MAX_ADMISSION_TIME).await;
             assert_eq!(tab.peer.members().len(), 2, "after reload {reload}");
             let chat = tab.peer.channel_sender("chat").unwrap();
             chat.send(&reload).await.unwrap();
