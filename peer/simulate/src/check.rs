@@ -23,17 +23,17 @@ use easypeers_core::message::Signed;
 pub(crate) const ON: bool = cfg!(debug_assertions);
 
 /// Links above the limit that a core may count for a moment.
-const SLACK: usize = 2;
+const MAX_SURPLUS_LINKS: usize = 2;
 
-/// The mesh is at rest when this time has passed since the last disturbance of all of it.
-const REST: Time = 60 * SECOND;
+/// The mesh is at rest once this time has passed since the last disturbance of the whole mesh.
+const SETTLING_TIME: Time = 60 * SECOND;
 
 /// In a mesh at rest no peer stays below two links for longer.
-const LOCKED_OUT: Time = 30 * SECOND;
+const MAX_LOCKOUT_TIME: Time = 30 * SECOND;
 
 /// With more authors than this for each peer, hostile members are making them up. Peers then forget which
 /// neighbor has what, and may send a copy that is not needed.
-const AUTHORS_PER_PEER: usize = 4;
+const MAX_HONEST_AUTHORS_PER_PEER: usize = 4;
 
 /// One side of a connection: the connection and the number of the side.
 type Side = (u32, usize);
@@ -127,7 +127,7 @@ impl Checks {
         let id = message.id;
         let new = self.known.insert((side, id));
         self.authors.insert(message.origin);
-        let is_flooded = self.authors.len() > AUTHORS_PER_PEER * self.run.size.max(1);
+        let is_flooded = self.authors.len() > MAX_HONEST_AUTHORS_PER_PEER * self.run.size.max(1);
         let [a, b, c, d, ..] = *id.as_bytes();
         if self.asked.remove(&(side, id)) || self.asked_short.remove(&(side, [a, b, c, d])) {
             return Ok(());
@@ -242,7 +242,9 @@ impl Checks {
     /// A peer's turn is over.
     pub(crate) fn on_turn(&self, links: TurnLinks) -> Verdict {
         match () {
-            () if links.counted > self.run.max_peers + SLACK => Err("more links than allowed"),
+            () if links.counted > self.run.max_peers + MAX_SURPLUS_LINKS => {
+                Err("more links than allowed")
+            }
             () if links.counted != links.seen => Err("a link counted that was not seen coming up"),
             () if links.replaced > links.risen => Err("a link closed for one that is not up"),
             () => Ok(()),
@@ -251,7 +253,7 @@ impl Checks {
 
     /// A peer has had fewer than two links since then.
     pub(crate) fn on_low(&self, since: Time, now: Time) -> Verdict {
-        let until = since.max(self.disturbed + REST) + LOCKED_OUT;
+        let until = since.max(self.disturbed + SETTLING_TIME) + MAX_LOCKOUT_TIME;
         (until >= now)
             .then_some(())
             .ok_or("below two links for too long")
@@ -314,11 +316,11 @@ mod tests {
     fn a_peer_may_be_lonely_only_for_a_while() {
         let mut checks = Checks::default();
         checks.disturb(SECOND);
-        let rest = SECOND + REST + LOCKED_OUT;
+        let rest = SECOND + SETTLING_TIME + MAX_LOCKOUT_TIME;
         assert!(checks.on_low(0, rest).is_ok());
         assert!(checks.on_low(0, rest + 1).is_err());
-        assert!(checks.on_low(rest, rest + LOCKED_OUT).is_ok());
-        assert!(checks.on_low(rest, rest + LOCKED_OUT + 1).is_err());
+        assert!(checks.on_low(rest, rest + MAX_LOCKOUT_TIME).is_ok());
+        assert!(checks.on_low(rest, rest + MAX_LOCKOUT_TIME + 1).is_err());
     }
 
     #[test]

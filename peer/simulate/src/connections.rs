@@ -16,7 +16,7 @@ use crate::turn;
 use crate::world::World;
 
 /// The time from a neighbor's silent death to the suspicion of its connection.
-const SUSPECT: Time = 2_700 * MS;
+const SUSPECT_AFTER_SILENCE: Time = 2_700 * MS;
 
 /// Both descriptions of an answer are exchanged, and the connection opens.
 pub(crate) fn open(world: &mut World, answer: u32) {
@@ -99,7 +99,7 @@ pub(crate) fn abandon(world: &mut World, conn: u32, p: u32, silently: bool) {
     let side = far as u8;
     if silently {
         let suspect = Event::Suspect { conn, side };
-        world.queue.push(world.now + SUSPECT, suspect);
+        world.queue.push(world.now + SUSPECT_AFTER_SILENCE, suspect);
     } else {
         let closed = world.network.close_at(conn, far, world.now);
         world.queue.push(closed, Event::Closed { conn, side });
@@ -110,6 +110,6 @@ pub(crate) fn abandon(world: &mut World, conn: u32, p: u32, silently: bool) {
 pub(crate) fn sever(world: &mut World, conn: u32) {
     for side in [0, 1] {
         let suspect = Event::Suspect { conn, side };
-        world.queue.push(world.now + SUSPECT, suspect);
+        world.queue.push(world.now + SUSPECT_AFTER_SILENCE, suspect);
     }
 }

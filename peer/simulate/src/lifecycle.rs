@@ -15,7 +15,7 @@ use crate::turn;
 use crate::world::World;
 
 /// The time until the tracker, or a peer of it, learns that a connection to it is gone.
-const TRACKER_LOST: Time = 50 * MS;
+const TRACKER_LOSS_DELAY: Time = 50 * MS;
 
 /// A new peer starts. Returns its number.
 pub(crate) fn start(world: &mut World) -> u32 {
@@ -47,7 +47,9 @@ pub(crate) fn stop(world: &mut World, p: u32, silently: bool) {
     for c in node.links.all() {
         connections::abandon(world, *c, p, silently);
     }
-    world.queue.push(world.now + TRACKER_LOST, Event::Gone(p));
+    world
+        .queue
+        .push(world.now + TRACKER_LOSS_DELAY, Event::Gone(p));
 }
 
 /// The tracker stops, and all connections to it break. Or it starts again.
@@ -56,7 +58,9 @@ pub(crate) fn set_tracker(world: &mut World, up: bool) {
     world.checks.disturb(world.now);
     if !up {
         for p in world.peers.live() {
-            world.queue.push(world.now + TRACKER_LOST, Event::Lost(*p));
+            world
+                .queue
+                .push(world.now + TRACKER_LOSS_DELAY, Event::Lost(*p));
         }
     }
 }

@@ -16,11 +16,11 @@ use rand::rngs::StdRng;
 use crate::time::{EPOCH_MS, MS, Time};
 
 /// The bytes that an envelope adds to its payload, and those of them that are before it.
-pub(crate) const ENVELOPE: usize = 156;
-const BEFORE_PAYLOAD: usize = 92;
+pub(crate) const ENVELOPE_BYTES: usize = 156;
+const PAYLOAD_OFFSET: usize = 92;
 
 /// The time to check or make a signature.
-pub(crate) const VERIFY: Time = 50;
+pub(crate) const SIGNATURE_TIME: Time = 50;
 
 /// An author of messages.
 #[derive(Debug, Clone, Copy)]
@@ -64,8 +64,8 @@ impl Author {
 }
 
 fn envelope(rng: &mut StdRng, origin: PeerId, keys: PublicKeys, draft: &Draft<'_>) -> Signed {
-    let payload = BEFORE_PAYLOAD..BEFORE_PAYLOAD + draft.payload.len();
-    let mut bytes = vec![0; draft.payload.len() + ENVELOPE];
+    let payload = PAYLOAD_OFFSET..PAYLOAD_OFFSET + draft.payload.len();
+    let mut bytes = vec![0; draft.payload.len() + ENVELOPE_BYTES];
     bytes[payload.clone()].copy_from_slice(draft.payload);
     bytes[NONCE_AT..][..draft.nonce.len()].copy_from_slice(&draft.nonce);
     Signed {

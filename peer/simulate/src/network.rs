@@ -39,21 +39,21 @@ struct End {
 
 /// Small frames and bytes that a peer reads from one link in a second: the default limits of the crate
 /// `easypeers`.
-const FRAMES: Time = 1000;
-const BYTES: Time = 64 << 20;
+const MAX_FRAMES_PER_SECOND: Time = 1000;
+const MAX_BYTES_PER_SECOND: Time = 64 << 20;
 
 /// Broadcasts that count as one frame.
-const GOSSIP: Time = 5;
+const BROADCASTS_PER_FRAME: Time = 5;
 
 /// Larger frames count by their bytes only.
-const SMALL: u64 = 4 << 10;
+const MAX_SMALL_FRAME_BYTES: u64 = 4 << 10;
 
 /// After a pause, a peer reads at once what it otherwise reads in this time.
-const BURST: Time = 2 * SECOND;
+const READ_BURST_TIME: Time = 2 * SECOND;
 
 /// The outbox of a sender takes what the receiver reads in this time: 4,096 frames. Control frames have
 /// as much room of their own.
-const OUTBOX: Time = 4096 * SECOND / FRAMES;
+const MAX_OUTBOX_DELAY: Time = 4096 * SECOND / MAX_FRAMES_PER_SECOND;
 
 /// A connection: a data channel that is open, or was. It fits in one cache line.
 #[derive(Debug, Clone, Copy)]
@@ -96,16 +96,26 @@ impl Connection {
         let latency = self.latency;
         let end = &mut self.ends[side];
         let arrives = (frame.at + latency + extra).max(end.last);
-        let read = end.read.saturating_sub(BURST).max(arrives);
-        let outbox = if frame.may_drop { OUTBOX } else { 2 * OUTBOX };
+        let read = end.read.saturating_sub(READ_BURST_TIME).max(arrives);
+        let outbox = if frame.may_drop {
+            MAX_OUTBOX_DELAY
+        } else {
+            2 * MAX_OUTBOX_DELAY
+        };
         if read > arrives + outbox {
             return None;
         }
         end.last = arrives;
-        let takes = if frame.bytes <= SMALL {
-            SECOND / FRAMES / if frame.is_gossip { GOSSIP } else { 1 }
+        let takes = if frame.bytes <= MAX_SMALL_FRAME_BYTES {
+            SECOND
+                / MAX_FRAMES_PER_SECOND
+                / if frame.is_gossip {
+                    BROADCASTS_PER_FRAME
+                } else {
+                    1
+                }
         } else {
-            frame.bytes * SECOND / BYTES
+            frame.bytes * SECOND / MAX_BYTES_PER_SECOND
         };
         end.read = end.read.max(arrives) + takes;
         Some(read)
@@ -117,7 +127,7 @@ impl Connection {
         let end = &self.ends[side];
         (sent + self.latency)
             .max(end.last)
-            .max(end.read.saturating_sub(BURST))
+            .max(end.read.saturating_sub(READ_BURST_TIME))
     }
 }
 
@@ -402,7 +412,7 @@ impl Network {
         let arrives = now + connection.latency;
         other.stage == Stage::Admitted
             && self.reaches(peer, other.peer)
-            && other.read.saturating_sub(BURST) <= arrives
+            && other.read.saturating_sub(READ_BURST_TIME) <= arrives
     }
 
     /// What retransmission adds to the travel time of a frame.
@@ -526,9 +536,12 @@ mod tests {
             let sent = sent.filter(|sent| matches!(sent, Sent::Arrives { .. }));
             sent.count() as u64
         };
-        let pace = SECOND / FRAMES;
-        assert_eq!(passed(true), (BURST + OUTBOX) / pace + 1);
-        assert_eq!(passed(false), OUTBOX / pace);
+        let pace = SECOND / MAX_FRAMES_PER_SECOND;
+        assert_eq!(
+            passed(true),
+            (READ_BURST_TIME + MAX_OUTBOX_DELAY) / pace + 1
+        );
+        assert_eq!(passed(false), MAX_OUTBOX_DELAY / pace);
         assert_eq!(passed(true), 0);
     }
 
@@ -554,9 +567,9 @@ mod tests {
             count
         };
         // Two seconds' worth at once, then as much in each second.
-        let frames = 12 * FRAMES;
+        let frames = 12 * MAX_FRAMES_PER_SECOND;
         assert!((frames..frames + 10).contains(&passed(50, 0)));
-        let bytes = 12 * BYTES / (64 << 10);
+        let bytes = 12 * MAX_BYTES_PER_SECOND / (64 << 10);
         assert!((bytes..bytes + 10).contains(&passed(64 << 10, 60 * SECOND)));
     }
 

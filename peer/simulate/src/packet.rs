@@ -17,7 +17,7 @@ use crate::index::index;
 const SDP_BYTES: u64 = 700;
 
 /// Length, type and number before each frame, in bytes.
-const FRAME_HEADER: u64 = 6;
+const FRAME_HEADER_BYTES: u64 = 6;
 
 /// Whether a packet counts as control traffic: everything but messages and their chunks.
 pub(crate) fn is_control(packet: &Packet) -> bool {
@@ -105,7 +105,7 @@ impl Packets {
                 Frame::from(gossip).encode(&mut self.scratch);
             }
         }
-        self.scratch.len() as u64 + FRAME_HEADER + described
+        self.scratch.len() as u64 + FRAME_HEADER_BYTES + described
     }
 
     /// Stores a packet. [`Packets::set_receivers`] must follow.
@@ -171,7 +171,7 @@ mod tests {
     fn a_packet_reaches_each_receiver_once() {
         let mut packets = Packets::default();
         let packet = Packet::Frame(Pull { ids: Vec::new() }.into());
-        assert!(packets.frame_len(&packet) > FRAME_HEADER);
+        assert!(packets.frame_len(&packet) > FRAME_HEADER_BYTES);
         let parcel = packets.insert(packet);
         packets.set_receivers(parcel, 3);
         assert!(packets.arrive(parcel, true, |_| false).is_some());

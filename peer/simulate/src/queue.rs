@@ -12,13 +12,13 @@ use crate::index::index;
 use crate::time::Time;
 
 /// A bucket spans 2^10 microseconds.
-const WIDTH: u32 = 10;
+const BUCKET_WIDTH_BITS: u32 = 10;
 
 /// The ring spans 67 s.
-const BUCKETS: usize = 1 << 16;
+const BUCKET_COUNT: usize = 1 << 16;
 
 /// Events in a chunk.
-const CHUNK: usize = 16;
+const EVENTS_PER_CHUNK: usize = 16;
 
 #[derive(Debug, Clone, Copy)]
 struct Entry<T> {
@@ -83,7 +83,7 @@ impl<T: Copy> Queue<T> {
             current: Vec::new(),
             added: BinaryHeap::new(),
             bucket: 0,
-            ring: vec![None; BUCKETS],
+            ring: vec![None; BUCKET_COUNT],
             in_ring: 0,
             chunks: Vec::new(),
             free: None,
@@ -110,14 +110,14 @@ impl<T: Copy> Queue<T> {
     }
 
     fn place(&mut self, entry: Entry<T>) {
-        let bucket = entry.at >> WIDTH;
+        let bucket = entry.at >> BUCKET_WIDTH_BITS;
         if bucket <= self.bucket {
             self.added.push(Reverse(entry));
-        } else if bucket - self.bucket < BUCKETS as u64 {
+        } else if bucket - self.bucket < BUCKET_COUNT as u64 {
             self.in_ring += 1;
             let first = self.ring[slot(bucket)];
             if let Some(chunk) = first.map(|first| &mut self.chunks[first as usize])
-                && chunk.entries.len() < CHUNK
+                && chunk.entries.len() < EVENTS_PER_CHUNK
             {
                 chunk.entries.push(entry);
             } else {
@@ -132,7 +132,7 @@ impl<T: Copy> Queue<T> {
     fn chunk(&mut self, entry: Entry<T>, next: Option<u32>) -> u32 {
         let at = self.free.unwrap_or_else(|| {
             self.chunks.push(Chunk {
-                entries: Vec::with_capacity(CHUNK),
+                entries: Vec::with_capacity(EVENTS_PER_CHUNK),
                 next: None,
             });
             index(self.chunks.len() - 1)
@@ -158,11 +158,11 @@ impl<T: Copy> Queue<T> {
                 self.bucket += 1;
             } else {
                 let Reverse(next) = self.far.peek()?;
-                self.bucket = next.at >> WIDTH;
+                self.bucket = next.at >> BUCKET_WIDTH_BITS;
             }
             // The ring has moved on and has room for some of the far events.
             while let Some(Reverse(next)) = self.far.peek()
-                && (next.at >> WIDTH) < self.bucket + BUCKETS as u64
+                && (next.at >> BUCKET_WIDTH_BITS) < self.bucket + BUCKET_COUNT as u64
                 && let Some(Reverse(next)) = self.far.pop()
             {
                 self.place(next);
@@ -200,7 +200,7 @@ impl<T: Copy> Queue<T> {
 }
 
 const fn slot(bucket: u64) -> usize {
-    bucket as usize % BUCKETS
+    bucket as usize % BUCKET_COUNT
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::turn::{self, Turn};
 use crate::world::World;
 
 /// Events whose memory is fetched together.
-const AHEAD: usize = 32;
+const PREFETCHED_EVENTS: usize = 32;
 
 /// How far a run is.
 #[derive(Debug, Clone, Copy)]
@@ -64,7 +64,7 @@ impl Run {
         while let Some((at, event)) = self.world.queue.pop() {
             debug_assert!(at >= self.world.now, "time runs forward");
             self.world.now = at;
-            if self.events.is_multiple_of(AHEAD as u64) {
+            if self.events.is_multiple_of(PREFETCHED_EVENTS as u64) {
                 self.warm();
             }
             self.events += 1;
@@ -89,8 +89,8 @@ impl Run {
     /// the data of many events at once.
     fn warm(&self) {
         let world = &self.world;
-        let mut next = [(0, 0, None); AHEAD];
-        for (place, event) in next.iter_mut().zip(world.queue.ahead(AHEAD)) {
+        let mut next = [(0, 0, None); PREFETCHED_EVENTS];
+        for (place, event) in next.iter_mut().zip(world.queue.ahead(PREFETCHED_EVENTS)) {
             match event {
                 Event::Packet { conn, side, parcel } => {
                     let p = world.network.peer_at(conn, side.into());

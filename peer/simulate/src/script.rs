@@ -17,13 +17,13 @@ use crate::turn;
 use crate::world::World;
 
 /// Direct messages in a row to one receiver that has broadcast something.
-const WARM_FOR: u32 = 4;
+const MESSAGES_PER_WARM_RECEIVER: u32 = 4;
 
 /// A newcomer should have two links after this time.
-const WELCOME: Time = 5 * SECOND;
+const MAX_JOIN_TIME: Time = 5 * SECOND;
 
 /// The time between two moments of an attack.
-const ATTACK_EVERY: Time = 10 * MS;
+const ATTACK_INTERVAL: Time = 10 * MS;
 
 /// The steps of a scenario and the peers that they add.
 #[derive(Debug)]
@@ -241,7 +241,9 @@ impl Script {
         };
         let from = world.peers.random_member(&mut world.rng);
         let (to, new) = match world.directs.last_receiver() {
-            Some(last) if warm && !left.is_multiple_of(WARM_FOR) => (Some(last), false),
+            Some(last) if warm && !left.is_multiple_of(MESSAGES_PER_WARM_RECEIVER) => {
+                (Some(last), false)
+            }
             _ => (world.peers.random_member(&mut world.rng), warm),
         };
         if let (Some(from), Some(to)) = (from, to)
@@ -320,12 +322,12 @@ impl Script {
         let of_step = self.newcomers.iter().filter(|(of, _)| *of == step);
         for peer in of_step.map(|(_, p)| &world.peers[*p]) {
             // A peer that died or has only just joined says nothing.
-            if peer.alive && peer.born + WELCOME <= world.now {
+            if peer.alive && peer.born + MAX_JOIN_TIME <= world.now {
                 count += 1;
                 times.extend(peer.second_link.map(|at| to_seconds(at - peer.born)));
             }
         }
-        let limit = to_seconds(WELCOME);
+        let limit = to_seconds(MAX_JOIN_TIME);
         let soon = times.iter().filter(|time| **time <= limit).count();
         all.add(label, "newcomers", f64::from(count));
         let percent = |some: usize| 100.0 * float(some) / f64::from(count);
@@ -350,7 +352,7 @@ pub(crate) fn on_attack(world: &mut World) {
             turn::take(world, p, |turn| turn.attack());
         }
     }
-    world.queue.push(world.now + ATTACK_EVERY, Event::Attack);
+    world.queue.push(world.now + ATTACK_INTERVAL, Event::Attack);
 }
 
 /// Stops a random part of the living peers.

@@ -19,7 +19,7 @@ use easypeers_proto::PeerId;
 use crate::check::{self, TurnLinks};
 use crate::event::Event;
 use crate::measure::Costs;
-use crate::message::VERIFY;
+use crate::message::SIGNATURE_TIME;
 use crate::network::Stage;
 use crate::node::Node;
 use crate::peers::Peer;
@@ -27,10 +27,10 @@ use crate::time::{MS, SECOND, Time};
 use crate::world::World;
 
 /// The time within which a connection must open and finish its handshakes.
-const OPEN: Time = 25 * SECOND;
+const OPEN_TIMEOUT: Time = 25 * SECOND;
 
 /// The time to gather candidates and make a description.
-const GATHER: Time = 50 * MS;
+const GATHERING_TIME: Time = 50 * MS;
 
 /// One peer's turn.
 pub(crate) struct Turn<'a> {

@@ -10,8 +10,8 @@ use super::{Attack, Target};
 use crate::message::Author;
 use crate::packet::Packet;
 
-/// Bytes of each payload. Hostile members know their own by them.
-pub(super) const PAYLOAD: usize = 32;
+/// The size of each payload, by which hostile members recognise their own messages.
+pub(super) const PAYLOAD_BYTES: usize = 32;
 
 #[derive(Debug)]
 pub(super) struct Authors;
@@ -30,6 +30,6 @@ pub(super) fn broadcast(target: &Target, rng: &mut StdRng) -> Packet {
         hops: rng.random_range(1..=3),
         pushed: Pushed::Flood,
         has: Vec::new(),
-        message: author.sign(rng, Kind::Broadcast, &[0; PAYLOAD], 1, target.now),
+        message: author.sign(rng, Kind::Broadcast, &[0; PAYLOAD_BYTES], 1, target.now),
     }
 }

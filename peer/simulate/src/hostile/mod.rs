@@ -38,7 +38,7 @@ use crate::time::{SECOND, Time, to_seconds};
 
 /// By then the mesh should have let the hostile members go. One that is cut off finds others, which cannot know it yet
 /// and need a few seconds.
-const CUT: Time = 30 * SECOND;
+const EXPULSION_TIME: Time = 30 * SECOND;
 
 /// The attacks by name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -281,7 +281,10 @@ impl Attackers {
         for (name, value) in [
             ("links", float(links().count())),
             ("longest_link_s", held_since(began)),
-            ("longest_link_after_30s_s", held_since(began + CUT)),
+            (
+                "longest_link_after_30s_s",
+                held_since(began + EXPULSION_TIME),
+            ),
         ] {
             all.add("attack", name, value);
         }

@@ -18,11 +18,11 @@ use crate::packet::Packet;
 use crate::time::{SECOND, Time, from_seconds};
 
 /// Offers in a row, and the time to the next ones. By then a neighbor has given up the connections.
-const OFFERS: u32 = 3;
-const ROUND: Time = 25 * SECOND;
+const OFFERS_PER_ROUND: u32 = 3;
+const ROUND_INTERVAL: Time = 25 * SECOND;
 
 /// The part of what a link may cost that is used.
-const USED: f32 = 0.9;
+const USED_BUDGET_SHARE: f32 = 0.9;
 
 /// What was sent along one link.
 #[derive(Debug, Default)]
@@ -49,11 +49,11 @@ impl Attack for Patient {
             return None;
         }
         if target.now >= pace.next_round {
-            pace.next_round = target.now + ROUND;
-            pace.offers = OFFERS;
+            pace.next_round = target.now + ROUND_INTERVAL;
+            pace.offers = OFFERS_PER_ROUND;
         }
         let frame = pace.frame(target, rng);
-        let wait = cost(&frame) / (PER_LINK.per_second * USED);
+        let wait = cost(&frame) / (PER_LINK.per_second * USED_BUDGET_SHARE);
         pace.next = target.now + from_seconds(wait.into());
         Some(Packet::Frame(frame))
     }

@@ -16,10 +16,10 @@ use crate::packet::Packet;
 use std::sync::Arc;
 
 /// Messages that wait to be asked for, on all links together.
-const OFFERED: usize = 4096;
+const MAX_OFFERED_MESSAGES: usize = 4096;
 
 /// Every sixteenth frame is a PULL.
-const PULLS: u64 = 16;
+const FRAMES_PER_PULL: u64 = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct Pulls {
@@ -35,7 +35,10 @@ pub(super) struct Pulls {
 impl Attack for Pulls {
     fn next(&mut self, target: &Target, rng: &mut StdRng) -> Option<Packet> {
         self.sent += 1;
-        if let Some(id) = self.heard.filter(|_| self.sent.is_multiple_of(PULLS)) {
+        if let Some(id) = self
+            .heard
+            .filter(|_| self.sent.is_multiple_of(FRAMES_PER_PULL))
+        {
             let ids = vec![id; MAX_MESSAGES];
             return Some(Packet::Frame(Pull { ids }.into()));
         }
@@ -48,7 +51,7 @@ impl Attack for Pulls {
                 message,
             });
         }
-        if self.offered.len() >= OFFERED {
+        if self.offered.len() >= MAX_OFFERED_MESSAGES {
             self.offered.clear();
         }
         let ids = (0..MAX_MESSAGES).map(|_| {

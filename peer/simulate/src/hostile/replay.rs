@@ -16,13 +16,13 @@ use super::{Attack, Target, any_message, any_peer};
 use crate::packet::Packet;
 
 /// Broadcasts and sealed messages that are kept.
-const KEPT: usize = 64;
+const MAX_RECORDED_MESSAGES: usize = 64;
 
 /// How often a frame is a replay. The frames in between fill memories.
-const REPLAYS: u32 = 8;
+const FRAMES_PER_REPLAY: u32 = 8;
 
-/// Bytes of each sealed message that nobody can open. Hostile members know their own by them.
-const JUNK: usize = 100;
+/// The size of each undecryptable direct message, by which hostile members recognise their own.
+const JUNK_BYTES: usize = 100;
 
 #[derive(Debug, Default)]
 pub(super) struct Replays {
@@ -32,7 +32,7 @@ pub(super) struct Replays {
 
 impl Attack for Replays {
     fn next(&mut self, target: &Target, rng: &mut StdRng) -> Option<Packet> {
-        let again = rng.random_ratio(1, REPLAYS);
+        let again = rng.random_ratio(1, FRAMES_PER_REPLAY);
         if rng.random() {
             let old = self.broadcasts.iter().choose(rng).filter(|_| again);
             return Some(old.map_or_else(|| broadcast(target, rng), repeat));
@@ -54,10 +54,10 @@ impl Attack for Replays {
 
     fn hear(&mut self, _: u32, packet: &Packet) -> bool {
         match packet {
-            Packet::Gossip { message, .. } if message.payload.len() != authors::PAYLOAD => {
+            Packet::Gossip { message, .. } if message.payload.len() != authors::PAYLOAD_BYTES => {
                 keep(&mut self.broadcasts, message);
             }
-            Packet::Frame(Frame::Route(route)) if route.sealed.body.len() != JUNK => {
+            Packet::Frame(Frame::Route(route)) if route.sealed.body.len() != JUNK_BYTES => {
                 keep(&mut self.sealed, &route.sealed);
             }
             _ => {}
@@ -80,13 +80,13 @@ fn junk(to: PeerId, rng: &mut StdRng) -> Arc<Sealed> {
         id: any_message(rng),
         from: any_peer(rng),
         to,
-        body: [0; JUNK].into(),
+        body: [0; JUNK_BYTES].into(),
     })
 }
 
 /// Keeps the first ones: the older they are, the sooner they are forgotten elsewhere.
 fn keep<T>(kept: &mut VecDeque<Arc<T>>, new: &Arc<T>) {
-    if kept.len() < KEPT {
+    if kept.len() < MAX_RECORDED_MESSAGES {
         kept.push_back(Arc::clone(new));
     }
 }

@@ -9,7 +9,7 @@ use super::{Attack, Target, any_message, any_peer};
 use crate::packet::Packet;
 
 /// Hops after which a walk ends.
-const WALK: u8 = 16;
+const MAX_WALK_HOPS: u8 = 16;
 
 #[derive(Debug)]
 pub(super) struct Requests;
@@ -25,7 +25,7 @@ impl Attack for Requests {
         let request = LinkRequest {
             id: any_message(rng),
             from: any_peer(rng),
-            hops: rng.random_range(0..WALK),
+            hops: rng.random_range(0..MAX_WALK_HOPS),
             purpose,
             missing: 6,
             target: goal,

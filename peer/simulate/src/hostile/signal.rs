@@ -11,10 +11,10 @@ use super::{Attack, Target, any_message, any_peer};
 use crate::packet::Packet;
 
 /// Offers for each walk that came by: as many as its way passes on.
-const OFFERS: usize = 10;
+const OFFERS_PER_WALK: usize = 10;
 
 /// Walks remembered.
-const WALKS: usize = 64;
+const MAX_REMEMBERED_WALKS: usize = 64;
 
 /// A walk that came by.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ impl Attack for Signals {
             Some((at, walk)) => {
                 let found = (walk.id, walk.walker);
                 walk.offers += 1;
-                if walk.offers >= OFFERS {
+                if walk.offers >= OFFERS_PER_WALK {
                     self.walks.remove(at);
                 }
                 found
@@ -57,7 +57,7 @@ impl Attack for Signals {
 
     fn hear(&mut self, conn: u32, packet: &Packet) -> bool {
         if let Packet::Frame(Frame::LinkRequest(request)) = packet {
-            self.walks.truncate(WALKS - 1);
+            self.walks.truncate(MAX_REMEMBERED_WALKS - 1);
             self.walks.push_front(Walk {
                 conn,
                 id: request.id,

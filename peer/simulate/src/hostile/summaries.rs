@@ -12,9 +12,9 @@ use crate::packet::Packet;
 use crate::time::{MS, Time};
 
 /// With these, a link costs about three quarters of what a neighbor allows.
-const EVERY: Time = 50 * MS;
-const REAL: usize = 20;
-const IDS: usize = 400;
+const SUMMARY_INTERVAL: Time = 50 * MS;
+const MAX_REAL_IDS: usize = 20;
+const IDS_PER_SUMMARY: usize = 400;
 
 #[derive(Debug, Default)]
 pub(super) struct Summaries {
@@ -28,10 +28,10 @@ impl Attack for Summaries {
     fn next(&mut self, target: &Target, rng: &mut StdRng) -> Option<Packet> {
         let due = self.due.entry(target.conn).or_default();
         (*due <= target.now).then(|| {
-            *due = target.now + EVERY;
+            *due = target.now + SUMMARY_INTERVAL;
             let (mut ids, asks) = (Vec::from(self.heard.clone()), rng.random_ratio(1, 4));
             if !asks {
-                ids.resize_with(IDS, || rng.random());
+                ids.resize_with(IDS_PER_SUMMARY, || rng.random());
             }
             Packet::Addition(Summary::new(ids, asks).into())
         })
@@ -39,7 +39,7 @@ impl Attack for Summaries {
 
     fn hear(&mut self, _: u32, packet: &Packet) -> bool {
         if let Packet::Gossip { message, .. } = packet {
-            self.heard.truncate(REAL - 1);
+            self.heard.truncate(MAX_REAL_IDS - 1);
             let [a, b, c, d, ..] = *message.id.as_bytes();
             self.heard.push_front([a, b, c, d]);
         }

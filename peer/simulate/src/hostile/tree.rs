@@ -12,10 +12,10 @@ use crate::packet::Packet;
 use crate::time::{EPOCH_MS, MS, Time};
 
 /// As often as an honest member may send TREE.
-const EVERY: Time = 100 * MS;
+const TREE_INTERVAL: Time = 100 * MS;
 
 /// The root that wins within its generation.
-const LOWEST: Prefix = [0; 4];
+const LOWEST_ROOT: Prefix = [0; 4];
 
 type Lie = fn(&Target, &mut StdRng) -> Tree;
 
@@ -37,7 +37,7 @@ impl Attack for Places {
     fn next(&mut self, target: &Target, rng: &mut StdRng) -> Option<Packet> {
         let due = self.due.entry(target.conn).or_default();
         (*due <= target.now).then(|| {
-            *due = target.now + EVERY;
+            *due = target.now + TREE_INTERVAL;
             Packet::Addition((self.lie)(target, rng).into())
         })
     }
@@ -54,18 +54,18 @@ fn prefix(peer: PeerId) -> Prefix {
 
 /// No place can win against this one.
 pub(super) fn highest(target: &Target, _: &mut StdRng) -> Tree {
-    Tree::new(u64::MAX, 0, vec![LOWEST, prefix(target.me.id)])
+    Tree::new(u64::MAX, 0, vec![LOWEST_ROOT, prefix(target.me.id)])
 }
 
 /// Always the highest generation that members believe.
 pub(super) fn generations(target: &Target, _: &mut StdRng) -> Tree {
-    let path = vec![LOWEST, prefix(target.me.id)];
+    let path = vec![LOWEST_ROOT, prefix(target.me.id)];
     Tree::new(EPOCH_MS + target.now / MS, 0, path)
 }
 
 /// The longest paths, through an honest member and invented ones, at the lowest and the highest cost.
 pub(super) fn paths(target: &Target, rng: &mut StdRng) -> Tree {
-    let mut path = vec![LOWEST];
+    let mut path = vec![LOWEST_ROOT];
     path.resize_with(Tree::MAX_PATH - 2, || rng.random());
     path.extend([target.member, target.me.id].map(prefix));
     Tree::new(EPOCH_MS, if rng.random() { 0 } else { u32::MAX }, path)

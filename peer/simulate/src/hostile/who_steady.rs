@@ -11,7 +11,7 @@ use crate::packet::Packet;
 use crate::time::{SECOND, Time};
 
 /// Between two questions along one link.
-const PAUSE: Time = SECOND / 5;
+const QUESTION_INTERVAL: Time = SECOND / 5;
 
 #[derive(Debug, Default)]
 pub(super) struct SteadyQuestions {
@@ -25,7 +25,7 @@ impl Attack for SteadyQuestions {
         if target.now < *due {
             return None;
         }
-        *due += PAUSE;
+        *due += QUESTION_INTERVAL;
         Questions.next(target, rng)
     }
 }

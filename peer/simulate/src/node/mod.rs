@@ -29,7 +29,7 @@ pub(crate) use links::Links;
 use packing::Packing;
 pub(crate) use tracker_client::{Due, TrackerClient};
 
-use crate::message::{Signatures, VERIFY};
+use crate::message::{SIGNATURE_TIME, Signatures};
 use crate::time::{EPOCH_MS, MS, Time, from_duration, to_duration};
 
 /// The tracker, as the cores name it.
@@ -156,7 +156,7 @@ impl Node {
         loop {
             let output = self.peer.poll_output(&self.tab);
             if self.unpaid.load(Ordering::Relaxed) > 0 {
-                self.clock += VERIFY * self.unpaid.swap(0, Ordering::Relaxed);
+                self.clock += SIGNATURE_TIME * self.unpaid.swap(0, Ordering::Relaxed);
             }
             if output.is_some() {
                 return output;

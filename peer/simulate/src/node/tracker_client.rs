@@ -11,13 +11,13 @@ use rand::rngs::StdRng;
 use crate::time::{SECOND, Time, from_duration, to_duration};
 
 /// The interval that the tracker asks for.
-const INTERVAL: Time = 120 * SECOND;
+const TRACKER_ANNOUNCE_INTERVAL: Time = 120 * SECOND;
 
 /// The interval that the peer asks for: the default of its options.
-const OWN_INTERVAL: Time = 30 * SECOND;
+const OWN_ANNOUNCE_INTERVAL: Time = 30 * SECOND;
 
 /// A connection that lasted longer was a good one, and the next attempt does not wait long.
-const GOOD: Time = 30 * SECOND;
+const STABLE_CONNECTION_AGE: Time = 30 * SECOND;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
@@ -51,7 +51,7 @@ pub(crate) struct TrackerClient {
 impl TrackerClient {
     pub(crate) fn new() -> Self {
         Self {
-            schedule: Schedule::new(to_duration(OWN_INTERVAL), Deficit::Alone),
+            schedule: Schedule::new(to_duration(OWN_ANNOUNCE_INTERVAL), Deficit::Alone),
             backoff: Backoff::default(),
             state: State::Down { retry: 0 },
         }
@@ -102,7 +102,7 @@ impl TrackerClient {
         let State::Up { since } = self.state else {
             return false;
         };
-        if now > since + GOOD {
+        if now > since + STABLE_CONNECTION_AGE {
             self.backoff.reset();
         }
         true
@@ -125,7 +125,8 @@ impl TrackerClient {
 
     /// The tracker has replied to an announce.
     pub(crate) fn on_interval(&mut self) {
-        self.schedule.interval(to_duration(INTERVAL));
+        self.schedule
+            .interval(to_duration(TRACKER_ANNOUNCE_INTERVAL));
     }
 
     pub(crate) fn set_deficit(&mut self, deficit: Deficit, now: Mono, rng: &mut StdRng) {

@@ -2,7 +2,7 @@
 
 use easypeers_core::signal;
 
-use super::{GATHER, OPEN, Turn};
+use super::{GATHERING_TIME, OPEN_TIMEOUT, Turn};
 use crate::event::Event;
 use crate::measure::Costs;
 use crate::network::Network;
@@ -14,7 +14,7 @@ impl Turn<'_> {
             Output::MakeOffer { attempt } => {
                 self.count(Costs::connection);
                 let offer = self.world.exchanges.offer(self.p, attempt);
-                let at = self.node.clock() + GATHER;
+                let at = self.node.clock() + GATHERING_TIME;
                 self.world.queue.push(at, Event::OfferMade(offer));
             }
             Output::Announce { offers, .. } => {
@@ -38,7 +38,9 @@ impl Turn<'_> {
                     let ice = Network::ice(&mut world.rng);
                     world.queue.push(now + ice, Event::Open(answer));
                 }
-                world.queue.push(now + OPEN, Event::OfferDue(answer));
+                world
+                    .queue
+                    .push(now + OPEN_TIMEOUT, Event::OfferDue(answer));
             }
             Output::MakeAnswer { attempt, sdp, .. } => {
                 self.count(Costs::connection);
@@ -46,7 +48,7 @@ impl Turn<'_> {
                     return self.signal(Input::AnswerFailed { attempt });
                 };
                 let answer = self.world.exchanges.answer(offer, self.p, attempt);
-                let at = self.node.clock() + GATHER;
+                let at = self.node.clock() + GATHERING_TIME;
                 self.world.queue.push(at, Event::AnswerMade(answer));
             }
             Output::SendAnswer { sdp, .. } => {
@@ -69,7 +71,7 @@ impl Turn<'_> {
 
     pub(crate) fn on_answer_made(&mut self, answer: u32) {
         let attempt = self.world.exchanges.answered(answer).attempt;
-        let due = self.node.clock() + OPEN;
+        let due = self.node.clock() + OPEN_TIMEOUT;
         self.world.queue.push(due, Event::AnswerDue(answer));
         let sdp = answer.to_string();
         self.signal(signal::Input::AnswerMade { attempt, sdp });

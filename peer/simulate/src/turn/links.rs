@@ -3,7 +3,7 @@
 use easypeers_core::mesh::{self, Goodbye, LinkId, Reason};
 use easypeers_core::signal;
 
-use super::{OPEN, Turn, VERIFY};
+use super::{OPEN_TIMEOUT, SIGNATURE_TIME, Turn};
 use crate::check;
 use crate::event::Event;
 use crate::index::index;
@@ -23,7 +23,10 @@ impl Turn<'_> {
             // The other side died meanwhile, and its proof never arrives.
             let side = side as u8;
             let closed = Event::Closed { conn: c, side };
-            return self.world.queue.push(self.node.clock() + OPEN, closed);
+            return self
+                .world
+                .queue
+                .push(self.node.clock() + OPEN_TIMEOUT, closed);
         }
         network.admit(c, side);
         let token = network.token(c);
@@ -35,7 +38,7 @@ impl Turn<'_> {
             offered: side == 0,
             token,
         };
-        self.node.work(2 * VERIFY);
+        self.node.work(2 * SIGNATURE_TIME);
         self.mesh(input);
     }
 

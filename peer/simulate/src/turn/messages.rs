@@ -9,17 +9,17 @@ use easypeers_core::peer::{Answer, Call};
 use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::wire::frame::Pushed;
 
-use super::{Turn, VERIFY};
+use super::{SIGNATURE_TIME, Turn};
 use crate::check;
 use crate::packet::Packet;
 
 /// Added to the number of a broadcast to name its call. The call of a direct message is its number.
-const BROADCAST: u64 = 1 << 32;
+const BROADCAST_CALL_OFFSET: u64 = 1 << 32;
 
 impl Turn<'_> {
     /// Broadcasts this many bytes. `followed` is its number among the broadcasts that are measured.
     pub(crate) fn publish(&mut self, size: usize, followed: Option<u32>) {
-        let call = Call(BROADCAST + u64::from(followed.unwrap_or(u32::MAX)));
+        let call = Call(BROADCAST_CALL_OFFSET + u64::from(followed.unwrap_or(u32::MAX)));
         let data = (Content::Binary, vec![0; size].into());
         (self.node.peer).broadcast(self.node.clocks(), None, data, None, call);
     }
@@ -52,7 +52,7 @@ impl Turn<'_> {
             self.world.peers[planned.to].id,
             (Content::Binary, data.into()),
         );
-        self.node.work(2 * VERIFY);
+        self.node.work(2 * SIGNATURE_TIME);
         self.node.directs.push((to, direct));
         (self.node.peer).send_to(self.node.clocks(), to, data, Call(direct.into()));
     }
@@ -81,7 +81,7 @@ impl Turn<'_> {
     }
 
     pub(super) fn on_direct(&mut self, message: &Delivery) {
-        self.node.work(2 * VERIFY);
+        self.node.work(2 * SIGNATURE_TIME);
         let number = message.payload.as_bytes().first_chunk();
         let direct = number.map_or(u32::MAX, |number| u32::from_be_bytes(*number));
         let (directs, at) = (&mut self.world.directs, self.node.clock());

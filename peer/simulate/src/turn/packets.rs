@@ -6,7 +6,7 @@ use easypeers_core::message::Class;
 use easypeers_core::peer;
 use easypeers_proto::wire::frame::{Addition, Capabilities, Frame};
 
-use super::{Turn, VERIFY};
+use super::{SIGNATURE_TIME, Turn};
 use crate::check;
 use crate::event::Event;
 use crate::index::index;
@@ -202,7 +202,7 @@ impl Turn<'_> {
                     message,
                 };
                 if !(self.node.peer.mesh()).may_defer_check(self.node.now(), &arrival) {
-                    self.node.work(VERIFY);
+                    self.node.work(SIGNATURE_TIME);
                     self.count(Costs::verification);
                 }
                 Input::Gossip(arrival)
