@@ -4,15 +4,15 @@
 /// An acknowledgement that takes this many seconds longer than the fastest one has waited in a queue.
 const QUEUEING_THRESHOLD_SECS: f32 = 0.05;
 
-/// A window of `LEAST` to `MOST` bytes.
+/// A window of `MIN_SIZE` to `MAX_SIZE` bytes.
 #[derive(Debug)]
-pub struct Vegas<const LEAST: usize, const MOST: usize> {
+pub struct Vegas<const MIN_SIZE: usize, const MAX_SIZE: usize> {
     size: usize,
     /// The shortest time to an acknowledgement, in seconds.
     fastest: f32,
 }
 
-impl<const LEAST: usize, const MOST: usize> Vegas<LEAST, MOST> {
+impl<const MIN_SIZE: usize, const MAX_SIZE: usize> Vegas<MIN_SIZE, MAX_SIZE> {
     #[must_use]
     pub const fn new(size: usize) -> Self {
         let fastest = f32::INFINITY;
@@ -26,20 +26,20 @@ impl<const LEAST: usize, const MOST: usize> Vegas<LEAST, MOST> {
 
     /// Goes back to the smallest window.
     pub const fn shrink(&mut self) {
-        self.size = LEAST;
+        self.size = MIN_SIZE;
     }
 
     /// `bytes` were acknowledged after `took` seconds. In a round trip, a window that `was_used` grows or shrinks by half.
     pub fn on_ack(&mut self, bytes: usize, took: f32, was_used: bool) {
         self.fastest = self.fastest.min(took);
         if took > self.fastest + QUEUEING_THRESHOLD_SECS {
-            self.size = LEAST.max(self.size.saturating_sub(bytes / 2));
-            if self.size == LEAST {
+            self.size = MIN_SIZE.max(self.size.saturating_sub(bytes / 2));
+            if self.size == MIN_SIZE {
                 // So few bytes can hardly be the cause. The path may have become longer.
                 self.fastest += QUEUEING_THRESHOLD_SECS / 16.0;
             }
         } else if was_used {
-            self.size = MOST.min(self.size.saturating_add(bytes / 2));
+            self.size = MAX_SIZE.min(self.size.saturating_add(bytes / 2));
         }
     }
 }
