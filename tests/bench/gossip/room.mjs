@@ -73,8 +73,8 @@ export async function measure ({ library, programs, peers, rates, signal, seed }
     const [empty, addresses] = [memoryMiB(workers), []]
     for (let at = 0; at < peers; at++) {
       const contacts = new Set()
-      while (contacts.size < Math.min(at, 6)) contacts.add(addresses[random(at)])
-      addresses.push(await workers[at % PROCESSES].ask(['add', ...contacts].join(' ')))
+      while (contacts.size < Math.min(at, 6)) contacts.add(random(at))
+      addresses.push(await workers[at % PROCESSES].ask(['add', ...Array.from(contacts, it => addresses[it])].join(' ')))
       await delay(100)
     }
     await delay(150 * Math.max(peers, 100))
