@@ -336,7 +336,7 @@ impl Broadcast {
                 let load = (
                     has_surge,
                     self.traffic.is_busy(now),
-                    self.traffic.delay(now),
+                    self.time_in_flight(now, neighbors),
                 );
                 let (cache, out) = (&mut self.cache, &mut self.out);
                 (self.digests).on_timeout(clocks, neighbors, cache, load, out);

@@ -270,6 +270,18 @@ impl Broadcast {
         self.additions.append(&mut additions);
     }
 
+    /// How long overload or slow links may keep a broadcast on its way. Digests leave out the messages of that time.
+    pub(super) fn time_in_flight(&self, now: Mono, neighbors: &Neighbors) -> Duration {
+        let hops = neighbors
+            .mesh_links()
+            .map(|(id, _)| self.tree.distance(id))
+            .max();
+        let hops = hops.unwrap_or(0).min(MAX_AWAITED_HOPS) as u32;
+        self.traffic
+            .delay(now)
+            .max(neighbors.median_round_trip() * hops * 3 / 4)
+    }
+
     /// How long to wait for a message that this neighbour has announced. `missing` is the number of messages that
     /// we lack.
     fn timeouts(&self, now: Mono, neighbors: &Neighbors, link: LinkId, missing: usize) -> Timeouts {
