@@ -183,7 +183,9 @@ impl AeadCipher for CheckedCipher {
         let stored = self.packets.check(text);
         let has_room = stored.is_some_and(|bytes| self.setup.intake.has_room_for(bytes));
         if has_room {
-            self.setup.heartbeat.sctp().on_received(text);
+            let mut timers = self.setup.heartbeat.sctp();
+            timers.hasten_sack(text);
+            timers.on_received(text);
             Ok(())
         } else {
             Err(CryptoError::AuthenticationFailed)

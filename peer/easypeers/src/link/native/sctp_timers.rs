@@ -2,6 +2,8 @@
 //!
 //! The stack asks to be woken every 200 ms for ICE, which hides its other timers. On an open connection SCTP has only two: it delays
 //! an acknowledgement (SACK), and it sends data again. Neither runs once a SACK has covered the last data of its direction.
+//!
+//! The delay lets one SACK cover two packets. On a quiet link no second one comes, so the delay only costs a wake-up, and we cancel it.
 
 use std::time::Duration;
 
@@ -10,7 +12,14 @@ use tokio::time::Instant;
 /// The shortest time after which SCTP sends data again (RFC 9260, section 16).
 pub(super) const MIN_RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How long the stack delays a SACK.
+const SACK_DELAY: Duration = Duration::from_millis(200);
+
 const HEADER_LEN: usize = 12;
+const CHECKSUM: std::ops::Range<usize> = 8..HEADER_LEN;
+
+/// The flag of a DATA chunk that asks for a SACK at once (RFC 9260, section 3.3.1).
+const IMMEDIATE: u8 = 8;
 
 /// Types of chunks. The value of each begins with a sequence number (TSN).
 const DATA: u8 = 0;
@@ -28,6 +37,7 @@ struct InFlight {
 pub(super) struct SctpTimers {
     sent: Option<InFlight>,
     received: Option<InFlight>,
+    last_arrival: Option<Instant>,
 }
 
 impl SctpTimers {
@@ -37,6 +47,25 @@ impl SctpTimers {
 
     pub(super) fn on_received(&mut self, packet: &[u8]) {
         follow(packet, &mut self.received, &mut self.sent);
+    }
+
+    /// Makes the stack acknowledge a received packet at once, if it has the first data after a pause.
+    pub(super) fn hasten_sack(&mut self, packet: &mut [u8]) {
+        let Some([DATA, flags, ..]) = packet.get_mut(HEADER_LEN..) else {
+            return;
+        };
+        let now = Instant::now();
+        if self
+            .last_arrival
+            .replace(now)
+            .is_none_or(|at| now >= at + SACK_DELAY)
+        {
+            *flags |= IMMEDIATE;
+            // DTLS has authenticated the packet, so the new checksum hides no damage.
+            packet[CHECKSUM].fill(0);
+            let checksum = crc32c::crc32c(packet);
+            packet[CHECKSUM].copy_from_slice(&checksum.to_le_bytes());
+        }
     }
 
     /// No timer of SCTP is due before this time, which may be in the past. `None` if no timer runs.
@@ -85,6 +114,22 @@ pub(super) mod tests {
 
     pub(crate) fn sack(number: u32) -> Vec<u8> {
         packet(&[(SACK, number)])
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_first_data_after_a_pause_is_acknowledged_at_once() {
+        let mut timers = SctpTimers::default();
+        for (pause_ms, mut packet, flags) in [
+            (0, data(1), IMMEDIATE),
+            (150, data(2), 0),
+            (150, data(3), 0),
+            (300, sack(1), 0),
+            (0, data(4), IMMEDIATE),
+        ] {
+            tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+            timers.hasten_sack(&mut packet);
+            assert_eq!(packet[HEADER_LEN + 1], flags);
+        }
     }
 
     #[tokio::test(start_paused = true)]
