@@ -257,7 +257,13 @@ impl Broadcast {
         while let Some(link) = self.grafts.next_ended(now) {
             self.prune(link);
         }
-        if let Some(due) = self.announcements.deadline().filter(|due| *due <= now) {
+        // If the timer of a pull is late, the message may only be waiting to be read.
+        let timers = self
+            .announcements
+            .deadline()
+            .into_iter()
+            .chain(self.missing.deadline());
+        if let Some(due) = timers.min().filter(|due| *due <= now) {
             self.traffic.note_timer(now, due, self.missing.len());
         }
         (self.announcements).send(now, |_| false, &mut self.out, &mut self.additions);

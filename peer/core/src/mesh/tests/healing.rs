@@ -6,7 +6,7 @@ use std::time::Duration;
 use easypeers_proto::wire::frame::Summary;
 
 use crate::mesh::Input;
-use crate::peer::world::{Arrival, SECOND, World};
+use crate::peer::world::{Arrival, Costs, SECOND, World};
 use crate::peer::{Outgoing, Output};
 
 const MEMBERS: usize = 100;
@@ -33,6 +33,7 @@ struct Figures {
     percentile_99: Duration,
     /// For each delivery.
     copies: f64,
+    pulled: f64,
     frames: f64,
 }
 
@@ -40,7 +41,7 @@ struct Figures {
 fn talk(world: &mut World, rate: u32, mut at_each_message: impl FnMut(&mut World)) -> Figures {
     let (members, start, count) = (world.awake(), world.now, 10 * rate as usize);
     let (mut sent, mut latencies) = (BTreeMap::new(), Vec::new());
-    (world.costs.copies, world.costs.frames) = (0, 0);
+    world.costs = Costs::default();
     while latencies.len() < count * (members.len() - 1) {
         assert!(world.now < start + 120 * SECOND, "deliveries are missing");
         if sent.len() < count && world.now >= start + SECOND * sent.len() as u32 / rate {
@@ -60,6 +61,7 @@ fn talk(world: &mut World, rate: u32, mut at_each_message: impl FnMut(&mut World
         median: latencies[latencies.len() / 2],
         percentile_99: latencies[latencies.len() * 99 / 100],
         copies: world.costs.copies as f64 / latencies.len() as f64,
+        pulled: world.costs.pulled as f64 / latencies.len() as f64,
         frames: world.costs.frames as f64 / latencies.len() as f64,
     };
     println!("{} members, {rate} a second: {figures:.2?}", members.len());
@@ -95,7 +97,7 @@ fn a_quiet_room_sends_one_copy_and_gets_around_a_crash_too() {
 #[test]
 fn slow_links_are_not_taken_for_a_broken_tree() {
     let [before, _] = crash(1, Some(Duration::from_millis(1600)), 10);
-    assert!(before.copies < 1.3);
+    assert!(before.pulled < 0.05);
 }
 
 #[test]
