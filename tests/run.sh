@@ -228,6 +228,7 @@ step_build() {
 
 step_format() {
   part cargo fmt --all --check
+  part rustfmt --edition 2024 --check tests/bench/gossip/src/main.rs
   can_run 'shell scripts' shellcheck || return 0
   local scripts
   mapfile -t scripts < <(find deploy peer tests -name node_modules -prune -o -name target -prune -o -path tests/bench/load -prune -o -name '*.sh' -print)

@@ -7,7 +7,7 @@ import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { channels, documents } from './rows/apps.mjs'
-import { room, rowOf } from './rows/busy.mjs'
+import { crash, room, rowOf } from './rows/busy.mjs'
 import { chart } from './rows/chart.mjs'
 import { native, node } from './rows/processes.mjs'
 import { median, pair, serve } from './rows/rooms.mjs'
@@ -22,6 +22,7 @@ const SCENES = [
   { rows: ['latest8'], measure: room(8, [30], undefined, { latest: true }) },
   { rows: ['room20'], measure: room(20, RATES, [30, 40, 60]), every: 3 },
   { rows: ['room40'], measure: room(40, [], [1, 2, 5, 10, 20]), every: 3 },
+  { rows: ['crash20'], measure: crash(20), every: 3 },
   { rows: ['burst', 'leave'], measure: channels },
   { rows: ['yjs5'], measure: documents(5) },
   { rows: ['yjs20'], measure: documents(20), every: 3 },

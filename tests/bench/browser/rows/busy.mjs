@@ -97,3 +97,23 @@ export const room = (size, rates, higher, { latest } = {}) => async run => {
   results[`${size} pages: memory of a page, MiB`] = await memory(run.lab, size)
   return latest ? Object.fromEntries(Object.entries(results).map(([row, value]) => [`with latest, ${row}`, value])) : results
 }
+
+/** A room sends ten broadcasts a second, and goes on after three tenths of its tabs have frozen. */
+export const crash = size => async run => {
+  const members = await Promise.all(Array.from({ length: size }, () => openMember(run)))
+  const place = { tracker: run.lab.ws, topic: hex20(), withChannel: true }
+  for (const member of members) await member.call('join', place)
+  await fill(run, members)
+  const frozen = members.slice(0, Math.round(size * 0.3))
+  const living = members.slice(frozen.length)
+  for (const { session } of frozen) await session.send('Debugger.enable')
+  await talk(members, 10 / size, 10)
+  await all(living, 'takeDelays')
+  await Promise.all(frozen.map(({ session }) => session.send('Debugger.pause')))
+  await talk(living, 10 / living.length, 7)
+  const delays = (await all(living, 'takeDelays')).flat().sort((a, b) => a - b)
+  return {
+    [`${size} pages after a crash: latency, 99th percentile, ms`]: delays[Math.floor(delays.length * 0.99)],
+    [`${size} pages after a crash: deliveries missing`]: 7 * living.length * (living.length - 1) - delays.length
+  }
+}
