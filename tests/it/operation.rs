@@ -211,8 +211,13 @@ async fn an_answer_that_crosses_our_close_arrives() {
     offerer
         .announce(&Announce::new(hash(1), peer(1)).offers(1))
         .await;
-    server.stop();
+    // The response to an announce can overtake its offers.
     let mut heard = Vec::new();
+    while !String::from_utf8_lossy(&heard).contains("offer_id") {
+        let read = answerer.stream.read_buf(&mut heard);
+        assert!(within("the offer", read).await.unwrap() > 0);
+    }
+    server.stop();
     let is_told = |heard: &[u8]| String::from_utf8_lossy(heard).contains("shutting down");
     while !is_told(&heard) {
         let read = answerer.stream.read_buf(&mut heard);
