@@ -25,7 +25,8 @@ pub mod bencode;
 pub mod cluster;
 #[cfg(feature = "peer")]
 pub mod crypto;
-#[cfg(all(test, feature = "peer"))]
+#[cfg(test)]
+#[cfg(feature = "peer")]
 mod crypto_vectors;
 pub mod http;
 pub mod ice;

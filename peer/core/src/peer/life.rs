@@ -127,15 +127,15 @@ enum LinkWait {
     Confirming,
 }
 
-/// The steps that follow when the last link breaks while other members are listed.
+/// The next step after the last link has broken while other members are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum LinkLoss {
     /// After [`STEP_DOWN_TIMEOUT`], this member begins a round, unless the tracker says that it is the only one left.
-    BeforeStepDown,
+    StepDown,
     /// After [`REFUTE_TIMEOUT`], this member closes its silent links.
-    BeforeClosingLinks,
+    CloseLinks,
     /// Finally it removes the other members from its list. In a large room, it waits longer before this step.
-    BeforeForgetting,
+    ForgetMembers,
 }
 
 #[derive(Debug, Default)]
@@ -257,26 +257,23 @@ impl Life {
             return None;
         }
         if self.unlinked_since.is_none() && facts.knows_others {
-            (self.unlinked_since, self.loss) = (Some(now), Some(LinkLoss::BeforeStepDown));
+            (self.unlinked_since, self.loss) = (Some(now), Some(LinkLoss::StepDown));
             return Some(Action::AskTrackers);
         }
         let since = *self.unlinked_since.get_or_insert(now);
         self.has_met_nobody |= facts.is_in && !facts.knows_others;
-        if self.loss == Some(LinkLoss::BeforeStepDown)
-            && self.has_passed(now, since + STEP_DOWN_TIMEOUT)
+        if self.loss == Some(LinkLoss::StepDown) && self.has_passed(now, since + STEP_DOWN_TIMEOUT)
         {
-            self.loss = Some(LinkLoss::BeforeClosingLinks);
+            self.loss = Some(LinkLoss::CloseLinks);
             if facts.is_in && !facts.is_empty {
                 return Some(Action::Resynchronize);
             }
         }
-        if self.loss == Some(LinkLoss::BeforeClosingLinks)
-            && self.has_passed(now, since + REFUTE_TIMEOUT)
-        {
-            self.loss = Some(LinkLoss::BeforeForgetting);
+        if self.loss == Some(LinkLoss::CloseLinks) && self.has_passed(now, since + REFUTE_TIMEOUT) {
+            self.loss = Some(LinkLoss::ForgetMembers);
             return Some(Action::CloseSilentLinks);
         }
-        if self.loss == Some(LinkLoss::BeforeForgetting)
+        if self.loss == Some(LinkLoss::ForgetMembers)
             && self.has_passed(now, since + REFUTE_TIMEOUT + facts.stretch.relinking())
         {
             self.loss = None;
