@@ -33,6 +33,8 @@ test('a page without the relay that it asks for is told so', { skip, timeout: 12
 
 test('a page that has used up its connections is told to reload', { skip, timeout: 120_000 }, async () => {
   const tab = await lab.browserPeer(hex20(), {}, () => {
+    // A new tab runs this in its blank page first, whose connections would be collected.
+    if (location.protocol === 'about:') return
     globalThis.taken = []
     try {
       while (taken.length < 2000) taken.push(new RTCPeerConnection())

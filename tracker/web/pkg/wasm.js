@@ -400,11 +400,15 @@ function __wbg_get_imports() {
             const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
             return ret;
         }, arguments); },
-        ___________________________________1u: function(arg0, arg1) {
+        ________________________1u: function() { return handleError(function (arg0) {
+            const ret = new ArrayBuffer(arg0 >>> 0);
+            return ret;
+        }, arguments); },
+        ___________________________________1v: function(arg0, arg1) {
             const ret = new Uint8Array(getArrayU8FromWasm0(arg0, arg1));
             return ret;
         },
-        ______________________________1v: function(arg0, arg1) {
+        ______________________________1w: function(arg0, arg1) {
             try {
                 var state0 = {a: arg0, b: arg1};
                 var cb0 = (arg0, arg1) => {
@@ -422,165 +426,162 @@ function __wbg_get_imports() {
                 state0.a = 0;
             }
         },
-        ___________________________________________1w: function() { return handleError(function (arg0) {
+        ___________________________________________1x: function() { return handleError(function (arg0) {
             const ret = new RTCPeerConnection(arg0);
             return ret;
         }, arguments); },
-        ____________________________________1x: function(arg0) {
+        ____________________________________1y: function(arg0) {
             const ret = new Uint8Array(arg0 >>> 0);
             return ret;
         },
-        _________________________1y: function() { return handleError(function (arg0) {
+        _________________________1z: function() { return handleError(function (arg0) {
             const ret = arg0.next();
             return ret;
         }, arguments); },
-        ________________________1z: function() {
+        ________________________20: function() {
             const ret = Date.now();
             return ret;
         },
-        ________________________20: function() {
+        ________________________21: function() {
             const ret = performance.now();
             return ret;
         },
-        _______________________21: function(arg0, arg1) {
+        _______________________22: function(arg0, arg1) {
             const ret = Array.of(arg0, arg1);
             return ret;
         },
-        __________________________22: function(arg0) {
+        __________________________23: function(arg0) {
             const ret = arg0.port1;
             return ret;
         },
-        __________________________23: function(arg0) {
+        __________________________24: function(arg0) {
             const ret = arg0.port2;
             return ret;
         },
-        ________________________________24: function(arg0, arg1) {
+        ________________________________25: function(arg0, arg1) {
             arg0.postMessage(arg1);
         },
-        _____________________________________25: function(arg0, arg1, arg2) {
+        _____________________________________26: function(arg0, arg1, arg2) {
             Uint8Array.prototype.set.call(getArrayU8FromWasm0(arg0, arg1), arg2);
         },
-        _________________________26: function(arg0, arg1) {
+        _________________________27: function(arg0, arg1) {
             const ret = arg0.push(arg1);
             return ret;
         },
-        ___________________________________27: function(arg0) {
+        ___________________________________28: function(arg0) {
             const ret = arg0.queueMicrotask;
             return ret;
         },
-        ___________________________________28: function(arg0) {
+        ___________________________________29: function(arg0) {
             queueMicrotask(arg0);
-        },
-        _______________________________29: function(arg0) {
-            const ret = arg0.readyState;
-            return ret;
         },
         _______________________________2a: function(arg0) {
             const ret = arg0.readyState;
+            return ret;
+        },
+        _______________________________2b: function(arg0) {
+            const ret = arg0.readyState;
             return (__wbindgen_enum_RtcDataChannelState.indexOf(ret) + 1 || 5) - 1;
         },
-        ___________________________2b: function(arg0, arg1) {
+        ___________________________2c: function(arg0, arg1) {
             const ret = arg1.reason;
             const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
             const len1 = WASM_VECTOR_LEN;
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
-        ____________________________2c: function(arg0) {
+        ____________________________2d: function(arg0) {
             const ret = Promise.resolve(arg0);
             return ret;
         },
-        ________________________2d: function(arg0, arg1) {
+        ________________________2e: function(arg0, arg1) {
             const ret = arg1.sdp;
             const ptr1 = passStringToWasm0(ret, wasm.__wbindgen_malloc, wasm.__wbindgen_realloc);
             const len1 = WASM_VECTOR_LEN;
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 1, len1, true);
             getDataViewMemory0().setInt32((arg0 >>> 0) + 4 * 0, ptr1, true);
         },
-        _________________________2e: function() { return handleError(function (arg0, arg1, arg2) {
-            arg0.send(getStringFromWasm0(arg1, arg2));
-        }, arguments); },
         _________________________2f: function() { return handleError(function (arg0, arg1, arg2) {
-            arg0.send(getArrayU8FromWasm0(arg1, arg2));
+            arg0.send(getStringFromWasm0(arg1, arg2));
         }, arguments); },
         _________________________2g: function() { return handleError(function (arg0, arg1, arg2) {
             arg0.send(getArrayU8FromWasm0(arg1, arg2));
         }, arguments); },
-        ________________________________________2h: function(arg0, arg1) {
+        _________________________2h: function() { return handleError(function (arg0, arg1, arg2) {
+            arg0.send(getArrayU8FromWasm0(arg1, arg2));
+        }, arguments); },
+        ________________________________________2i: function(arg0, arg1) {
             const ret = arg0.setLocalDescription(arg1);
             return ret;
         },
-        _________________________________________2i: function(arg0, arg1) {
+        _________________________________________2j: function(arg0, arg1) {
             const ret = arg0.setRemoteDescription(arg1);
             return ret;
         },
-        _______________________________2j: function(arg0, arg1) {
+        _______________________________2k: function(arg0, arg1) {
             const ret = setTimeout(arg0, arg1);
             return ret;
         },
-        ________________________2k: function() { return handleError(function (arg0, arg1, arg2) {
+        ________________________2l: function() { return handleError(function (arg0, arg1, arg2) {
             const ret = Reflect.set(arg0, arg1, arg2);
             return ret;
         }, arguments); },
-        ___________________________________2l: function(arg0, arg1) {
+        ___________________________________2m: function(arg0, arg1) {
             arg0.binaryType = __wbindgen_enum_RtcDataChannelType[arg1];
         },
-        ___________________________________2m: function(arg0, arg1) {
+        ___________________________________2n: function(arg0, arg1) {
             arg0.binaryType = __wbindgen_enum_BinaryType[arg1];
         },
-        ___________________________________________________2n: function(arg0, arg1) {
+        ___________________________________________________2o: function(arg0, arg1) {
             arg0.bufferedAmountLowThreshold = arg1 >>> 0;
         },
-        ___________________________________2o: function(arg0, arg1, arg2) {
+        ___________________________________2p: function(arg0, arg1, arg2) {
             arg0.credential = getStringFromWasm0(arg1, arg2);
         },
-        ________________________2p: function(arg0, arg1, arg2) {
+        ________________________2q: function(arg0, arg1, arg2) {
             arg0.set(getArrayU8FromWasm0(arg1, arg2));
         },
-        _____________________________2q: function(arg0, arg1, arg2) {
+        _____________________________2r: function(arg0, arg1, arg2) {
             arg0.hash = getStringFromWasm0(arg1, arg2);
         },
-        ____________________________________2r: function(arg0, arg1) {
+        ____________________________________2s: function(arg0, arg1) {
             arg0.iceServers = arg1;
         },
-        _____________________________________________2s: function(arg0, arg1) {
+        _____________________________________________2t: function(arg0, arg1) {
             arg0.iceTransportPolicy = __wbindgen_enum_RtcIceTransportPolicy[arg1];
         },
-        ___________________________2t: function(arg0, arg1) {
+        ___________________________2u: function(arg0, arg1) {
             arg0.id = arg1;
         },
-        ________________________________________2u: function(arg0, arg1) {
+        ________________________________________2v: function(arg0, arg1) {
             arg0.maxRetransmits = arg1;
         },
-        ___________________________________2v: function(arg0, arg1) {
+        ___________________________________2w: function(arg0, arg1) {
             arg0.negotiated = arg1 !== 0;
         },
-        ____________________________________________2w: function(arg0, arg1) {
+        ____________________________________________2x: function(arg0, arg1) {
             arg0.onbufferedamountlow = arg1;
-        },
-        ________________________________2x: function(arg0, arg1) {
-            arg0.onclose = arg1;
         },
         ________________________________2y: function(arg0, arg1) {
             arg0.onclose = arg1;
         },
-        ________________________________________________2z: function(arg0, arg1) {
+        ________________________________2z: function(arg0, arg1) {
+            arg0.onclose = arg1;
+        },
+        ________________________________________________30: function(arg0, arg1) {
             arg0.onconnectionstatechange = arg1;
         },
-        ______________________________________30: function(arg0, arg1) {
+        ______________________________________31: function(arg0, arg1) {
             arg0.ondatachannel = arg1;
         },
-        _______________________________________31: function(arg0, arg1) {
+        _______________________________________32: function(arg0, arg1) {
             arg0.onicecandidate = arg1;
         },
-        ___________________________________________________32: function(arg0, arg1) {
+        ___________________________________________________33: function(arg0, arg1) {
             arg0.oniceconnectionstatechange = arg1;
         },
-        __________________________________________________33: function(arg0, arg1) {
+        __________________________________________________34: function(arg0, arg1) {
             arg0.onicegatheringstatechange = arg1;
-        },
-        __________________________________34: function(arg0, arg1) {
-            arg0.onmessage = arg1;
         },
         __________________________________35: function(arg0, arg1) {
             arg0.onmessage = arg1;
@@ -588,72 +589,75 @@ function __wbg_get_imports() {
         __________________________________36: function(arg0, arg1) {
             arg0.onmessage = arg1;
         },
-        _______________________________37: function(arg0, arg1) {
-            arg0.onopen = arg1;
+        __________________________________37: function(arg0, arg1) {
+            arg0.onmessage = arg1;
         },
         _______________________________38: function(arg0, arg1) {
             arg0.onopen = arg1;
         },
-        ________________________________39: function(arg0, arg1) {
+        _______________________________39: function(arg0, arg1) {
+            arg0.onopen = arg1;
+        },
+        ________________________________3a: function(arg0, arg1) {
             arg0.ordered = arg1 !== 0;
         },
-        ____________________________3a: function(arg0, arg1, arg2) {
+        ____________________________3b: function(arg0, arg1, arg2) {
             arg0.sdp = getStringFromWasm0(arg1, arg2);
         },
-        _____________________________3b: function(arg0, arg1) {
+        _____________________________3c: function(arg0, arg1) {
             arg0.type = __wbindgen_enum_RtcSdpType[arg1];
         },
-        _____________________________3c: function(arg0, arg1) {
+        _____________________________3d: function(arg0, arg1) {
             arg0.urls = arg1;
         },
-        _________________________________3d: function(arg0, arg1, arg2) {
+        _________________________________3e: function(arg0, arg1, arg2) {
             arg0.username = getStringFromWasm0(arg1, arg2);
         },
-        _____________________________________________3e: function() {
+        _____________________________________________3f: function() {
             const ret = typeof document === 'undefined' ? undefined : document;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        ________________________________________________3f: function() {
+        ________________________________________________3g: function() {
             const ret = typeof globalThis === 'undefined' ? undefined : globalThis;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        ___________________________________________3g: function() {
+        ___________________________________________3h: function() {
             const ret = typeof global === 'undefined' ? undefined : global;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        _________________________________________3h: function() {
+        _________________________________________3i: function() {
             const ret = typeof self === 'undefined' ? undefined : self;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        ___________________________________________3i: function() {
+        ___________________________________________3j: function() {
             const ret = typeof window === 'undefined' ? undefined : window;
             return isLikeNone(ret) ? 0 : addToExternrefTable0(ret);
         },
-        ___________________________3j: function(arg0) {
+        ___________________________3k: function(arg0) {
             const ret = arg0.status;
             return ret;
         },
-        _____________________________3k: function(arg0, arg1, arg2) {
+        _____________________________3l: function(arg0, arg1, arg2) {
             const ret = arg0.subarray(arg1 >>> 0, arg2 >>> 0);
             return ret;
         },
-        _________________________3l: function(arg0, arg1, arg2) {
+        _________________________3m: function(arg0, arg1, arg2) {
             const ret = arg0.then(arg1, arg2);
             return ret;
         },
-        _________________________3m: function(arg0, arg1) {
+        _________________________3n: function(arg0, arg1) {
             const ret = arg0.then(arg1);
             return ret;
         },
-        _____________________________3n: function() { return handleError(function (arg0, arg1) {
+        _____________________________3o: function() { return handleError(function (arg0, arg1) {
             const ret = arg0.toString(arg1);
             return ret;
         }, arguments); },
-        __________________________3o: function(arg0) {
+        __________________________3p: function(arg0) {
             const ret = arg0.value;
             return ret;
         },
-        ___________________________3p: function(arg0) {
+        ___________________________3q: function(arg0) {
             const ret = arg0.values();
             return ret;
         },

@@ -1,4 +1,4 @@
-//! How many offers an announce is worth. Browsers allow few connections in the life of a page, so
+//! How many offers an announce is worth. Each offer costs sockets and possibly a TURN allocation, so
 //! nothing is offered that nobody can need.
 //!
 //! A peer that needs no offer still makes one now and then, a probe: where two meshes of one topic use the same
@@ -21,8 +21,8 @@ const SWARM_PROBE_SPACING: Duration = Duration::from_millis(7500);
 /// Shortest mean time between two probes of one member. It matters in small swarms only.
 const MIN_PROBE_SPACING: Duration = Duration::from_secs(300);
 
-/// Each probe that reaches a member of the own mesh doubles the spacing, up to this: browsers allow a
-/// page some 500 connections.
+/// Each probe that reaches a member of the own mesh doubles the spacing, up to this. Such a probe costs
+/// two members a connection and its handshakes, and gains nothing.
 const MAX_PROBE_SPACING: Duration = Duration::from_secs(4 * 3600);
 
 /// How long probes are more frequent after another tracker appeared or one came back, because meshes
@@ -257,7 +257,6 @@ mod tests {
         assert!((calm / later - 1.0).abs() < 0.2, "{calm} {later}");
     }
 
-    /// Browsers allow a page some 500 connections.
     #[test]
     fn a_tracker_that_comes_and_goes_makes_few_probes() {
         let seed = 10;

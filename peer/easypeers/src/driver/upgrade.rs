@@ -19,9 +19,9 @@ use crate::link::carrier::{Direct, Pending};
 use crate::link::framed::Outbox;
 use crate::rt;
 
-/// Seconds before each try. The last pause is repeated. It is long because Chromium allows a page
-/// about 500 connections, and a network that has blocked WebRTC for half an hour seldom stops.
-const RETRY_DELAYS_S: [u16; 11] = [0, 5, 30, 60, 120, 300, 300, 300, 300, 300, 1800];
+/// Seconds before each try. The last delay is repeated. The delays grow because each try sends an
+/// offer and an answer through the tracker, which counts them against its fallback budget.
+const RETRY_DELAYS_S: [u16; 6] = [0, 5, 30, 60, 120, 300];
 
 /// A new pair starts at this pause, because its first WebRTC connection is still being tried.
 pub(super) const INITIAL_TRY_COUNT: usize = 2;
@@ -51,7 +51,7 @@ impl Upgrade {
             rt::sleep(pause).await;
             None
         } else {
-            // A neighbour that offers too often must not use up this peer's connections.
+            // Each answer costs a connection, so a hostile neighbour must not set the pace.
             if std::mem::replace(&mut self.has_answered, true) {
                 rt::sleep(pause / 8).await;
             }

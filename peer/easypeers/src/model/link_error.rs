@@ -65,7 +65,7 @@ pub enum LinkError {
     /// Only WebRTC is allowed, and there is none, as in a worker.
     #[error("there is no WebRTC here; add \"websocket\" to the transports")]
     NoWebRtc,
-    /// The browser lets a page make only so many connections, 500 in Chromium.
+    /// The browser tab holds too many connections. Chromium allows 500, including closed ones that are not yet garbage collected.
     #[error("the browser allows this page no more WebRTC connections: reload it")]
     TooManyConnections,
     /// The link is closed.

@@ -37,7 +37,8 @@ const MAX_QUEUED_JOBS: usize = 64;
 
 /// Time between two exchanges of neighbours that a member starts, on average. Each makes two links
 /// between four members, so a native peer takes part in twelve an hour. They keep the mesh random and
-/// cost next to nothing. Browsers can afford fewer connections: two exchanges an hour.
+/// cost next to nothing. A browser may run on a battery, and takes part in two an hour, which
+/// the simulator shows to be enough.
 #[cfg(not(target_family = "wasm"))]
 const FLIP_INTERVAL: Duration = Duration::from_secs(1200);
 #[cfg(target_family = "wasm")]

@@ -14,6 +14,7 @@
 mod channel;
 mod connection;
 mod datagrams;
+mod limit;
 mod twins;
 
 use std::cell::{Cell, RefCell};
@@ -37,6 +38,7 @@ use web_sys::{
 pub use self::channel::{Link, LinkReceiver, LinkSender};
 use self::connection::{Connection, ConnectionState, RELAY_CANDIDATE_MARKER};
 pub(super) use self::datagrams::Datagrams;
+use self::limit::retry_at_limit;
 use self::twins::Twins;
 use super::{
     CHANNEL_LABEL, FIRST_CANDIDATE_TIMEOUT, GATHER_TIMEOUT, IceServer, LinkError, LinkEvent,
@@ -247,7 +249,7 @@ impl Transport {
     }
 
     async fn offer_with(&self, urls: Urls, names_channel: bool) -> Result<Pending, LinkError> {
-        let connection = self.connect(urls)?;
+        let connection = self.connect(urls).await?;
         connection.adopt(&create_channel(connection.peer(), names_channel));
         let offer = JsFuture::from(connection.peer().create_offer()).await?;
         self.describe(connection, &offer, Kind::Offer, names_channel, urls)
@@ -276,7 +278,7 @@ impl Transport {
             }
         }
         offer.text = offer.text.replace("a=setup:actpass", "a=setup:active");
-        let connection = self.connect(urls)?;
+        let connection = self.connect(urls).await?;
         set_remote(connection.peer(), RtcSdpType::Offer, &offer).await?;
         if offer.has_channel {
             connection.adopt(&create_channel(connection.peer(), true));
@@ -293,7 +295,11 @@ impl Transport {
         Ok(PendingAnswer { pending, terms })
     }
 
-    fn connect(&self, urls: Urls) -> Result<Connection, LinkError> {
+    async fn connect(&self, urls: Urls) -> Result<Connection, LinkError> {
+        retry_at_limit(|| self.try_connect(urls)).await
+    }
+
+    fn try_connect(&self, urls: Urls) -> Result<Connection, LinkError> {
         if self.relay_only && !self.has_relay() {
             return Err(LinkError::NoRelay);
         }
@@ -317,7 +323,7 @@ impl Transport {
         if name.is_some_and(|name| name == "UnknownError") {
             Err(LinkError::TooManyConnections)
         } else if urls == Urls::All {
-            self.connect(Urls::WithoutQuery)
+            self.try_connect(Urls::WithoutQuery)
         } else {
             Err(error.into())
         }

@@ -1,5 +1,5 @@
-//! How many extra connections a peer makes. A page can make only some 500 connections in its life, and its links need most of them.
-//! A native peer pays with sockets, and through a relay both pay with allocations.
+//! Limits the extra connections that a peer makes. Each costs a handshake, sockets and possibly TURN allocations, and a
+//! hostile neighbour could ask for them without end.
 //!
 //! Invariant: a link without any gets one before others get more, and no neighbour can use up all of them.
 
@@ -15,11 +15,8 @@ use crate::rt::Clock;
 /// New connections of one link: two full rounds at once, and then one in two minutes.
 const LINK_CONNECTION_RATE: Rate = Rate::new(1.0 / 120.0, 2.0 * MAX_CONNECTIONS_PER_LINK as f32);
 
-/// New connections of all links. For a page that is fewer than its links need under churn.
-const TOTAL_CONNECTION_RATE: Rate = match cfg!(target_family = "wasm") {
-    true => Rate::new(1.0 / 100.0, 64.0),
-    false => Rate::new(2.0, 256.0),
-};
+/// New connections of all links.
+const TOTAL_CONNECTION_RATE: Rate = Rate::new(2.0, 256.0);
 
 /// The part of [`TOTAL_CONNECTION_RATE`] and of the open ones that only links without a connection get.
 const RESERVED_FRACTION: f32 = 1.0 / 3.0;

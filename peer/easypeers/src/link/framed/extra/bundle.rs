@@ -228,7 +228,7 @@ impl Lanes for Bundle<'_> {
     const STALL_TIMEOUT: Duration = Duration::from_secs(10);
     const STALL_ERROR: Ended = "no progress";
 
-    /// A page cannot make new ones for each file.
+    /// Both ends limit the rate of new connections, so the next file should find these still open.
     const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 
     const HAS_QUICK_LANE: bool = false;
