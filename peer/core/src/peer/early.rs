@@ -102,6 +102,10 @@ impl EarlyMessages {
         Some(self.held.remove(at))
     }
 
+    pub(super) fn retain(&mut self, is_kept: impl Fn(Origin) -> bool) {
+        self.held.retain(|it| is_kept(it.origin));
+    }
+
     pub(super) fn on_listed(&mut self, address: PeerId) {
         self.timed_out_senders.retain(|it| *it != address);
     }

@@ -112,6 +112,15 @@ impl Peer {
         }
     }
 
+    /// Releases all held messages because we leave. Those whose author is still unproven are discarded. They do not
+    /// count as rejected, because the author's record may well be on its way.
+    pub(super) fn release_all_early(&mut self, around: &dyn Surroundings) {
+        let mut early = std::mem::take(&mut self.early);
+        early.retain(|origin| !self.lacks_author_pass(origin));
+        self.early = early;
+        self.release_early(Mono::MAX, around);
+    }
+
     /// Delivers an item that this peer has addressed to itself. That happens when the host makes a request to the
     /// host.
     pub(super) fn on_own_request(&mut self, item: &[u8]) {

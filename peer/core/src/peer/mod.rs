@@ -587,7 +587,7 @@ impl Peer {
         self.set_time(now);
         self.broadcast_writes();
         self.flush_latest();
-        self.release_early(Mono::MAX, around);
+        self.release_all_early(around);
         (self.is_sending, self.step) = (true, Step::Directs);
     }
 

@@ -193,6 +193,30 @@ fn only_the_backend_can_remove_a_user_and_only_from_the_room_that_it_names() {
     assert_eq!((leaves(&world), world.nodes[1].rejected()), (0, 3));
 }
 
+#[test]
+fn a_message_without_a_record_counts_as_rejected_when_it_times_out_but_not_when_we_leave() {
+    use crate::peer::world::Plain;
+    use crate::peer::{Body, Origin};
+
+    let mut world = room(2, HOUR);
+    let origin = Origin {
+        id: easypeers_proto::MessageId::new([1; 20]),
+        from: easypeers_proto::PeerId::new([9; 20]),
+        user: easypeers_proto::crypto::pass::UserMark::default(),
+        is_direct: false,
+        is_late: false,
+    };
+    for at in 0..2 {
+        // This item is malformed, so delivering it would count too.
+        world.act(at, |peer, _| {
+            peer.on_items(origin, Body::Bytes(vec![0xff]), &Plain)
+        });
+    }
+    world.act(1, |peer, now| peer.finish(now, &Plain));
+    steps(&mut world, 31 * SECOND);
+    assert_eq!([0, 1].map(|at| world.nodes[at].rejected()), [1, 0]);
+}
+
 /// Passes that must not admit this member: copied, altered, self-signed, expired, and for another room.
 fn bad_passes(world: &World, at: usize) -> [Arc<Pass>; 5] {
     let with = |changes: serde_json::Value| {
