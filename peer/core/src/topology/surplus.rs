@@ -18,10 +18,15 @@ use crate::expiring_map::ExpiringMap;
 use crate::map::Map;
 use crate::message::LinkId;
 use crate::neighbors::{Link, Neighbors};
+use crate::rate::{Rate, TokenBucket};
 use crate::time::{Mono, Short};
 
 /// How many times we ask a partner before giving up on a split.
 const MAX_PARTNER_TRIES: u8 = 3;
+
+/// How often one neighbour is asked to be a partner. This uses about half of what [`crate::budget::PER_LINK`] allows
+/// us, so a neighbour that keeps refusing has no reason to penalize us.
+const SPLIT_RATE_PER_PARTNER: Rate = Rate::new(0.5, 6.0);
 
 /// Splits that one peer may cause here.
 const MAX_SPLITS_PER_GUEST: u8 = 3;
@@ -138,6 +143,8 @@ pub(super) struct Surplus {
     kept: Option<Kept>,
     /// Splits that each peer has caused.
     guests: ExpiringMap<PeerId, u8>,
+    /// The neighbours that were recently asked to be partners.
+    asked: Map<LinkId, TokenBucket>,
     /// The links that carry a busy room's broadcasts. Replacing one delays the members behind it by a second.
     pub(super) busy: Vec<LinkId>,
 }
@@ -148,6 +155,7 @@ impl Surplus {
             links: Map::default(),
             kept: None,
             guests: ExpiringMap::new(MAX_REMEMBERED_GUESTS, REMEMBER_GUEST_FOR),
+            asked: Map::default(),
             busy: Vec::new(),
         }
     }
@@ -161,6 +169,7 @@ impl Surplus {
 
     pub(super) fn expire(&mut self, now: Mono) {
         self.guests.expire(now);
+        (self.asked).retain(|_, it| !it.is_full(now, SPLIT_RATE_PER_PARTNER));
     }
 
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Mono> {
@@ -329,6 +338,10 @@ impl Surplus {
             .split_without_partner()
             .or_else(|| self.new_guest(now, cx))?;
         let partner = self.partner(now, cx, link, target, bulk, leaving);
+        let full = || TokenBucket::full(now, SPLIT_RATE_PER_PARTNER);
+        if let Some(asked) = partner.and_then(|it| self.asked.get_or_insert_with(it, full)) {
+            asked.take(now, SPLIT_RATE_PER_PARTNER);
+        }
         let splitting = SurplusLink::Splitting {
             id,
             target,
@@ -402,6 +415,7 @@ impl Surplus {
                     && !self.links.contains_key(id)
                     && !self.gives_up(*id)
                     && !leaving.contains(id)
+                    && (self.asked.get(id)).is_none_or(|it| it.has(now, SPLIT_RATE_PER_PARTNER))
             })
             .map(|(id, link)| {
                 (

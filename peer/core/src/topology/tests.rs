@@ -140,6 +140,35 @@ fn a_full_member_with_a_guest_splits_an_edge() {
 }
 
 #[test]
+fn a_partner_that_refuses_every_split_is_never_asked_more_often_than_it_allows() {
+    use crate::budget::{Budget, Verdict};
+
+    let (mut world, partner) = (World::new(2, 1), LinkId(1));
+    for at in 2..=4 {
+        link_up(&mut world.neighbors, &mut world.rng, at, 1);
+    }
+    let (mut its_budget, mut asked) = (Budget::new(), 0);
+    its_budget.add_link(Mono::ZERO, partner);
+    let mut cx = Context {
+        neighbors: &world.neighbors,
+        routes: world.routing.routes(),
+        rng: &mut world.rng,
+    };
+    let Topology { surplus, bulk, .. } = &mut world.topology;
+    for now in (0..100).map(|at| Duration::from_millis(50 * at)) {
+        surplus.accept_flip(now, LinkId(2), ID, STRANGER);
+        if let Some(split) = surplus.start_split(now, &mut cx, bulk, &[]) {
+            let (id, peer) = (split.id, split.target);
+            let verdict = its_budget.charge(now, split.partner, &Split { id, peer }.into(), 0);
+            assert_eq!(verdict, Verdict::Paid);
+            surplus.on_refused(partner, id);
+            asked += 1;
+        }
+    }
+    assert_eq!(asked, 8);
+}
+
+#[test]
 fn links_that_are_too_many_are_let_go_but_nobody_is_cut_off() {
     let mut world = World::new(2, 0);
     for at in 1..=4 {
