@@ -26,7 +26,7 @@ const MAX_LOST_PINGS: u64 = 3;
 /// The shortest time between two checks for nodes that have joined.
 const MIN_DISCOVERY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// What docs/operations.md promises.
+/// A dead node is gone within 15 s, as docs/internals/cluster.md promises.
 const _: () = assert!(HEARTBEAT_INTERVAL.as_millis() + HEARTBEAT_TTL.as_millis() <= 15_000);
 
 /// The task of one connection to the engine.
