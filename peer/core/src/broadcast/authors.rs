@@ -115,6 +115,11 @@ impl Authors {
         self.strangers.has_surge(now)
     }
 
+    /// Whether we can afford to pull new authors' messages that we do not need ourselves.
+    pub(super) fn has_spare_pulls(&self, now: Mono) -> bool {
+        self.strangers.has_spare_pulls(now)
+    }
+
     /// Whether to flood a new author's first message, so that several neighbours back the author at each member.
     /// That costs five times the traffic, so it is done only for the first few authors of a busy room, or when
     /// members are about to need the backing.

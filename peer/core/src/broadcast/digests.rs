@@ -94,12 +94,17 @@ impl Digests {
         due.min().map(Mono::from)
     }
 
+    /// The earliest timestamp of a message that our application wants.
+    pub(super) fn wanted_from_ms(&self, now: Now) -> u64 {
+        Cutoffs::new(now, self.started_ms, self.history).history_ms
+    }
+
     /// The window to compare. It leaves out messages that have expired, precede the wanted history, or may be in
     /// flight.
     fn span(&self, now: Now, delay: Duration) -> Span {
         let wall = now.wall_ms;
         let kept = wall.saturating_sub(ms(cache::MAX_AGE));
-        let wanted = Cutoffs::new(now, self.started_ms, self.history).history_ms;
+        let wanted = self.wanted_from_ms(now);
         let fresh = MIN_COMPARED_AGE_MS.max(ms(delay));
         (kept.max(wanted), wall.saturating_sub(fresh))
     }

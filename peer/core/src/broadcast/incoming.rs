@@ -157,7 +157,10 @@ impl Broadcast {
             }
         }
         self.cache.insert(now, hops, Some(link), &passing.message);
-        self.pass_on(now, neighbors, passing);
+        let time_ms = passing.message.time_ms;
+        if !(passing.source.is_resync && self.postpones(clocks, neighbors, link, time_ms)) {
+            self.pass_on(now, neighbors, passing);
+        }
     }
 
     pub(super) fn pass_on(&mut self, now: Mono, neighbors: &Neighbors, passing: Passing) {

@@ -271,7 +271,7 @@ impl Broadcast {
                 self.on_tree_change(now, neighbors, None);
             }
             Input::Prune(link) => self.grafts.on_prune(link),
-            Input::Digest(link, digest) => self.on_digest(now, neighbors, link, digest),
+            Input::Digest(link, digest) => self.on_digest(clocks, neighbors, link, digest),
             Input::Pull(link, pull) => {
                 for id in distinct(&pull.ids) {
                     self.resend(now, neighbors, link, id);
@@ -489,7 +489,22 @@ impl Broadcast {
         self.tree.has(link) || self.grafts.has(link)
     }
 
-    fn on_digest(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId, digest: Digest) {
+    /// Whether messages from `time_ms`, by this neighbour's clock, are left to a later comparison of digests.
+    ///
+    /// We keep messages from before our own history only for other members. If they have many authors, exchanging them at
+    /// once would use up the allowance for strangers, which we and our neighbours need to recover current messages.
+    fn postpones(&self, now: Now, neighbors: &Neighbors, link: LinkId, time_ms: u64) -> bool {
+        let their_ms = neighbors.wall_ms_at(now, link).unwrap_or(now.wall_ms);
+        let age_ms = their_ms.saturating_sub(time_ms);
+        !self.authors.has_spare_pulls(now.mono)
+            && now.wall_ms.saturating_sub(age_ms) < self.digests.wanted_from_ms(now)
+    }
+
+    fn on_digest(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId, digest: Digest) {
+        let now = clocks.mono;
+        if !digest.reply && self.postpones(clocks, neighbors, link, digest.to_ms) {
+            return;
+        }
         let shared = self.cache.shared(supports_extensions(neighbors, link));
         match (self.digests).on_digest(now, shared, link, digest, &mut self.out) {
             DigestAction::Nothing => {}

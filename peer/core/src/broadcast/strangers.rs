@@ -20,6 +20,7 @@ use std::collections::VecDeque;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
+use easypeers_proto::wire::frame::MAX_DIGEST;
 
 use super::interface::Headline;
 use crate::map::Map;
@@ -177,6 +178,12 @@ impl Strangers {
     pub(super) fn has_surge(&self, now: Mono) -> bool {
         self.unbacked.level(now, UNBACKED_STRANGER_RATE)
             < UNBACKED_STRANGER_RATE.burst - SURGE_THRESHOLD
+    }
+
+    /// Whether we could pull a full digest of strangers, and still have some allowance left for lost messages.
+    pub(super) fn has_spare_pulls(&self, now: Mono) -> bool {
+        self.pulled.level(now, PULLED_STRANGER_RATE)
+            > PULLS_RESERVED_FOR_BACKED + 1.5 * MAX_DIGEST as f32
     }
 
     /// Whether the allowance for strangers without backing is about to run out. If so, it probably is at every

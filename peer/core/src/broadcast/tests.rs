@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Frame, IHave, MAX_MESSAGES, Ping, Pong, Pull, Pushed};
+use easypeers_proto::wire::frame::{Digest, Frame, IHave, MAX_MESSAGES, Ping, Pong, Pull, Pushed};
 use easypeers_proto::{MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
 
@@ -416,6 +416,61 @@ fn a_message_is_passed_on_whatever_way_it_is_said_to_have_come() {
         let passed_on = |output: &Output| matches!(output, Output::SendGossip { .. });
         assert!(out.iter().any(passed_on), "{hops}: {out:?}");
     }
+}
+
+/// Lets the first neighbour compare a window, in which it has `count` messages of new authors. Returns how many of them
+/// the member accepts, and how many it announces to other neighbours.
+fn compare_with_strangers(member: &mut Member, to_ms: u64, count: u32) -> (usize, usize) {
+    let link = member.links[0];
+    member.pass(Duration::from_secs(1));
+    let digest = Digest {
+        from_ms: 0,
+        to_ms,
+        count,
+        xor_hash: 1,
+        reply: false,
+        ids: Vec::new(),
+    };
+    if member.handle(Input::Digest(link, digest)).is_empty() {
+        return (0, 0);
+    }
+    let (mut accepted, mut out) = (0, Vec::new());
+    for _ in 0..count {
+        let author = member.rng.random();
+        let mut message = member.message(author, 1, 1);
+        Arc::get_mut(&mut message).unwrap().time_ms = to_ms - 1;
+        let ids = vec![message.id];
+        member.handle(Input::IHave(link, IHave { ids, pull: true }));
+        out.extend(member.handle(pushed(link, &message, 9, Pushed::Pulled)));
+        accepted += usize::from(member.broadcast.knows(&message.id));
+    }
+    member.pass(Duration::from_secs(1));
+    out.extend(member.handle(Input::Timeout));
+    let announced = out.iter().map(|output| match output {
+        Output::Send {
+            frame: Frame::IHave(have),
+            ..
+        } => have.ids.len(),
+        _ => 0,
+    });
+    (accepted, announced.sum())
+}
+
+#[test]
+fn unwanted_history_leaves_allowance_for_current_messages() {
+    let member = &mut Member::new(2, 15);
+    let started_ms = clocks(Mono::ZERO).wall_ms;
+    member.handle(Input::Compare(member.links[0]));
+    let parts = (1..=4).map(|part| compare_with_strangers(member, started_ms - part * 10_000, 256));
+    let announced: usize = parts.map(|(_, announced)| announced).sum();
+    let current = compare_with_strangers(member, started_ms + 3000, 100);
+    assert_eq!(current, (100, 100));
+    assert!(announced < 128, "{announced} old messages were announced");
+    // The rest of the history arrives with later comparisons.
+    member.pass(Duration::from_secs(30));
+    let (accepted, _) = compare_with_strangers(member, started_ms - 20_000, 256);
+    assert_eq!(accepted, 256);
+    assert_eq!(member.broadcast.counters().rejected, 0);
 }
 
 /// Resynchronising pulls an author's messages faster than its rate limit allows.
