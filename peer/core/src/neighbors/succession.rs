@@ -72,8 +72,9 @@ impl Link {
         }
     }
 
+    /// Whether the link is probed early. A paused one is not, because its tracker has few bytes left.
     pub(super) fn is_busy(&self) -> bool {
-        self.succession.is_some_and(|it| it.is_busy)
+        self.succession.is_some_and(|it| it.is_busy) && !self.is_paused()
     }
 
     /// A probe has gone unanswered for this long. That raises doubt unless the path is known to be slow.
@@ -117,6 +118,7 @@ impl Neighbors {
     pub(crate) fn set_paused(&mut self, id: LinkId, is_paused: bool) {
         if let Some(succession) = self.succession(id) {
             succession.is_paused = is_paused;
+            self.wake_for(id);
         }
     }
 

@@ -91,6 +91,22 @@ fn a_v1_peer_with_a_members_address_does_not_stand_for_it() {
 }
 
 #[test]
+fn a_paused_link_is_not_probed_early_after_data() {
+    let (mut world, link) = (World::new(6), LinkId(1));
+    world.neighbors.set_next_rank(2);
+    world.admit(1, 1, false, 0);
+    world.accept(1, 1);
+    let neighbors = &mut world.neighbors;
+    neighbors.raise(Mono::ZERO, link);
+    neighbors.set_paused(link, true);
+    neighbors.heard(Mono::ZERO, link);
+    assert_eq!(neighbors.overdue(Duration::from_secs(2)), []);
+    assert_eq!(neighbors.overdue(PROBE_AFTER_SILENCE), [link]);
+    neighbors.set_paused(link, false);
+    assert_eq!(neighbors.overdue(Duration::from_secs(2)), [link]);
+}
+
+#[test]
 fn beyond_its_slack_a_peer_refuses() {
     let mut world = World::new(2);
     for at in 1..=4 {

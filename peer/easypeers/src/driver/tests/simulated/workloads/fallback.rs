@@ -94,7 +94,10 @@ async fn with_a_hundredth_of_the_budget_a_lesson_is_slow_and_its_room_stays_whol
     // One address may have a twentieth of the budget at once, and all of the refill.
     let carried = tracker.metric("fallback_forwarded_bytes_total").await;
     let refill = 0.9 * start.elapsed().as_secs_f64() / (30.0 * 86_400.0);
+    let left = tracker.metric("fallback_allowance_bytes").await;
+    let left = left - FALLBACK_BUDGET_BYTES as f64 * 0.05;
     println!("the tracker has carried {:.1} MB", carried / 1e6);
+    println!("the class has {:.1} MB left", left / 1e6);
     assert!(
         carried <= FALLBACK_BUDGET_BYTES as f64 * (0.05 + refill),
         "{carried}"
