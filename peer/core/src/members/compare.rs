@@ -55,11 +55,10 @@ impl Members {
         let Some(link) = self.links.get_mut(&id) else {
             return;
         };
-        (
-            link.index_sent_at,
-            link.awaits_reply,
-            link.may_be_from_partition,
-        ) = (Some(now), true, false);
+        (link.awaits_reply, link.may_be_from_partition) = (true, false);
+        // A newcomer asks before it has the neighbour's digest. A reply with nothing new is then no reason to delay the
+        // next index.
+        link.index_sent_at = Some(now).filter(|_| self.entering.is_in || link.roster.is_some());
         // A newcomer omits the neighbour's own record. The reply then contains that record, which shows
         // whether the neighbour was in when it replied.
         let wanted = (!self.entering.is_in).then_some(link.peer);

@@ -34,8 +34,8 @@ pub(super) struct Link {
     pub(super) is_leaving: bool,
     /// The neighbour's digest, and when it arrived.
     pub(super) roster: Option<(Roster, Mono)>,
-    /// The neighbour was already in when we learned of it, so it may come from the other side of a partition.
-    /// Sending it an index clears this flag.
+    /// The neighbour may come from the other side of a partition, because it was already in when we learned of it, or
+    /// because we lost members while we had no link. Sending it an index clears this flag.
     pub(super) may_be_from_partition: bool,
     /// When we last sent an index. A reply that brings a new record clears this, so the next index need not
     /// wait.

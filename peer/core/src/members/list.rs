@@ -242,9 +242,11 @@ impl List {
         self.entries.retain(|it| it.status != Status::Absent);
     }
 
-    /// Deletes the tombstones of the members that were removed without a goodbye.
-    pub(super) fn forget_lost(&mut self) {
+    /// Deletes the tombstones of the members that were removed without a goodbye. Returns whether there were any.
+    pub(super) fn forget_lost(&mut self) -> bool {
+        let count = self.entries.len();
         (self.entries).retain(|it| it.is_listed() || it.record.has_left());
+        self.entries.len() < count
     }
 }
 

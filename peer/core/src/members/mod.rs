@@ -368,15 +368,15 @@ impl Members {
         if self.links.contains_key(&neighbor.link) {
             return;
         }
+        let mut link = Link::new(now, neighbor.peer);
         if self.links.is_empty() {
             // We had no link, so the members that we considered lost were probably only out of our reach.
-            self.list.forget_lost();
+            link.may_be_from_partition = self.list.forget_lost();
             // We are about to fetch the forgotten members again, including any that have crashed.
             if std::mem::take(&mut self.has_forgotten) {
                 self.roll_call.request();
             }
         }
-        let mut link = Link::new(now, neighbor.peer);
         // The neighbour may be in a part of the room that a running roll call and its answers have not reached.
         let started_at = self.roll_call.started_at();
         if started_at.is_some() {

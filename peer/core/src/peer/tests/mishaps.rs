@@ -109,6 +109,8 @@ impl Room {
             self.members[at].running.clear();
             self.members[at].seen = 0;
             self.tally.forget_member(at);
+            // It returns with empty states, so it has witnessed the earlier counts no more than a newcomer has.
+            (self.written_in.values_mut()).for_each(|part| part.retain(|it| *it != at));
             self.after_goodbye();
             self.run(time / 2);
         }

@@ -41,10 +41,12 @@ fn the_same_holds_while_passes_expire_and_users_are_removed() {
     try_seeds("PASS_SEEDS", "0..100", true);
 }
 
-/// These seeds produce a partition that heals right after a roll call, and a member with a partial list.
+/// These seeds produce a partition that heals right after a roll call, and a member with a partial list. The last three
+/// have a newcomer whose part meets another, a member that returns from another swarm, and a successor that has lost the
+/// host's record while it had no link.
 #[test]
 fn rare_seeds_hold_too() {
-    for seed in [6528, 17107] {
+    for seed in [6528, 17107, 122_834, 123_886, 135_673] {
         live(seed, false);
     }
 }
