@@ -180,6 +180,8 @@ impl Room {
 
     /// For a while, somebody else is logged in where this member runs.
     fn change_user(&mut self, at: usize, time: Duration) {
+        // The first pass decides who a member is, so a newcomer must have it before the change.
+        self.until(|it| it.world.nodes[at].documents.lock().user.is_some());
         self.world.nodes[at].account.user = 200;
         self.run(time);
         for node in &self.world.nodes {

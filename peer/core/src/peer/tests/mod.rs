@@ -51,6 +51,13 @@ fn rare_seeds_hold_too() {
     }
 }
 
+#[test]
+fn a_newcomer_keeps_the_user_of_its_first_pass() {
+    for seed in [120_000, 122_697] {
+        live(seed, true);
+    }
+}
+
 fn try_seeds(variable: &str, default: &str, has_passes: bool) {
     let seeds = std::env::var(variable).unwrap_or_else(|_| default.into());
     let is_default = seeds == default;
