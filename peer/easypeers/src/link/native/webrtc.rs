@@ -388,6 +388,11 @@ impl Transport {
             stack: Arc::clone(&self.inner.crypto),
             setup: Arc::clone(&runtime.setup),
         });
+        let ufrag = ice_text(match shared.is_empty() {
+            true => UFRAG_LEN,
+            false => SHARED_PORT_UFRAG_LEN,
+        });
+        settings = settings.with_ice_credentials(ufrag.clone(), ice_text(PASSWORD_LEN));
         if shared.is_empty() {
             let fresh = rt::random();
             cookie = Some(fresh);
@@ -398,9 +403,6 @@ impl Transport {
             settings = settings.with_crypto_provider(Arc::new(provider));
         } else {
             settings = settings.with_crypto_provider(stack);
-            // The shared port tells by our user fragment which connection a STUN request is for.
-            let (ufrag, password) = (ice_text(UFRAG_LEN), ice_text(PASSWORD_LEN));
-            settings = settings.with_ice_credentials(ufrag.clone(), password);
             runtime.shared = Some((shared, ufrag));
         }
         let setup = Arc::clone(&runtime.setup);
@@ -521,10 +523,13 @@ fn new_certificate(crypto: &dyn RTCCryptoProvider) -> Result<RTCCertificate, Lin
     Ok(certificate)
 }
 
-/// Characters of an ICE user fragment and password: 95 and 190 bits (RFC 8445, section 5.3, asks
-/// for 24 and 128).
-const UFRAG_LEN: usize = 16;
+/// Characters of an ICE user fragment and password: 29 and 190 bits (RFC 8445, section 5.3, asks
+/// for 24 and 128). The fragment is short because every check carries those of both ends.
+const UFRAG_LEN: usize = 5;
 const PASSWORD_LEN: usize = 32;
+
+/// A shared port finds a STUN request's connection by the user fragment alone, so there it must be hard to guess.
+const SHARED_PORT_UFRAG_LEN: usize = 16;
 
 fn ice_text(len: usize) -> String {
     let random = rand::rng().sample_iter(rand::distr::Alphanumeric);
