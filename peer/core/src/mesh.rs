@@ -168,7 +168,7 @@ impl Mesh {
             Input::BrokenRule(link) => self.penalize(now, link, Penalty::BrokenRule),
             Input::Frame { link, frame } => self.on_frame(now, link, frame),
             Input::Gossip(arrival) => {
-                let is_data = arrival.message.kind != Kind::Beacon;
+                let is_data = (self.broadcast).warrants_early_probe(now.mono, &arrival.message);
                 if self.neighbors.note_heard(now.mono, arrival.link, is_data) {
                     self.broadcast_input(now, broadcast::Input::Gossip(arrival));
                 }

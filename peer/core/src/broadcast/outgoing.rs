@@ -78,6 +78,12 @@ impl Broadcast {
         })
     }
 
+    /// Whether the link that brought this message should be probed early if it then falls silent. On the tree of a quiet room,
+    /// most links fall silent after each message, and summaries reveal what a failed link has lost.
+    pub(crate) fn warrants_early_probe(&self, now: Mono, message: &Signed) -> bool {
+        message.kind != Kind::Beacon && (self.traffic.may_flood(now) || self.traffic.is_busy(now))
+    }
+
     /// How long a small broadcast, or a summary if `message` is `None`, may wait to share a packet on this link.
     /// Returns `None` if it should leave at once.
     pub(crate) fn pace(

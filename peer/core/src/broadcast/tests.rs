@@ -127,6 +127,29 @@ fn nothing_is_delivered_twice_however_much_else_comes() {
 }
 
 #[test]
+fn only_the_tree_of_a_quiet_room_does_without_early_probes() {
+    let cases = [
+        (2, 2, true),
+        (3, 7, true),
+        (3, 20, true),
+        (100, 1, true),
+        (100, 2, false),
+        (100, 10, true),
+    ];
+    for (members, rate, expected) in cases {
+        let mut member = Member::new(1, 1);
+        member.broadcast.traffic.room_size = members;
+        for sequence in 1..=100 {
+            member.pass(Duration::from_secs(1) / rate);
+            let message = member.message(1, 1, sequence);
+            member.handle(arrival(member.links[0], &message));
+        }
+        let probes = (member.broadcast).warrants_early_probe(member.now, &member.template);
+        assert_eq!(probes, expected, "{members} members, {rate} a second");
+    }
+}
+
+#[test]
 fn a_thousand_members_may_say_hello_at_once() {
     let mut member = Member::new(2, 4);
     for author in 0..1000 {
