@@ -3,7 +3,10 @@
 //! An attempt begins with an offer to one peer over the mesh, with an answer to an offer of another
 //! peer, or when another peer answers one of our public offers (see `offers`).
 //!
-//! Invariants: an id is used once. A peer is answered only if there is no attempt with it, or just one that
+//! An attempt over the mesh and one through a tracker do not exclude each other. The first fails silently if a member on its
+//! path leaves, and a stranger can start the second under any member's address.
+//!
+//! Invariants: an id is used once. A peer is answered only if there is no attempt of the same kind with it, or just one that
 //! has stalled, and only while more links are acceptable. Every attempt has a deadline, and the driver or the deadline ends it.
 
 use std::sync::Arc;
@@ -82,6 +85,15 @@ impl Attempts {
         self.attempts.len()
     }
 
+    /// The attempts whose descriptions a tracker carries.
+    fn through_trackers(&self) -> impl Iterator<Item = &Attempt> {
+        self.attempts.values().filter(|it| it.exchange.is_none())
+    }
+
+    pub(super) fn count_through_trackers(&self) -> usize {
+        self.through_trackers().count()
+    }
+
     /// Whether an offer of this peer may be answered when `acceptable_links` more links are acceptable.
     /// The attempts under way may take up all of them. Invitations that wait for an answer are taken off already.
     ///
@@ -97,19 +109,23 @@ impl Attempts {
         let others = || self.attempts.values().filter(counts);
         let invites = |stage: &Stage| matches!(stage, Stage::MakingOffer | Stage::Offered);
         let connecting = others().filter(|it| !invites(&it.stage));
-        let is_first = others().all(|it| it.peer != peer);
-        connecting.count() < acceptable_links && (is_first || self.has_stalled(now, peer))
+        let is_needed = match via {
+            Via::Mesh => others().all(|it| it.peer != peer),
+            Via::Tracker(_) => {
+                self.through_trackers().all(|it| it.peer != peer) || self.has_stalled(now, peer)
+            }
+        };
+        connecting.count() < acceptable_links && is_needed
     }
 
-    /// Whether the only attempt with this peer came through a tracker and is taking too long. It goes on, because it may
+    /// Whether there is just one attempt with this peer through a tracker, and it is taking too long. It goes on, because it may
     /// just be slow, and because a stranger can send an offer under the peer's address.
     pub(super) fn has_stalled(&self, now: Mono, peer: PeerId) -> bool {
-        let mut attempts = self.attempts.values().filter(|it| it.peer == peer);
+        let mut attempts = self.through_trackers().filter(|it| it.peer == peer);
         let (Some(attempt), None) = (attempts.next(), attempts.next()) else {
             return false;
         };
         matches!(attempt.stage, Stage::Opening)
-            && attempt.exchange.is_none()
             && now + OPENING_TIMEOUT >= attempt.deadline + STALLED_AFTER
     }
 

@@ -241,7 +241,8 @@ impl Signal {
     }
 
     fn plan_announce(&mut self, now: Mono, tracker: TrackerId, offers: usize) {
-        let connecting = self.attempts.len();
+        // The mesh has already allowed for its own attempts in `offers`.
+        let connecting = self.attempts.count_through_trackers();
         let missing = self.offers.plan_announce(now, tracker, offers, connecting);
         self.make_offers(now, missing);
     }

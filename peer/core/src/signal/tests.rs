@@ -147,6 +147,26 @@ fn the_first_answer_takes_the_offer() {
 }
 
 #[test]
+fn an_exchange_that_got_lost_in_the_mesh_does_not_hold_up_the_tracker() {
+    let (peer, offer_id) = (peer(1), OfferId::new([9; 20]));
+    let theirs = Input::Offer {
+        via: Via::Mesh,
+        peer,
+        offer_id,
+        sdp: "theirs".to_owned(),
+        acceptable_links: 6,
+    };
+    for exchange in [Input::Invite { peer, offer_id }, theirs] {
+        let mut signal = signal();
+        signal.give(s(0), exchange);
+        assert!(signal.expects_link());
+        assert_eq!(signal.due(s(1), 1).len(), 1);
+        answering(&signal.offer(s(1), peer, 1));
+        assert!(signal.offer(s(2), peer, 2).is_empty(), "one is under way");
+    }
+}
+
+#[test]
 fn a_full_peer_announces_without_making_offers() {
     let mut signal = signal();
     assert!(signal.due(s(0), 0).is_empty());
