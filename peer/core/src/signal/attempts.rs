@@ -38,7 +38,9 @@ enum Stage {
     Offered,
     /// Our answer is being made.
     MakingAnswer { via: Via, offer_id: OfferId },
-    /// Both descriptions are exchanged.
+    /// Our answer is sent. The peer ignores it without notice if somebody else has answered first.
+    Answered,
+    /// We have accepted the peer's answer.
     Opening,
 }
 
@@ -49,6 +51,13 @@ struct Attempt {
     deadline: Mono,
     /// The exchange in the mesh that it belongs to. `None` if a tracker carries the descriptions.
     exchange: Option<OfferId>,
+}
+
+impl Attempt {
+    fn has_stalled(&self, now: Mono) -> bool {
+        matches!(self.stage, Stage::Answered | Stage::Opening)
+            && now + OPENING_TIMEOUT >= self.deadline + STALLED_AFTER
+    }
 }
 
 /// An attempt that ended without a link.
@@ -90,8 +99,11 @@ impl Attempts {
         self.attempts.values().filter(|it| it.exchange.is_none())
     }
 
-    pub(super) fn count_through_trackers(&self) -> usize {
-        self.through_trackers().count()
+    /// How many links the attempts through trackers are expected to bring. An answer of ours that has stalled was probably
+    /// ignored. Our own offers always count, or strangers could make us open ever more connections by answering them.
+    pub(super) fn expected_from_trackers(&self, now: Mono) -> usize {
+        let is_ignored = |it: &Attempt| matches!(it.stage, Stage::Answered) && it.has_stalled(now);
+        self.through_trackers().filter(|it| !is_ignored(it)).count()
     }
 
     /// Whether an offer of this peer may be answered when `acceptable_links` more links are acceptable.
@@ -125,8 +137,7 @@ impl Attempts {
         let (Some(attempt), None) = (attempts.next(), attempts.next()) else {
             return false;
         };
-        matches!(attempt.stage, Stage::Opening)
-            && now + OPENING_TIMEOUT >= attempt.deadline + STALLED_AFTER
+        attempt.has_stalled(now)
     }
 
     /// Whether this peer may be invited over the mesh.
@@ -268,7 +279,7 @@ impl Attempts {
         let Stage::MakingAnswer { via, offer_id } = attempt.stage else {
             return None;
         };
-        attempt.stage = Stage::Opening;
+        attempt.stage = Stage::Answered;
         attempt.deadline = now + OPENING_TIMEOUT;
         Some(Output::SendAnswer {
             via,

@@ -242,7 +242,7 @@ impl Signal {
 
     fn plan_announce(&mut self, now: Mono, tracker: TrackerId, offers: usize) {
         // The mesh has already allowed for its own attempts in `offers`.
-        let connecting = self.attempts.count_through_trackers();
+        let connecting = self.attempts.expected_from_trackers(now);
         let missing = self.offers.plan_announce(now, tracker, offers, connecting);
         self.make_offers(now, missing);
     }

@@ -167,6 +167,18 @@ fn an_exchange_that_got_lost_in_the_mesh_does_not_hold_up_the_tracker() {
 }
 
 #[test]
+fn an_ignored_answer_holds_up_our_own_offer_for_five_seconds_only() {
+    let mut signal = signal();
+    let (attempt, sdp) = (answering(&signal.offer(s(0), peer(1), 1)), "ours".into());
+    signal.give(s(0), Input::AnswerMade { attempt, sdp });
+    assert!(signal.due(s(4), 1).is_empty());
+    let offers = signal.due(s(5), 1);
+    assert_eq!(offers.len(), 1);
+    signal.answer(s(5), peer(2), offers[0]);
+    assert!(signal.due(s(20), 1).is_empty(), "our own offer counts");
+}
+
+#[test]
 fn a_full_peer_announces_without_making_offers() {
     let mut signal = signal();
     assert!(signal.due(s(0), 0).is_empty());
