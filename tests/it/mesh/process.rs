@@ -527,8 +527,10 @@ async fn twenty_processes_form_one_mesh() {
             .count();
         assert_eq!(from, 19, "each once");
     }
-    for peer in &mut peers {
-        assert!(peer.leave().await.success());
+    for (number, peer) in peers.iter_mut().enumerate() {
+        let (status, lines) = (peer.leave().await, peer.lines());
+        let last = lines.rchunks(8).next();
+        assert!(status.success(), "peer {number}, {status}: {last:#?}");
     }
 }
 
