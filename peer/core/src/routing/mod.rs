@@ -467,7 +467,9 @@ impl Routing {
                 // Another neighbour that has heard of the receiver knows a way, most likely not through us.
                 hop_limit = hop_limit.saturating_sub(DETOUR_HOP_COST);
                 let others = neighbors.others(Some(link)).into_iter();
-                let detour = others.filter(|other| Some(*other) != back);
+                // The sender would drop its own message, and wait for its next try.
+                let excluded = [back, neighbors.link_to(from)];
+                let detour = others.filter(|other| !excluded.contains(&Some(*other)));
                 let detour = detour.choose(cx.rng).filter(|_| hops < hop_limit);
                 let bytes = sealed.body.len();
                 let detour = detour.filter(|_| self.detours.take(now, link, bytes));

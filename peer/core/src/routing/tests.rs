@@ -99,6 +99,17 @@ fn a_message_takes_its_route_and_its_receipt_the_way_back() {
 }
 
 #[test]
+fn a_detour_does_not_lead_to_the_sender() {
+    let mut world = World::new(3);
+    let sender = world.neighbors.up_peer(LinkId(2)).unwrap();
+    for _ in 0..20 {
+        let passing = route(&sealed(sender, BOB), 1, HOP_LIMIT, false);
+        let out = world.handle(Mono::ZERO, Input::Route(LinkId(1), passing));
+        assert_eq!(sent(&out), [(vec![3], Route::KIND)]);
+    }
+}
+
+#[test]
 fn a_message_for_us_is_opened_once_and_acknowledged_each_time() {
     let mut world = World::new(2);
     let arrives = |world: &mut World, link| {
