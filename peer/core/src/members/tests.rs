@@ -479,3 +479,19 @@ fn a_list_that_a_neighbour_sent_before_it_came_in_does_not_count_as_whole() {
         Some(identity(host).address())
     );
 }
+
+#[test]
+fn a_newcomer_forwards_the_list_that_it_fetches_to_a_neighbour_that_knows_nobody_else() {
+    let mut graph = Graph::chain(4);
+    graph.nodes[0].rank_last(clocks(graph.now));
+    let (new, dependant) = (graph.add(), graph.add());
+    graph.link(new, dependant);
+    graph.run(2 * SECOND);
+    // The neighbour stops waiting for other members just as the newcomer finds the room.
+    graph.nodes[dependant].rank_last(clocks(graph.now));
+    graph.link(3, new);
+    // This leaves no time for a comparison of their two lists.
+    graph.run(SECOND / 4);
+    let host = graph.nodes[dependant].host(|_| true);
+    assert_eq!(host, Some(identity(0).address()));
+}

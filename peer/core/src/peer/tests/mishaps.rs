@@ -7,7 +7,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::room::Room;
 use super::tally::Tally;
-use crate::peer::world::{SECOND, STEP, TOPIC};
+use crate::peer::world::{SECOND, STEP, TOPIC, Tracker};
 
 impl Room {
     /// A writer adds a key, which starts with 0 in the swarm of the topic and with 1 in the other. It also raises the tally, however
@@ -98,7 +98,7 @@ impl Room {
     }
 
     /// The member visits another swarm and returns. It writes immediately after each switch.
-    fn wander(&mut self, at: usize, time: Duration) {
+    pub(super) fn wander(&mut self, at: usize, time: Duration) {
         let is_viewer = self.members[at].is_viewer;
         for (topic, key) in [("elsewhere", "1 moved"), (TOPIC, "0 back")] {
             self.world.change_swarm(at, topic, |world| {
@@ -244,4 +244,18 @@ impl Room {
         let pause = SECOND * self.world.rng.random_range(0..16);
         self.run(pause);
     }
+}
+
+#[test]
+fn a_newcomer_keeps_the_user_of_its_first_pass() {
+    let lifetime = 40 * SECOND;
+    let mut room = Room::with_passes(1, 1, false, lifetime, Tracker::default());
+    let newcomer = room.add(false);
+    assert!(room.world.nodes[newcomer].documents.lock().user.is_none());
+    // A pass is renewed after half of its lifetime, so the newcomer is offered one for the other user.
+    room.change_user(newcomer, lifetime * 3 / 4);
+    let node = &room.world.nodes[newcomer];
+    assert!(node.account.calls > 1);
+    let user = room.world.nodes[0].peer.members().user(node.me).unwrap();
+    assert_eq!(user.id(), newcomer.to_string());
 }

@@ -7,10 +7,12 @@
 //! - `room` has the application and its invariants, and `tally` and `successor` add two more.
 //! - `parts` detects the one case in which a stale host is tolerated, or *excused*.
 //! - `mishaps` injects the faults.
-//! - The scripted tests cover changes of the host (`host`, `takeover`), members with old data (`stale`), large and
-//!   overloaded rooms (`crowds`), authentication (`passes`) and the last messages before a close (`leaving`).
+//! - The scripted tests cover changes of the host (`host`, `takeover`), partitions that heal (`healing`), members with
+//!   old data (`stale`), large and overloaded rooms (`crowds`), authentication (`passes`) and the last messages before a
+//!   close (`leaving`).
 
 mod crowds;
+mod healing;
 mod host;
 mod leaving;
 mod mishaps;
@@ -39,23 +41,6 @@ fn nothing_saved_is_lost_no_count_goes_back_and_all_agree() {
 #[test]
 fn the_same_holds_while_passes_expire_and_users_are_removed() {
     try_seeds("PASS_SEEDS", "0..100", true);
-}
-
-/// These seeds produce a partition that heals right after a roll call, and a member with a partial list. The last three
-/// have a newcomer whose part meets another, a member that returns from another swarm, and a successor that has lost the
-/// host's record while it had no link.
-#[test]
-fn rare_seeds_hold_too() {
-    for seed in [6528, 17107, 122_834, 123_886, 135_673] {
-        live(seed, false);
-    }
-}
-
-#[test]
-fn a_newcomer_keeps_the_user_of_its_first_pass() {
-    for seed in [120_000, 122_697] {
-        live(seed, true);
-    }
 }
 
 fn try_seeds(variable: &str, default: &str, has_passes: bool) {

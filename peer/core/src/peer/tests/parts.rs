@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::room::{LINK_SETUP_TIME, Room};
-use crate::peer::world::SECOND;
+use crate::peer::world::{SECOND, STEP};
 use crate::time::Mono;
 
 /// The time that two parts of a room get to agree on one host and one count after they have met.
@@ -102,4 +102,25 @@ fn a_host_is_excused_for_a_while_after_its_part_has_met_another() {
     assert!(room.has_met_another_part(0));
     room.run(MAX_MERGE_TIME);
     assert!(room.world.is_host(0) && !room.has_met_another_part(0));
+}
+
+/// The member wrote the guest's count itself, but it has returned with empty states and cannot know that count.
+#[test]
+fn a_host_that_returns_from_another_swarm_is_excused_when_it_meets_its_own_earlier_count() {
+    let mut room = Room::new(1, 2, false);
+    let [host, guest] = room.line()[..] else {
+        unreachable!()
+    };
+    room.run(MAX_MERGE_TIME);
+    // The guest misses the host's goodbye, and the tracker tells the returning host that the room is empty.
+    room.world.isolate(guest, false, false);
+    room.world.nodes[guest].is_online = false;
+    room.wander(host, 2 * SECOND);
+    assert!(room.world.is_host(host) && !room.world.is_host(guest));
+    assert!(room.count(host) < room.count(guest) && !room.is_excused);
+
+    room.world.link(host, guest);
+    room.run(STEP);
+    room.raise(host);
+    assert!(room.is_excused);
 }

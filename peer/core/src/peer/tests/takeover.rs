@@ -18,7 +18,7 @@ fn introduce(world: &mut World, at: usize, neighbor: Option<usize>) {
     until(world, |it| it.nodes[at].peer.members().is_in());
 }
 
-fn join(world: &mut World, keeps: bool, neighbor: Option<usize>) -> usize {
+pub(super) fn join(world: &mut World, keeps: bool, neighbor: Option<usize>) -> usize {
     let at = world.add_member(None, keeps, 0);
     introduce(world, at, neighbor);
     at
@@ -26,7 +26,7 @@ fn join(world: &mut World, keeps: bool, neighbor: Option<usize>) -> usize {
 
 /// Runs until this holds, for a minute at most. Returns how long that took.
 #[track_caller]
-fn until(world: &mut World, holds: impl Fn(&World) -> bool) -> Duration {
+pub(super) fn until(world: &mut World, holds: impl Fn(&World) -> bool) -> Duration {
     let start = world.now;
     while !holds(world) {
         assert!(world.now < start + 60 * SECOND, "it never happened");
@@ -76,6 +76,36 @@ fn a_member_that_has_waited_for_a_lost_host_polls_again_before_it_takes_over() {
     assert!(!world.is_current(successor));
     world.nodes[successor].is_deaf = true;
     world.set(other, "score", "1");
+    until(&mut world, |it| it.is_host(successor));
+    assert!(world.get(successor, "score").is_some());
+}
+
+/// In a room with a key, a question is handled at once, without waiting for its sender's record.
+#[test]
+fn a_successor_that_returns_gets_an_answer_although_its_poll_arrives_before_its_new_record() {
+    let mut world = World::room(8, 1);
+    let [host, successor, _] = [None, Some(0), Some(0)].map(|neighbor| {
+        let at = world.add_member(Some(key(true)), false, 0);
+        introduce(&mut world, at, neighbor);
+        until(&mut world, |it| it.is_current(at));
+        at
+    });
+    world.run(5 * SECOND);
+
+    // The successor is slow to notice that it is cut off, so it still has its rank when the others have removed it.
+    world.isolate(successor, false, true);
+    world.call(host, |peer, now, call| peer.resign(now, call));
+    let address = world.nodes[successor].me;
+    until(&mut world, |it| {
+        it.nodes[host].peer.members().is_gone(address) && it.degree(successor) == 0
+    });
+    assert_eq!(world.host(successor), Some(host));
+    // Neither the handover nor a broadcast carries this write to the successor.
+    world.nodes[successor].is_deaf = true;
+    world.set(host, "score", "1");
+
+    // The first frame on the new link shows that the host has resigned, and the successor polls it at once.
+    world.link(successor, host);
     until(&mut world, |it| it.is_host(successor));
     assert!(world.get(successor, "score").is_some());
 }
