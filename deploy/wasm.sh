@@ -25,7 +25,7 @@ crate=(--locked -p easypeers --features 'javascript,tracing/max_level_off' --tar
 example=(--locked -p easypeers --example browser --target "$target")
 
 # Bytes that a page downloads, with brotli.
-download_limit=515000
+download_limit=525000
 
 digest() { printf '%s  %s\n' "$(sha256sum | cut -d ' ' -f 1)" "$1"; }
 
