@@ -30,7 +30,33 @@ dependencies() {
   # Without compatibility with Easypeers 1 there is none of its arithmetic.
   without easypeers-proto peer num-bigint num-integer
   leaves_choices_to_applications
+  applications_get_the_tested_stack
 }
+
+# Prints the name and version of each crate of the WebRTC stack in a lock file.
+stack_in() { # FILE
+  sed -nE '/^name = "(webrtc|rtc|rtc-.*)"$/ { N; s/^name = "(.*)"\nversion = "(.*)"$/\1 \2/p; }' "$1"
+}
+
+# An application does not use our Cargo.lock, so only the manifests can keep it on the WebRTC stack that we test.
+applications_get_the_tested_stack() (
+  application=$(mktemp -d)
+  trap 'rm -r "$application"' EXIT
+  cargo init --quiet --vcs none --name application "$application"
+  echo "easypeers = { path = '$PWD/peer/easypeers' }" >>"$application/Cargo.toml"
+  cargo generate-lockfile --quiet --manifest-path "$application/Cargo.toml"
+  tested=$(stack_in Cargo.lock)
+  if ! diff - <(stack_in "$application/Cargo.lock") <<<"${tested:?}"; then
+    echo 'an application gets another WebRTC stack (>) than the one in Cargo.lock (<)' >&2
+    return 1
+  fi
+  # While ours is the latest version, the comparison above passes without any pin.
+  while read -r name version; do
+    grep -qE "^$name = .*\"=$version\"" Cargo.toml peer/easypeers/Cargo.toml && continue
+    echo "$name is not pinned to $version; add it to peer/easypeers/Cargo.toml" >&2
+    return 1
+  done <<<"$tested"
+)
 
 # Cargo gives a whole program one set of features and one version of these crates, so the library must not decide for it.
 leaves_choices_to_applications() {

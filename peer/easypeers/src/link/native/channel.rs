@@ -190,9 +190,6 @@ impl LinkSender {
             if window.is_stalled(now) {
                 return Err(LinkError::Timeout);
             }
-            if window.is_mired(now) {
-                self.open.connection.send_again();
-            }
             if condition(window, now, outstanding) {
                 return Ok(outstanding);
             }

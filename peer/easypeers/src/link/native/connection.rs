@@ -16,13 +16,14 @@ use tokio::sync::{mpsc, watch};
 use webrtc::data_channel::DataChannel;
 use webrtc::peer_connection::{
     PeerConnection, PeerConnectionEventHandler, RTCIceCandidate, RTCIceCandidateType,
-    RTCIceGatheringState, RTCPeerConnectionIceEvent, RTCPeerConnectionState,
+    RTCIceGatheringState, RTCPeerConnectionIceErrorEvent, RTCPeerConnectionIceEvent,
+    RTCPeerConnectionState,
 };
 
 use super::Terms;
 use super::cookie::ServerCookie;
-use super::socket::{Setup, go_deaf};
-use super::streams::Streams;
+use super::socket::Setup;
+use super::streams::{Experience, Streams};
 use crate::link::state::{Gathering, State};
 
 /// What the stack calls.
@@ -31,6 +32,7 @@ pub(super) struct Handler {
     state: watch::Sender<State>,
     gathering: watch::Sender<Gathering>,
     channel: mpsc::Sender<Arc<dyn DataChannel>>,
+    experience: Arc<Experience>,
 }
 
 /// The other ends of a [`Handler`].
@@ -41,7 +43,7 @@ pub(super) struct Signals {
 }
 
 impl Handler {
-    pub(super) fn new() -> (Self, Signals) {
+    pub(super) fn new(experience: Arc<Experience>) -> (Self, Signals) {
         let (state, state_seen) = watch::channel(State::default());
         let (gathering, gathering_seen) = watch::channel(Gathering::default());
         // One: a second channel is a reason to close.
@@ -50,6 +52,7 @@ impl Handler {
             state,
             gathering,
             channel,
+            experience,
         };
         let signals = Signals {
             state: state_seen,
@@ -109,6 +112,14 @@ impl PeerConnectionEventHandler for Handler {
             RTCIceCandidateType::Relay => Gathering::Relay,
             _ => Gathering::SomeCandidate,
         });
+        done()
+    }
+
+    fn on_ice_candidate_error<'a, 'b>(&'a self, event: RTCPeerConnectionIceErrorEvent) -> Done<'b>
+    where
+        'a: 'b,
+    {
+        self.experience.on_refusal(event.error_code);
         done()
     }
 
@@ -207,16 +218,9 @@ impl Connection {
         Arc::clone(&self.setup.path)
     }
 
-    /// SCTP is to send all that is missing again.
-    pub(super) fn send_again(&self) {
-        go_deaf(&self.setup);
-    }
-
     /// The channel is open.
     pub(super) fn set_open(&self, terms: &Terms) {
-        let to_browser = terms.is_browser();
-        (self.setup.heartbeat).start(to_browser || terms.role == Role::Offerer);
-        self.setup.is_browser.store(to_browser, Ordering::Relaxed);
+        (self.setup.heartbeat).start(terms.is_browser() || terms.role == Role::Offerer);
         self.setup.is_open.store(true, Ordering::Relaxed);
     }
 

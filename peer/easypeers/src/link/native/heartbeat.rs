@@ -2,7 +2,7 @@
 //!
 //! By itself the stack wakes five times a second, both of its ends send checks, and the end that answered the offer returns each check
 //! with one of its own. So the stack is told to offer a check whenever it wakes, our sockets drop those that are not due, and
-//! our runtime lets it sleep until the next one is, or until SCTP may need a timer.
+//! our runtime lets it sleep until the next one is, unless SCTP may need a timer.
 //!
 //! One end *leads*, and checks regularly. Both ends check quickly once they have heard nothing for longer than that.
 
@@ -118,23 +118,18 @@ impl Heartbeat {
 
     /// How long the stack sleeps when it asks for this time.
     pub(super) fn stretch(&self, asked: Duration) -> Duration {
-        let sctp = self.sctp().earliest();
-        let Some(check) = self
-            .lock()
-            .as_ref()
-            .filter(|it| it.path.is_some())
-            .map(Beats::next_check)
-        else {
+        if !self.sctp().is_idle() {
             return asked;
-        };
-        let next = sctp.map_or(check, |it| it.min(check));
-        asked.max(next.saturating_duration_since(Instant::now()))
+        }
+        let beats = self.lock();
+        let check = beats.as_ref().filter(|it| it.path.is_some());
+        let until_check = check.map(|it| it.next_check().saturating_duration_since(Instant::now()));
+        asked.max(until_check.unwrap_or_default())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::sctp_timers::MIN_RETRANSMISSION_TIMEOUT;
     use super::super::sctp_timers::tests::{data, sack};
     use super::*;
 
@@ -212,11 +207,9 @@ mod tests {
         end.sctp().on_sent(&sack(1));
         assert_eq!(end.stretch(STACK_CHECK_INTERVAL), RETRY_AFTER_SILENCE);
         end.sctp().on_sent(&data(5));
-        assert_eq!(
-            end.stretch(STACK_CHECK_INTERVAL),
-            MIN_RETRANSMISSION_TIMEOUT
-        );
-        tokio::time::sleep(MIN_RETRANSMISSION_TIMEOUT).await;
-        assert_eq!(end.stretch(STACK_CHECK_INTERVAL), STACK_CHECK_INTERVAL);
+        let repair = Duration::from_millis(30);
+        assert_eq!(end.stretch(repair), repair);
+        end.sctp().on_received(&sack(5));
+        assert_eq!(end.stretch(STACK_CHECK_INTERVAL), RETRY_AFTER_SILENCE);
     }
 }

@@ -1,8 +1,8 @@
 //! What the stack gets of the datagrams that arrive. Anybody can send some, since public offers name our ports.
 //!
-//! The stack keeps DTLS records without a limit before the handshake is over, and joins the fragments of a message by
-//! recursion: 100,000 of them overflow the stack of a thread and end the process. It checks each address that a STUN request came
-//! from for two seconds. What is in encrypted records is checked by `packets`.
+//! During a handshake, the stack takes DTLS records without encryption from any address. One forged record with a high number makes
+//! it drop the real ones as replays. It also checks each address that a STUN request came from for two seconds. What is in encrypted
+//! records is checked by `packets`.
 //!
 //! Both sides have finished the handshake of DTLS 1.2 (RFC 6347) when the channel is open. Later, there is only encrypted data,
 //! and alerts.
@@ -16,7 +16,7 @@ use easypeers_core::rate::{Rate, TokenBucket};
 use super::stun;
 use super::window::MAX_WINDOW;
 
-/// Records and fragments until the channel is open. A handshake has some twenty, and sends them again each second.
+/// Records and fragments until the channel is open. A handshake has some twenty, and sends them again after a loss.
 const MAX_HANDSHAKE_RECORDS: u32 = 1024;
 
 /// Addresses of the other side. Beyond that, no more are checked until the channel is open. A description has at most 32

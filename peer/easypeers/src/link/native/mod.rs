@@ -1,4 +1,5 @@
-//! Links over the crate `webrtc`, which only this folder names.
+//! Links over the crate `webrtc`, which we call the stack. docs/internals/links.md lists the faults of the stack that
+//! this folder works around.
 
 mod addresses;
 mod channel;
@@ -8,7 +9,6 @@ mod datagrams;
 mod heartbeat;
 mod intake;
 mod narrow;
-mod nonces;
 mod packets;
 mod pending;
 mod permissions;

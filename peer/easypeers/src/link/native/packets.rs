@@ -1,8 +1,7 @@
 //! Checks the SCTP packets of a connection (RFC 9260) before the stack gets them.
 //!
-//! The other side chooses what is in them, and until its AUTH it may be a stranger. The stack keeps requests to reset streams for ever
-//! and answers all of them for each chunk of data, counts up to any TSN one by one, opens any number of associations and streams,
-//! and panics on some lengths. A few packets could take all memory or stop a processor.
+//! The other side chooses what is in them, and until its AUTH it may be a stranger. The stack opens an association for every INIT,
+//! up to 100,000, and each can hold a full receive buffer. So only what a link with our two channels needs may pass.
 //!
 //! DTLS decrypts a packet with the cryptography that it is given. So this wraps it: a packet that does not pass counts as one
 //! that cannot be authenticated, and DTLS drops it.
@@ -475,6 +474,24 @@ mod tests {
             vec![5, 0, 0, 9, 0],
         ] {
             assert_eq!(Packets::default().check(&packet(&[&bad])), None, "{bad:?}");
+        }
+    }
+
+    /// When this test fails, the stack has a limit of its own, and the checks of this module may no longer be needed.
+    #[test]
+    fn the_stack_alone_opens_an_association_for_every_init() {
+        use rtc::sctp::{DatagramEvent, Endpoint};
+        let (address, now) = (([127, 0, 0, 1], 1).into(), tokio::time::Instant::now());
+        let protocol = rtc::shared::TransportProtocol::UDP;
+        let mut stack = Endpoint::new(address, protocol, Arc::default(), Some(Arc::default()));
+        for tag in 1..=255 {
+            let init = [[0, 0, 0, tag], [0, 1, 0, 0], [0, 1, 0, 1], [0, 0, 0, 1]];
+            let mut packet = packet(&[&chunk(1, 0, init.as_flattened())]);
+            packet[..4].copy_from_slice(&[0x13, 0x88, 0x13, 0x88]);
+            let checksum = crc32c::crc32c(&packet);
+            packet[8..12].copy_from_slice(&checksum.to_le_bytes());
+            let event = stack.handle(now.into_std(), address, None, packet.into());
+            assert!(matches!(event, Some((_, DatagramEvent::NewAssociation(_)))));
         }
     }
 

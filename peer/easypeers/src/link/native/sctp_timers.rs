@@ -1,16 +1,13 @@
-//! Works out from a connection's SCTP packets (RFC 9260) when SCTP may next need a timer.
+//! Works out from a connection's SCTP packets (RFC 9260) whether SCTP may need a timer.
 //!
-//! The stack asks to be woken every 200 ms for ICE, which hides its other timers. On an open connection SCTP has only two: it delays
-//! an acknowledgement (SACK), and it sends data again. Neither runs once a SACK has covered the last data of its direction.
+//! The stack asks to be woken every 200 ms for ICE, which hides its other timers. On an open connection, SCTP uses timers to delay an
+//! acknowledgement (SACK), and to repair or skip lost data. None of them runs once a SACK has covered the last data of each direction.
 //!
 //! The delay lets one SACK cover two packets. On a quiet link no second one comes, so the delay only costs a wake-up, and we cancel it.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
-
-/// The shortest time after which SCTP sends data again (RFC 9260, section 16).
-pub(super) const MIN_RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the stack delays a SACK.
 const SACK_DELAY: Duration = Duration::from_millis(200);
@@ -26,17 +23,11 @@ const DATA: u8 = 0;
 const SACK: u8 = 3;
 const FORWARD_TSN: u8 = 192;
 
-/// The data of one direction that no SACK has covered yet.
-#[derive(Debug, Clone, Copy)]
-struct InFlight {
-    highest: u32,
-    since: Instant,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct SctpTimers {
-    sent: Option<InFlight>,
-    received: Option<InFlight>,
+    /// The highest sequence number of each direction, until a SACK has covered it.
+    sent: Option<u32>,
+    received: Option<u32>,
     last_arrival: Option<Instant>,
 }
 
@@ -68,29 +59,22 @@ impl SctpTimers {
         }
     }
 
-    /// No timer of SCTP is due before this time, which may be in the past. `None` if no timer runs.
-    pub(super) fn earliest(&self) -> Option<Instant> {
-        let retransmission = self.sent.map(|it| it.since + MIN_RETRANSMISSION_TIMEOUT);
-        self.received.map(|it| it.since).or(retransmission)
+    /// Whether all data of both directions is acknowledged, so that no timer of SCTP runs.
+    pub(super) const fn is_idle(&self) -> bool {
+        self.sent.is_none() && self.received.is_none()
     }
 }
 
 /// Adds a packet's data to its own direction, and applies its SACK to the opposite one.
-fn follow(packet: &[u8], own: &mut Option<InFlight>, opposite: &mut Option<InFlight>) {
+fn follow(packet: &[u8], own: &mut Option<u32>, opposite: &mut Option<u32>) {
     let mut chunks = packet.get(HEADER_LEN..).unwrap_or_default();
     while let Some(&[kind, _, high, low, ref number @ ..]) = chunks.first_chunk::<8>() {
         let number = u32::from_be_bytes(*number);
         // Sequence numbers wrap around.
-        let covers = |data: &InFlight| number.wrapping_sub(data.highest) < 1 << 31;
+        let covers = |highest: u32| number.wrapping_sub(highest) < 1 << 31;
         match kind {
-            DATA | FORWARD_TSN if own.as_ref().is_none_or(covers) => {
-                let since = own.map_or_else(Instant::now, |it| it.since);
-                *own = Some(InFlight {
-                    highest: number,
-                    since,
-                });
-            }
-            SACK if opposite.as_ref().is_some_and(covers) => *opposite = None,
+            DATA | FORWARD_TSN if own.is_none_or(covers) => *own = Some(number),
+            SACK if opposite.is_some_and(covers) => *opposite = None,
             _ => {}
         }
         let length = usize::from(u16::from_be_bytes([high, low])).max(4);
@@ -132,18 +116,17 @@ pub(super) mod tests {
         }
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_timer_may_run_until_the_highest_number_is_acknowledged() {
-        let (mut timers, start) = (SctpTimers::default(), Instant::now());
+    #[test]
+    fn a_timer_may_run_until_the_highest_number_is_acknowledged() {
+        let mut timers = SctpTimers::default();
         timers.on_sent(&packet(&[(DATA, u32::MAX), (DATA, 0)]));
-        tokio::time::sleep(Duration::from_millis(300)).await;
         timers.on_sent(&data(u32::MAX));
         timers.on_received(&sack(u32::MAX));
-        assert_eq!(timers.earliest(), Some(start + MIN_RETRANSMISSION_TIMEOUT));
+        assert!(!timers.is_idle());
         timers.on_received(&packet(&[(SACK, 0), (DATA, 7), (FORWARD_TSN, 9)]));
         timers.on_sent(&sack(7));
-        assert_eq!(timers.earliest(), Some(Instant::now()));
+        assert!(!timers.is_idle());
         timers.on_sent(&sack(9));
-        assert_eq!(timers.earliest(), None);
+        assert!(timers.is_idle());
     }
 }

@@ -29,7 +29,7 @@ use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use webrtc::runtime::{AsyncUdpSocket, RecvMeta, Transmit};
 
-use super::socket::{Burst, Setup, received};
+use super::socket::{Setup, received};
 use super::stun;
 use super::udp::Udp;
 use crate::rt;
@@ -103,7 +103,6 @@ impl SharedPort {
             id,
             alias,
             incoming: Mutex::new(incoming),
-            burst: Burst::new(Arc::clone(&setup)),
             setup,
         }
     }
@@ -360,7 +359,6 @@ pub(super) struct VirtualSocket {
     id: Id,
     alias: SocketAddr,
     incoming: Mutex<mpsc::Receiver<Datagram>>,
-    burst: Burst,
     setup: Arc<Setup>,
 }
 
@@ -385,7 +383,7 @@ impl AsyncUdpSocket for VirtualSocket {
     /// would be further on, and sent again by SCTP.
     fn poll_send(&self, _: &mut Context<'_>, transmit: &Transmit<'_>) -> Poll<io::Result<usize>> {
         let (bytes, to) = (transmit.contents, transmit.destination);
-        if !self.burst.sends(transmit) {
+        if !self.setup.sends(transmit) {
             return Poll::Ready(Ok(bytes.len()));
         }
         let size = transmit.segment_size.unwrap_or(bytes.len()).max(1);
@@ -416,36 +414,20 @@ impl AsyncUdpSocket for VirtualSocket {
         let Some(buf) = bufs.first_mut() else {
             return Poll::Ready(Ok(0));
         };
-        if self.burst.is_over(cx) {
-            return Poll::Pending;
-        }
         let mut incoming = lock(&self.incoming);
-        let next = loop {
-            match incoming.poll_recv(cx) {
-                Poll::Ready(Some((bytes, from))) if self.setup.is_for_quic(&bytes, from) => {}
-                next => break next,
+        let (bytes, from) = loop {
+            let next = ready!(incoming.poll_recv(cx));
+            let (bytes, from) = next.ok_or(io::ErrorKind::NotConnected)?;
+            if !self.setup.is_for_quic(&bytes, from) {
+                break (bytes, from);
             }
         };
-        match next {
-            Poll::Ready(Some((bytes, from))) => {
-                let is_heard = self.burst.hears(&bytes, from);
-                let len = if is_heard {
-                    bytes.len().min(buf.len())
-                } else {
-                    0
-                };
-                if let (Some(to), Some(bytes)) = (buf.get_mut(..len), bytes.get(..len)) {
-                    to.copy_from_slice(bytes);
-                }
-                self.burst.read();
-                Poll::Ready(Ok(received(meta, from, len)))
-            }
-            Poll::Ready(None) => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
-            Poll::Pending => {
-                ready!(self.burst.end(cx));
-                Poll::Ready(Ok(received(meta, self.alias, 0)))
-            }
-        }
+        let len = match self.setup.hears(&bytes, from) {
+            true => bytes.len().min(buf.len()),
+            false => 0,
+        };
+        buf[..len].copy_from_slice(&bytes[..len]);
+        Poll::Ready(Ok(received(meta, from, len)))
     }
 }
 

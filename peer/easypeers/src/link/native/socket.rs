@@ -1,10 +1,9 @@
-//! The UDP socket of one connection, and what it shares with sockets of several: an empty datagram
-//! after each burst, see `runtime`. Whoever waits for acknowledgements is woken by it too.
+//! The UDP socket of one connection, and the state that all sockets and timers of a connection share.
 
 use std::fmt;
 use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -16,53 +15,29 @@ use webrtc::runtime::{AsyncUdpSocket, RecvMeta, Transmit};
 use super::cookie::{Hellos, ServerCookie};
 use super::heartbeat::Heartbeat;
 use super::intake::Intake;
-use super::nonces::{Accounts, Nonces};
 use super::permissions::Permissions;
-use super::sctp_timers::MIN_RETRANSMISSION_TIMEOUT;
 use super::udp::Udp;
-
-/// Datagrams that the driver takes in at most before it acknowledges them.
-const MAX_DATAGRAMS_PER_ACK: u8 = 64;
-
-/// The state of a socket between two bursts of datagrams.
-///
-/// From a browser, a burst has two datagrams. The driver acknowledges once a burst, and Chromium sends four
-/// packets at most for each acknowledgement. It expects one for every second packet (RFC 9260, section 6.2).
-pub(super) struct Burst {
-    state: AtomicU8,
-    /// Datagrams read in this burst.
-    read: AtomicU8,
-    setup: Arc<Setup>,
-}
 
 /// What the sockets and timers of a connection need to know of it.
 #[derive(Debug, Default)]
 pub(super) struct Setup {
     /// Whether its channel is open.
     pub(super) is_open: AtomicBool,
-    /// Whether the other side is a browser.
-    pub(super) is_browser: AtomicBool,
     /// Whether it is being closed.
     pub(super) is_closing: AtomicBool,
-    /// Whether data that arrives is dropped, see [`go_deaf`].
-    is_deaf: AtomicBool,
-    /// Turns that the driver had since it last waited.
-    turns: AtomicU8,
+    /// Whether the driver has read a datagram since it was last idle.
+    has_read: AtomicBool,
     pub(super) intake: Intake,
     pub(super) heartbeat: Heartbeat,
     /// What the other side tells of its DTLS cookie.
     pub(super) server: OnceLock<ServerCookie>,
-    /// Notified when the driver has taken in a whole burst, acknowledgements among it.
+    /// Notified when the driver has handled all datagrams that it has read, which may have been acknowledgements.
     pub(super) settled: Notify,
     #[cfg(quic)]
     pub(super) path: Arc<super::quic::Path>,
 }
 
 impl Setup {
-    /// Turns that it takes the driver to send everything: what it reads from a TURN server becomes an event in the
-    /// next one, and what it makes of an event is sent in the one after that.
-    const TURNS_TO_FLUSH: u8 = 2;
-
     fn is_open(&self) -> bool {
         self.is_open.load(Ordering::Relaxed)
     }
@@ -78,15 +53,6 @@ impl Setup {
         false
     }
 
-    /// Datagrams that the driver gets in a burst.
-    fn at_once(&self) -> u8 {
-        if self.is_browser.load(Ordering::Relaxed) {
-            2
-        } else {
-            MAX_DATAGRAMS_PER_ACK
-        }
-    }
-
     /// Datagrams that may go out in one call to the system. Those of a handshake go out on their own, see `cookie`.
     pub(super) fn max_segments(&self, socket: &Udp) -> usize {
         if self.is_open() {
@@ -94,19 +60,6 @@ impl Setup {
         } else {
             1
         }
-    }
-
-    /// Whether the driver should have another turn at once, and not wait for a timer. On an open link,
-    /// the empty datagram after each burst is enough.
-    pub(super) fn needs_turn(&self) -> bool {
-        if self.is_open() || self.is_closing.load(Ordering::Relaxed) {
-            return false;
-        }
-        let needs_turn = self.turns.load(Ordering::Relaxed) < Self::TURNS_TO_FLUSH;
-        if !needs_turn {
-            self.turns.store(0, Ordering::Relaxed);
-        }
-        needs_turn
     }
 
     /// How long the driver sleeps when it asks for this time.
@@ -117,99 +70,31 @@ impl Setup {
         }
     }
 
-    /// The driver has had that turn.
-    pub(super) fn had_turn(&self) {
-        self.turns.fetch_add(1, Ordering::Relaxed);
-    }
-}
-
-/// Drops data that arrives, for a moment. After a second without an acknowledgement, SCTP sends all that is missing
-/// again. Otherwise it repairs one loss in a round trip, and hundreds take a minute.
-pub(super) fn go_deaf(setup: &Arc<Setup>) {
-    if !setup.is_deaf.swap(true, Ordering::Relaxed) {
-        let setup = Arc::clone(setup);
-        tokio::spawn(async move {
-            tokio::time::sleep(MIN_RETRANSMISSION_TIMEOUT).await;
-            setup.is_deaf.store(false, Ordering::Relaxed);
-        });
-    }
-}
-
-impl Burst {
-    const QUIET: u8 = 0;
-    const READING: u8 = 1;
-    const ENDING: u8 = 2;
-
-    pub(super) fn new(setup: Arc<Setup>) -> Self {
-        Self {
-            state: AtomicU8::new(Self::QUIET),
-            read: AtomicU8::new(0),
-            setup,
+    /// Notes that the driver is about to wait, which it does only after it has handled everything.
+    pub(super) fn on_driver_idle(&self) {
+        if self.has_read.swap(false, Ordering::Relaxed) {
+            self.settled.notify_one();
         }
     }
 
-    /// The stack sends something. Returns whether it is to go out.
+    /// Notes that the stack sends something, and returns whether it may go out.
     pub(super) fn sends(&self, transmit: &Transmit<'_>) -> bool {
-        self.setup.intake.on_sent(transmit.destination);
-        self.setup.heartbeat.lets_pass(transmit)
+        self.intake.on_sent(transmit.destination);
+        self.heartbeat.lets_pass(transmit)
     }
 
-    /// Whether the driver gets this datagram.
+    /// Notes that a datagram has arrived, and returns whether the driver may get it.
     pub(super) fn hears(&self, datagram: &[u8], from: SocketAddr) -> bool {
-        let setup = &self.setup;
-        if !setup.intake.takes(setup.is_open(), datagram, from) {
-            return false;
+        let is_taken = self.intake.takes(self.is_open(), datagram, from);
+        if is_taken {
+            self.has_read.store(true, Ordering::Relaxed);
+            self.heartbeat.on_received(datagram, from);
         }
-        setup.heartbeat.on_received(datagram, from);
-        // Records of DTLS with data, maybe from a TURN server.
-        let is_data = matches!(datagram, [23, ..] | [0x40..=0x4f, _, _, _, 23, ..]);
-        !is_data || !setup.is_deaf.load(Ordering::Relaxed)
-    }
-
-    /// Whether nothing more may be read now.
-    pub(super) fn is_over(&self, cx: &Context<'_>) -> bool {
-        let is_reading = self.state.load(Ordering::Relaxed) == Self::READING;
-        let is_over = is_reading && self.read.load(Ordering::Relaxed) >= self.setup.at_once();
-        if is_over {
-            self.state.store(Self::ENDING, Ordering::Relaxed);
-            cx.waker().wake_by_ref();
-        }
-        is_over
-    }
-
-    /// A datagram was read.
-    pub(super) fn read(&self) {
-        let before = match self.state.swap(Self::READING, Ordering::Relaxed) {
-            Self::READING => self.read.load(Ordering::Relaxed),
-            _ => 0,
-        };
-        if before == 0 {
-            // The driver has had a turn since the last burst, even if no empty datagram came between.
-            self.setup.settled.notify_one();
-        }
-        self.read.store(before.saturating_add(1), Ordering::Relaxed);
-    }
-
-    /// There is nothing more to read. Ready when the empty datagram is due: at the second poll after a
-    /// burst, because the driver makes the first one within the burst.
-    pub(super) fn end(&self, cx: &Context<'_>) -> Poll<()> {
-        match self.state.load(Ordering::Relaxed) {
-            Self::READING => {
-                self.state.store(Self::ENDING, Ordering::Relaxed);
-                cx.waker().wake_by_ref();
-                Poll::Pending
-            }
-            Self::ENDING => {
-                self.state.store(Self::QUIET, Ordering::Relaxed);
-                self.setup.settled.notify_one();
-                Poll::Ready(())
-            }
-            _ => Poll::Pending,
-        }
+        is_taken
     }
 }
 
-/// Describes one datagram to the driver.
+/// Describes one datagram to the driver, which skips it if its length is zero.
 pub(super) fn received(meta: &mut [RecvMeta], from: SocketAddr, len: usize) -> usize {
     let Some(first) = meta.first_mut() else {
         return 0;
@@ -225,11 +110,9 @@ pub(super) fn received(meta: &mut [RecvMeta], from: SocketAddr, len: usize) -> u
 pub(super) struct LinkSocket {
     io: Arc<Udp>,
     local: SocketAddr,
-    burst: Burst,
     setup: Arc<Setup>,
     hellos: Hellos,
     permissions: Mutex<Permissions>,
-    nonces: Nonces,
 }
 
 impl fmt::Debug for LinkSocket {
@@ -239,19 +122,13 @@ impl fmt::Debug for LinkSocket {
 }
 
 impl LinkSocket {
-    pub(super) fn new(
-        socket: std::net::UdpSocket,
-        setup: Arc<Setup>,
-        accounts: Arc<Accounts>,
-    ) -> io::Result<Self> {
+    pub(super) fn new(socket: std::net::UdpSocket, setup: Arc<Setup>) -> io::Result<Self> {
         Ok(Self {
             local: socket.local_addr()?,
             io: Arc::new(Udp::new(socket)?),
-            burst: Burst::new(Arc::clone(&setup)),
             setup,
             hellos: Hellos::default(),
             permissions: Mutex::default(),
-            nonces: Nonces::new(accounts),
         })
     }
 
@@ -279,7 +156,7 @@ impl AsyncUdpSocket for LinkSocket {
         let permissions = self.permissions.lock();
         let mut permissions = permissions.unwrap_or_else(PoisonError::into_inner);
         let now = tokio::time::Instant::now().into_std();
-        if !permissions.allow(now, transmit.contents) || !self.burst.sends(transmit) {
+        if !permissions.allow(now, transmit.contents) || !self.setup.sends(transmit) {
             return Poll::Ready(Ok(transmit.contents.len()));
         }
         drop(permissions);
@@ -290,12 +167,9 @@ impl AsyncUdpSocket for LinkSocket {
                 let _ = self.io.try_send_to(&before, to);
             }
         }
-        let renewed = self.nonces.renew(transmit.contents, transmit.destination);
-        let mut what = transmit.clone();
-        what.contents = renewed.as_deref().unwrap_or(transmit.contents);
         #[cfg(quic)]
-        self.setup.path.on_sent(&self.io, &what);
-        ready!(self.io.poll_send(cx, &what))?;
+        self.setup.path.on_sent(&self.io, transmit);
+        ready!(self.io.poll_send(cx, transmit))?;
         Poll::Ready(Ok(transmit.contents.len()))
     }
 
@@ -312,66 +186,17 @@ impl AsyncUdpSocket for LinkSocket {
         let Some(buf) = bufs.first_mut() else {
             return Poll::Ready(Ok(0));
         };
-        if self.burst.is_over(cx) {
-            return Poll::Pending;
-        }
         let mut buf = ReadBuf::new(buf);
         let is_open = self.setup.is_open();
         if !is_open && let Some((answer, from)) = self.hellos.answer(self.setup.server.get(), cx) {
             buf.put_slice(&answer);
-            self.burst.read();
             return Poll::Ready(Ok(received(meta, from, answer.len())));
         }
-        match self.poll_datagram(cx, &mut buf) {
-            Poll::Ready(Ok(from)) => {
-                self.burst.read();
-                let datagram = buf.filled();
-                let is_good = self.burst.hears(datagram, from)
-                    && (is_open || self.hellos.accepts(datagram))
-                    && self.nonces.accepts(datagram);
-                let length = if is_good { datagram.len() } else { 0 };
-                Poll::Ready(Ok(received(meta, from, length)))
-            }
-            Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
-            Poll::Pending => {
-                ready!(self.burst.end(cx));
-                Poll::Ready(Ok(received(meta, self.local, 0)))
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::task::Waker;
-
-    use super::*;
-
-    /// Datagrams of a long row that the driver takes in before it has a turn.
-    fn burst(setup: Setup) -> u8 {
-        let burst = Burst::new(Arc::new(setup));
-        let cx = Context::from_waker(Waker::noop());
-        let row = || {
-            let mut read = 0;
-            while !burst.is_over(&cx) {
-                burst.read();
-                read += 1;
-            }
-            read
-        };
-        let first = row();
-        assert_eq!(row(), first, "each time");
-        first
-    }
-
-    #[test]
-    fn a_browser_gets_an_acknowledgement_for_every_second_datagram() {
-        let open = |is_browser: bool| Setup {
-            is_open: true.into(),
-            is_browser: is_browser.into(),
-            ..Setup::default()
-        };
-        assert_eq!(burst(open(true)), 2);
-        assert_eq!(burst(open(false)), MAX_DATAGRAMS_PER_ACK);
+        let from = ready!(self.poll_datagram(cx, &mut buf))?;
+        let datagram = buf.filled();
+        let is_good =
+            self.setup.hears(datagram, from) && (is_open || self.hellos.accepts(datagram));
+        let length = if is_good { datagram.len() } else { 0 };
+        Poll::Ready(Ok(received(meta, from, length)))
     }
 }

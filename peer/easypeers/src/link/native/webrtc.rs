@@ -25,7 +25,6 @@ use super::addresses::Addresses;
 use super::connection::{Connection, Handler, Signals};
 use super::cookie::{CookieProvider, ServerCookie};
 use super::heartbeat::{STACK_CHECK_INTERVAL, SUSPECT_AFTER_SILENCE};
-use super::nonces::Accounts;
 use super::packets::CheckedPackets;
 use super::pending::{PendingAnswer, PendingOffer, named_channel};
 use super::ports::{free_port, usable};
@@ -377,11 +376,7 @@ impl Transport {
         let streams = Streams::new(&usable, &self.inner.experience);
         let mut servers = usable.udp;
         servers.extend(streams.iter().flat_map(|streams| streams.stand_ins()));
-        let mut runtime = LinkRuntime::new(Accounts {
-            servers: servers.clone(),
-            crypto: Arc::clone(&self.inner.crypto),
-            experience: Arc::clone(&self.inner.experience),
-        });
+        let mut runtime = LinkRuntime::default();
         runtime.streams.clone_from(&streams);
         let mut cookie = None;
         let stack: Arc<dyn RTCCryptoProvider> = Arc::new(CheckedPackets {
@@ -406,7 +401,7 @@ impl Transport {
             runtime.shared = Some((shared, ufrag));
         }
         let setup = Arc::clone(&runtime.setup);
-        let (handler, signals) = Handler::new();
+        let (handler, signals) = Handler::new(Arc::clone(&self.inner.experience));
         let built = PeerConnectionBuilder::new()
             .with_configuration(self.configuration(servers))
             .with_setting_engine(settings.build())
@@ -482,6 +477,8 @@ impl Transport {
                 CipherSuiteId::Tls_Ecdhe_Ecdsa_With_Aes_128_Gcm_Sha256,
                 CipherSuiteId::Tls_Ecdhe_Ecdsa_With_ChaCha20_Poly1305_Sha256,
             ])
+            // The pause before a lost flight is sent again doubles each time, and browsers also start below a second.
+            .with_dtls_flight_interval(Duration::from_millis(500))
             .with_multicast_dns_mode(MulticastDnsMode::Disabled)
             .with_prflx_acceptance_min_wait(ms(0))
             .with_srflx_acceptance_min_wait(ms(100))

@@ -1,11 +1,11 @@
 //! How many bytes of a link may be on their way: about what its path holds.
 //!
-//! The stack's SCTP sends more and more until the path loses packets, and recovers from one loss in a round
-//! trip. On a long path that takes seconds. This window stops before: it grows while acknowledgements come as
+//! The stack's SCTP sends more and more until the path's queue overflows, which delays every other message and loses
+//! many packets at once. This window stops before: it grows while acknowledgements come as
 //! promptly as ever. When they take longer, a queue is building up on the path, and it stays as it is.
 //!
 //! For the same reason bytes go out at an even pace. After a moment with little to send, a whole window at once would
-//! overrun the path's queue. If many packets are lost all the same, the window notices that too.
+//! overrun the path's queue.
 //!
 //! Rate times round trip is what a path holds. BBR (draft-ietf-ccwg-bbr) works with the same two figures.
 
@@ -54,16 +54,6 @@ const ROUND_TRIP_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A link on which nothing was sent for this long is idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How often to look whether SCTP is stuck repairing losses.
-const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// SCTP counts as stuck only if more bytes than this are missing.
-const STALL_MIN_MISSING_BYTES: usize = 24 * 1200;
-
-/// SCTP counts as stuck only if fewer bytes than this are acknowledged in a round trip: one retransmitted packet
-/// and some small messages.
-const STALL_MAX_ACKED_BYTES: f32 = 4.0 * 1200.0;
 
 /// A point on the way of the stream: how many bytes were acknowledged, and when.
 #[derive(Debug, Clone, Copy)]
@@ -128,10 +118,6 @@ pub(super) struct Window {
     rate: f32,
     /// Whether there has been such a queue: then the window is about as large as it can be.
     has_queued: bool,
-    /// When [`is_mired`](Self::is_mired) looked last, and the fewest bytes under way since then.
-    watched: Mark,
-    missing: usize,
-    was_slow: bool,
 }
 
 impl Window {
@@ -183,9 +169,6 @@ impl Window {
             queue: Duration::ZERO,
             rate: 0.0,
             has_queued: false,
-            watched: start,
-            missing: 0,
-            was_slow: false,
         }
     }
 
@@ -239,38 +222,6 @@ impl Window {
         now.saturating_duration_since(self.moved) >= STALL_TIMEOUT
     }
 
-    /// Whether SCTP is repairing many losses, one in each round trip: less than what is missing was acknowledged in
-    /// several of them, although the path was much faster before.
-    pub(super) fn is_mired(&mut self, now: Instant) -> bool {
-        let (since, shortest) = (self.watched, self.shortest());
-        let time = now.saturating_duration_since(since.at);
-        if time < STALL_CHECK_INTERVAL || time / 5 < shortest {
-            return false;
-        }
-        let here = Mark {
-            at: now,
-            bytes: self.acknowledged,
-        };
-        let outstanding = self.outstanding();
-        let missing = std::mem::replace(&mut self.missing, outstanding);
-        self.watched = here;
-        let moved = here.bytes - since.bytes;
-        let rate = since.rate(here);
-        let is_slow = moved > 0
-            && missing > STALL_MIN_MISSING_BYTES
-            && moved < missing as u64
-            && rate * shortest.as_secs_f32() < STALL_MAX_ACKED_BYTES
-            && rate * 16.0 < self.peak();
-        // Twice, because it also takes a moment to get going after an interruption.
-        let was_slow = std::mem::replace(&mut self.was_slow, is_slow);
-        let is_mired = is_slow && was_slow;
-        if is_mired {
-            // It gets this long to catch up.
-            self.watched.at += ROUND_TRIP_PROBE_INTERVAL;
-        }
-        is_mired
-    }
-
     /// A piece is handed to the stack.
     pub(super) fn on_sent(&mut self, now: Instant, bytes: usize) {
         if self.pieces.is_empty() && now.saturating_duration_since(self.train.at) > IDLE_TIMEOUT {
@@ -297,7 +248,6 @@ impl Window {
     pub(super) fn on_outstanding(&mut self, now: Instant, outstanding: usize) {
         // A window that is not used up says nothing about the path.
         self.was_full |= !self.has_room(outstanding);
-        self.missing = self.missing.min(outstanding);
         let acknowledged = self.sent.saturating_sub(outstanding as u64);
         let new = acknowledged.saturating_sub(self.acknowledged) as usize;
         if new > 0 || outstanding == 0 {
@@ -508,36 +458,6 @@ mod tests {
             "{:?} of queue",
             again.longest_queue
         );
-    }
-
-    /// Loses this many bytes after 10 MiB on this path, and has `repaired` of them in each round trip. Returns how many
-    /// seconds it takes to notice, if it is noticed.
-    fn noticed(path: &Path, lost: usize, repaired: usize) -> Option<f32> {
-        let start = Instant::now();
-        let before = transfer(path, 10 << 20, Window::new(start, MAX_WINDOW), start);
-        let (mut window, start) = (before.window, before.end);
-        window.on_sent(start, lost);
-        (0..1000).find_map(|look: u32| {
-            let now = start + path.delay * look / 10;
-            let left = lost.saturating_sub(repaired * look as usize / 10);
-            window.on_outstanding(now, left);
-            let is_mired = window.is_mired(now);
-            is_mired.then(|| (now - start).as_secs_f32())
-        })
-    }
-
-    #[test]
-    fn repairing_many_losses_one_by_one_is_noticed() {
-        let path = |per_second| Path {
-            delay: ms(150),
-            per_second,
-        };
-        let fast = path(12.5e6);
-        let seconds = noticed(&fast, 300_000, 1200);
-        assert!(seconds.is_some_and(|seconds| seconds < 4.0), "{seconds:?}");
-        assert_eq!(noticed(&fast, 300_000, 0), None, "SCTP sends again itself");
-        assert_eq!(noticed(&fast, 20_000, 1200), None, "few losses");
-        assert_eq!(noticed(&path(10e3), 100_000, 1500), None, "never faster");
     }
 
     #[test]

@@ -201,7 +201,7 @@ fn bare(kind: [u8; 2], transaction: &[u8]) -> Vec<u8> {
 }
 
 /// The code of an answer that refuses an allocation.
-pub(super) fn error_code(answer: &[u8]) -> Option<u16> {
+fn error_code(answer: &[u8]) -> Option<u16> {
     answer.strip_prefix(&NOT_ALLOCATED)?;
     let [_, _, class, number, ..] = stun::attribute(answer, ATTR_ERROR_CODE.0)? else {
         return None;

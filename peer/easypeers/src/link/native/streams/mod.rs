@@ -1,7 +1,8 @@
 //! TURN over TCP and TLS (RFC 8656, section 3.1), for networks that block UDP.
 //!
-//! The stack speaks TURN over UDP only. So it gets a stand-in address for each such server, and what it sends there
-//! goes through a stream. It signs, renews and releases the allocation as it does over UDP.
+//! The stack's own client for TCP and TLS allocates a relay at every URL, and cannot use an HTTP proxy. So the stack gets a
+//! stand-in UDP address for each such server, and what it sends there goes through a stream. It signs, renews and releases
+//! the allocation as it does over UDP.
 //!
 //! - `socket`: takes those datagrams from the stack, and hands it the server's.
 //! - `carrier`: the task of one stream.
@@ -60,9 +61,9 @@ impl Experience {
         lock(&self.trouble).clone()
     }
 
-    /// Notes the answer of a TURN server, if it says that the server is full.
-    pub(super) fn on_answer(&self, answer: &[u8]) {
-        if let Some(code @ (486 | 508)) = carrier::error_code(answer) {
+    /// Notes the error code with which a TURN server has refused a relay, if it says that the server is full.
+    pub(super) fn on_refusal(&self, code: u16) {
+        if matches!(code, 486 | 508) {
             *lock(&self.trouble) = Some(carrier::refusal_words(code));
         }
     }

@@ -11,9 +11,8 @@ use std::task::{Context, Poll, ready};
 use tokio::sync::mpsc::{self, error::TrySendError};
 use webrtc::runtime::{AsyncUdpSocket, RecvMeta, Transmit};
 
-use super::super::nonces::{Accounts, Nonces};
 use super::super::permissions::Permissions;
-use super::super::socket::{Burst, Setup, received};
+use super::super::socket::{Setup, received};
 use super::carrier::{ALLOCATED, Carrier, Incoming};
 use super::{Streams, Way, lock};
 
@@ -29,9 +28,8 @@ pub(in crate::link::native) struct StreamSocket {
     /// The streams that this socket has started, by their stand-ins.
     outgoing: Mutex<HashMap<SocketAddr, mpsc::Sender<Vec<u8>>>>,
     incoming: (mpsc::Sender<Incoming>, Mutex<mpsc::Receiver<Incoming>>),
-    burst: Burst,
+    setup: Arc<Setup>,
     permissions: Mutex<Permissions>,
-    nonces: Nonces,
 }
 
 impl fmt::Debug for StreamSocket {
@@ -45,7 +43,6 @@ impl StreamSocket {
         udp: Arc<dyn AsyncUdpSocket>,
         streams: Arc<Streams>,
         setup: Arc<Setup>,
-        accounts: Arc<Accounts>,
     ) -> Self {
         let (sender, receiver) = mpsc::channel(MAX_INCOMING_DATAGRAMS);
         Self {
@@ -53,9 +50,8 @@ impl StreamSocket {
             streams,
             outgoing: Mutex::default(),
             incoming: (sender, Mutex::new(receiver)),
-            burst: Burst::new(setup),
+            setup,
             permissions: Mutex::default(),
-            nonces: Nonces::new(accounts),
         }
     }
 
@@ -63,11 +59,10 @@ impl StreamSocket {
     fn send(&self, transmit: &Transmit<'_>, index: usize) -> io::Result<()> {
         let (datagram, to) = (transmit.contents, transmit.destination);
         let now = tokio::time::Instant::now().into_std();
-        if !lock(&self.permissions).allow(now, datagram) || !self.burst.sends(transmit) {
+        if !lock(&self.permissions).allow(now, datagram) || !self.setup.sends(transmit) {
             return Ok(());
         }
-        let renewed = self.nonces.renew(datagram, to);
-        let datagram = renewed.unwrap_or_else(|| datagram.to_vec());
+        let datagram = datagram.to_vec();
         let mut outgoing = lock(&self.outgoing);
         if let Some(stream) = outgoing.get(&to) {
             return match stream.try_send(datagram) {
@@ -93,14 +88,12 @@ impl StreamSocket {
         Ok(())
     }
 
-    /// The next datagram from a stream, or the empty one after a burst of them.
+    /// The next datagram from a stream. Its length is zero if the stack must not get it.
     fn poll_streams(&self, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<(usize, SocketAddr)> {
         let Poll::Ready(Some((datagram, from))) = lock(&self.incoming.1).poll_recv(cx) else {
-            ready!(self.burst.end(cx));
-            return Poll::Ready((0, ([0; 4], 0).into()));
+            return Poll::Pending;
         };
-        self.burst.read();
-        let is_good = self.burst.hears(&datagram, from) && self.nonces.accepts(&datagram);
+        let is_good = self.setup.hears(&datagram, from);
         match buf.get_mut(..datagram.len()).filter(|_| is_good) {
             Some(room) => {
                 room.copy_from_slice(&datagram);
@@ -138,9 +131,6 @@ impl AsyncUdpSocket for StreamSocket {
         let Some(buf) = bufs.first_mut() else {
             return Poll::Ready(Ok(0));
         };
-        if self.burst.is_over(cx) {
-            return Poll::Pending;
-        }
         if let Poll::Ready((length, from)) = self.poll_streams(cx, buf) {
             return Poll::Ready(Ok(received(meta, from, length)));
         }

@@ -10,7 +10,7 @@ use easypeers_proto::wire::sdp::own_hosts;
 
 /// An offer and its answer whose datagrams pass through a socket between them. `pass` gets each, and whether it
 /// is the offerer's, and returns what is sent on.
-async fn between(
+pub(super) async fn between(
     mut pass: impl FnMut(bool, &[u8]) -> Vec<Vec<u8>>,
 ) -> (
     PendingOffer,
@@ -78,7 +78,7 @@ async fn open(mut lost: Option<&str>) -> Vec<&'static str> {
     passed
 }
 
-/// DTLS sends a flight again after a second, and so more often on a busy machine.
+/// DTLS sends a flight again after half a second, and so more often on a busy machine.
 #[tokio::test]
 async fn a_client_does_not_wait_for_the_cookie() {
     let passed = open(None).await;

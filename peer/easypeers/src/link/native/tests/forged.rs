@@ -4,9 +4,27 @@ use std::net::{SocketAddr, UdpSocket};
 
 use easypeers_proto::wire::sdp::own_hosts;
 
+use super::cookies::between;
 use super::*;
 
-/// The stack joins fragments by recursion. This many of them would end the process.
+#[tokio::test]
+async fn a_forged_alert_does_not_end_a_handshake() {
+    // A DTLS record without encryption, which has a fatal alert. The stack would take all lower record numbers for replays.
+    let alert = [21, 0xfe, 0xfd, 0, 0, 0, 0, 0, 1, 0, 0, 0, 2, 2, 40];
+    let (offer, answer, sdp, passing) = between(|_, datagram| match datagram {
+        [22, ..] => vec![datagram.to_vec(), alert.to_vec()],
+        _ => vec![datagram.to_vec()],
+    })
+    .await;
+    tokio::select! {
+        (left, right) = async { tokio::join!(offer.open(&sdp), answer.open()) } => {
+            left.unwrap();
+            right.unwrap();
+        }
+        () = passing => unreachable!(),
+    }
+}
+
 #[tokio::test]
 async fn forged_fragments_of_a_handshake_do_no_harm() {
     const FRAGMENTS: u32 = 40_000;

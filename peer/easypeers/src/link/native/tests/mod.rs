@@ -69,6 +69,13 @@ async fn both_directions() {
     talk(&transport().await, &transport().await).await;
 }
 
+#[tokio::test]
+async fn a_description_has_no_candidate_for_rtcp() {
+    let offer = transport().await.offer().await.unwrap();
+    let candidates = offer.sdp().matches("a=candidate:").count();
+    assert_eq!(candidates, 1, "{}", offer.sdp());
+}
+
 /// Browsers that know the line would take it for a promise.
 #[tokio::test]
 async fn an_answer_repeats_no_line_that_is_unknown_here() {

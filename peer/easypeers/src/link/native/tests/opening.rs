@@ -1,5 +1,5 @@
 //! How soon a link opens, compared with the stack without our settings and runtime. The times depend
-//! on the machine. Their ratio shows whether an upgrade of the stack has undone the settings.
+//! on the machine. Their difference shows whether our sockets or settings make the handshake wait for a timer.
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use easypeers_proto::wire::sdp::{Description, Kind};
 
 /// A connection with the stack's own settings.
 async fn stock() -> (Connection, Signals) {
-    let (handler, signals) = Handler::new();
+    let (handler, signals) = Handler::new(Arc::default());
     let address: SocketAddr = (LOCALHOST, 0).into();
     let stack = PeerConnectionBuilder::new()
         .with_handler(Arc::new(handler))
@@ -44,7 +44,7 @@ async fn time(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_link_opens_much_sooner_than_the_bare_stack() {
+async fn a_link_opens_about_as_soon_as_with_the_bare_stack() {
     let (a, b) = (transport().await, transport().await);
     let (mut ours, mut bare) = (Duration::MAX, Duration::MAX);
     // The best of several, because other work of the machine only adds time.
@@ -69,5 +69,6 @@ async fn a_link_opens_much_sooner_than_the_bare_stack() {
         bare = bare.min(bare_now.await);
     }
     println!("{ours:?}, the bare stack {bare:?}");
-    assert!(ours * 4 < bare, "ours {ours:?}, the bare stack {bare:?}");
+    let limit = bare * 2 + Duration::from_millis(100);
+    assert!(ours < limit, "ours {ours:?}, the bare stack {bare:?}");
 }

@@ -37,7 +37,6 @@ impl Coturn {
             .current_dir(&folder)
             .stdout(File::create(folder.join("output")).unwrap());
         let Ok(child) = command.spawn() else {
-            println!("skipped: coturn is not installed");
             fs::remove_dir_all(folder).unwrap();
             return None;
         };
@@ -279,6 +278,47 @@ async fn a_stream_that_gives_no_relay_says_why() {
         let trouble = a.relay_trouble().unwrap();
         assert!(trouble.contains(reason), "{trouble}");
     }
+}
+
+#[tokio::test]
+async fn the_close_of_a_relayed_link_arrives_before_any_timeout() {
+    let Some(coturn) = Coturn::start(&[]).await else {
+        return;
+    };
+    let (a, b) = (coturn.client("udp").await, coturn.client("tcp").await);
+    talk(&a, &b).await;
+    talk(&b, &a).await;
+}
+
+#[tokio::test]
+async fn a_full_server_is_named_as_the_reason_for_no_relay() {
+    let Some(coturn) = Coturn::start(&["--user-quota=1"]).await else {
+        return;
+    };
+    let a = coturn.client("udp").await;
+    let _first = a.offer().await.unwrap();
+    assert_eq!(a.relay_trouble(), None);
+    a.offer().await.unwrap_err();
+    let trouble = a.relay_trouble().unwrap();
+    assert!(trouble.contains("error 486"), "{trouble}");
+}
+
+#[tokio::test]
+async fn a_permission_that_the_server_refuses_is_not_asked_for_with_every_check() {
+    let denied = format!("--denied-peer-ip={HIDDEN}");
+    let Some(coturn) = Coturn::start(&[&denied]).await else {
+        return;
+    };
+    let mut options = options();
+    options.bind = vec![HIDDEN.into()];
+    let b = Transport::new(options).await.unwrap();
+    let offer = coturn.client("udp").await.offer().await.unwrap();
+    let answer = b.answer(offer.sdp()).await.unwrap();
+    // ICE sends 100 checks in this time.
+    let opening = crate::rt::timeout(Duration::from_secs(2), offer.open(answer.sdp()));
+    assert!(!matches!(opening.await, Some(Ok(_))));
+    let requests = coturn.log().matches("CREATE_PERMISSION processed").count();
+    assert!((1..10).contains(&requests), "{}", coturn.log());
 }
 
 /// One end uses UDP and the other TCP. The stack renews permissions after 120 s, and channels and allocations after
