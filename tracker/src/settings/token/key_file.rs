@@ -1,6 +1,6 @@
 //! Reads the file of `--token-key`: Ed25519 keys in PEM, and secrets for HS256.
 //!
-//! Every entry is either used or refused with its line. Nothing that others may know becomes a secret.
+//! Every entry is either used, or named with its line in an error or a warning. Nothing that others may know becomes a secret.
 
 use std::io;
 
@@ -20,6 +20,8 @@ const ENCODED_KEY_ADVICE: &str = "is an encoded key rather than a secret, and ot
     `base64 -d`, so that it begins with -----BEGIN";
 const NOT_PEM: &str = "is a public key without its own BEGIN and END lines; copy the whole PEM file that \
     `tracker keygen` has written";
+const NOTE_ADVICE: &str = "stands beside PEM keys; if it is a secret, put the line `secret:` above it; if it is a \
+    note, put # and a space in front";
 
 /// The keys in the order of their lines.
 pub(super) fn keys(text: &Text) -> io::Result<Vec<TokenKey>> {
@@ -45,48 +47,51 @@ pub(super) fn keys(text: &Text) -> io::Result<Vec<TokenKey>> {
     for (line, is_secret) in &file.others {
         match is_secret {
             true => keys.push((line.number, checked_secret(line)?)),
-            false => check_note(line)?,
+            false => {
+                if let Some(warning) = warning_about(line) {
+                    tracing::warn!("--token-key: {warning}");
+                }
+            }
         }
     }
     keys.sort_by_key(|(number, _)| *number);
     Ok(keys.into_iter().map(|(_, key)| key).collect())
 }
 
-/// PEM allows any text between its blocks, such as a title or the output of `openssl pkey -text`. Refuses what looks like a key.
-fn check_note(line: &Line<'_>) -> io::Result<()> {
-    let is_key =
-        |word: &str| word.len() >= MIN_SECRET_BYTES && word.contains(char::is_alphanumeric);
+/// PEM allows any text between its blocks, such as a title, a URL or the output of `openssl pkey -text`, so that text is ignored.
+/// Returns a warning if the line may have been meant as a key.
+pub(super) fn warning_about(line: &Line<'_>) -> Option<String> {
     let is_dump = line.text.split(':').all(|byte| byte.len() <= 2);
-    let cure = "if it is a secret, put the line `secret:` above it; if it is a note, put # and a space in front";
     if line.text.len() < MIN_SECRET_BYTES || is_dump {
-        return Ok(());
+        return None;
     }
-    if line.text.split_whitespace().any(is_key) {
-        checked_secret(line)?;
+    let advice = misplaced_key(line.text).unwrap_or(NOTE_ADVICE);
+    Some(format!(
+        "line {} is ignored, because it {advice}",
+        line.number
+    ))
+}
+
+/// The advice for a line that is a public key, or a part of a private one, in a form that the tracker does not read.
+fn misplaced_key(line: &str) -> Option<&'static str> {
+    // If a private key is spread over several lines, each would be a secret, and the first can be guessed.
+    let is_cut = |text: &str| text.contains("-----BEGIN ") && !text.contains("-----END ");
+    if is_public(line) {
+        return Some(NOT_PEM);
     }
-    if is_key(line.text) && !line.text.contains(char::is_whitespace) {
-        return Err(line.error(&format!(
-            "stands beside PEM keys and would be ignored; {cure}"
-        )));
-    }
-    tracing::warn!("--token-key: line {} is ignored; {cure}", line.number);
-    Ok(())
+    let is_encoded = decodings(line).any(|text| is_public(&text) || is_cut(&text));
+    is_encoded.then_some(ENCODED_KEY_ADVICE)
 }
 
 fn checked_secret(line: &Line<'_>) -> io::Result<TokenKey> {
-    if is_public(line.text) {
-        return Err(line.error(NOT_PEM));
+    if let Some(advice) = misplaced_key(line.text) {
+        return Err(line.error(advice));
     }
-    for text in decodings(line.text) {
-        // If a private key is spread over several lines, each would be a secret, and the first can be guessed.
-        if is_public(&text) || (text.contains("-----BEGIN ") && !text.contains("-----END ")) {
-            return Err(line.error(ENCODED_KEY_ADVICE));
-        } else if text.contains("-----BEGIN ") {
-            tracing::warn!(
-                "--token-key: line {} is an encoded private key and counts as an HS256 secret; logins need the public key in PEM",
-                line.number
-            );
-        }
+    if decodings(line.text).any(|text| text.contains("-----BEGIN ")) {
+        tracing::warn!(
+            "--token-key: line {} is an encoded private key and counts as an HS256 secret; logins need the public key in PEM",
+            line.number
+        );
     }
     let short =
         "is too short: a secret needs 32 characters or more; make one with `openssl rand -hex 32`";

@@ -1,7 +1,7 @@
 use data_encoding::{BASE64, BASE64_MIME, BASE64URL_NOPAD, HEXLOWER};
 use serde_json::json;
 
-use super::key_file::secret;
+use super::key_file::{secret, warning_about};
 use super::*;
 
 const PRIVATE: &str = "-----BEGIN PRIVATE KEY-----\n\
@@ -187,7 +187,6 @@ fn an_encoded_or_misplaced_key_is_refused_with_its_line() {
             "line 2 is an encoded key",
         ),
         (format!("secret:\n{encoded}"), "line 2 is an encoded key"),
-        (format!("{PUBLIC}{encoded}"), "line 4 is an encoded key"),
         (BASE64.encode(&wide), "line 1 is an encoded key"),
         (
             HEXLOWER.encode(PUBLIC.as_bytes()),
@@ -196,12 +195,6 @@ fn an_encoded_or_misplaced_key_is_refused_with_its_line() {
         (
             BASE64_MIME.encode(PRIVATE.as_bytes()),
             "line 1 is an encoded key",
-        ),
-        (format!("{PUBLIC}{SECRET}"), "line 4 stands beside PEM"),
-        (format!("{SECRET}{PUBLIC}"), "line 1 stands beside PEM"),
-        (
-            format!("{PUBLIC}{}", &PUBLIC[1..]),
-            "line 5 is a public key",
         ),
         (
             format!("{PUBLIC}{}", PUBLIC.replace('/', "!")),
@@ -213,6 +206,33 @@ fn an_encoded_or_misplaced_key_is_refused_with_its_line() {
             error.contains(advice) && !error.contains(SECRET),
             "{text}: {error}"
         );
+    }
+}
+
+#[test]
+fn text_beside_pem_keys_is_ignored_with_a_warning_and_never_becomes_a_secret() {
+    let (encoded, url) = (
+        BASE64.encode(PUBLIC.as_bytes()),
+        "https://wiki.example.org/keys/rotation\n",
+    );
+    for (other, advice) in [
+        (url, "put # and a space in front"),
+        (SECRET, "put the line `secret:` above it"),
+        (&encoded, "is an encoded key"),
+        (&PUBLIC[1..], "is a public key"),
+    ] {
+        for file in [format!("{other}\n{PUBLIC}"), format!("{PUBLIC}{other}")] {
+            let keys = parse(&file);
+            assert_eq!(keys.0.len(), 1, "{file}");
+            let grant = |signer| keys.grant(Some(&token(&parse(signer), unix_s() + 9)));
+            assert!(grant(PRIVATE).is_ok() && grant(SECRET).is_err(), "{file}");
+            let text = Text::new(file.as_bytes());
+            let others = text.pem_file().unwrap().others;
+            let warnings = others.iter().filter_map(|(line, _)| warning_about(line));
+            let warnings = warnings.collect::<String>();
+            assert!(warnings.contains(advice), "{file}: {warnings}");
+            assert!(!warnings.contains(SECRET.trim()), "{warnings}");
+        }
     }
 }
 
