@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use e2e::{Announce, Received, TempDir, hash, peer};
+use e2e::{Announce, TempDir, hash, peer};
 use rustix::process::Signal;
 
 use super::process::{Tracker, command, wait};
@@ -123,11 +123,10 @@ async fn hup_reads_lists_again_and_survives_a_bad_one() {
 
     files.write("tracker.toml", "log-level = \"debug\"\n");
     tracker.signal(Signal::HUP);
-    e2e::until("the list is empty again", || async {
-        let mut client = tracker.client().await;
-        client.send(Announce::new(hash(1), peer(2)).text()).await;
-        matches!(client.next().await, Received::Announced { .. })
-    })
-    .await;
+    // The list and the log level change one after the other, and this line follows both.
+    let is_reloaded = || std::future::ready(tracker.stderr().matches("reloaded").count() == 2);
+    e2e::until("the second reload has ended", is_reloaded).await;
+    let mut client = tracker.client().await;
+    client.announce(&Announce::new(hash(1), peer(2))).await;
     tracker.wait_for_log("DEBUG");
 }
