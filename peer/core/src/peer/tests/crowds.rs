@@ -1,5 +1,6 @@
 //! Rooms that are large or short of CPU time.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::mesh::{Input, LinkId};
@@ -86,14 +87,14 @@ fn load(world: &mut World, time: Duration, mut step: impl FnMut(&mut World)) -> 
 
 /// Runs the load with this share of the CPU time that it needs, and keeps that limit until the queues have drained.
 /// This fails if repair traffic keeps the room overloaded.
-fn overload(share: f64, time: Duration) -> (World, usize) {
-    let mut world = room(30, 1);
+fn overload(share: f64, time: Duration, seed: u64) -> (World, usize) {
+    let mut world = room(30, seed);
     let before = world.costs.frames;
     load(&mut world, time, |world| world.run(STEP));
     let steps = time.div_duration_f64(STEP) * world.nodes.len() as f64;
     let needed = (world.costs.frames - before) as f64 / steps;
 
-    let (mut world, mut credit) = (room(30, 1), 0.0);
+    let (mut world, mut credit) = (room(30, seed), 0.0);
     let mut step = |world: &mut World| {
         credit += needed * share;
         step_with(world, STEP, credit as usize);
@@ -108,28 +109,39 @@ fn overload(share: f64, time: Duration) -> (World, usize) {
     println!("the overload ended after {:?}", world.now - start);
     world.run(60 * SECOND);
     println!(
-        "{needed} frames a step, {} false leaves",
+        "seed {seed}: {needed} frames a step, {} false leaves",
         false_leaves(&world)
     );
     (world, broadcasts)
 }
 
+/// What an overload does depends much on the room's first messages, so one seed says little.
+const OVERLOAD_SEEDS: RangeInclusive<u64> = 1..=9;
+
 #[test]
 fn a_room_with_half_the_cpu_time_that_it_needs_is_slow_but_never_wrong() {
-    let (world, broadcasts) = overload(0.5, 8 * SECOND);
-    assert_eq!(false_leaves(&world), 0);
-    assert_whole(&world);
-    let living = world.awake();
-    let heard: usize = living.iter().map(|at| world.heard(*at).len()).sum();
-    assert_eq!(heard, broadcasts * (living.len() - 1));
+    for seed in OVERLOAD_SEEDS {
+        let (world, broadcasts) = overload(0.5, 8 * SECOND, seed);
+        assert_eq!(false_leaves(&world), 0);
+        assert_whole(&world);
+        let living = world.awake();
+        let heard: usize = living.iter().map(|at| world.heard(*at).len()).sum();
+        assert_eq!(heard, broadcasts * (living.len() - 1));
+    }
 }
 
 #[test]
 fn a_room_with_a_tenth_of_the_cpu_time_that_it_needs_recovers_when_the_load_ends() {
-    let (world, _) = overload(0.1, 3 * SECOND);
+    let play = |seed| {
+        let (world, _) = overload(0.1, 3 * SECOND, seed);
+        assert_whole(&world);
+        false_leaves(&world)
+    };
     // With most seeds, a few of the 600 pairs of living members lose each other for a while.
-    assert!(false_leaves(&world) <= 25);
-    assert_whole(&world);
+    let mut leaves: Vec<_> = OVERLOAD_SEEDS.map(play).collect();
+    leaves.sort_unstable();
+    let (median, worst) = (leaves[leaves.len() / 2], leaves[leaves.len() - 1]);
+    assert!(median <= 12 && worst <= 25, "{leaves:?}");
 }
 
 #[test]
