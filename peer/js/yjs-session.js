@@ -228,8 +228,8 @@ export class Session {
         await this.#peer.request(to, this.#name, vector)
         return true
       } catch (error) {
-        // A member that leaves or closes the document at the same time does not want it.
-        if (this.#isMember(to) && !['no_handler', 'handler_failed'].includes(/** @type {any} */ (error).code)) failure = error
+        // A member that leaves or closes the document at the same time does not want it. In Node, `left` can come before the event `leave`.
+        if (this.#isMember(to) && !['left', 'no_handler', 'handler_failed'].includes(/** @type {any} */ (error).code)) failure = error
       }
     }
     if (failure && this.#hasEdits) this.#report.error(new Error(`cannot hand the document "${this.#name}" to another member, who may lack its last edits`, { cause: failure }))

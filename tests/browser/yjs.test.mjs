@@ -283,6 +283,18 @@ test('destroy says when no member has the document', { timeout: 2 * LONG }, asyn
   assert.equal(errors[0].cause.code, 'too_long')
 })
 
+test('destroy reports no error if the other member leaves while it still is on the list', { timeout: 2 * LONG }, async t => {
+  const topic = hex20()
+  const [one, two] = [open(topic), open(topic)]
+  await synced(one, two)
+  const errors = []
+  one.on('error', error => errors.push(error))
+  t.mock.method(one.peer, 'request', async () => { throw Object.assign(new Error('the member has left'), { code: 'left' }) })
+  text(one).insert(0, hex20().repeat(500))
+  assert.equal(await one.destroy(), false)
+  assert.deepEqual(errors, [])
+})
+
 test('a second document under the same name is refused before anything merges', { timeout: 2 * LONG }, async () => {
   const peer = plainPeer(hex20())
   const first = open(peer)
