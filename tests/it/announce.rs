@@ -252,11 +252,7 @@ async fn unknown_keys_and_odd_values_of_unused_ones_are_ignored() {
 
 #[tokio::test]
 async fn peers_over_ipv4_and_ipv6_meet() {
-    let address = (std::net::Ipv6Addr::LOCALHOST, 0);
-    if tokio::net::TcpListener::bind(address).await.is_err() {
-        println!("skipped: no IPv6 loopback here");
-        return;
-    }
+    needs::ipv6!();
     let both = std::net::SocketAddr::from((std::net::Ipv6Addr::UNSPECIFIED, 0));
     let server = TestServer::with(|s| s.listen = vec![both.into()]).await;
     let port = server.address().port();

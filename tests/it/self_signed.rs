@@ -49,6 +49,7 @@ async fn clients_that_trust_the_authority_connect_before_and_after_a_restart() {
 
 #[tokio::test]
 async fn the_page_tells_how_to_trust_it() {
+    needs::program!("openssl");
     let files = TempDir::new();
     let server = start(&files).await;
     let page = server.get("/trust").await;

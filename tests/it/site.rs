@@ -280,6 +280,7 @@ fn the_operator_hears_of_hidden_files_missing_folders_and_secrets_inside() {
 
 #[test]
 fn with_a_domain_port_80_leads_to_https_if_it_is_free() {
+    needs::program!("curl");
     let Some(host) = Host::new() else { return };
     let folder = application();
     let start = |listen: &str, site: bool| {

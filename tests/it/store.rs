@@ -9,6 +9,9 @@ macro_rules! on_both {
         mod $database {
             $(#[tokio::test]
             async fn $name() {
+                if stringify!($database) == "redis" {
+                    needs::program!("redis-server");
+                }
                 Box::pin(super::$name(&super::Database::$database())).await;
             })*
         }

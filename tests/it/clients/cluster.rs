@@ -23,6 +23,7 @@ async fn hears(client: &mut Client, data: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_cross_nodes_in_order() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let (a, b) = two_nodes(&redis).await;
     let mut ann = holder(a.address(), "ann").await;
@@ -57,6 +58,7 @@ async fn messages_cross_nodes_in_order() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_id_has_one_holder_in_the_cluster() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let (a, b) = two_nodes(&redis).await;
     let mut ann = holder(a.address(), "ann").await;
@@ -94,6 +96,7 @@ async fn an_id_has_one_holder_in_the_cluster() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_that_joined_while_redis_was_away_meet_when_it_returns() {
+    needs::program!("redis-server");
     let mut redis = Redis::start(&[]);
     let (a, b) = two_nodes(&redis).await;
     redis.kill();
@@ -124,6 +127,7 @@ async fn clients_that_joined_while_redis_was_away_meet_when_it_returns() {
 /// A node of version 0.1.0 would count each such frame as a fault.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_of_the_first_release_gets_no_signals_and_has_no_vote() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let status = NodeStatus {
         heartbeat: Duration::from_secs(86_400).as_millis() as u64,

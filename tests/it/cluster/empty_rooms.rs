@@ -20,6 +20,7 @@ async fn is_in_doubt(client: &mut Client, swarm: u32) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_first_response_counts_the_peers_of_other_nodes() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let (a, b) = (redis.node(&[]), redis.node(&[]));
     are_together(&[&a, &b]).await;
@@ -43,6 +44,7 @@ async fn the_first_response_counts_the_peers_of_other_nodes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_whose_redis_hangs_responds_and_warns_only_clients_that_ask() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let node = redis.node(&[]);
     are_together(&[&node]).await;

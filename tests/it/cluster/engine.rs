@@ -10,6 +10,7 @@ use crate::deploy::free_port;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn user_and_password_are_used_and_never_logged() {
+    needs::program!("redis-server");
     let port = free_port().to_string();
     // What docs/operations.md says that an ACL needs.
     let commands = "select hset hdel hgetall pexpire set getrange del sadd srem srandmember memory time publish subscribe";
@@ -40,6 +41,7 @@ async fn user_and_password_are_used_and_never_logged() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tls_is_checked() {
+    needs::program!("redis-server");
     let files = TempDir::new();
     let key = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let certificate = files.write("cert.pem", key.cert.pem());
@@ -77,6 +79,7 @@ async fn tls_is_checked() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_without_the_memory_command_is_good_enough() {
+    needs::program!("redis-server");
     for options in [
         &["--rename-command", "MEMORY", ""][..],
         &[
@@ -96,6 +99,7 @@ async fn a_server_without_the_memory_command_is_good_enough() {
 /// Redis asks for client certificates by default.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn master_and_sentinels_may_ask_for_tls_with_client_certificates() {
+    needs::program!("redis-server");
     let files = TempDir::new();
     let pair = rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
     let cert = files.write("cert.pem", pair.cert.pem());
@@ -158,6 +162,7 @@ impl Drop for Sentinel {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sentinels_tell_where_the_master_is() {
+    needs::program!("redis-server");
     let files = TempDir::new();
     let ports = [free_port(), free_port(), free_port()].map(|port| port.to_string());
     let [first, second, sentinel] = &ports;

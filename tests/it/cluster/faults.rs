@@ -81,6 +81,7 @@ async fn is_noticed(pair: &Pair) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_tracker_serves_without_its_engine_and_joins_when_it_comes() {
+    needs::program!("redis-server");
     let mut redis = Redis::stopped(&[]);
     let (a, b) = (redis.node(&[]), redis.node(&["--cluster-required"]));
     a.wait_for_log("retry_in");
@@ -102,6 +103,7 @@ async fn a_tracker_serves_without_its_engine_and_joins_when_it_comes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_killed_engine_costs_nothing_local_and_is_filled_again() {
+    needs::program!("redis-server");
     let mut redis = Redis::start(&[]);
     let mut pair = Pair::start(&redis).await;
     redis.kill();
@@ -120,6 +122,7 @@ async fn a_killed_engine_costs_nothing_local_and_is_filled_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_engine_that_stands_still_is_as_good_as_gone() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let mut pair = Pair::start(&redis).await;
     redis.signal(Signal::STOP);
@@ -132,6 +135,7 @@ async fn an_engine_that_stands_still_is_as_good_as_gone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_engine_without_memory_takes_nothing_new_and_loses_nothing() {
+    needs::program!("redis-server");
     let redis = Redis::start(&["--maxmemory-policy", "noeviction"]);
     let mut pair = Pair::start(&redis).await;
     redis.ask(&["CONFIG", "SET", "maxmemory", "1"]);
@@ -161,6 +165,7 @@ async fn an_engine_without_memory_takes_nothing_new_and_loses_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_engine_that_was_emptied_is_filled_again() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let mut pair = Pair::start(&redis).await;
     redis.ask(&["FLUSHALL"]);
@@ -180,6 +185,7 @@ async fn an_engine_that_was_emptied_is_filled_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cut_subscription_is_made_anew() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let mut pair = Pair::start(&redis).await;
     let connects = "cluster_connects_total{result=\"ok\"}";
@@ -198,6 +204,7 @@ async fn a_cut_subscription_is_made_anew() {
 /// A node is cut off from an engine that the other reaches: both go on by themselves.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_side_of_a_partition_serves_its_own() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let files = e2e::TempDir::new();
     let door = files.path("door.sock");
@@ -225,6 +232,7 @@ async fn each_side_of_a_partition_serves_its_own() {
 /// The view of a swarm takes three answers, and offers do not wait as long.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn peers_meet_over_a_slow_engine() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let files = e2e::TempDir::new();
     let door = files.path("door.sock");

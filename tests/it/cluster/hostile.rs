@@ -21,6 +21,7 @@ async fn dropped(tracker: &Tracker, reason: &str) -> f64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn foreign_frames_are_counted_and_dropped() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let (a, b) = (redis.node(&[]), redis.node(&[]));
     are_together(&[&a, &b]).await;
@@ -110,6 +111,7 @@ async fn foreign_frames_are_counted_and_dropped() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn foreign_keys_are_counted_and_dropped() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let wrong = swarm_key(hash(2));
     redis.ask(&[b"SET", &wrong[..], b"not a hash"]);
@@ -154,6 +156,7 @@ async fn foreign_keys_are_counted_and_dropped() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn huge_values_are_not_read() {
+    needs::program!("redis-server");
     const HUGE_BYTES: usize = 50 << 20;
     let redis = Redis::start(&[]);
     let huge = vec![b'x'; HUGE_BYTES];

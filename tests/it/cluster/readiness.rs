@@ -19,6 +19,7 @@ async fn strict_becomes(tracker: &Tracker, status: u16, body: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_fails_readyz_before_it_refuses_anybody() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let node = redis.node(&["--drain-timeout", "1h"]);
     are_together(&[&node]).await;
@@ -31,6 +32,7 @@ async fn a_node_fails_readyz_before_it_refuses_anybody() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_the_strict_check_fails_while_a_redis_is_away() {
+    needs::program!("redis-server");
     let (mut cluster, store) = (Redis::start(&[]), Redis::start(&[]));
     let node = cluster.node(&["--store", &store.url()]);
     strict_becomes(&node, 200, "ready\n").await;
@@ -56,6 +58,7 @@ async fn keeps_failing(node: &Tracker) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_without_redis_hands_its_clients_over_only_if_another_node_has_it() {
+    needs::program!("redis-server");
     let (mut redis, files) = (Redis::start(&[]), TempDir::new());
     let link = files.path("own.sock");
     std::os::unix::fs::symlink(redis.socket(), &link).unwrap();
@@ -81,6 +84,7 @@ async fn a_node_without_redis_hands_its_clients_over_only_if_another_node_has_it
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_advertised_address_gets_the_port_on_which_the_node_listens() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let node = redis.node(&["--cluster-advertise", "127.0.0.9"]);
     are_together(&[&node]).await;
@@ -92,6 +96,7 @@ async fn an_advertised_address_gets_the_port_on_which_the_node_listens() {
 
 #[test]
 fn a_redis_in_protected_mode_is_named_as_such() {
+    needs::program!("redis-server");
     let (Some(here), Some(there)) = (Host::new(), Host::new()) else {
         return;
     };

@@ -15,6 +15,7 @@ fn checked(arguments: &[&str]) -> (Option<i32>, String, String) {
 
 #[test]
 fn check_config_connects() {
+    needs::program!("redis-server");
     let mut redis = Redis::start(&["--requirepass", "geheim"]);
     let socket = redis.socket();
     let url = |password: &str| format!("unix://{}?pass={password}", socket.display());

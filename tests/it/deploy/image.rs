@@ -248,7 +248,7 @@ fn a_container_advertises_the_name_of_its_host_and_not_its_own_address() {
 fn a_volume_that_belongs_to_root_is_explained_with_both_user_ids() {
     let image = Image::of("tracker");
     let Some(user) = image.user() else {
-        return println!("skipped: only root can run the tracker as another user");
+        return needs::skip("root, who can run the tracker as another user");
     };
     let state = image.root.path("state");
     chown(&state, Some(0), Some(0)).unwrap();

@@ -144,6 +144,7 @@ async fn the_owner_applies_the_quota_of_the_address_that_another_node_has_seen()
 
 #[tokio::test]
 async fn links_cross_a_redis_cluster_without_passing_redis_and_outlive_it_and_a_node() {
+    needs::program!("redis-server");
     let mut redis = Redis::start(&[]);
     let nodes = [(); 3].map(|()| redis.node(&["--fallback-budget=unlimited"]));
     let mut names = Vec::new();

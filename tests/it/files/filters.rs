@@ -56,6 +56,7 @@ async fn sent(server: &TestServer, sender: Command) -> (String, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repository_arrives_as_git_sees_it() {
+    needs::program!("git");
     let server = TestServer::start().await;
     let home = home(
         "put .gitignore '*'; git init -q; put plain/a; put plain/b.o; put plain/.gitignore '*.o'

@@ -244,7 +244,7 @@ impl Drop for Stick {
 #[ignore = "needs root, exfatprogs and exfat-fuse"]
 async fn exfat_loses_no_file_and_says_what_it_cannot_take() {
     let Some(stick) = Stick::mount() else {
-        return println!("SKIPPED: cannot mount exFAT. It needs root, exfatprogs and exfat-fuse");
+        return needs::skip("exFAT, which needs root, exfatprogs and exfat-fuse");
     };
     let (server, from, to) = (TestServer::start().await, TempDir::new(), &stick.root);
     for name in ["12:30 shot.png", "Notes.txt", "notes.txt", "what?/x", "z"] {

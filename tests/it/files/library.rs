@@ -70,6 +70,7 @@ async fn held(from: &Peer, to: &mut Peer, folder: &Path) -> ([Transfer; 2], ones
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_arrive_as_they_were() {
+    needs::long_file_names!();
     let (server, from, to) = (TestServer::start().await, TempDir::new(), TempDir::new());
     let (ann, mut bob) = pair(&server).await;
     let long = "x".repeat(255);

@@ -8,12 +8,12 @@ pub(crate) struct Host(Child);
 
 impl Host {
     /// `None` where namespaces cannot be made.
-    #[expect(clippy::print_stdout, reason = "says why the test is skipped")]
     pub(crate) fn new() -> Option<Self> {
         let mut holder = Command::new("unshare");
         holder.args(["--net", "--mount", "sh", "-c"]);
         holder.arg("PATH=$PATH:/usr/sbin ip link set lo up && echo ready && exec cat");
         holder.stdin(Stdio::piped()).stdout(Stdio::piped());
+        holder.stderr(Stdio::null());
         let mut line = String::new();
         let host = holder.spawn().ok().map(|mut holder| {
             let mut output = BufReader::new(holder.stdout.take().unwrap());
@@ -21,7 +21,7 @@ impl Host {
             Self(holder)
         });
         if line.is_empty() {
-            println!("skipped: network namespaces need root, unshare and ip");
+            needs::skip("network namespaces, which need root, unshare and ip");
             return None;
         }
         host

@@ -100,6 +100,7 @@ async fn one_tracker_under_two_urls_is_used_once() {
 /// Tracker and links over IPv6 alone.
 #[tokio::test(flavor = "multi_thread")]
 async fn ipv6_will_do() {
+    needs::ipv6!();
     let listen = std::net::SocketAddr::from((Ipv6Addr::LOCALHOST, 0)).into();
     let server = TestServer::with(|settings| settings.listen = vec![listen]).await;
     let tracker = format!("ws://{}", server.address());

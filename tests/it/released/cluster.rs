@@ -95,6 +95,7 @@ fn wait_for(socket: &mut UnixStream, wanted: &[u8]) {
 /// Today's node takes the place of Bob's, and gets the frames of Ann's.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_answers_the_frames_of_other_protocols_as_the_release_did() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let node = redis.node(&[]);
     are_together(&[&node]).await;

@@ -199,6 +199,8 @@ async fn an_identity_file_is_the_same_peer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn partial_files_are_continued() {
+    needs::program!("tar");
+    needs::long_file_names!();
     let (server, from, to) = (TestServer::start().await, TempDir::new(), TempDir::new());
     let mut tar = Command::new("tar");
     tar.args(["-xzf", &format!("{FIXTURES}/8ddc3df/partial.tar.gz"), "-C"]);

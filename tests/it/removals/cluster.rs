@@ -19,6 +19,7 @@ async fn node(backend: &Backend, url: &str) -> TestServer {
 
 #[tokio::test]
 async fn a_removal_reaches_every_node_and_one_that_starts_later() {
+    needs::program!("redis-server");
     let (backend, redis) = (Backend::new(1), Redis::start(&[]));
     for url in [redis.url(), "memory://removals".to_owned()] {
         let (a, b) = (node(&backend, &url).await, node(&backend, &url).await);
@@ -60,6 +61,7 @@ async fn a_removal_reaches_every_node_and_one_that_starts_later() {
 /// Nodes are upgraded one at a time, so both releases read and write the same log.
 #[tokio::test]
 async fn the_log_in_redis_has_the_format_of_release_0_1_5() {
+    needs::program!("redis-server");
     let (backend, redis) = (Backend::new(1), Redis::start(&[]));
     let at = now().await;
     let [anna, ben] = ["anna", "ben"].map(|user| backend.removal(user, None, at));
@@ -75,6 +77,7 @@ async fn the_log_in_redis_has_the_format_of_release_0_1_5() {
 
 #[tokio::test]
 async fn a_redis_that_loses_removals_voids_earlier_tokens_and_closes_nobody() {
+    needs::program!("redis-server");
     let backend = Backend::new(1);
     for fault in ["flush", "restart", "older snapshot"] {
         let mut redis = Redis::start(&[]);
@@ -107,6 +110,7 @@ async fn a_redis_that_loses_removals_voids_earlier_tokens_and_closes_nobody() {
 
 #[tokio::test]
 async fn a_node_without_its_redis_takes_no_removal_and_only_new_tokens() {
+    needs::program!("redis-server");
     let (backend, mut redis) = (Backend::new(1), Redis::start(&[]));
     let (a, at) = (node(&backend, &redis.url()).await, now().await);
     let token = backend.token("ben", 1, at);
@@ -139,6 +143,7 @@ async fn a_node_without_its_redis_takes_no_removal_and_only_new_tokens() {
 
 #[tokio::test]
 async fn a_node_that_may_not_read_removals_stays_in_the_cluster_and_catches_up() {
+    needs::program!("redis-server");
     let (backend, redis) = (Backend::new(1), Redis::start(&[]));
     redis.ask(&[
         "ACL", "SETUSER", "b", "on", ">b", "~ep:*", "&ep:*", "+@all", "-@stream",

@@ -161,6 +161,7 @@ async fn what_was_saved_outlives_100_kills() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn what_was_saved_outlives_the_redis_and_the_rest_is_saved_later() {
+    needs::program!("redis-server");
     let mut redis = Redis::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let tracker = start(&redis.url());
     let mut clients = Clients::start(tracker.address());

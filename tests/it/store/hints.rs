@@ -54,6 +54,7 @@ async fn a_tracker_without_a_store_promises_no_hints() {
 
 #[tokio::test]
 async fn hints_cross_a_cluster_and_a_lost_subscription_is_made_up_for() {
+    needs::program!("redis-server");
     let database = Database::redis();
     let node = |settings: &mut tracker::Settings| {
         settings.cluster_url = Some(database.address().into());

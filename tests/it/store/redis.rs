@@ -20,6 +20,7 @@ pub(super) fn restored(dump: &[u8]) -> Redis {
 
 #[tokio::test]
 async fn version_1_opens_and_its_backup_is_restored() {
+    needs::program!("redis-server");
     let redis = restored(&fixture("documents-1.rdb"));
     let copy = redis.socket().with_file_name("copy.rdb");
     redis.ask(&["CONFIG", "SET", "repl-diskless-sync-delay", "0"]);
@@ -33,6 +34,7 @@ async fn version_1_opens_and_its_backup_is_restored() {
 
 #[tokio::test]
 async fn a_redis_without_memory_refuses_and_serves_what_it_has() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let tracker = start(&redis.url());
     let document = Document::new(tracker.address(), 1);
@@ -49,6 +51,7 @@ async fn a_redis_without_memory_refuses_and_serves_what_it_has() {
 
 #[tokio::test]
 async fn a_later_version_or_a_lost_log_is_never_served_or_changed() {
+    needs::program!("redis-server");
     let redis = Redis::start(&[]);
     let tracker = start(&redis.url());
     let document = Document::new(tracker.address(), 1);
@@ -81,6 +84,7 @@ async fn a_later_version_or_a_lost_log_is_never_served_or_changed() {
 
 #[tokio::test]
 async fn a_redis_that_hides_its_settings_is_warned_of_and_an_evicted_document_is_no_new_one() {
+    needs::program!("redis-server");
     let mut options = vec![
         "--maxmemory-policy",
         "allkeys-lru",
@@ -135,6 +139,7 @@ async fn a_redis_that_hides_its_settings_is_warned_of_and_an_evicted_document_is
 
 #[test]
 fn a_redis_cluster_is_refused_at_the_start() {
+    needs::program!("redis-server");
     let bus = std::net::TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr()

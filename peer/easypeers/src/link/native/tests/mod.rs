@@ -93,6 +93,7 @@ async fn an_answer_repeats_no_line_that_is_unknown_here() {
 
 #[tokio::test]
 async fn ipv6() {
+    needs::ipv6!();
     let mut options = options();
     options.bind = vec![LOCALHOST_6];
     let a = Transport::new(options.clone()).await.unwrap();

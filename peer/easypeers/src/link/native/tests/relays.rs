@@ -38,6 +38,7 @@ impl Coturn {
             .stdout(File::create(folder.join("output")).unwrap());
         let Ok(child) = command.spawn() else {
             fs::remove_dir_all(folder).unwrap();
+            needs::skip_without_program("turnserver");
             return None;
         };
         let coturn = Self {
