@@ -4,12 +4,12 @@
 #
 #   bash tests/readme.sh [FOLDER]
 #
-# With a folder, its programs stand in for `cargo run --release`, and nothing is built.
+# With a folder, its programs stand in for `cargo run`, and nothing is built.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-tracker_line=$(grep -m1 -o '^cargo run --release -p tracker' README.md)
-peer_line=$(grep -m1 -o '^cargo run --release -p peer' README.md)
+tracker_line=$(grep -m1 -o '^cargo run -p tracker' README.md)
+peer_line=$(grep -m1 -o '^cargo run -p peer' README.md)
 read -ra command <<<"$tracker_line --"
 read -ra peer <<<"$peer_line --"
 folder=$(mktemp -d)
@@ -19,8 +19,8 @@ if [ -n "${1:-}" ]; then
 else
   # Built first, so that the waits below are for the programs alone; one by one, as the commands will: cargo
   # chooses the features of what both need by the packages that it is asked for.
-  cargo build --release --locked -p tracker
-  cargo build --release --locked -p peer
+  cargo build --locked -p tracker
+  cargo build --locked -p peer
 fi
 : >"$output"
 "${command[@]}" --listen 127.0.0.1:0 >"$output" 2>&1 &

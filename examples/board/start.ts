@@ -6,7 +6,7 @@ import { Issuer } from 'easypeers/server'
 import { createServer } from 'vite'
 import { backend } from './backend'
 
-const [program, ...args] = process.env.TRACKER ? [process.env.TRACKER] : ['cargo', 'run', '--release', '-p', 'tracker', '--']
+const [program, ...args] = process.env.TRACKER ? [process.env.TRACKER] : ['cargo', 'run', '-p', 'tracker', '--']
 mkdirSync('data', { recursive: true, mode: 0o700 })
 if (!existsSync('data/private.pem')) execFileSync(program, [...args, 'keygen', 'data/private.pem', 'data/public.pem'], { stdio: 'inherit' })
 if (!existsSync('data/room-key')) writeFileSync('data/room-key', await Issuer.newKey())

@@ -204,7 +204,7 @@ impl Output {
         };
         self.console.aside(&format!(
             "* no tracker runs at {url}. Start one with `tracker{flag}` (in the source: \
-             `cargo run --release -p tracker`), name another with --tracker URL, or use --public"
+             `cargo run -p tracker`), name another with --tracker URL, or use --public"
         ));
     }
 

@@ -26,6 +26,8 @@ fn it_prints_both_urls_and_logs_to_stderr_without_colors() {
             "{stderr}"
         );
         assert!(!stderr.contains('\u{1b}'), "{stderr}");
+        let hints = stderr.matches("cargo run --release -p tracker").count();
+        assert_eq!(hints, usize::from(cfg!(debug_assertions)), "{stderr}");
     }
 }
 

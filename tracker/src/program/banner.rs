@@ -87,6 +87,11 @@ pub(super) fn print(server: &Server, name: Option<&str>, format: LogFormat, fd_l
             LogFormat::Json => tracing::info!(fingerprint, "certificate of our own"),
         }
     }
+    if cfg!(debug_assertions) {
+        tracing::info!(
+            "this is a debug build; for real traffic, run `cargo run --release -p tracker`"
+        );
+    }
     tracing::info!(
         version = tracker::VERSION,
         revision = tracker::REVISION,

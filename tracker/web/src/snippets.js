@@ -59,7 +59,7 @@ while let Some(event) = events.next().await {
         println!("{}: {:?}", message.from, message.data.as_text());
     }
 }`,
-    Terminal: `${password}cargo run --release -p peer -- ${word(topic)} --tracker ${word(tracker)}`,
+    Terminal: `${password}cargo run -p peer -- ${word(topic)} --tracker ${word(tracker)}`,
     Docker: `docker build -f deploy/Dockerfile --target peer -t easypeers-peer .
 docker run --rm -it --network host ${password && `-e ${password}`}easypeers-peer ${word(topic)} --tracker ${word(tracker)}`,
     'Other libraries': otherLibraries(place)
@@ -109,7 +109,7 @@ peer.on('join', async ({ address }) => {
   await transfer.done
 })`,
   Terminal: `# Prints a code for "peer receive", and a link for a browser.
-cargo run --release -p peer -- send FILE --tracker ${word(place.tracker)}`
+cargo run -p peer -- send FILE --tracker ${word(place.tracker)}`
 })
 
 /** For each view of the panel, the code by its title. @type {Record<import('./panel.js').View, (place: Place) => Record<string, string>>} */
