@@ -3,7 +3,7 @@
 #
 #   bash tests/run.sh quick       what the last change concerns
 #   bash tests/run.sh repeat      the changed test files, 20 times under load
-#   bash tests/run.sh             the tracker and the peer in Rust, a terminal, Node and a page
+#   bash tests/run.sh             the tracker and the peer in Rust, a terminal, Node and a browser
 #   bash tests/run.sh --ci        also the slower steps, which every change must pass
 #   bash tests/run.sh --full      also those that need other builds or long runs
 #   bash tests/run.sh STEP...     only these steps
@@ -29,25 +29,29 @@ END
   exit 2
 fi
 
-default_steps=(build format javascript wasm rust browser readme)
+default_steps=(build format javascript wasm browser readme rust)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
 full_steps=(browser-slow simulator-hostile simulator-seeds book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds workloads workloads-real large-room fuzz windows readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator simulator-hostile)
 
 # The Rust tests for the step `rust-rest`. All others are in `rust`.
-slow_rust_tests='package(simulate) | (package(e2e) & test(/^(cluster|mesh::(bulk|heal|order|rogue))::/))'
+slow_rust_tests='package(simulate) | binary(load)
+  | (package(e2e) & test(/^(cluster|mesh::(bulk|heal|order|rogue))::/))
+  | (package(easypeers) & test(/^(driver::tests::(rogue|simulated::(slow|stale|switching|workloads))|link::native::tests::files)::/))
+  | (package(easypeers-core) & test(/^(direct::tests::network|mesh::tests::(order|rooms)|peer::(tests::crowds|world))::|^peer::tests::[^:]*$/))'
 
 declare -A about=(
   [quick]='format, lints and tests of the files that are not committed, or else of the last commit'
   [repeat]='the changed test files, 20 times under load; tests/runner/repeat.sh has its variables'
-  [build]='the workspace with all its tests; meanwhile, Debian and npm packages are installed'
+  [build]='the programs that the other steps run; meanwhile, Debian and npm packages are installed'
+  [build-tests]='the Rust tests, compiled while the steps before them run'
   [format]='rustfmt and shellcheck'
   [clippy]='lints, and what each library may depend on'
   [javascript]='ESLint and tsc'
   [wasm]='the committed browser package is up to date and small enough'
   [rust]='unit, property and integration tests, and the fuzz corpus'
-  [rust-rest]='several trackers over Redis, large meshes, the tests of the simulator, and doctests'
+  [rust-rest]='long simulations, workloads, several trackers over Redis, large meshes, and doctests'
   [simulator]='meshes in virtual time, and one whose hostile members use all floods at once'
   [deploy]='the files of deploy/ and the workflows, then real proxies, Prometheus and coturn'
   [browser]="peers in Chromium and Node, and the tracker's page"
@@ -74,7 +78,7 @@ declare -A about=(
   [large-room]='40 real peers join, broadcast and write at once, and then three tenths are killed'
   [fuzz]='every fuzz target for 15 s'
   [windows]='the programs compile for Windows'
-  [readme-release]="the README's first commands as they stand"
+  [readme-release]="the README's first commands as they stand, each with its own build"
   [install]='npm install, cargo install and cargo add from git, and an application in Next.js'
   [static]='static programs in an empty root, and the files of a release'
 )
@@ -184,8 +188,15 @@ can_run() { # PART PROGRAM...
 # Runs a part of a step. If it fails, the step goes on and fails at its end.
 part() { "$@" || echo "This part failed: $(tee -a "$failures" <<<"${*:1:12}")"; }
 
-# Takes no time when nothing has changed. Other packages or targets would have other features, and build the dependencies again.
-build() { cargo build --locked --workspace --lib --bins --tests --examples "$@"; }
+# What cargo builds. The default steps need neither the simulator, nor the examples, nor the tools in tests/Cargo.toml.
+workspace=(--workspace --exclude simulate) examples=()
+build_everything() { workspace=(--workspace --features e2e/tools) examples=(--examples); }
+
+# Builds the programs, unless the step `build` has. One small test is among the targets, because cargo would otherwise choose other
+# features than it does for the tests, and build the dependencies again.
+build() {
+  [ -e "$scratch/build.passed" ] || cargo build --locked "${workspace[@]}" --lib --bins --test fuzz-replay "${examples[@]}" "$@"
+}
 
 is_among() { [[ " ${*:2} " == *" $1 "* ]]; }
 
@@ -226,6 +237,8 @@ step_build() {
   grep '^cannot install' "$scratch/install" || true
 }
 
+step_build-tests() { cargo build --quiet --locked "${workspace[@]}" --tests; }
+
 step_format() {
   part cargo fmt --all --check
   part rustfmt --edition 2024 --check tests/bench/gossip/src/main.rs
@@ -236,7 +249,7 @@ step_format() {
 }
 
 step_clippy() {
-  part cargo clippy --workspace --all-targets --locked -- -D warnings
+  part cargo clippy --workspace --features e2e/tools --all-targets --locked -- -D warnings
   part bash tests/crates.sh dependencies
 }
 
@@ -250,16 +263,11 @@ step_wasm() {
   bash deploy/wasm.sh check
 }
 
-step_rust() {
-  # These leave themselves out.
-  can_run 'tests of relays' turnserver || true
-  is_root || skipped 'tests with several hosts, because only root may make network namespaces'
-  rust_tests "not ($slow_rust_tests)"
-}
+step_rust() { rust_tests "not ($slow_rust_tests)"; }
 
 step_rust-rest() {
   part rust_tests "$slow_rust_tests"
-  part cargo_test --workspace --no-fail-fast --doc
+  part cargo_test "${workspace[@]}" --no-fail-fast --doc
 }
 
 step_simulator() { bash tests/simulate.sh; }
@@ -343,9 +351,9 @@ step_wasm-build() {
 }
 
 step_slow() {
-  part cargo_test --workspace --test it -- --ignored store::
+  part cargo_test "${workspace[@]}" --test it -- --ignored store::
   if can_run 'files on exFAT' mkfs.exfat mount.exfat-fuse; then
-    part cargo_test --workspace --test it -- --ignored --nocapture files::
+    part cargo_test "${workspace[@]}" --test it -- --ignored --nocapture files::
   fi
   can_run all npm ensurepip "${browsers[@]}" redis-server turnserver WebKitWebDriver Xvfb || return 0
   if [ -z "${AQUATIC_WS:-}" ]; then
@@ -392,7 +400,7 @@ step_seeds() {
   local first=$((20000 * (TEST_SEED - 1)))
   LIFE_SEEDS=$first..$((first + 20000)) part cargo_test --release -p easypeers-core --lib nothing_saved_is_lost
   PASS_SEEDS=$first..$((first + 3000)) part cargo_test --release -p easypeers-core --lib the_same_holds_while_passes
-  DRIVER_SEEDS=200 part cargo_test --workspace --lib the_number_never_falls
+  DRIVER_SEEDS=200 part cargo_test "${workspace[@]}" --lib the_number_never_falls
 }
 
 step_workloads() {
@@ -492,8 +500,15 @@ steps=("${steps[@]}")
 [ ${#steps[@]} -gt 0 ] || { echo 'This part has no steps.' && exit; }
 wanted=() npm_folders=(deploy/js tests/{js,browser})
 for step in "${steps[@]}"; do
-  is_among "$step" quick "${default_steps[@]}" || for_slower_steps=() npm_folders=(deploy/js tests/{js,browser,packages,net})
+  ! is_among "$step" quick "${default_steps[@]}" || continue
+  for_slower_steps=() npm_folders=(deploy/js tests/{js,browser,packages,net})
+  build_everything
 done
+[ "${steps[*]}" != build ] || build_everything
+# The browser tests mostly wait, and leave time for the compiler.
+if [ "${steps[0]}" = build ] && is_among rust "${steps[@]}"; then
+  steps=(build build-tests "${steps[@]:1}") idle_steps+=(build-tests)
+fi
 for program in "${!debian[@]}"; do is_among "$program" "${for_slower_steps[@]}" || wanted+=("$program"); done
 has cargo || { echo 'tests/run.sh: cargo is missing; install Rust with rustup' >&2 && exit 2; }
 
@@ -538,6 +553,8 @@ run_step() { # STEP
   notes=$scratch/$step.notes failures=$scratch/$step.failures
   : >"$notes"
   : >"$failures"
+  # The Rust tests note there what they skip, and fail if a program is missing. See tests/needs.
+  export TEST_SKIPS=$notes
   # Not in a condition, where bash would ignore `set -e`.
   # The outer subshell keeps an idle step that ends meanwhile out of this step's CPU time.
   (time { (
@@ -547,7 +564,7 @@ run_step() { # STEP
     "step_$step"
   ) 2>&3 3>&-; }) 3>&2 2>"$scratch/$step.cpu"
   status=$?
-  [ ! -s "$notes" ] || result="SKIPPED $(paste -sd ';' "$notes")"
+  [ ! -s "$notes" ] || result="SKIPPED $(sort -u "$notes" | paste -sd ';')"
   if [ "$status" -ne 0 ] || [ -s "$failures" ]; then
     result="FAILED $(paste -sd ';' "$failures")"
   elif [ ! -s "$notes" ] || [ -n "$may_skip" ]; then
@@ -572,7 +589,8 @@ start_idle_step() { # STEP
   set -m
   (
     job=$BASHPID
-    chrt --idle --pid 0 "$job" || renice -n 19 -p "$job"
+    # The step `rust` waits for its build, which therefore must not starve on a busy machine.
+    [ "$1" = build-tests ] || chrt --idle --pid 0 "$job" || renice -n 19 -p "$job"
     # Cargo locks the folder in which it compiles, and the other steps need theirs.
     [ "$1" != clippy ] || export CARGO_TARGET_DIR=$target/clippy
     run_step "$1"

@@ -10,7 +10,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-seeds=1 profile=debug build=(--workspace --test it --bin simulate)
+seeds=1 profile=debug build=(--workspace --features e2e/tools --test it --bin simulate)
 case $* in
   '') runs=(200 honest 100 hostile-everything) ;;
   --hostile) runs=(100 hostile) ;;

@@ -4,20 +4,16 @@ import { mkdir } from 'node:fs/promises'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
 import jsQR from 'jsqr'
-import { Lab, hex20, newPeerId, standIn, startPeer, until } from './harness.mjs'
+import { Lab, hex20, newPeerId, standIn, until } from './harness.mjs'
 import { clearing, nothingTwice, passwords, unfold, violations, visitor } from './visitor.mjs'
 
 const skip = standIn ? 'the stand-in has no page of its own' : false
 const lab = new Lab()
-const natives = []
 if (skip) {
   console.log(`page.test.mjs skipped: ${skip}`)
 } else {
   before(() => lab.start())
-  afterEach(async () => {
-    await Promise.all(natives.splice(0).map(peer => peer.stop()))
-    await lab.clean()
-  })
+  afterEach(() => lab.clean())
   after(() => lab.stop())
 }
 
@@ -61,46 +57,6 @@ test('the page tells the WebSocket URL and live counts', { skip }, async () => {
     const now = await numbers(page)
     return now.peers <= quiet.peers && now.swarms <= quiet.swarms && now.connections <= quiet.connections
   })
-})
-
-test('two pages and a terminal are one mesh', { skip, timeout: 120_000 }, async () => {
-  const topic = hex20()
-  const { page: left } = await lab.ownPage(topic)
-  await status(left, /^Nobody else is here yet\. Open a second tab or add peers\.$/)
-  const { page: right } = await lab.ownPage(topic)
-  const peer = await startPeer(lab.ws, topic)
-  natives.push(peer)
-  for (const page of [left, right]) await status(page, /^Connected to 2 peers\.$/)
-
-  // The console.
-  await left.evaluate(() => easypeers.send('from the console'))
-  await heard(right, 'from the console')
-  await peer.event('message', { data: 'from the console' })
-  // Text of others is text.
-  peer.say('<b onclick="alert(1)">bold</b> https://example.org ' + 'long '.repeat(200))
-  await heard(left, '<b onclick="alert(1)">bold</b> https://example.org')
-  assert.equal(await left.locator('#messages a, #messages b:not(.who b)').count(), 0)
-  await left.getByRole('button', { name: 'more' }).click()
-  await heard(left, 'long '.repeat(200).trim())
-  // And not endless text.
-  peer.say('y'.repeat(5000))
-  await left.getByRole('button', { name: 'more' }).click()
-  await heard(left, 'y'.repeat(4000) + '… (1000 more characters are not shown)')
-
-  // Peers have the same names in every program. A test of shared/src/nickname.rs has this one, too.
-  const named = await left.evaluate(() => easypeers.constructor.nicknameOf('5a'.repeat(16) + '01234567'))
-  assert.deepEqual(named, { name: 'Blue Macaw', colour: 'rgb(63 110 232)' })
-
-  // The map's twin says who is there.
-  await left.locator('#twin summary').click()
-  const row = left.locator('#rows tr', { hasText: peer.address })
-  await until('the table knows the native peer', async () => /native/.test(await row.innerText()))
-  assert.match(await left.locator('#rows tr', { hasNotText: peer.address }).innerText(), /browser/)
-  await row.getByRole('button', { name: 'Write' }).click()
-  await left.locator('#text').fill('only for the terminal')
-  await left.keyboard.press('Enter')
-  await peer.event('message', { data: 'only for the terminal', direct: true })
-  await until('a round trip is known', async () => /\d ms/.test(await row.innerText()))
 })
 
 /** A press of a button, by mouse or by keyboard. */

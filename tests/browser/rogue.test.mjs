@@ -22,7 +22,7 @@ if (skip) {
 function startRogue (topic) {
   const here = path.dirname(fileURLToPath(import.meta.url))
   const bin = path.resolve(here, '../../target/debug/rogue')
-  assert.ok(existsSync(bin), `no rogue at ${bin}: cargo build -p e2e --bin rogue`)
+  assert.ok(existsSync(bin), `no rogue at ${bin}: bash tests/run.sh build`)
   const child = spawn(bin, [new URL(lab.ws).host, topic], { stdio: ['ignore', 'pipe', 'pipe'] })
   const rogue = { said: '', ended: null, end: () => child.kill() }
   for (const stream of [child.stdout, child.stderr]) {

@@ -47,7 +47,7 @@ fi
 
 [ -d tests/net/node_modules ] || (cd tests/net && npm ci --ignore-scripts --no-audit --no-fund)
 if [ -z "$bin" ]; then
-  cargo build --quiet --locked --workspace --release --lib --bin tracker --bin wan
+  cargo build --quiet --locked --workspace --features e2e/tools --release --lib --bin tracker --bin wan
   bin=$(realpath "${CARGO_TARGET_DIR:-target}/release")
 fi
 cp -r "$package" "$work/package"

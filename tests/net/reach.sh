@@ -40,7 +40,7 @@ if reason=$(missing ip nft node openssl unshare); then
 fi
 [ -d tests/net/node_modules ] || (cd tests/net && npm ci --ignore-scripts --no-audit --no-fund)
 # As tests/run.sh has built its programs already, with the features of `it`.
-[ -n "${BIN:-}" ] || cargo build --quiet --locked --workspace --test it --bin tracker --bin peer
+[ -n "${BIN:-}" ] || cargo build --quiet --locked --workspace --features e2e/tools --test it --bin tracker --bin peer
 export BIN=${BIN:-${CARGO_TARGET_DIR:-target}/debug}
 
 # Two homes of each kind, named like a-cone and b-cone. Those without a NAT have public addresses.

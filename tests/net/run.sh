@@ -49,7 +49,7 @@ fi
 profile=release build=(--release)
 # As tests/run.sh has built its programs already, with the features of `it`.
 [ -z "$small" ] || profile=debug build=(--test it)
-cargo build --quiet --locked --workspace "${build[@]}" --bin tracker --bin wan --bin probe
+cargo build --quiet --locked --workspace --features e2e/tools "${build[@]}" --bin tracker --bin wan --bin probe
 bin=${CARGO_TARGET_DIR:-target}/$profile
 results=$work/results
 

@@ -50,7 +50,7 @@ if reason=$(missing "${needed[@]}"); then
   exit 77
 fi
 
-[ -n "${BIN:-}" ] || cargo build --quiet --locked --workspace "${build[@]}" --bin tracker --bin peer --bin wan --bin probe
+[ -n "${BIN:-}" ] || cargo build --quiet --locked --workspace --features e2e/tools "${build[@]}" --bin tracker --bin peer --bin wan --bin probe
 bin=$(realpath "${BIN:-${CARGO_TARGET_DIR:-target}/$profile}")
 
 make_file() { # BYTES

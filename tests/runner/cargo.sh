@@ -16,15 +16,24 @@ cargo_test() { # ARGUMENT...
 
 nextest_version=0.9.143
 
+# Takes the program that nextest's makers have built. Compiling it takes minutes, so that is only the fallback.
 install_nextest() {
-  has cargo-nextest || CARGO_PROFILE_DEV_DEBUG=false cargo install cargo-nextest --version "$nextest_version" --locked --debug \
-    --root "${target:?}/nextest-tool"
+  local folder=${target:?}/nextest-tool platform
+  ! has cargo-nextest || return 0
+  case $(uname -m) in
+    x86_64) platform=linux ;;
+    aarch64) platform=linux-arm ;;
+  esac
+  mkdir -p "$folder/bin"
+  [ -z "${platform:-}" ] || curl -fsSL --max-time 120 "https://get.nexte.st/$nextest_version/$platform" | tar -xz -C "$folder/bin" || true
+  "$folder/bin/cargo-nextest" --version ||
+    CARGO_PROFILE_DEV_DEBUG=false cargo install cargo-nextest --version "$nextest_version" --locked --debug --force --root "$folder"
 }
 
 # .config/nextest.toml says which tests run side by side.
 nextest() { # ARGUMENT...
   install_nextest || return
-  cargo nextest run --locked --workspace --test-threads "${NEXTEST_TEST_THREADS:-$((3 * $(nproc)))}" \
+  cargo nextest run --locked "${workspace[@]:?}" --test-threads "${NEXTEST_TEST_THREADS:-$((3 * $(nproc)))}" \
     --config "target.'cfg(unix)'.runner = ['$PWD/tests/runner/timed.sh', '--rust']" "$@"
 }
 
@@ -32,6 +41,7 @@ nextest() { # ARGUMENT...
 rust_tests() { # FILTERSET OPTION...
   local chosen="($1)"
   can_run 'tests with Redis' redis-server || chosen+=' - test(cluster::) - test(redis)'
+  can_run 'tests of relays' turnserver || chosen+=' - test(native::tests::relays::)'
   can_run 'tests of self-signed certificates' openssl || chosen+=' - test(self_signed::)'
-  nextest -E "$chosen" "${@:2}"
+  nextest --tests -E "$chosen" "${@:2}"
 }

@@ -61,6 +61,7 @@ step_quick() {
   chosen=$(for file in "${files[@]}"; do tests_of "$file"; done | sort -u | paste -sd '|')
   mapfile -t names < <(for file in "${files[@]}"; do browser_tests_of "$file"; done | sort -u)
 
+  ! has_changed '^peer/simulate/' || build_everything
   ! has_changed '\.(rs|sh)$' || step_format
   if has_changed '\.[cm]?[jt]s$' && can_run JavaScript npm; then
     # The tests would run the old bundles otherwise.

@@ -72,7 +72,7 @@ function ourPackage (folder, { rows, programs, package: built = path.join(root, 
   writeFileSync(path.join(folder, 'package.json'), JSON.stringify({ name: 'easypeers', exports: { './*': './*' } }))
   for (const [row, file, name] of [['node', 'libeasypeers_node.so', 'easypeers.node'], ['native', 'mesh-bench', 'mesh-bench']]) {
     if (!rows.includes(row)) continue
-    if (!programs) cargo('--release', '--lib', '--bin', 'mesh-bench')
+    if (!programs) cargo('--release', '--lib', '--features', 'e2e/tools', '--bin', 'mesh-bench')
     cpSync(path.join(programs ?? path.join(root, 'target/release'), file), path.join(folder, name))
   }
   return folder

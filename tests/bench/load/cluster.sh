@@ -21,7 +21,7 @@ stop() {
 }
 trap 'stop; rm -rf "$out"' EXIT
 
-(cd "$root" && cargo build --release -q -p tracker -p e2e --bin tracker --bin load)
+(cd "$root" && cargo build --release -q -p tracker -p e2e --features e2e/tools --bin tracker --bin load)
 
 redis() { redis-cli -s "$out/redis.sock" "$@"; }
 redis_cpu() { redis info cpu | tr -d '\r' | awk -F: '/^used_cpu_(sys|user):/ { s += $2 } END { print s }'; }

@@ -126,7 +126,7 @@ measure() {
 ulimit -n "$(ulimit -Hn)"
 mkdir -p "$tools" "$out"
 [[ -f $tools/package.json ]] || echo '{"private":true}' >"$tools/package.json"
-(cd "$root" && cargo build --release -p e2e --bin load >&2)
+(cd "$root" && cargo build --release -p e2e --features e2e/tools --bin load >&2)
 
 working=()
 for name in $trackers; do

@@ -19,7 +19,7 @@ stop() {
 }
 trap 'stop; rm -rf "$out"' EXIT
 
-(cd "$root" && cargo build --release -q -p tracker -p e2e --bin tracker --bin load)
+(cd "$root" && cargo build --release -q -p tracker -p e2e --features e2e/tools --bin tracker --bin load)
 
 # run NAME LOAD-OPTIONS...: a fresh tracker, one measured load.
 run() {

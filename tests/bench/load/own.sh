@@ -20,7 +20,7 @@ stop() {
 }
 trap 'stop; rm -rf "$out"' EXIT
 
-(cd "$root" && cargo build --release -q -p tracker -p e2e --bin tracker --bin load)
+(cd "$root" && cargo build --release -q -p tracker -p e2e --features e2e/tools --bin tracker --bin load)
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 \
   -keyout "$out/key.pem" -out "$out/cert.pem" -subj /CN=localhost 2>/dev/null
 
