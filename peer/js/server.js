@@ -4,6 +4,7 @@ import { kindOf, warnOfUnknown } from './checks.js'
 import { failure, invalid } from './errors.js'
 import { infohashOf, keyFor, keyPair, newEditKey, readPem, signJwt, utf8 } from './server-keys.js'
 import { InFlightLimit } from './server-limit.js'
+import { distance } from './warnings.js'
 
 // Peers refuse a pass that is above one of these three limits.
 const MAX_TTL = 3600
@@ -73,6 +74,14 @@ function checkUser (given) {
   const { length } = utf8(json)
   if (length <= MAX_USER_BYTES) return user
   throw failure('too_long', `user has ${length} bytes as JSON, but at most ${MAX_USER_BYTES} fit into a pass. Keep a short id, a name and a role, and look up the rest by the id.`)
+}
+
+/**
+ * Whether an option of `remove` was probably meant to be `topic`. Ignoring such an option would remove the user from every room.
+ * @param {string} name
+ */
+function suggestsRoom (name) {
+  return /topic|room|channel|swarm|info_?hash|^identifier$/i.test(name) || distance(name.toLowerCase(), 'topic') <= 2
 }
 
 /** Peers find the store in the same way, as a relative link. That also drops a token in the query. @param {unknown} tracker */
@@ -171,9 +180,9 @@ export class Issuer {
     if (topic !== undefined) checkText('topic', topic)
     checkId('userId', userId)
     checkUser({ id: userId })
-    const other = Object.keys(options).find(name => name !== 'topic' && name !== 'userId')
-    if (topic === undefined && other !== undefined) {
-      throw invalid(`remove has no option "${other}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`)
+    const misnamed = Object.keys(options).find(name => name !== 'topic' && suggestsRoom(name))
+    if (topic === undefined && misnamed !== undefined) {
+      throw invalid(`remove has no option "${misnamed}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`)
     }
 
     // A test network has no connections to limit, and its tests may have stopped the timers.

@@ -22,7 +22,7 @@ export const counted = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's
  * @param {string} one
  * @param {string} other
  */
-function distance (one, other) {
+export function distance (one, other) {
   let row = Array.from({ length: other.length + 1 }, (_, at) => at)
   for (let line = 0; line < one.length; line++) {
     const next = [line + 1]

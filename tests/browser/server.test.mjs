@@ -122,7 +122,20 @@ test('a wrong name for the topic does not remove the user from every room', asyn
   const { tracker, posts } = await listen(t)
   t.mock.method(console, 'warn', () => {})
   await fails(() => issuerWith({ tracker }).remove({ room: 'team', userId: '7' }), 'invalid_argument', /no option "room".*"topic"/)
+  for (const name of ['Topic', 'topics', 'topic_name', 'topc', 'tpoic', 'roomId', 'chatroom', 'channel', 'swarm', 'infoHash', 'identifier']) {
+    await fails(() => issuerWith({ tracker }).remove({ reason: 'spam', [name]: 'team', userId: '7' }), 'invalid_argument', new RegExp(`no option "${name}"`))
+  }
   assert.deepEqual(posts, [])
+})
+
+test('an unknown option that names no room causes a warning, and the user is removed', async t => {
+  const { tracker, posts } = await listen(t)
+  const warn = t.mock.method(console, 'warn', () => {})
+  await issuerWith({ tracker }).remove({ userId: '7', note: 'spam' })
+  await issuerWith({ tracker }).remove({ userId: '8', reason: 'spam', by: 'admin', time: 1, token: 'a', userIdentifier: '8' })
+  await issuerWith({ tracker }).remove({ userId: '9', topic: ANNA.topic, room: 'team' })
+  assert.deepEqual(posts.map(({ claims }) => [claims.sub, claims.infohash]), [['7', undefined], ['8', undefined], ['9', infohash]])
+  assert.match(warn.mock.calls[0].arguments[0], /there is no option "note"/)
 })
 
 test('a removal goes beside the store, and names its room if it has one', async t => {
