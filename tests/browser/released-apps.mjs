@@ -4,27 +4,32 @@
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 import { Lab, hex20, standIn, until } from './harness.mjs'
-import { addYjs, missing, serveReleased, startChain, startKind } from './released.mjs'
+import { STORED_TEXT, addYjs, missing, serveReleased, startChain, startKind } from './released.mjs'
 
 export const options = { skip: standIn ? 'the stand-in serves no peer' : missing, timeout: 600_000 }
 export const lab = new Lab()
+/** The server of the package that the kind 'old page' runs. */
 export let released
-let release
+/** The commit and the server of the package, for each kind of page that runs a release. */
+const releases = new Map()
 
-/** Starts the lab for the tests of a file. Its old pages are of this release. */
-export function useRelease (commit, labOptions) {
-  if (options.skip) return console.log(`the tests of release ${commit.slice(0, 7)} are skipped: ${options.skip}`)
-  release = commit
+/** Starts the lab for the tests of a file. `commits` maps each kind of released page to its release. */
+export function useReleases (commits, labOptions) {
+  if (options.skip) return console.log(`the tests of release ${Object.values(commits).map(commit => commit.slice(0, 7)).join(' and ')} are skipped: ${options.skip}`)
   before(async () => {
     await lab.start(labOptions)
-    released = await serveReleased(release)
+    for (const [kind, commit] of Object.entries(commits)) releases.set(kind, { commit, server: await serveReleased(commit) })
+    released = releases.get('old page')?.server
   })
   afterEach(() => lab.clean())
   after(async () => {
-    released?.stop()
+    for (const { server } of releases.values()) server.stop()
     await lab.stop()
   })
 }
+
+/** Starts the lab for the tests of a file. Its old pages are of this release. */
+export const useRelease = (commit, labOptions) => useReleases({ 'old page': commit }, labOptions)
 
 /** A comparison of neighbours, which brings missed broadcasts, may take half a minute. */
 export const LONG = 90_000
@@ -56,9 +61,10 @@ function application () {
 }
 
 export async function start (kind, topic, more) {
-  const peer = await startKind(lab, released, kind, topic, { name: kind, profile: { round: 0 }, ...more })
+  const { commit, server } = releases.get(kind) ?? {}
+  const peer = await startKind(lab, server, commit ? 'old page' : kind, topic, { name: kind, profile: { round: 0 }, ...more })
   await peer.page.evaluate(application)
-  return peer
+  return { ...peer, kind, release: commit }
 }
 
 export const pairs = peers => peers.flatMap(from => peers.filter(to => to !== from).map(to => ({ from, to, way: `${from.kind} to ${to.kind}` })))
@@ -123,7 +129,7 @@ async function files (peers) {
 
 async function documents (peers) {
   for (const peer of peers) {
-    await addYjs(peer, peer.kind === 'old page' && release)
+    await addYjs(peer, peer.release)
     await peer.page.evaluate(() => {
       const doc = new yjs.Doc()
       doc.getMap('offline').set(easypeers.address, 'before')
@@ -232,6 +238,38 @@ export async function countAtHost (peers, count) {
   for (const { page, kind } of peers) await becomes(`the host of the ${kind}`, () => page.evaluate(() => easypeers.host), peers[0].address)
   for (const { page, kind } of peers) assert.equal(await page.evaluate(() => easypeers.request('host', 'next')), ++count, kind)
   for (const { page, kind } of peers) await becomes(`the count in the ${kind}`, () => page.evaluate(() => easypeers.state('game').get('count')), count)
+}
+
+/**
+ * Peers visit the room that record-store.mjs wrote, one after another. `visits` has the kind and the options of each. All but the last
+ * one are writers, which change both documents, and the last one is a viewer.
+ */
+export async function visitStore (viewKey, visits) {
+  const expected = { scores: [3, 1, 4], winner: 'Anna', visits: 3 }
+  let expectedText = `compacted ${STORED_TEXT}`
+  // Each peer is alone in the room, so all that it reads comes from the store.
+  for (const [at, [kind, access]] of visits.entries()) {
+    const peer = await start(kind, 'released', access)
+    await addYjs(peer, peer.release)
+    const { text, ...found } = await peer.page.evaluate(async word => {
+      const [board, notes] = [easypeers.state('board', { keep: true }), new yjs.EasypeersProvider(easypeers, new yjs.Doc(), { keep: true })]
+      // An update that has not seen the stored ones must lose against them. In Node, the peer's thread may have loaded them already.
+      if (easypeers.canWrite) board.update('visits', visits => visits ?? -1)
+      await Promise.all([board.loaded, notes.loaded])
+      const found = { board: board.toJSON(), text: notes.doc.getText('text').toString(), viewKey: easypeers.viewKey, canWrite: easypeers.canWrite }
+      if (easypeers.canWrite) {
+        board.update('visits', visits => visits + 1)
+        notes.doc.getText('text').insert(0, word)
+      }
+      await notes.destroy()
+      await easypeers.close()
+      return found
+    }, kind)
+    assert.deepEqual(found, { board: expected, viewKey, canWrite: at < visits.length - 1 }, kind)
+    assert.ok(text === expectedText, `the text in the ${kind}`)
+    expected.visits++
+    expectedText = kind + expectedText
+  }
 }
 
 export function testChain (kinds) {

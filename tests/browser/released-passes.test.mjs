@@ -1,6 +1,6 @@
-// Browser tabs and the backend of release 0.1.5 with today's peers, backend and tracker, in rooms with passes. The key pair, the edit key
-// and the store are those that the release wrote.
-/* global easypeers, app, yjs */
+// Browser tabs and backends of releases 0.1.5 and 0.1.6 with today's peers, backend and tracker, in rooms with passes. The key pair, the
+// edit key and the store are those that 0.1.5 wrote.
+/* global easypeers, app */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -9,17 +9,18 @@ import * as todaysServer from '../../tracker/web/pkg/server.mjs'
 import { servePasses } from './accounts.mjs'
 import { hex20 } from './harness.mjs'
 import { TRACKER_OUTAGE, refusedRequest } from './page-errors.mjs'
-import { becomes, countAtHost, lab, options, pairs, start, startGame, useApplications, useRelease } from './released-apps.mjs'
-import { SIXTH, STORED_TEXT, addYjs, copyOfStore, releasedServer } from './released.mjs'
+import { becomes, countAtHost, lab, options, pairs, startGame, useApplications, useReleases, visitStore } from './released-apps.mjs'
+import { SEVENTH, SIXTH, copyOfStore, releasedServer } from './released.mjs'
 
 const fixture = name => fileURLToPath(new URL(`../released/392c3994/${name}`, import.meta.url))
 const [EDIT_KEY, VIEW_KEY] = readFileSync(fixture('keys.txt'), 'utf8').split('\n')
+const BACKENDS = { '0.1.5 backend': SIXTH, '0.1.6 backend': SEVENTH }
 
-useRelease(SIXTH, { args: ['--store', copyOfStore('392c3994'), '--token-key', fixture('public.pem')] })
+useReleases({ '0.1.5 page': SIXTH, '0.1.6 page': SEVENTH }, { args: ['--store', copyOfStore('392c3994'), '--token-key', fixture('public.pem')] })
 
-/** Starts the 'old backend' or the 'new backend' for one test. */
+/** Starts one of BACKENDS or the 'new backend' for one test. */
 async function startBackend (t, kind) {
-  const { Issuer } = kind === 'old backend' ? await releasedServer(SIXTH) : todaysServer
+  const { Issuer } = kind === 'new backend' ? todaysServer : await releasedServer(BACKENDS[kind])
   const backend = await servePasses(new Issuer({ privateKey: readFileSync(fixture('private.pem')), tracker: lab.ws }), EDIT_KEY)
   t.after(backend.stop)
   return backend
@@ -39,14 +40,16 @@ async function remove (backend, topic, [removed, ...others]) {
   }
 }
 
-for (const [issuer, transport, kinds] of [
-  ['old backend', 'webrtc', ['new page', 'old page', 'new Node']],
-  ['new backend', 'websocket', ['old page', 'new Node', 'new page']]
+// The applications do not depend on the backend, so they run only once for each transport.
+for (const [issuer, transport, kinds, hasApplications] of [
+  ['0.1.5 backend', 'webrtc', ['new page', '0.1.5 page', 'new Node', '0.1.6 page'], true],
+  ['new backend', 'websocket', ['0.1.5 page', 'new Node', '0.1.6 page', 'new page'], true],
+  ['0.1.6 backend', 'webrtc', ['0.1.6 page', 'new Node'], false]
 ]) {
-  test(`the ${issuer} logs both releases in over ${transport}, and removes one host after another`, options, async t => {
+  test(`the ${issuer} logs released and new peers in over ${transport}, and removes one host after another`, options, async t => {
     const [topic, backend] = [hex20(), await startBackend(t, issuer)]
     const peers = await startGame(topic, kinds, transport, backend.as)
-    await useApplications(peers)
+    if (hasApplications) await useApplications(peers)
     for (const { page } of peers) await page.evaluate(() => { easypeers.handle('who', (_, { user }) => user) })
     for (const { from, to, way } of pairs(peers)) {
       assert.deepEqual(await from.page.evaluate(to => easypeers.request(to, 'who'), to.address), { id: from.kind }, way)
@@ -59,42 +62,17 @@ for (const [issuer, transport, kinds] of [
   })
 }
 
-test('a released tab whose user is made a viewer gets its new pass and stays in the room', options, async t => {
+test('released tabs whose users are made viewers get their new passes and stay in the room', options, async t => {
   lab.allowErrors(TRACKER_OUTAGE)
   const [topic, backend] = [hex20(), await startBackend(t, 'new backend')]
-  const peers = await startGame(topic, ['new Node', 'old page'], 'webrtc', backend.as)
-  await backend.remove(topic, 'old page', 'viewer')
-  await becomes('the rights of the old page', () => peers[0].page.evaluate(() => easypeers.members().map(({ canWrite }) => canWrite)), [false])
+  const peers = await startGame(topic, ['new Node', '0.1.5 page', '0.1.6 page'], 'webrtc', backend.as)
+  for (const { kind } of peers.slice(1)) await backend.remove(topic, kind, 'viewer')
+  await becomes('the rights of the released pages', () => peers[0].page.evaluate(() => easypeers.members().map(({ canWrite }) => canWrite)), [false, false])
   await countAtHost(peers, 0)
 })
 
-test('the store that the release wrote with a pass opens whole, and its updated values count on', options, async t => {
+test('the store that release 0.1.5 wrote with a pass opens whole, and its updated values count on', options, async t => {
   const backend = await startBackend(t, 'new backend')
   backend.roles.vera = 'viewer'
-  // As record-store.mjs wrote it.
-  const expected = { scores: [3, 1, 4], winner: 'Anna', visits: 3 }
-  let expectedText = `compacted ${STORED_TEXT}`
-  // Each peer is alone in the room, so all that it reads comes from the store.
-  for (const [kind, user] of [['new Node', 'ben'], ['old page', 'anna'], ['new page', 'vera']]) {
-    const peer = await start(kind, 'released', backend.as(user))
-    await addYjs(peer, kind === 'old page' && SIXTH)
-    const { text, ...found } = await peer.page.evaluate(async word => {
-      const [board, notes] = [easypeers.state('board', { keep: true }), new yjs.EasypeersProvider(easypeers, new yjs.Doc(), { keep: true })]
-      // An update that has not seen the stored ones must lose against them. In Node, the peer's thread may have loaded them already.
-      if (easypeers.canWrite) board.update('visits', visits => visits ?? -1)
-      await Promise.all([board.loaded, notes.loaded])
-      const found = { board: board.toJSON(), text: notes.doc.getText('text').toString(), viewKey: easypeers.viewKey, canWrite: easypeers.canWrite }
-      if (easypeers.canWrite) {
-        board.update('visits', visits => visits + 1)
-        notes.doc.getText('text').insert(0, word)
-      }
-      await notes.destroy()
-      await easypeers.close()
-      return found
-    }, kind)
-    assert.deepEqual(found, { board: expected, viewKey: VIEW_KEY, canWrite: user !== 'vera' }, kind)
-    assert.ok(text === expectedText, `the text in the ${kind}`)
-    expected.visits++
-    expectedText = kind + expectedText
-  }
+  await visitStore(VIEW_KEY, [['new Node', backend.as('ben')], ['0.1.5 page', backend.as('anna')], ['new page', backend.as('vera')]])
 })

@@ -1,14 +1,16 @@
-// Browser tabs of release 0.1.5 with today's peers, in a room without passes. released-passes.test.mjs has the rooms with them.
+// Browser tabs of releases 0.1.5 and 0.1.6 with today's peers, in a room without passes, and the store that 0.1.6 wrote.
+// released-passes.test.mjs has the rooms with passes.
 /* global easypeers */
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { hex20 } from './harness.mjs'
-import { becomes, countAtHost, leave, options, startGame, useApplications, useRelease } from './released-apps.mjs'
-import { SIXTH } from './released.mjs'
+import { becomes, countAtHost, leave, options, startGame, useApplications, useReleases, visitStore } from './released-apps.mjs'
+import { SEVENTH, SIXTH, copyOfStore } from './released.mjs'
 
-useRelease(SIXTH)
+useReleases({ '0.1.5 page': SIXTH, '0.1.6 page': SEVENTH }, { args: ['--store', copyOfStore('1fa00d03')] })
 
-test("both releases share an open room, and build on each other's updates", options, async () => {
-  const peers = await startGame(hex20(), ['old page', 'new page', 'new Node'], 'webrtc', () => ({}))
+test("three releases share an open room, and build on each other's updates", options, async () => {
+  const peers = await startGame(hex20(), ['0.1.5 page', 'new page', '0.1.6 page', 'new Node'], 'webrtc', () => ({}))
   await useApplications(peers)
   const turns = []
   for (const writer of [...peers, peers[0]]) {
@@ -18,5 +20,10 @@ test("both releases share an open room, and build on each other's updates", opti
   }
   await countAtHost(peers, 0)
   await leave(peers)
-  await countAtHost(peers.slice(1), 3)
+  await countAtHost(peers.slice(1), peers.length)
+})
+
+test('the store that release 0.1.6 wrote opens whole, and its updated values count on', options, async () => {
+  const [key, viewKey] = readFileSync(new URL('../released/1fa00d03/keys.txt', import.meta.url), 'utf8').split('\n')
+  await visitStore(viewKey, [['new Node', { key }], ['0.1.6 page', { key }], ['new page', { key: viewKey }]])
 })

@@ -20,6 +20,8 @@ export const FOURTH = '43ee9ada54d700cff2a7e2b241787939ea9191ef'
 export const FIFTH = '60eee2471025272c996e0bdbc44c739698ab1847'
 /** The release that added passes, removals and `update`. */
 export const SIXTH = '392c399426ebbdc023b8a5d7993848713b706c43'
+/** The release that added detours around crashed members, and codes for the tracker's refusals. */
+export const SEVENTH = '1fa00d037579741445d5d968736803d6428abf7c'
 
 const cwd = fileURLToPath(new URL('.', import.meta.url))
 const git = (...args) => execFileSync('git', args, { cwd, maxBuffer: 2 ** 24 })
@@ -104,7 +106,7 @@ export async function addYjs ({ page }, release) {
 /** Starts a peer of one kind: 'old page', whose package `released` serves, 'new page' or 'new Node'. */
 export async function startKind (lab, released, kind, topic, options) {
   if (kind === 'new Node') return { kind, ...await lab.nodePeer(topic, options) }
-  const origin = { 'old page': released.http, 'new page': lab.tracker.http }[kind]
+  const origin = { 'old page': released?.http, 'new page': lab.tracker.http }[kind]
   return { kind, ...await pagePeer(await lab.open('peer', `#${origin}`), topic, { trackers: lab.ws, ...options }) }
 }
 

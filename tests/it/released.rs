@@ -15,13 +15,14 @@ use e2e::TempDir;
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
 
 /// What the names of each release's fixtures start with.
-const RELEASES: [&str; 6] = [
+const RELEASES: [&str; 7] = [
     "",
     "8ddc3df/",
     "81061a3/",
     "43ee9ada/",
     "60eee247/",
     "392c3994/",
+    "1fa00d03/",
 ];
 
 fn fixture(name: &str) -> String {

@@ -44,7 +44,7 @@ curl -s "$url/stats.json?history" >stats.json
 series() { curl -s "$1/metrics" | grep -v '^# HELP' | sed -E '/^#/!s/ [^ ]+$//' | grep -vE '_(info|bucket)\{' | sort -u; }
 series "$url" >tracker-metrics.txt
 
-on_loopback=(--tracker "${url/http/ws}" --bind 127.0.0.1 --json)
+on_loopback=(--tracker "${url/http/ws}" --bind 127.0.0.1 --no-stun --json)
 identity=identity
 [ "$release" = . ] || identity=$scratch/identity
 peer "${on_loopback[@]}" --identity "$identity" --metrics-listen 127.0.0.1:0 --stay </dev/null >"$scratch/peer" 2>&1 &
@@ -60,14 +60,27 @@ record_store() { # [FILE_FOR_KEYS [PRIVATE_PEM]]
   cp "$scratch/documents.db" .
 }
 
-if [ "$release" = 392c3994 ]; then
-  rm -f private.pem public.pem
-  tracker keygen private.pem public.pem
-  record_store keys.txt private.pem
+record_admin_lists() {
   tracker --listen 127.0.0.1:0 --admin-listen "unix:$scratch/admin" --deny-origin https://denied.example >"$scratch/denying" &
   until url=$(grep -om1 'http://127[0-9.:]*' "$scratch/denying"); do sleep 0.1; done
   curl -s -o /dev/null -H 'Origin: https://denied.example' "$url/ice.json"
   for list in addresses origins refusals; do curl -s --unix-socket "$scratch/admin" "http://localhost/$list" >"$list.json"; done
+}
+
+if [ "$release" = 1fa00d03 ]; then
+  record_store keys.txt
+  record_admin_lists
+  # The file mixed-keys has the public key of the previous release and a secret. Each of them gets a token.
+  tracker token --token-key ../392c3994/private.pem --days 3650 >tokens.txt
+  tracker token --token-key <(tail -1 mixed-keys) --days 3650 >>tokens.txt
+  exit
+fi
+
+if [ "$release" = 392c3994 ]; then
+  rm -f private.pem public.pem
+  tracker keygen private.pem public.pem
+  record_store keys.txt private.pem
+  record_admin_lists
   exit
 fi
 

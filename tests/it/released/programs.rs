@@ -136,8 +136,11 @@ async fn the_lists_of_the_admin_address_have_their_fields() {
     );
     e2e::http::exchange(stream.unwrap(), &head).await.unwrap();
     for name in ["addresses", "origins", "refusals"] {
-        let released: Value = fixture(&format!("392c3994/{name}.json")).parse().unwrap();
-        assert_same_shape(name, &released[0], &admin_list(&admin, name).await[0]);
+        let present = admin_list(&admin, name).await;
+        for release in ["392c3994", "1fa00d03"] {
+            let released: Value = fixture(&format!("{release}/{name}.json")).parse().unwrap();
+            assert_same_shape(name, &released[0], &present[0]);
+        }
     }
 }
 

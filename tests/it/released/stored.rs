@@ -55,6 +55,7 @@ fn settings_mean_the_same_in_a_file_as_flags_and_as_variables() {
         ("81061a3/", 6),
         ("60eee247/", 4),
         ("392c3994/", 8),
+        ("1fa00d03/", 2),
     ] {
         assert_settings_mean_the_same(release, keys);
     }
@@ -107,6 +108,7 @@ async fn the_example_config_files_start_a_tracker() {
         "43ee9ada/example.toml",
         "60eee247/example.toml",
         "392c3994/example.toml",
+        "1fa00d03/example.toml",
     ] {
         folder.write("tracker.toml", fixture(name));
         let tracker = start(&folder, &["--config", "tracker.toml"]);
@@ -171,6 +173,20 @@ async fn tokens_are_valid_under_their_keys_and_no_others() {
         assert!(refusal(&mut client, 0xdd).await.contains("token"), "{key}");
         let refused = with_token(&tracker, foreign).await.err();
         assert_eq!(refused.map(|answer| answer.status), Some(401), "{key}");
+    }
+}
+
+#[tokio::test]
+async fn a_file_with_a_pem_key_and_a_secret_accepts_the_tokens_of_both() {
+    let folder = installed();
+    // Writing to the installed file keeps its private mode.
+    fs::write(folder.path("token-keys"), fixture("1fa00d03/mixed-keys")).unwrap();
+    let tracker = start(&folder, &["--token-key", "token-keys"]);
+    let tokens = fixture("1fa00d03/tokens.txt");
+    assert_eq!(tokens.lines().count(), 2);
+    for (token, swarm) in tokens.lines().zip(1..) {
+        let mut client = with_token(&tracker, token).await.unwrap();
+        assert_eq!(client.announce(&announce(swarm)).await, (0, 1), "{token}");
     }
 }
 
