@@ -2,7 +2,7 @@
 import { startFirefox } from '../firefox.mjs'
 import { openHideable, openNode } from '../harness.mjs'
 import { withoutAddon } from '../project.mjs'
-import { SIXTH, serveReleased } from '../released.mjs'
+import { SEVENTH, serveReleased } from '../released.mjs'
 import { startWebKit } from '../webkit.mjs'
 
 const pageOf = ({ lab }, origin = lab.tracker.http) => `${lab.site.url}/peer.html#${origin}`
@@ -14,9 +14,9 @@ export const nodeWithoutAddon = async room => openNode(await room.shared('no add
 export const chromium = async room => ({ ...await openHideable(room.lab.browser, pageOf(room)), cachesPages: true })
 
 export async function released (room) {
-  const server = await serveReleased(SIXTH)
+  const server = await serveReleased(SEVENTH)
   room.atEnd(server.stop)
-  return { ...await openHideable(room.lab.browser, pageOf(room, server.http)), release: SIXTH }
+  return { ...await openHideable(room.lab.browser, pageOf(room, server.http)), release: SEVENTH }
 }
 
 export async function firefox (room) {

@@ -86,7 +86,7 @@ const runtime = {
   Chromium: { Anna: places.chromium, Ben: places.chromium },
   Firefox: { Ben: places.firefox },
   WebKit: { Ben: places.webKit },
-  'release 0.1.5 first': { Anna: places.released, Ben: places.chromium },
+  'release 0.1.6': { Anna: places.released, Ben: places.chromium },
   'the terminal': { hasTerminal: true }
 }
 
@@ -137,6 +137,5 @@ export const impossible = [
   [['bittorrent-tracker'], ['the fallback', 'mixed links', 'a round trip of 600 ms', 'Node without the addon', 'WebKit'], 'Only our tracker has the fallback.'],
   [['WebRTC'], ['Node without the addon', 'WebKit'], "Neither has WebRTC. Debian's WebKit is built without it."],
   [['after the Back button'], ['Node', 'Node without the addon', 'the terminal'], 'Only browsers have that button.'],
-  [['release 0.1.5 first'], ['at the same moment'], 'Nobody is there first.'],
   [['the terminal'], ['passes'], 'The terminal has no login.']
 ]
