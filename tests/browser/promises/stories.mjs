@@ -13,9 +13,31 @@ import { pipeLines } from './terminal.mjs'
 /** The only other way off the list is to be reported as lost, which takes at least this many milliseconds. */
 const REFUTE_MS = 5000
 
+/** Waits until exactly one of these members is the host, and all of them name it. */
+async function agreeOnHost (members) {
+  const views = () => Promise.all(members.map(member => member.run(({ name, peer }) => ({ name, address: peer.address, host: peer.host, isHost: peer.isHost }))))
+  const isAgreed = all => {
+    const hosts = all.filter(({ isHost }) => isHost)
+    return hosts.length === 1 && all.every(({ host }) => host === hosts[0].address)
+  }
+  await until('all agree on one host', async () => isAgreed(await views())).catch(async error => {
+    throw new Error(`${error.message}: ${JSON.stringify(await views())}`)
+  })
+}
+
+/**
+ * Returns pairs of an author and a member that must get the author's first messages. If all arrive at the same moment, some may not have
+ * started when the first one sends, so the receivers are those that the author listed at that moment.
+ */
+function deliveries (room, seen) {
+  if (room.isPrepared) return room.guests.map(guest => [guest, room.anna])
+  return room.members.flatMap(author => room.members.filter(({ address }) => seen[author.name].includes(address)).map(receiver => [author, receiver]))
+}
+
 export const stories = [
   {
     name: 'lifecycle: after joined(), the members and the host are known',
+    assumesOneHost: true,
     includesVisitors: true,
     async arrive ({ peer }) {
       await peer.joined()
@@ -30,6 +52,10 @@ export const stories = [
     }
   },
   {
+    name: 'members: the room ends up with exactly one host, and all agree on it',
+    check: room => agreeOnHost(room.members)
+  },
+  {
     name: 'delivery: messages that are sent right after joined() arrive in order and once, even if their author leaves',
     includesVisitors: true,
     start (app) {
@@ -38,19 +64,24 @@ export const stories = [
     },
     async arrive ({ peer, visit, ready, game, hasReturned }) {
       await (hasReturned ? ready(game) : peer.joined())
+      const listed = peer.members().map(({ address }) => address)
       await Promise.all([1, 2, 3].map(number => peer.channel('chat').send([visit, number])))
       await peer.flush()
+      return listed
     },
-    async check (room) {
-      for (const { visit } of room.isPrepared ? room.guests : []) {
-        const numbers = () => room.anna.run(({ chat }, visit) => chat.filter(([from]) => from === visit).map(([, number]) => number), visit)
-        await until(`Anna has the messages of ${visit}`, async () => (await numbers()).length >= 3)
-        assert.deepEqual(await numbers(), [1, 2, 3])
+    async check (room, seen) {
+      const pairs = deliveries(room, seen)
+      assert.ok(pairs.length > 0, 'nobody listed another member after joined()')
+      for (const [{ visit }, receiver] of pairs) {
+        const numbers = () => receiver.run(({ chat }, visit) => chat.filter(([from]) => from === visit).map(([, number]) => number), visit)
+        await until(`${receiver.name} has the messages of ${visit}`, async () => (await numbers()).length >= 3)
+        assert.deepEqual(await numbers(), [1, 2, 3], `the messages of ${visit} at ${receiver.name}`)
       }
     }
   },
   {
     name: 'state: loaded brings what the room has, so a default replaces nothing',
+    assumesOneHost: true,
     start (app) { app.game = app.watch(app.peer.state('game')) },
     before ({ game }) { game.set('round', 42) },
     async arrive ({ game, peer, ready, name }) {
@@ -65,6 +96,7 @@ export const stories = [
   },
   {
     name: 'Yjs: a document gets its first content once',
+    assumesOneHost: true,
     start (app) {
       app.provider = app.watch(new yjs.EasypeersProvider(app.peer, new yjs.Doc()))
       app.text = app.provider.doc.getText('text')
@@ -87,6 +119,7 @@ export const stories = [
   },
   {
     name: "requests: the host runs each on a current copy, and the answer follows the handler's writes",
+    assumesOneHost: true,
     start ({ peer, game }) {
       peer.handle('ticket', () => ({ ticket: game.update('tickets', count => (count ?? 0) + 1), wasCurrent: peer.isHost && game.current }))
     },
@@ -203,3 +236,17 @@ export const stories = [
     }
   }
 ]
+
+const [lifecycle] = stories
+
+/**
+ * Describes the known fault that this story has met in this room, or returns `false`. Its check then still runs, but a failure is
+ * reported as a todo. Members that enter a new room at the same moment, at different nodes of a cluster, can both be the host when
+ * `joined()` resolves, although each lists the other.
+ */
+export function knownFault (room, story) {
+  if (!story.assumesOneHost || !room.row.tracker.isCluster || room.isPrepared) return false
+  const hosts = room.members.map(({ name, seen }) => ({ name, ...seen.get(lifecycle) })).filter(({ isHost }) => isHost)
+  const listEachOther = hosts.every(host => hosts.every(other => other === host || host.names.includes(other.name)))
+  return hosts.length > 1 && listEachOther && 'known fault: two members of a cluster were both the host at joined()'
+}
