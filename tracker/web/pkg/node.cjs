@@ -55,6 +55,7 @@ var init_errors = __esm({
 var warnings_exports = {};
 __export(warnings_exports, {
   counted: () => counted,
+  distance: () => distance,
   unknown: () => unknown,
   warn: () => warn,
   warnOnce: () => warnOnce,

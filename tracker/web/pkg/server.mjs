@@ -195,6 +195,9 @@ function checkUser(given) {
   if (length <= MAX_USER_BYTES) return user;
   throw failure("too_long", `user has ${length} bytes as JSON, but at most ${MAX_USER_BYTES} fit into a pass. Keep a short id, a name and a role, and look up the rest by the id.`);
 }
+function suggestsRoom(name) {
+  return /topic|room|channel|swarm|info_?hash|^identifier$/i.test(name) || distance(name.toLowerCase(), "topic") <= 2;
+}
 function removalsUrl(tracker) {
   checkText("tracker", tracker);
   const base = tracker.trim().replace(/^ws/i, "http");
@@ -280,9 +283,9 @@ var Issuer = class {
     if (topic !== void 0) checkText("topic", topic);
     checkId("userId", userId);
     checkUser({ id: userId });
-    const other = Object.keys(options).find((name) => name !== "topic" && name !== "userId");
-    if (topic === void 0 && other !== void 0) {
-      throw invalid(`remove has no option "${other}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`);
+    const misnamed = Object.keys(options).find((name) => name !== "topic" && suggestsRoom(name));
+    if (topic === void 0 && misnamed !== void 0) {
+      throw invalid(`remove has no option "${misnamed}", so nobody was removed. Name the room in "topic", or pass only userId to remove the user from every room.`);
     }
     const work = () => this.#removeNow(topic, userId);
     await (new URL(this.#url).hostname.endsWith(".easypeers.invalid") ? work() : this.#limit.run(work));

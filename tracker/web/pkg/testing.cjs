@@ -455,15 +455,15 @@ function __wbg_get_imports() {
       const ret = arg0.createAnswer();
       return ret;
     },
-    _______________________________________w: function(arg0, arg1, arg2, arg3) {
-      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
-      return ret;
-    },
-    _______________________________________x: function() {
+    _______________________________________w: function() {
       return handleError(function(arg0, arg1, arg2, arg3) {
         const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
         return ret;
       }, arguments);
+    },
+    _______________________________________x: function(arg0, arg1, arg2, arg3) {
+      const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+      return ret;
     },
     _________________________________y: function(arg0) {
       const ret = arg0.createOffer();
@@ -591,15 +591,15 @@ function __wbg_get_imports() {
       return ret;
     },
     ________________________1n: function() {
+      const ret = new AbortController();
+      return ret;
+    },
+    ________________________1o: function() {
       const ret = new Array();
       return ret;
     },
-    ________________________1o: function(arg0, arg1) {
+    ________________________1p: function(arg0, arg1) {
       const ret = new Error(getStringFromWasm0(arg0, arg1));
-      return ret;
-    },
-    ________________________1p: function() {
-      const ret = new AbortController();
       return ret;
     },
     ________________________1q: function() {
@@ -613,18 +613,18 @@ function __wbg_get_imports() {
       return ret;
     },
     ________________________1s: function() {
-      const ret = new Object();
-      return ret;
-    },
-    ________________________1t: function() {
-      return handleError(function(arg0, arg1) {
-        const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
+      return handleError(function(arg0) {
+        const ret = new ArrayBuffer(arg0 >>> 0);
         return ret;
       }, arguments);
     },
+    ________________________1t: function() {
+      const ret = new Object();
+      return ret;
+    },
     ________________________1u: function() {
-      return handleError(function(arg0) {
-        const ret = new ArrayBuffer(arg0 >>> 0);
+      return handleError(function(arg0, arg1) {
+        const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
         return ret;
       }, arguments);
     },
@@ -639,7 +639,7 @@ function __wbg_get_imports() {
           const a = state0.a;
           state0.a = 0;
           try {
-            return wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(a, state0.b, arg02, arg12);
+            return wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(a, state0.b, arg02, arg12);
           } finally {
             state0.a = a;
           }
@@ -900,23 +900,23 @@ function __wbg_get_imports() {
       return ret;
     },
     __wbindgen_generic_0000000000000001: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8);
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h932ac068a6058057);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -941,26 +941,26 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07(arg0, arg1) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1);
 }
-function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
-  const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2) {
+  const ret = wasm.wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2);
   if (ret[1]) {
     throw takeFromExternrefTable0(ret[0]);
   }
 }
-function wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3);
+function wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3);
 }
 var __wbindgen_enum_BinaryType = ["blob", "arraybuffer"];
 var __wbindgen_enum_RtcDataChannelState = ["connecting", "open", "closing", "closed"];

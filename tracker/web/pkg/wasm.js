@@ -245,14 +245,14 @@ function __wbg_get_imports() {
             const ret = arg0.createAnswer();
             return ret;
         },
-        _______________________________________w: function(arg0, arg1, arg2, arg3) {
-            const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
-            return ret;
-        },
-        _______________________________________x: function() { return handleError(function (arg0, arg1, arg2, arg3) {
+        _______________________________________w: function() { return handleError(function (arg0, arg1, arg2, arg3) {
             const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
             return ret;
         }, arguments); },
+        _______________________________________x: function(arg0, arg1, arg2, arg3) {
+            const ret = arg0.createDataChannel(getStringFromWasm0(arg1, arg2), arg3);
+            return ret;
+        },
         _________________________________y: function(arg0) {
             const ret = arg0.createOffer();
             return ret;
@@ -373,15 +373,15 @@ function __wbg_get_imports() {
             return ret;
         },
         ________________________1n: function() {
+            const ret = new AbortController();
+            return ret;
+        },
+        ________________________1o: function() {
             const ret = new Array();
             return ret;
         },
-        ________________________1o: function(arg0, arg1) {
+        ________________________1p: function(arg0, arg1) {
             const ret = new Error(getStringFromWasm0(arg0, arg1));
-            return ret;
-        },
-        ________________________1p: function() {
-            const ret = new AbortController();
             return ret;
         },
         ________________________1q: function() { return handleError(function (arg0, arg1) {
@@ -392,16 +392,16 @@ function __wbg_get_imports() {
             const ret = new MessageChannel();
             return ret;
         },
-        ________________________1s: function() {
+        ________________________1s: function() { return handleError(function (arg0) {
+            const ret = new ArrayBuffer(arg0 >>> 0);
+            return ret;
+        }, arguments); },
+        ________________________1t: function() {
             const ret = new Object();
             return ret;
         },
-        ________________________1t: function() { return handleError(function (arg0, arg1) {
+        ________________________1u: function() { return handleError(function (arg0, arg1) {
             const ret = new WebSocket(getStringFromWasm0(arg0, arg1));
-            return ret;
-        }, arguments); },
-        ________________________1u: function() { return handleError(function (arg0) {
-            const ret = new ArrayBuffer(arg0 >>> 0);
             return ret;
         }, arguments); },
         ___________________________________1v: function(arg0, arg1) {
@@ -415,7 +415,7 @@ function __wbg_get_imports() {
                     const a = state0.a;
                     state0.a = 0;
                     try {
-                        return wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(a, state0.b, arg0, arg1);
+                        return wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(a, state0.b, arg0, arg1);
                     } finally {
                         state0.a = a;
                     }
@@ -663,27 +663,27 @@ function __wbg_get_imports() {
         },
         __wbindgen_generic_0000000000000001: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 111, ret: Result(Unit), inner_ret: Some(Result(Unit)) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8);
             return ret;
         },
         __wbindgen_generic_0000000000000002: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5);
             return ret;
         },
         __wbindgen_generic_0000000000000003: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7);
             return ret;
         },
         __wbindgen_generic_0000000000000004: function(arg0, arg1) {
             // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8);
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8);
             return ret;
         },
         __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 19, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 18, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h932ac068a6058057);
             return ret;
         },
         __wbindgen_generic_0000000000000006: function(arg0) {
@@ -711,31 +711,31 @@ function __wbg_get_imports() {
     };
 }
 
-function wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07(arg0, arg1) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h245c2415c65aac07(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h194a4fa51ec1eaa2_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2) {
-    const ret = wasm.wasm_bindgen__convert__closures_____invoke__h0a9b9a41382b715f(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2) {
+    const ret = wasm.wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2);
     if (ret[1]) {
         throw takeFromExternrefTable0(ret[0]);
     }
 }
 
-function wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h14ae7fb79f70e4bb(arg0, arg1, arg2, arg3);
+function wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h240e3edeecc2e896(arg0, arg1, arg2, arg3);
 }
 
 

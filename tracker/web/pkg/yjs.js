@@ -493,7 +493,7 @@ var Session = class {
         await this.#peer.request(to, this.#name, vector);
         return true;
       } catch (error) {
-        if (this.#isMember(to) && !["no_handler", "handler_failed"].includes(
+        if (this.#isMember(to) && !["left", "no_handler", "handler_failed"].includes(
           /** @type {any} */
           error.code
         )) failure2 = error;
