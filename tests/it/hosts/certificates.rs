@@ -1,4 +1,4 @@
-//! Which certificates a peer trusts, and what it says about the others. Needs `openssl`.
+//! Which certificates a peer trusts, and what it says about the others.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -103,6 +103,7 @@ fn openssl(files: &TempDir, names: &[&str]) {
 
 #[tokio::test]
 async fn a_certificate_of_openssl_req_is_trusted_as_by_curl() {
+    needs::program!("openssl");
     let other_name = "its certificate is for another name";
     for (subject, alternative, expected) in [
         ("/CN=localhost", None, ANNOUNCED),

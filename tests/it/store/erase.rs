@@ -116,6 +116,7 @@ async fn a_tombstone_of_version_1_opens_in_sqlite() {
 
 #[tokio::test]
 async fn a_tombstone_of_version_1_opens_in_redis() {
+    needs::program!("redis-server");
     let database = Database::Redis(restored(&fixture("erased-1.rdb")));
     assert_has_the_tombstone(&database.serve(|_| {}).await).await;
 }
