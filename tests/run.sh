@@ -38,8 +38,8 @@ idle_steps=(clippy simulator simulator-hostile)
 # The Rust tests for the step `rust-rest`. All others are in `rust`.
 slow_rust_tests='package(simulate) | binary(load)
   | (package(e2e) & test(/^(cluster|mesh::(bulk|heal|order|rogue))::/))
-  | (package(easypeers) & test(/^(driver::tests::(rogue|simulated::(slow|stale|switching|workloads))|link::native::tests::files)::/))
-  | (package(easypeers-core) & test(/^(direct::tests::network|mesh::tests::(order|rooms)|peer::(tests::crowds|world))::|^peer::tests::[^:]*$/))'
+  | (package(easypeers) & test(/^(driver::tests::(rogue|simulated::(attacks|slow|stale|switching|workloads))|link::native::tests::files)::/))
+  | (package(easypeers-core) & test(/^(direct::tests::network|mesh::tests::(healing|order|rooms)|peer::(tests::(crowds|host)|world))::|^peer::tests::[^:]*$/))'
 
 declare -A about=(
   [quick]='format, lints and tests of the files that are not committed, or else of the last commit'
@@ -263,7 +263,8 @@ step_wasm() {
   bash deploy/wasm.sh check
 }
 
-step_rust() { rust_tests "not ($slow_rust_tests)"; }
+# These tests mostly wait, so more of them fit on a core than of the slow ones.
+step_rust() { NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((5 * $(nproc)))} rust_tests "not ($slow_rust_tests)"; }
 
 step_rust-rest() {
   part rust_tests "$slow_rust_tests"
