@@ -190,6 +190,21 @@ async fn a_file_with_a_pem_key_and_a_secret_accepts_the_tokens_of_both() {
     }
 }
 
+#[test]
+fn a_key_file_with_a_url_above_its_key_opens_with_a_warning() {
+    let folder = installed();
+    let note = "https://wiki.example.org/keys/rotation";
+    let text = format!("{note}\n{}", fixture("392c3994/public.pem"));
+    fs::write(folder.path("token-keys"), text).unwrap();
+    let arguments = ["--token-key", "token-keys", "--listen", "127.0.0.1:0"];
+    start(&folder, &arguments[..2]).wait_for_log("line 1 is ignored");
+    let mut check = in_folder(&folder, &["check-config"]);
+    check.args(arguments);
+    let (status, _, stderr) = run(check);
+    assert!(status.success(), "{stderr}");
+    assert!(stderr.contains("line 1 is ignored"), "{stderr}");
+}
+
 #[tokio::test]
 async fn devices_that_trust_the_authority_still_connect() {
     let folder = installed();

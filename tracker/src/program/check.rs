@@ -14,6 +14,8 @@ use super::process::{environment, raise_fd_limit, say, warn};
 
 /// Reads every file and binds every address. An address of a tracker that runs already is as good.
 pub(crate) fn check(mut settings: Settings) -> anyhow::Result<()> {
+    // Some files are read with a warning, such as a key file with an ignored line.
+    tracker::log::start(false, tracing::Level::WARN)?;
     raise_fd_limit();
     (unknown_variables(&environment()).iter())
         .chain(&unused_port(&settings.listen))
