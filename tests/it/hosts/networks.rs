@@ -43,6 +43,25 @@ async fn eight_bridges_do_not_crowd_out_the_uplink() {
 }
 
 #[tokio::test]
+async fn a_name_server_that_never_answers_keeps_no_peer_from_linking() {
+    let Some((laptop, server)) = Host::new().zip(Host::new()) else {
+        return;
+    };
+    laptop.plug("10.9.0.2/24", &server, "eth0", "10.9.0.1/24");
+    let files = TempDir::new();
+    let resolver = files.write("resolv.conf", "nameserver 10.9.0.53\noptions timeout:30\n");
+    // No device has this hardware address, so the questions vanish without an error.
+    laptop.run(&format!(
+        "ip neighbour add 10.9.0.53 lladdr 02:00:00:00:00:53 dev eth0; mount --bind {} /etc/resolv.conf",
+        resolver.display()
+    ));
+    let url = "ws://10.9.0.1:8000";
+    let _served = serve(&server, url).await;
+    let flags = ["--transport", "webrtc", "--ice-server", "stun:stun.test"];
+    linked(&Process::spawn(laptop.enter(&peer(url, &flags)))).await;
+}
+
+#[tokio::test]
 async fn a_peer_that_starts_before_the_network_keeps_trying_each_second() {
     let Some((laptop, server)) = Host::new().zip(Host::new()) else {
         return;
