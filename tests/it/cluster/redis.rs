@@ -155,10 +155,11 @@ pub(crate) async fn metric_becomes(tracker: &Tracker, series: &str, value: f64) 
     e2e::until(&what, || async { tracker.metric(series).await == value }).await;
 }
 
-/// Waits until nodes know each other.
+/// Waits until nodes know each other and have joined the cluster. A node lists the others before it joins.
 pub(crate) async fn are_together(trackers: &[&Tracker]) {
     for tracker in trackers {
         metric_becomes(tracker, "cluster_nodes", trackers.len() as f64).await;
+        metric_becomes(tracker, "cluster_up", 1.0).await;
     }
 }
 
