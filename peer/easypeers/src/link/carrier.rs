@@ -179,7 +179,7 @@ impl Receiver {
             }),
             Self::WebSocket(link) => link.recv().await,
             #[cfg(test)]
-            Self::Simulated(link) => link.recv().await.map(Incoming::Data),
+            Self::Simulated(link) => link.recv().await,
         }
     }
 }

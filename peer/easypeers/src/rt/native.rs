@@ -19,6 +19,10 @@ pub(crate) type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Runs a future as a task. Nothing ever aborts it.
 pub(crate) fn spawn(future: impl Future<Output = ()> + MaybeSend + 'static) {
+    #[cfg(test)]
+    if let Some(process) = crate::simulation::Process::current() {
+        return process.spawn(future);
+    }
     tokio::spawn(future);
 }
 

@@ -1,23 +1,27 @@
 //! A stand-in for WebRTC: an offer and an answer make a stream between two simulated hosts.
 //!
-//! It never reports that the other side has stopped answering. That is the worst case, and close to
-//! what a browser does.
+//! Unless its host has a [`Stack`], it never reports that the other side has stopped answering, which is the worst
+//! case.
 
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, split};
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::{Mutex, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-use super::host::{Host, Path, Udp};
+use super::host::{Host, Path, Stack, Udp};
+use crate::link::Incoming;
 
 /// How long WebRTC waits for a STUN server that does not answer.
 const GATHER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// How long WebRTC tries to connect.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// How long ICE tries on a host with a [`Stack`]. Chromium gives up after this time, and native peers a little later.
+const ICE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The size of a data channel's messages, and of its send buffer.
 const CHANNEL_MESSAGE_BYTES: usize = 16 << 10;
@@ -67,31 +71,58 @@ impl Pending {
 
     pub(crate) async fn open(self, theirs: &str) -> Option<Link> {
         let indexes = [index_of(&self.sdp)?, index_of(theirs)?];
+        let other = DESCRIBED.with_borrow(|all| all[indexes[1]].0.clone());
+        let path = Path::new(&[&self.host, &other], true);
         let stream = async {
             if let Some(stream) = self.answered {
                 return stream.await.ok();
             }
-            let (other, sender) = DESCRIBED.with_borrow_mut(|all| {
-                let (host, sender) = &mut all[indexes[1]];
-                (host.clone(), sender.take())
-            });
-            let path = Path::new(&[&self.host, &other], true);
+            let sender = DESCRIBED.with_borrow_mut(|all| all[indexes[1]].1.take());
             path.wait_until_open().await;
             // ICE, DTLS and SCTP take about four round trips.
             sleep(8 * path.latency()).await;
-            let (ours, theirs) = path.stream(CHANNEL_MESSAGE_BYTES);
+            let (ours, theirs) = path.clone().stream(CHANNEL_MESSAGE_BYTES);
             sender?.send(theirs).ok().map(|()| ours)
         };
-        let (reader, writer) = split(timeout(OPEN_TIMEOUT, stream).await.ok()??);
+        let patience = self.host.stack().map_or(OPEN_TIMEOUT, |_| ICE_TIMEOUT);
+        let (reader, writer) = split(timeout(patience, stream).await.ok()??);
+        let (reporter, is_suspect) = watch::channel(false);
+        let stack = self.host.stack();
+        tokio::spawn(async move {
+            tokio::select! {
+                () = check_consent(&path, stack, &reporter) => {}
+                () = reporter.closed() => {}
+            }
+        });
         Some(Link {
-            halves: Arc::new((reader.into(), writer.into())),
+            halves: Arc::new(((reader, is_suspect).into(), writer.into())),
             fingerprints: indexes.map(|index| [index as u8; 32]),
         })
     }
 }
 
+/// Reports whether the other side has stopped answering, as ICE does. Returns when the connection has failed.
+async fn check_consent(path: &Path, stack: Option<Stack>, is_suspect: &watch::Sender<bool>) {
+    let (suspect_after, failed_after) = match stack {
+        None => return std::future::pending().await,
+        Some(Stack::Native) => (Duration::from_millis(2700), Duration::from_millis(15_400)),
+        Some(Stack::Browser) => (Duration::from_secs(6), Duration::from_secs(10)),
+    };
+    let recovery = || path.until(|| path.is_carrying());
+    loop {
+        path.until(|| !path.is_carrying()).await;
+        if timeout(suspect_after, recovery()).await.is_err() {
+            is_suspect.send_replace(true);
+            if timeout(failed_after, recovery()).await.is_err() {
+                return;
+            }
+            is_suspect.send_replace(false);
+        }
+    }
+}
+
 type Halves = (
-    Mutex<ReadHalf<DuplexStream>>,
+    Mutex<(ReadHalf<DuplexStream>, watch::Receiver<bool>)>,
     Mutex<WriteHalf<DuplexStream>>,
 );
 
@@ -109,10 +140,19 @@ impl Link {
         writer.write_all(bytes).await.ok().map(|()| 0)
     }
 
-    pub(crate) async fn recv(&self) -> Option<Vec<u8>> {
+    pub(crate) async fn recv(&self) -> Option<Incoming> {
         let mut buffer = Vec::with_capacity(CHANNEL_MESSAGE_BYTES);
-        let length = self.halves.0.lock().await.read_buf(&mut buffer).await;
-        length.is_ok_and(|length| length > 0).then_some(buffer)
+        let (reader, is_suspect) = &mut *self.halves.0.lock().await;
+        tokio::select! {
+            biased;
+            length = reader.read_buf(&mut buffer) => {
+                length.is_ok_and(|length| length > 0).then_some(Incoming::Data(buffer))
+            }
+            changed = is_suspect.changed() => changed.ok().map(|()| match *is_suspect.borrow() {
+                true => Incoming::Suspect,
+                false => Incoming::Recovered,
+            }),
+        }
     }
 
     pub(crate) async fn close(&self) {

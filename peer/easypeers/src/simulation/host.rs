@@ -9,6 +9,15 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, 
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::process::Process;
+
+/// The first and the longest wait before a lost packet is sent again. The wait doubles each time, as in TCP and SCTP.
+const RETRANSMISSION_TIMEOUTS: (Duration, Duration) =
+    (Duration::from_millis(400), Duration::from_secs(120));
+
+/// The first wait before a lost SYN is sent again (RFC 6298).
+const SYN_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// What the kernel buffers for a TCP socket.
 const TCP_BUFFER: usize = 256 << 10;
 
@@ -30,7 +39,8 @@ thread_local! {
 /// The wall clock of this thread's simulation, if there is one. It follows the paused time.
 pub(crate) fn wall_ms() -> Option<u64> {
     let elapsed = STARTED.get()?.elapsed();
-    Some(1_800_000_000_000 + elapsed.as_millis() as u64)
+    let right_ms = 1_800_000_000_000 + elapsed.as_millis() as u64;
+    Some(right_ms.saturating_add_signed(Process::clock_ahead_ms()))
 }
 
 /// A host's connection to the internet, where the tracker is.
@@ -64,9 +74,22 @@ pub(crate) enum Udp {
     OpensOnly,
 }
 
+/// Whose timers a host has. A host without a stack resumes every stream at the very end of an outage, and its direct
+/// connections never notice one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stack {
+    Native,
+    Browser,
+}
+
 #[derive(Debug, Clone, Copy, Default)]
 struct Conditions {
     udp: Udp,
+    stack: Option<Stack>,
+    /// Direct connections work only between hosts in the same partition.
+    partition: u8,
+    /// The host reaches its own partition, but not the tracker.
+    is_offline: bool,
     is_down: bool,
     is_browser: bool,
     /// How often the host has moved. Streams from an earlier address fall silent for good.
@@ -135,6 +158,21 @@ impl Host {
         self.0.conditions.send_modify(|it| it.is_browser = true);
     }
 
+    pub(crate) fn set_stack(&self, stack: Stack) {
+        self.0.conditions.send_modify(|it| {
+            (it.stack, it.is_browser) = (Some(stack), stack == Stack::Browser);
+        });
+    }
+
+    pub(super) fn stack(&self) -> Option<Stack> {
+        self.conditions().stack
+    }
+
+    /// Moves the host to a partition of the network. All hosts start in partition 0.
+    pub(crate) fn set_partition(&self, partition: u8, is_offline: bool) {
+        (self.0.conditions).send_modify(|it| (it.partition, it.is_offline) = (partition, is_offline));
+    }
+
     pub(crate) fn is_browser(&self) -> bool {
         self.conditions().is_browser
     }
@@ -166,11 +204,14 @@ impl Host {
     pub(crate) async fn connect_to_tracker(&self) -> Result<DuplexStream, String> {
         if self.is_browser() {
             let _opening = self.0.opening.lock().await;
+            if self.stack().is_some() {
+                Path::new(&[self], false).retransmit(SYN_TIMEOUT).await;
+            }
             sleep(6 * self.0.line.latency).await;
             return self.hand_to_tracker(Path::new(&[self], false)).await;
         }
         let path = Path::new(&[self], false);
-        path.wait_until_open().await;
+        path.retransmit(SYN_TIMEOUT).await;
         sleep(2 * path.latency()).await;
         self.hand_to_tracker(path).await
     }
@@ -205,15 +246,45 @@ impl Path {
 
     /// Waits until a connection can be made along the path.
     pub(super) async fn wait_until_open(&self) {
-        self.wait_for(|udp| udp != Udp::Blocked).await;
+        self.until(|| self.passes(|udp| udp != Udp::Blocked)).await;
     }
 
-    async fn wait_for(&self, allows: impl Fn(Udp) -> bool) {
-        for (host, at_first) in &self.hosts {
-            let passes = |now: &Conditions| {
-                now.address == at_first.address && !now.is_down && (!self.is_udp || allows(now.udp))
+    fn passes(&self, allows: impl Fn(Udp) -> bool) -> bool {
+        let partition = self.hosts[0].0.conditions().partition;
+        self.hosts.iter().all(|(host, at_first)| {
+            let now = host.conditions();
+            let has_route = match self.is_udp {
+                true => allows(now.udp) && now.partition == partition,
+                false => !now.is_offline,
             };
-            drop(host.0.conditions.subscribe().wait_for(passes).await);
+            has_route && now.address == at_first.address && !now.is_down
+        })
+    }
+
+    /// Whether an open connection along the path carries packets.
+    pub(super) fn is_carrying(&self) -> bool {
+        self.passes(|udp| udp == Udp::Works)
+    }
+
+    /// Waits until the conditions of the hosts are such that `holds` returns `true`.
+    pub(super) async fn until(&self, holds: impl Fn() -> bool) {
+        while !holds() {
+            let changes = self.hosts.iter().map(|(host, _)| {
+                let mut conditions = host.0.conditions.subscribe();
+                Box::pin(async move { drop(conditions.changed().await) })
+            });
+            futures_util::future::select_all(changes).await;
+        }
+    }
+
+    /// Waits until a packet gets through. After an outage, that takes until its next retransmission.
+    async fn retransmit(&self, mut timeout: Duration) {
+        if self.hosts[0].1.stack.is_none() {
+            return self.until(|| self.is_carrying()).await;
+        }
+        while !self.is_carrying() {
+            sleep(timeout).await;
+            timeout = RETRANSMISSION_TIMEOUTS.1.min(2 * timeout);
         }
     }
 
@@ -227,7 +298,7 @@ impl Path {
             let there = self.carry(from_near, to_far, 0);
             let back = self.carry(from_far, to_near, 1);
             tokio::select! {
-                _ = async { tokio::join!(there, back) } => {}
+                _ = async { tokio::try_join!(there, back) } => {}
                 _ = conditions.wait_for(|now| now.cuts != at_first.cuts), if !self.is_udp => {}
             }
         });
@@ -235,12 +306,13 @@ impl Path {
     }
 
     /// Moves bytes in one direction. 0 is upstream for the first host, and downstream for the second.
+    /// Fails if the connection is reset.
     async fn carry(
         &self,
         mut from: ReadHalf<DuplexStream>,
         mut to: WriteHalf<DuplexStream>,
         direction: usize,
-    ) {
+    ) -> Result<(), ()> {
         let (sender, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(MAX_SEGMENTS_IN_FLIGHT);
         let send = async move {
             let mut buffer = vec![0; MAX_SEGMENT_BYTES];
@@ -255,7 +327,7 @@ impl Path {
                 let (sent_at, room_at) = self.reserve(length, direction);
                 let piece = (sent_at + self.latency(), buffer[..length].to_vec());
                 if sender.send(piece).await.is_err() || length == 0 {
-                    return;
+                    return Ok(());
                 }
                 if room_at > Instant::now() {
                     sleep_until(room_at).await;
@@ -265,14 +337,20 @@ impl Path {
         let deliver = async move {
             while let Some((arrives_at, bytes)) = in_flight.recv().await {
                 sleep_until(arrives_at).await;
-                self.wait_for(|udp| udp == Udp::Works).await;
+                self.retransmit(RETRANSMISSION_TIMEOUTS.0).await;
                 if to.write_all(&bytes).await.is_err() {
+                    // A system answers data for a closed TCP socket with a reset.
+                    if !self.is_udp && self.hosts[0].1.stack.is_some() {
+                        sleep(self.latency()).await;
+                        return Err(());
+                    }
                     break;
                 }
             }
             drop(to.shutdown().await);
+            Ok(())
         };
-        tokio::join!(send, deliver);
+        tokio::try_join!(send, deliver).map(drop)
     }
 
     /// Queues bytes on each line. Returns when they have left the slowest, and when the queues have room again.

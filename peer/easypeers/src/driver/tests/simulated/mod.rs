@@ -5,6 +5,7 @@ mod attacks;
 mod connecting;
 mod slow;
 mod stale;
+mod sweep;
 mod switching;
 mod workloads;
 
