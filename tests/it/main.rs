@@ -18,6 +18,7 @@ mod doc_links;
 mod fairness;
 mod fallback;
 mod files;
+mod gone;
 mod history;
 mod hosts;
 mod http;

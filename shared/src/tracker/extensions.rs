@@ -9,8 +9,8 @@ use std::borrow::Cow;
 use super::hints::{self, Prefix};
 use super::refusal::RefusalCode;
 use super::server::{Fields, ServerMessage, ServerMessageError};
-use super::{fallback, starting};
-use crate::json;
+use super::{fallback, gone, starting};
+use crate::{PeerId, json};
 
 /// What an announce says beyond the WebTorrent dialect. Other trackers ignore it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub struct AnnounceExtensions {
     pub user: bool,
     /// Asks for [`hints`] about the swarm's documents.
     pub follow: bool,
+    /// Asks to be told of peers that are [`gone`], for as long as the connection lasts.
+    pub gone: bool,
     /// `uploaded` and `downloaded` are 0 and `left` is null, as in every announce of Easypeers. This is only decoded,
     /// because the announce itself writes those fields.
     pub has_no_torrent: bool,
@@ -44,6 +46,9 @@ impl AnnounceExtensions {
         }
         if self.follow {
             hints::ask(announce);
+        }
+        if self.gone {
+            gone::ask(announce);
         }
     }
 }
@@ -88,6 +93,8 @@ pub enum TrackerMessage<'a> {
     Changed(Vec<Prefix>),
     /// Removals of users, as JWTs that are separated by spaces and not verified yet.
     Removed(Cow<'a, str>),
+    /// The connections of these peers have ended without a goodbye.
+    Gone(Vec<PeerId>),
 }
 
 impl<'a> TrackerMessage<'a> {
@@ -106,6 +113,10 @@ impl<'a> TrackerMessage<'a> {
             Some("removed") => {
                 let removals = fields.removals.and_then(json::text);
                 removals.map(Self::Removed).ok_or(Field("removals"))
+            }
+            Some("gone") => {
+                let peers = fields.peers.and_then(gone::decode);
+                peers.map(Self::Gone).ok_or(Field("peers"))
             }
             _ => Ok(Self::extend(ServerMessage::from_fields(&fields)?, &fields)),
         }

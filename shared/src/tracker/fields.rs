@@ -31,6 +31,7 @@ pub(super) struct Fields<'a> {
     starting: Option<&'a RawValue>,
     user: Option<&'a RawValue>,
     follow: Option<&'a RawValue>,
+    gone: Option<&'a RawValue>,
     offers: Vec<Offer<'a>>,
     offers_skipped: usize,
 }
@@ -103,6 +104,7 @@ impl<'a> Fields<'a> {
             starting: is_true(self.starting),
             user: is_true(self.user),
             follow: is_true(self.follow),
+            gone: is_true(self.gone),
             has_no_torrent: matches!(progress, [Some("0"), Some("0"), Some("null")]),
         }
     }
@@ -148,6 +150,7 @@ impl<'de> Visitor<'de> for FieldsVisitor {
                 Name::Starting => &mut fields.starting,
                 Name::User => &mut fields.user,
                 Name::Follow => &mut fields.follow,
+                Name::Gone => &mut fields.gone,
                 Name::Offers => {
                     (fields.offers, fields.offers_skipped) = map.next_value_seed(Offers)?;
                     continue;
@@ -181,6 +184,7 @@ enum Name {
     Starting,
     User,
     Follow,
+    Gone,
     Offers,
     Other,
 }
@@ -220,6 +224,7 @@ impl Visitor<'_> for Key {
             "starting" => Name::Starting,
             "user" => Name::User,
             "follow" => Name::Follow,
+            "gone" => Name::Gone,
             "offers" => Name::Offers,
             _ => Name::Other,
         })

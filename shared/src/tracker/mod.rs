@@ -12,6 +12,8 @@ pub mod extensions;
 pub mod fallback;
 mod fields;
 #[doc(hidden)]
+pub mod gone;
+#[doc(hidden)]
 pub mod hints;
 #[doc(hidden)]
 pub mod refusal;

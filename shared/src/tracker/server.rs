@@ -230,6 +230,7 @@ pub(super) struct Fields<'a> {
     pub(super) code: Option<&'a RawValue>,
     pub(super) documents: Option<&'a RawValue>,
     pub(super) removals: Option<&'a RawValue>,
+    pub(super) peers: Option<&'a RawValue>,
 }
 
 impl<'a> Fields<'a> {
@@ -252,6 +253,7 @@ impl<'a> Fields<'a> {
             "code",
             "documents",
             "removals",
+            "peers",
         ];
         let fields = json::fields(text, keys).ok_or(ServerMessageError::NotAnObject)?;
         let [
@@ -263,6 +265,7 @@ impl<'a> Fields<'a> {
             code,
             documents,
             removals,
+            peers,
         ] = fields.map(|field| field.filter(|value| value.get() != "null"));
         Ok(Self {
             action,
@@ -273,6 +276,7 @@ impl<'a> Fields<'a> {
             code,
             documents,
             removals,
+            peers,
         })
     }
 }

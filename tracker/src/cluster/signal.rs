@@ -1,4 +1,4 @@
-//! Frames between nodes for y-webrtc, Trystero, PeerJS, the store and removals. They share the bus and their first ten bytes
+//! Frames between nodes for y-webrtc, Trystero, PeerJS, the store, removals and peers that are gone. They share the bus and their first ten bytes
 //! with [`easypeers_proto::cluster`], and go only to nodes whose heartbeat has [`READS_SIGNALS`].
 //!
 //! ```text
@@ -12,11 +12,12 @@
 //! message = id(32) text             24
 //! changed = infohash(20) prefix(8)  25
 //! removed =                         26
+//! gone    = infohash(20) peer(20)   27
 //! ```
 
-use easypeers_proto::InfoHash;
 use easypeers_proto::cluster::{FrameError, MAX_FRAME, NodeId, VERSION};
 use easypeers_proto::tracker::hints::Prefix;
+use easypeers_proto::{InfoHash, PeerId};
 
 use crate::core::name::Name;
 use crate::core::topics::Dialect;
@@ -49,12 +50,14 @@ pub(crate) enum Signal<'a> {
     Changed(InfoHash, Prefix),
     /// To all: the sender has appended to the log of removals.
     Removed,
+    /// To all: the connection of this peer has ended without a goodbye.
+    Gone(InfoHash, PeerId),
 }
 
 impl<'a> Signal<'a> {
     /// Whether a frame is of one of these kinds. It may still be malformed.
     pub(crate) fn is_one(bytes: &[u8]) -> bool {
-        matches!(bytes, [VERSION, 16..=26, ..]) && bytes.len() <= MAX_FRAME
+        matches!(bytes, [VERSION, 16..=27, ..]) && bytes.len() <= MAX_FRAME
     }
 
     pub(crate) fn encode(&self, node: NodeId) -> Result<Vec<u8>, FrameError> {
@@ -69,6 +72,7 @@ impl<'a> Signal<'a> {
             Self::Message(id, text) => (24, &id.0, text.as_bytes()),
             Self::Changed(swarm, document) => (25, swarm.as_bytes(), document),
             Self::Removed => (26, &[], &[]),
+            Self::Gone(swarm, peer) => (27, swarm.as_bytes(), peer.as_bytes()),
         };
         let bytes = [&[VERSION, kind], &node.to_bytes()[..], first, second].concat();
         match bytes.len() {
@@ -110,6 +114,10 @@ impl<'a> Signal<'a> {
                 Self::Changed((*swarm).into(), document.try_into().ok()?)
             }
             26 if body.is_empty() => Self::Removed,
+            27 => {
+                let (swarm, peer) = body.split_first_chunk::<20>()?;
+                Self::Gone((*swarm).into(), PeerId::new(peer.try_into().ok()?))
+            }
             _ => return None,
         };
         Some((NodeId::from_bytes(node)?, signal))
@@ -145,6 +153,11 @@ mod tests {
                 25,
                 &"aa".repeat(28),
             ),
+            (
+                Signal::Gone([0xaa; 20].into(), [0xaa; 20].into()),
+                27,
+                &"aa".repeat(40),
+            ),
         ] {
             let node = NodeId::new(7);
             let bytes = signal.encode(node).unwrap();
@@ -158,7 +171,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_decoded_has_one_encoding(kind in 15..28_u8, rest in vec(0..130_u8, 0..80)) {
+        fn what_is_decoded_has_one_encoding(kind in 15..29_u8, rest in vec(0..130_u8, 0..80)) {
             let bytes = [&[VERSION, kind], &rest[..]].concat();
             if let Ok((node, signal)) = Signal::decode(&bytes) {
                 prop_assert_eq!(signal.encode(node), Ok(bytes.clone()));

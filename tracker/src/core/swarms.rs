@@ -247,6 +247,18 @@ impl<H: Handle> Swarms<H> {
         self.map.get(info_hash)?.owner(peer_id).cloned()
     }
 
+    /// The connections of a swarm's peers for which `is_wanted` returns `true`.
+    pub(crate) fn connections(
+        &self,
+        info_hash: &InfoHash,
+        is_wanted: impl Fn(&H) -> bool,
+    ) -> Vec<H> {
+        let swarm = self.map.get(info_hash);
+        let all = swarm.iter().flat_map(|swarm| swarm.peers());
+        let all = all.map(|(_, _, connection)| connection);
+        all.filter(|it| is_wanted(it)).cloned().collect()
+    }
+
     /// Counts of one swarm; zeros for one that is not there.
     pub(crate) fn scrape(&self, info_hash: InfoHash) -> ScrapeEntry {
         let swarm = self.map.get(&info_hash);

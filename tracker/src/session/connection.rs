@@ -48,6 +48,8 @@ pub struct Connection {
     close_request: AtomicU8,
     /// See [`Handle::keeps_peer`].
     keeps_peer: AtomicBool,
+    /// The client has asked to be told of peers that are gone, and may be named as one.
+    hears_of_gone: AtomicBool,
     /// Some of its peers may have expired or been denied, and its own task has not noticed yet.
     needs_peer_check: AtomicBool,
     /// Only for clients that make one offer at a time.
@@ -131,6 +133,7 @@ impl Connection {
             claimed_us: AtomicU64::new(0),
             close_request: AtomicU8::new(NO_REQUEST),
             keeps_peer: AtomicBool::new(false),
+            hears_of_gone: AtomicBool::new(false),
             needs_peer_check: AtomicBool::new(false),
             introductions: OnceLock::new(),
         }
@@ -216,6 +219,14 @@ impl Connection {
     /// See [`Handle::keeps_peer`].
     pub(super) fn set_keeps_peer(&self, keeps: bool) {
         self.keeps_peer.store(keeps, Ordering::Relaxed);
+    }
+
+    pub(super) fn hears_of_gone(&self) -> bool {
+        self.hears_of_gone.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_hears_of_gone(&self, hears: bool) {
+        self.hears_of_gone.store(hears, Ordering::Relaxed);
     }
 
     /// Tells the connection's task that one of its peers has expired, or that the lists of swarms have changed.

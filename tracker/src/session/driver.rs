@@ -76,6 +76,8 @@ pub(crate) struct Driver<H: Handler> {
     unfinished: usize,
     /// The handler knows that there will be no more messages.
     ended: bool,
+    /// The client has gone without a normal Close, and not because we have asked it to.
+    is_abrupt: bool,
     /// Our side of TCP is shut down. What still arrives is read and thrown away, because closing a
     /// socket with unread bytes resets it, and the client might then never see our Close.
     shut: bool,
@@ -112,6 +114,7 @@ impl<H: Handler> Driver<H> {
             closing: None,
             unfinished: 0,
             ended: false,
+            is_abrupt: false,
             shut: false,
         }
     }
@@ -133,6 +136,9 @@ impl<H: Handler> Driver<H> {
     fn end(&mut self) {
         self.connection.end();
         if !mem::replace(&mut self.ended, true) {
+            if !self.is_abrupt {
+                self.connection.set_hears_of_gone(false);
+            }
             self.handler.on_end(&self.connection);
         }
     }
@@ -167,7 +173,7 @@ impl<H: Handler> Driver<H> {
             self.handler.poll(&self.connection, cx);
         }
         if let Poll::Ready(Err(_)) = self.connection.poll_flush(cx, self.clock) {
-            return Poll::Ready(self.reason(ClosedBy::Error));
+            return Poll::Ready(self.on_socket_end(ClosedBy::Error));
         }
         if let Poll::Ready(result) = self.poll_read(cx) {
             let by = if result.is_ok() {
@@ -175,11 +181,11 @@ impl<H: Handler> Driver<H> {
             } else {
                 ClosedBy::Error
             };
-            return Poll::Ready(self.reason(by));
+            return Poll::Ready(self.on_socket_end(by));
         }
         // Reading may have queued frames, pongs and Close among them.
         match self.connection.poll_flush(cx, self.clock) {
-            Poll::Ready(Err(_)) => return Poll::Ready(self.reason(ClosedBy::Error)),
+            Poll::Ready(Err(_)) => return Poll::Ready(self.on_socket_end(ClosedBy::Error)),
             Poll::Ready(Ok(())) if !self.shut && self.is_closed() => {
                 self.connection.shut_down_writing();
                 self.shut = true;
@@ -204,8 +210,9 @@ impl<H: Handler> Driver<H> {
         matches!(self.websocket.status(), Status::Closed(_))
     }
 
-    /// Why the connection ends: the first reason to close it, else `by`.
-    fn reason(&self, by: ClosedBy) -> ClosedBy {
+    /// The socket has ended or failed. Returns the first reason to close the connection, or else `by`.
+    fn on_socket_end(&mut self, by: ClosedBy) -> ClosedBy {
+        self.is_abrupt = self.closing.is_none();
         self.closing.as_ref().map_or(by, |(by, _)| *by)
     }
 
@@ -296,6 +303,9 @@ impl<H: Handler> Driver<H> {
                 Some(_) => ClosedBy::Limit,
             },
         };
+        // Browsers send 1001 for a tab that is closed.
+        self.is_abrupt = self.closing.is_none()
+            && status == Status::Closed(CloseReason::Peer(Some(CloseCode::Away)));
         self.begin_closing(by);
     }
 

@@ -1,6 +1,7 @@
 //! What all sessions share: the swarms, topics and PeerJS ids, the table of connections, limits, access lists, settings,
 //! metrics and the clock.
 
+use std::collections::HashMap;
 use std::hash::RandomState;
 use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -71,6 +72,8 @@ pub(crate) struct TrackerState {
     /// With `--store`, from the start.
     pub(crate) store: OnceLock<Store>,
     pub(crate) followers: Arc<Followers>,
+    /// The peers that are gone, until their swarms are told. A swarm has an entry as long as a task does that.
+    pub(super) gone: Mutex<HashMap<InfoHash, Vec<PeerId>>>,
     pub(crate) removals: Removals,
     /// Only a node of a cluster uses it.
     pub(crate) removal_log: RemovalLog,
@@ -125,6 +128,7 @@ impl TrackerState {
             relay: OnceLock::new(),
             store: OnceLock::new(),
             followers: Arc::default(),
+            gone: Mutex::default(),
             next_connection: AtomicU64::new(1),
             stopping: AtomicBool::new(false),
             draining: AtomicBool::new(false),

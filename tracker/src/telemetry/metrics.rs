@@ -180,6 +180,7 @@ pub(crate) struct Metrics {
     pub(crate) peers_expired: IntCounter,
     pub(crate) swarms_evicted: IntCounter,
     pub(crate) peer_ids_taken_over: IntCounter,
+    pub(crate) peers_gone: IntCounter,
     pub(crate) outbox_messages: IntGauge,
     pub(crate) buffered_bytes: IntGauge,
     pub(crate) announce_duration: Histogram,
@@ -350,6 +351,10 @@ impl Metrics {
             peer_ids_taken_over: b.counter(
                 "peer_ids_taken_over_total",
                 "Peer ids passed to a new connection because the old one was dead.",
+            ),
+            peers_gone: b.counter(
+                "peers_gone_total",
+                "Peers whose rooms were told that their connections had ended without a goodbye.",
             ),
             outbox_messages: b.gauge(
                 "outbox_messages",

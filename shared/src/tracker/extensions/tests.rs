@@ -9,6 +9,7 @@ const ALL_ASKED: AnnounceExtensions = AnnounceExtensions {
     starting: true,
     user: true,
     follow: true,
+    gone: true,
     has_no_torrent: false,
 };
 

@@ -1,5 +1,7 @@
 //! Hands each [`Signal`] from another node to its protocol.
 
+use std::sync::Arc;
+
 use easypeers_proto::cluster::FrameError;
 
 use crate::cluster::signal::Signal;
@@ -9,7 +11,11 @@ use crate::session::protocols::topics;
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::FrameDropped;
 
-pub(super) fn handle(state: &TrackerState, node: &Node, bytes: &[u8]) -> Result<(), FrameError> {
+pub(super) fn handle(
+    state: &Arc<TrackerState>,
+    node: &Node,
+    bytes: &[u8],
+) -> Result<(), FrameError> {
     let (from, signal) = Signal::decode(bytes)?;
     let mut is_valid = true;
     match signal {
@@ -24,6 +30,7 @@ pub(super) fn handle(state: &TrackerState, node: &Node, bytes: &[u8]) -> Result<
             state.followers.on_gap();
         }
         Signal::Changed(swarm, document) => state.followers.on_write(swarm, document),
+        Signal::Gone(swarm, peer) => state.on_gone(swarm, peer),
         Signal::Removed => state.removal_log.grown.notify_one(),
         Signal::Claim { id, token } => exchange::on_claim(state, node, from, id, token),
         Signal::Vote { id, token, is_free } => exchange::on_vote(state, id, token, is_free),

@@ -4,6 +4,7 @@
 mod access;
 mod announce;
 mod claims;
+mod gone;
 mod reply;
 mod steering;
 
@@ -114,7 +115,10 @@ impl Handler for Session {
         let peers = self.client.take_peers();
         connection.count_peers(peers.len(), 0);
         for (info_hash, peer_id) in peers {
-            let _ = self.state.leave(&info_hash, &peer_id, connection);
+            let left = self.state.leave(&info_hash, &peer_id, connection);
+            if left.is_ok_and(|it| it.changed) && connection.hears_of_gone() {
+                self.state.report_gone(info_hash, peer_id);
+            }
         }
         self.tick = None;
     }

@@ -292,6 +292,9 @@ impl Session {
                     let may_be_easypeers = extensions.has_no_torrent && announce.numwant.is_some();
                     connection.set_keeps_peer(after == 1 && may_be_easypeers);
                 }
+                if extensions.gone {
+                    connection.set_hears_of_gone(true);
+                }
                 if changed {
                     self.state.counts_changed(info_hash);
                 }
