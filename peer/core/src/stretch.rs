@@ -29,44 +29,86 @@ const LATENESS_REFERENCE_ROOM_SIZE: u32 = 300;
 /// A late timer counts half as much after this time.
 const LATENESS_HALF_LIFE: Duration = Duration::from_secs(30);
 
+/// How long a peer may need to work off the input that has arrived during a stall.
+const BACKLOG_TIME: Duration = Duration::from_secs(3);
+
 /// A machine is saturated if its timers are this late on average.
 const SATURATION_THRESHOLD: Duration = Duration::from_millis(10);
 
 /// How long a machine still counts as saturated after its timers were last that late.
 const SATURATED_FOR: Duration = Duration::from_secs(8);
 
-/// The most by which a recent timer was late. It shows stalls, such as those of a hidden tab or a swapping machine.
+/// The most by which a timer was late. It decays with [`LATENESS_HALF_LIFE`].
+#[derive(Debug, Default)]
+struct Peak {
+    late: Duration,
+    at: Mono,
+}
+
+impl Peak {
+    fn get(&self, now: Mono) -> Duration {
+        let halvings = now.saturating_sub(self.at).as_secs_f64() / LATENESS_HALF_LIFE.as_secs_f64();
+        // It is linear between two halvings, because `powf` has a table of 4 KiB, which a browser would have to download.
+        let part = 1.0 - halvings.fract() / 2.0;
+        self.late.mul_f64(0.5f64.powi(halvings as i32) * part)
+    }
+
+    fn note(&mut self, now: Mono, late: Duration) {
+        if late > self.get(now) {
+            (self.late, self.at) = (late, now);
+        }
+    }
+}
+
+/// How late recent timers were. That shows stalls, such as those of a hidden tab or a swapping machine.
 #[derive(Debug, Default)]
 pub(crate) struct Lateness {
-    peak: Duration,
-    at: Mono,
+    longest: Peak,
+    /// The lateness that at least two stalls have had. A single stall, such as a paused tab, predicts no further one.
+    repeated: Peak,
+    /// When the last sleep ended.
+    woke: Mono,
 }
 
 impl Lateness {
     /// A timer was due at `due`, and fires only now.
     pub(crate) fn note(&mut self, now: Mono, due: Mono) {
-        // What was due during a sleep is not late.
-        let due = if self.peak.is_zero() {
-            due.max(self.at)
-        } else {
-            due
-        };
         let late = now.saturating_sub(due);
-        if late > Duration::ZERO && late > self.get(now) {
-            (self.peak, self.at) = (late, now);
+        let has_slept = due < self.woke;
+        if late.is_zero() || (has_slept && self.longest.at == self.woke) {
+            return;
+        }
+        if !has_slept {
+            self.repeated.note(now, late.min(self.longest.get(now)));
+        }
+        self.longest.note(now, late);
+    }
+
+    /// The longest recent stall.
+    pub(crate) fn longest(&self, now: Mono) -> Duration {
+        self.longest.get(now)
+    }
+
+    /// How late the next timers may well be.
+    pub(crate) fn expected(&self, now: Mono) -> Duration {
+        self.repeated.get(now)
+    }
+
+    /// How far behind this peer may be with its input. Just after a stall, that is the length of the stall.
+    pub(crate) fn get(&self, now: Mono) -> Duration {
+        match now < self.longest.at + BACKLOG_TIME {
+            true => self.longest(now),
+            false => self.expected(now),
         }
     }
 
-    pub(crate) fn get(&self, now: Mono) -> Duration {
-        let halvings = now.saturating_sub(self.at).as_secs_f64() / LATENESS_HALF_LIFE.as_secs_f64();
-        // It is linear between two halvings, because `powf` has a table of 4 KiB, which a browser would have to download.
-        let part = 1.0 - halvings.fract() / 2.0;
-        self.peak.mul_f64(0.5f64.powi(halvings as i32) * part)
-    }
-
-    /// The device has slept, which says nothing about its load.
-    pub(crate) const fn forget(&mut self, now: Mono) {
-        (self.peak, self.at) = (Duration::ZERO, now);
+    /// The peer has slept until now. A long sleep says nothing about its load, and a short one may be the first sign of it.
+    pub(crate) fn on_wake(&mut self, now: Mono, is_long: bool) {
+        if is_long {
+            *self = Self::default();
+            self.longest.at = now;
+        }
+        self.woke = now;
     }
 }
 
@@ -109,6 +151,8 @@ pub(crate) struct Stretch {
     pub(crate) counted: usize,
     /// The [`Lateness`] of its timers. It is zero in a hidden tab, whose timers are late without any load.
     pub(crate) lateness: Duration,
+    /// Its longest recent stall, which is zero in a hidden tab too.
+    pub(crate) stall: Duration,
 }
 
 impl Stretch {
@@ -137,7 +181,7 @@ impl Stretch {
     /// How much later than usual a timer may fire without counting as a sleep. A member that resynchronises adds to the load of
     /// all others, so overload must not be taken for a sleep.
     pub(crate) fn oversleeping(self) -> Duration {
-        self.lateness.saturating_mul(4).min(self.relinking())
+        self.stall.saturating_mul(4).min(self.relinking())
     }
 
     /// The round trip that this peer's late timers count as for the member list's clock.
@@ -157,6 +201,7 @@ mod tests {
             listed,
             counted,
             lateness,
+            stall: lateness,
         }
     }
 

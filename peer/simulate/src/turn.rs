@@ -169,7 +169,9 @@ impl Turn<'_> {
                 Output::Release(link) => self.flush(&[link]),
                 Output::Close(link, goodbye) => self.close(link, goodbye.as_ref()),
                 Output::Signal(output) => self.on_signal(output),
-                Output::AskTrackers { .. } => self.node.tracker.refresh(self.node.now()),
+                Output::AskTrackers { .. } | Output::CheckTrackers => {
+                    self.node.tracker.refresh(self.node.now())
+                }
                 Output::Cut(data) => {
                     (self.node.peer).on_pieces(self.node.clocks(), Pieces::new(&data));
                 }

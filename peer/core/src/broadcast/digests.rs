@@ -100,13 +100,18 @@ impl Digests {
     }
 
     /// The window to compare. It leaves out messages that have expired, precede the wanted history, or may be in
-    /// flight.
-    fn span(&self, now: Now, delay: Duration) -> Span {
+    /// flight. Authors date their messages by their own clocks, so the window begins at that time on the slowest
+    /// clock of a neighbour.
+    fn span(&self, now: Now, neighbors: &Neighbors, delay: Duration) -> Span {
         let wall = now.wall_ms;
         let kept = wall.saturating_sub(ms(cache::MAX_AGE));
         let wanted = self.wanted_from_ms(now);
         let fresh = MIN_COMPARED_AGE_MS.max(ms(delay));
-        (kept.max(wanted), wall.saturating_sub(fresh))
+        let ahead_ms = neighbors.clock_offsets().fold(0, i64::max).unsigned_abs();
+        (
+            kept.max(wanted.saturating_sub(ahead_ms)),
+            wall.saturating_sub(fresh),
+        )
     }
 
     /// Registers a new mesh link, and schedules its first comparison if we offered it.
@@ -138,7 +143,7 @@ impl Digests {
             return;
         }
         cache.expire(now);
-        let whole = self.span(clocks, delay);
+        let whole = self.span(clocks, neighbors, delay);
         for (id, link) in self.links.iter_mut() {
             if !is_due(link) {
                 continue;
@@ -155,7 +160,10 @@ impl Digests {
                 // In a busy room, two caches never agree on their oldest messages, so compare only the newer half.
                 let recent = (is_busy && !has_surge && !young).then(|| cache.comparable_from_ms());
                 link.asked_before = link.asked;
-                link.asked = (recent.flatten().unwrap_or(0).max(whole.0), whole.1);
+                // The latest messages of a neighbour whose clock is ahead lie in our future.
+                let behind_ms = neighbors.clock_offset_to(*id).min(0).unsigned_abs();
+                let from_ms = recent.flatten().unwrap_or(0).max(whole.0);
+                link.asked = (from_ms, whole.1.saturating_add(behind_ms));
             }
             let (from_ms, to_ms) = link.asked;
             let shared = cache.shared(supports_extensions(neighbors, *id));

@@ -55,7 +55,8 @@ impl Members {
         let Some(link) = self.links.get_mut(&id) else {
             return;
         };
-        (link.awaits_reply, link.may_be_from_partition) = (true, false);
+        link.awaits_reply = true;
+        link.reply_is_news = std::mem::take(&mut link.may_be_from_partition);
         // A newcomer asks before it has the neighbour's digest. A reply with nothing new is then no reason to delay the
         // next index.
         link.index_sent_at = Some(now).filter(|_| self.entering.is_in || link.roster.is_some());

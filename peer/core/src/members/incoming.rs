@@ -7,6 +7,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame;
 
+use super::hints::TAKEN_FOR_CRASHED;
 use super::list::Status;
 use super::{Members, Output, rank};
 use crate::mesh::LinkId;
@@ -78,7 +79,10 @@ impl Members {
                     link.is_leaving |= link.peer == record.address();
                 }
             }
-            if frame.is_news || is_refutation {
+            // The members of another part of the room are news to all of our part.
+            let is_reunion =
+                may_be_from_partition && self.links.get(&from).is_some_and(|it| it.reply_is_news);
+            if frame.is_news || is_refutation || is_reunion {
                 self.batches.is_urgent |= !is_join || record.has_left();
                 self.queue_news(Some(from), |link| link.queue_record(&record));
             } else {
@@ -121,6 +125,8 @@ impl Members {
         if address == self.own.address() {
             if incarnation == self.own.incarnation() {
                 self.supersede(incarnation);
+            } else if incarnation == TAKEN_FOR_CRASHED {
+                self.out.push_back(Output::TakenForCrashed);
             }
             return;
         }
@@ -170,6 +176,9 @@ impl Members {
                         link.records.push(Arc::clone(&known.record));
                     } else {
                         link.lost.push((address, incarnation));
+                        if known.is_hinted && address == link.peer {
+                            link.lost.push((address, TAKEN_FOR_CRASHED));
+                        }
                     }
                 }
                 false

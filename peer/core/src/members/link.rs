@@ -37,6 +37,8 @@ pub(super) struct Link {
     /// The neighbour may come from the other side of a partition, because it was already in when we learned of it, or
     /// because we lost members while we had no link. Sending it an index clears this flag.
     pub(super) may_be_from_partition: bool,
+    /// Our last index was sent for that reason.
+    pub(super) reply_is_news: bool,
     /// When we last sent an index. A reply that brings a new record clears this, so the next index need not
     /// wait.
     pub(super) index_sent_at: Option<Mono>,
@@ -70,6 +72,7 @@ impl Link {
             is_leaving: false,
             roster: None,
             may_be_from_partition: false,
+            reply_is_news: false,
             index_sent_at: None,
             awaits_reply: false,
             has_reply_ended: false,

@@ -16,6 +16,17 @@ use crate::time::Mono;
 /// How long a suspect has to refute a report before it is removed.
 pub(crate) const REFUTE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The same for a suspect that a tracker says is gone. A refutation follows a report through the room, so it needs
+/// only the time of its detour to the suspect.
+const HINTED_REFUTE_TIMEOUT: Duration = Duration::from_millis(1300);
+
+/// For this long after a tracker's hint, a report counts as its confirmation.
+const HINT_LIFETIME: Duration = Duration::from_secs(10);
+
+/// After a hint that proved wrong, hints about that member are ignored for this long. A lying tracker would otherwise
+/// make every short stall of the member fatal.
+const MIN_HINT_INTERVAL: Duration = Duration::from_secs(60);
+
 /// How long the tombstone of a [`Status::Gone`] member is kept. Meanwhile, we correct neighbours that still
 /// send its record.
 const REMEMBER_GONE_FOR: Duration = Duration::from_secs(60);
@@ -41,7 +52,11 @@ pub(super) struct Entry {
     pub(super) record: Arc<Record>,
     pub(super) status: Status,
     /// When a suspect is removed, or a tombstone is deleted.
-    expires_at: Mono,
+    pub(super) expires_at: Mono,
+    /// When a tracker last said that the member was gone.
+    hinted_at: Option<Mono>,
+    /// The member has shown no sign of life since that hint.
+    pub(super) is_hinted: bool,
     /// When the record arrived.
     pub(super) received_at: Mono,
     /// When the member last answered a roll call.
@@ -72,6 +87,8 @@ pub(super) struct List {
     pub(super) shrunk_at: Mono,
     /// A member has been reported, and had not refuted that at the last sweep.
     pub(super) has_suspects: bool,
+    /// How many members are suspects.
+    pub(super) suspects: usize,
 }
 
 impl List {
@@ -81,6 +98,11 @@ impl List {
 
     pub(super) fn get(&self, address: PeerId) -> Option<&Entry> {
         self.entries.get(self.find(address).ok()?)
+    }
+
+    fn get_mut(&mut self, address: PeerId) -> Option<&mut Entry> {
+        let at = self.find(address).ok()?;
+        self.entries.get_mut(at)
     }
 
     pub(super) fn listed(&self) -> impl Iterator<Item = &Entry> {
@@ -124,11 +146,16 @@ impl List {
         let old = found.ok().and_then(|at| self.entries.get(at));
         let answered_at = old.and_then(|old| old.answered_at);
         let old = old.filter(|old| old.is_listed());
+        let hinted_at = old.and_then(|old| old.hinted_at);
+        let was_suspect = old.is_some_and(|old| old.status == Status::Suspect);
         let old = old.map(|old| Arc::clone(&old.record));
+        self.suspects = self.suspects.saturating_sub(was_suspect.into());
         let mut entry = Entry {
             record: Arc::clone(record),
             status: Status::Alive,
             expires_at: Mono::MAX,
+            hinted_at,
+            is_hinted: false,
             received_at: now,
             answered_at,
         };
@@ -157,19 +184,45 @@ impl List {
 
     /// Makes a member a suspect, if it is alive and has this incarnation. Returns whether its status changed.
     pub(super) fn suspect(&mut self, now: Mono, address: PeerId, incarnation: u64) -> bool {
-        let entry = self
-            .find(address)
-            .ok()
-            .and_then(|at| self.entries.get_mut(at));
         let is_reported =
             |it: &&mut Entry| it.status == Status::Alive && it.record.incarnation() == incarnation;
-        let Some(entry) = entry.filter(is_reported) else {
+        let Some(entry) = self.get_mut(address).filter(is_reported) else {
             return false;
         };
-        (entry.status, entry.expires_at) = (Status::Suspect, now + REFUTE_TIMEOUT);
-        self.has_suspects = true;
-        self.schedule_sweep(now + REFUTE_TIMEOUT);
+        entry.is_hinted &= entry.hinted_at.is_some_and(|at| now < at + HINT_LIFETIME);
+        let timeout = match entry.is_hinted {
+            true => HINTED_REFUTE_TIMEOUT,
+            false => REFUTE_TIMEOUT,
+        };
+        (entry.status, entry.expires_at) = (Status::Suspect, now + timeout);
+        (self.has_suspects, self.suspects) = (true, self.suspects.saturating_add(1));
+        self.schedule_sweep(now + timeout);
         true
+    }
+
+    /// Notes that a tracker says that a member is gone. Returns `false` if the hint is ignored.
+    pub(super) fn hint(&mut self, now: Mono, address: PeerId) -> bool {
+        let is_news = |it: &&mut Entry| {
+            it.is_listed() && it.hinted_at.is_none_or(|at| now >= at + MIN_HINT_INTERVAL)
+        };
+        let Some(entry) = self.get_mut(address).filter(is_news) else {
+            return false;
+        };
+        (entry.hinted_at, entry.is_hinted) = (Some(now), true);
+        if entry.status == Status::Suspect {
+            entry.expires_at = entry.expires_at.min(now + HINTED_REFUTE_TIMEOUT);
+            self.schedule_sweep(now + HINTED_REFUTE_TIMEOUT);
+        }
+        true
+    }
+
+    pub(super) fn void_hints(&mut self, is_meant: impl Fn(PeerId) -> bool) {
+        let hinted = (self.entries.iter_mut()).filter(|it| it.is_listed() && it.is_hinted);
+        for entry in hinted.filter(|it| is_meant(it.record.address())) {
+            entry.is_hinted = false;
+            let shortened_by = REFUTE_TIMEOUT.saturating_sub(HINTED_REFUTE_TIMEOUT);
+            entry.expires_at = entry.expires_at.saturating_add(shortened_by);
+        }
     }
 
     fn schedule_sweep(&mut self, at: Mono) {
@@ -205,13 +258,16 @@ impl List {
             } else {
                 (Status::Absent, now + REMEMBER_ABSENT_FOR)
             };
+            entry.is_hinted &= entry.status == Status::Gone;
             if !entry.is_listed() {
                 (needs_roll_call, self.shrunk_at) = (needs_roll_call || is_reported, now);
                 remove_from_digest(&mut self.digest, &entry.record);
                 out.push_back(Output::Leave(Arc::clone(&entry.record)));
             }
         }
-        self.has_suspects = self.entries.iter().any(|it| it.status == Status::Suspect);
+        let suspects = self.listed().filter(|it| it.status == Status::Suspect);
+        self.suspects = suspects.count();
+        self.has_suspects = self.suspects > 0;
         let ends = self.entries.iter().map(|it| it.expires_at);
         self.due = ends.min().filter(|due| *due < Mono::MAX);
         needs_roll_call
@@ -242,10 +298,11 @@ impl List {
         self.entries.retain(|it| it.status != Status::Absent);
     }
 
-    /// Deletes the tombstones of the members that were removed without a goodbye. Returns whether there were any.
+    /// Deletes the tombstones of the members that were removed with neither a goodbye nor a hint. Returns whether there
+    /// were any.
     pub(super) fn forget_lost(&mut self) -> bool {
         let count = self.entries.len();
-        (self.entries).retain(|it| it.is_listed() || it.record.has_left());
+        (self.entries).retain(|it| it.is_listed() || it.record.has_left() || it.is_hinted);
         self.entries.len() < count
     }
 }

@@ -10,6 +10,7 @@
 //!   highest one wins (`list`). A *goodbye* is a record which says that the member has left.
 //! - A *report* says that a member's link broke unannounced. The member is then a *suspect*. It is removed as
 //!   *lost* unless it *refutes* the report by signing a newer record (`incoming`).
+//! - A *hint* is a tracker's claim that a member is gone. It shortens the time for a refutation (`hints`).
 //! - In a *roll call*, every member has to *answer*. This finds members that vanished together with all their
 //!   neighbours, so that nobody reported them (`roll_call`, and `exodus` for a faster special case).
 //! - *News* is what each member forwards to its neighbours: new records, reports, roll calls and answers. It is
@@ -47,6 +48,7 @@ mod clock;
 mod compare;
 mod entering;
 mod exodus;
+mod hints;
 mod incoming;
 mod link;
 mod list;
@@ -106,6 +108,12 @@ pub enum Output {
     /// A record was dropped, because its pass has expired or was removed.
     #[doc(hidden)]
     VoidPass,
+    /// The last link to a member has broken without a goodbye, and no tracker has said that the member is gone.
+    #[doc(hidden)]
+    LinkBroken,
+    /// A neighbour says that it has removed this peer as crashed.
+    #[doc(hidden)]
+    TakenForCrashed,
 }
 
 type Outputs = VecDeque<Output>;
@@ -231,6 +239,15 @@ impl Members {
     /// Whether this member is not listed and we know of no goodbye from it.
     pub(crate) fn is_lost(&self, address: PeerId) -> bool {
         (self.list.get(address)).is_none_or(|it| !it.is_listed() && !it.record.has_left())
+    }
+
+    /// Whether this member has been reported, and has yet to refute that.
+    pub(crate) fn suspects(&self, address: PeerId) -> bool {
+        (self.list.get(address)).is_some_and(|it| it.status == Status::Suspect)
+    }
+
+    pub(crate) const fn suspect_count(&self) -> usize {
+        self.list.suspects
     }
 
     /// Whether this peer has finished joining and has a rank. See [`enter`](Self::enter).
@@ -490,6 +507,7 @@ impl Members {
         for peer in broken {
             if let Some(incarnation) = self.get(peer).map(|it| it.incarnation()) {
                 self.report(now, None, peer, incarnation);
+                (self.out).extend((!self.has_crashed(peer)).then_some(Output::LinkBroken));
             }
         }
     }

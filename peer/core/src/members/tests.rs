@@ -114,7 +114,8 @@ impl Graph {
                 Output::Join(it) => self.events[at].push(format!("+{}", it.name())),
                 Output::Update(it) => self.events[at].push(format!("~{}", it.name())),
                 Output::Leave(it) => self.events[at].push(format!("-{}", it.name())),
-                Output::Goodbye(_) | Output::VoidPass => {}
+                Output::Goodbye(_) | Output::VoidPass | Output::LinkBroken => {}
+                Output::TakenForCrashed => self.events[at].push("taken for crashed".to_owned()),
                 Output::BrokenRule(_) => self.broken_rules += 1,
             }
         }
@@ -340,6 +341,7 @@ fn a_list_from_a_neighbour_that_is_not_in_counts_at_once_only_if_nobody_is_missi
         let (new, start) = (graph.add(), graph.now);
         graph.link(2, new);
         let stretch = Stretch {
+            stall: Duration::ZERO,
             counted,
             ..Stretch::default()
         };

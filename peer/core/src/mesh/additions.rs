@@ -15,6 +15,7 @@ use crate::budget::Verdict;
 use crate::count::add;
 use crate::message::Class;
 use crate::neighbors::Penalty;
+use crate::stretch::Lateness;
 use crate::time::{Mono, Now};
 use crate::topology;
 
@@ -86,18 +87,42 @@ impl Mesh {
         self.turn(now, false, |mesh| mesh.on_addition(now, link, frame));
     }
 
-    /// This peer has slept until now, which says nothing about its timers from here on.
     /// How late this peer's timers have run recently.
-    pub(crate) fn lateness(&self, now: Mono) -> Duration {
-        self.neighbors.lateness(now)
+    pub(crate) const fn lateness(&self) -> &Lateness {
+        &self.neighbors.late
+    }
+
+    pub(crate) fn is_overloaded(&self, now: Mono) -> bool {
+        self.neighbors.is_overloaded(now)
+    }
+
+    /// Sends a PING to a member, if it is a neighbour. Returns how long its answer may take.
+    pub(crate) fn ping_member(&mut self, now: Now, member: PeerId) -> Option<Duration> {
+        let timeout = self.neighbors.ping_member(now, member);
+        self.route_neighbors(now);
+        timeout
+    }
+
+    /// The link to a neighbour, and when something last arrived on it.
+    pub(crate) fn last_heard_from(&self, member: PeerId) -> Option<(LinkId, Mono)> {
+        let id = self.neighbors.link_to(member)?;
+        Some((id, self.neighbors.get(id)?.last_heard()))
+    }
+
+    /// Notes that this link may be the only one to another part of the room.
+    pub(crate) fn note_bridge(&mut self, link: LinkId) {
+        if self.has_link(link) {
+            self.topology.note_bridge(link);
+        }
     }
 
     pub(crate) fn learn_keys(&mut self, now: Mono, peer: PeerId, keys: PublicKeys) {
         self.routing.learn_keys(now, peer, keys);
     }
 
-    pub(crate) const fn forget_lateness(&mut self, now: Mono) {
-        self.neighbors.late.forget(now);
+    /// This peer has slept until now.
+    pub(crate) fn on_wake(&mut self, now: Mono, is_long: bool) {
+        self.neighbors.late.on_wake(now, is_long);
     }
 
     /// The next thing to be done or known.

@@ -50,8 +50,18 @@ pub(crate) fn difference(ours: u64, theirs: u64) -> i64 {
     }
 }
 
+/// Returns 0 for a difference between two clocks that latency explains, or at which no message would be accepted anyway.
+pub(super) fn notable(ahead_ms: i64) -> i64 {
+    const NOTABLE_MS: std::ops::RangeInclusive<u64> = 2000..=300_000;
+    if NOTABLE_MS.contains(&ahead_ms.unsigned_abs()) {
+        ahead_ms
+    } else {
+        0
+    }
+}
+
 /// Of two in the middle the smaller deviation: one neighbour of two that lies changes nothing.
-fn median(mut values: Vec<i64>) -> Option<i64> {
+pub(super) fn median(mut values: Vec<i64>) -> Option<i64> {
     values.sort_unstable();
     let middle = [values.len().checked_sub(1)? / 2, values.len() / 2];
     middle

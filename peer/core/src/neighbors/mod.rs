@@ -126,6 +126,10 @@ impl Link {
         self.up_since.map(Mono::from)
     }
 
+    pub(crate) fn last_heard(&self) -> Mono {
+        self.last_heard.into()
+    }
+
     /// The round trip of the last probe.
     pub(crate) fn rtt(&self) -> Option<Duration> {
         self.rtt.map(Duration::from)
@@ -424,6 +428,23 @@ impl Neighbors {
     pub(crate) fn wall_ms_at(&self, now: Now, id: LinkId) -> Option<u64> {
         let ahead = self.links.get(&id)?.ahead_ms?;
         Some(now.wall_ms.saturating_add_signed(ahead.saturating_neg()))
+    }
+
+    /// How many milliseconds our wall clock is ahead of each neighbour's. Differences that latency explains count as zero.
+    pub(crate) fn clock_offsets(&self) -> impl Iterator<Item = i64> {
+        let offsets = self.links.values().filter_map(|link| link.ahead_ms);
+        offsets.map(clock::notable)
+    }
+
+    /// The same for one neighbour.
+    pub(crate) fn clock_offset_to(&self, id: LinkId) -> i64 {
+        let ahead_ms = self.links.get(&id).and_then(|link| link.ahead_ms);
+        ahead_ms.map_or(0, clock::notable)
+    }
+
+    /// The median of [`clock_offsets`](Self::clock_offsets).
+    pub(crate) fn clock_offset(&self) -> i64 {
+        clock::median(self.clock_offsets().collect()).unwrap_or(0)
     }
 
     /// Something came along this link.

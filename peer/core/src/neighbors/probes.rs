@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use easypeers_proto::PeerId;
 use easypeers_proto::wire::frame::{Ping, Pong};
 use rand::RngExt;
 
@@ -19,6 +20,9 @@ const MAX_PROBE_INTERVAL: Duration = Duration::from_secs(120);
 /// If our own timers run this late, a heartbeat that seems to be missing may only be waiting to be read.
 const OVERLOAD_LATENESS: Duration = Duration::from_millis(500);
 
+/// The least time for the answer of a neighbour that a tracker says is gone. Otherwise it gets three round trips.
+const MIN_HINTED_PING_TIMEOUT: Duration = Duration::from_millis(500);
+
 impl Neighbors {
     /// The link's own heartbeat takes the place of probes. A young link gets more of them: the pause doubles with its age.
     pub(crate) fn note_heartbeat(&mut self, since: Mono, id: LinkId) {
@@ -32,7 +36,7 @@ impl Neighbors {
     }
 
     pub(super) fn on_suspect(&mut self, now: Now, rng: &mut Random, id: LinkId) {
-        let is_overloaded = self.lateness(now.mono) >= OVERLOAD_LATENESS;
+        let is_overloaded = self.is_overloaded(now.mono);
         let link = self.links.get_mut(&id);
         let Some(link) = link.filter(|link| link.up_since.is_some() && !link.is_v1()) else {
             return;
@@ -174,6 +178,17 @@ impl Neighbors {
         }
     }
 
+    /// Sends a PING to a member, if it is a neighbour, without affecting its probes. Returns how long its answer may take.
+    pub(crate) fn ping_member(&mut self, now: Now, member: PeerId) -> Option<Duration> {
+        let id = self.link_to(member)?;
+        let ping = self.ping(now, 0);
+        self.send(id, ping);
+        let link = self.links.get(&id)?;
+        let round_trips = link.rtt().map_or(PROBE_TIMEOUT_BOUNDS.1, |rtt| rtt * 3);
+        let lateness = Duration::from_millis(link.lateness_ms.into());
+        Some(round_trips.max(MIN_HINTED_PING_TIMEOUT) + lateness.min(MAX_LATENESS_ALLOWANCE))
+    }
+
     /// A PING with this token.
     pub(crate) fn ping(&self, now: Now, token: u64) -> Ping {
         Ping {
@@ -200,8 +215,13 @@ impl Neighbors {
         self.late.get(now)
     }
 
+    pub(crate) fn is_overloaded(&self, now: Mono) -> bool {
+        self.lateness(now) >= OVERLOAD_LATENESS
+    }
+
+    /// What we tell the neighbours, who keep it until our next PING or PONG.
     fn lateness_ms(&self, now: Mono) -> u32 {
-        u32::try_from(self.lateness(now).as_millis()).unwrap_or(u32::MAX)
+        u32::try_from(self.late.expected(now).as_millis()).unwrap_or(u32::MAX)
     }
 
     /// The links along which nothing has come since this time.

@@ -254,6 +254,8 @@ pub enum Output {
     AskTrackers {
         reconnects: bool,
     },
+    /// Announce at once, and replace the connections that do not answer soon.
+    CheckTrackers,
     /// Ask the application for a new pass, and hand the result to [`Peer::on_pass`](super::Peer::on_pass).
     AskPass,
     /// This peer is offline, because its pass has expired or its user was removed.

@@ -182,6 +182,7 @@ impl Peer {
             }
             members::Output::Join(record) => {
                 self.signal.on_admitted(record.address());
+                self.search.on_listed(record.address());
                 self.has_last_member_left = false;
                 self.show(record, around);
             }
@@ -196,17 +197,27 @@ impl Peer {
                 self.blocked.retain(|it| *it != record.address());
                 if self.members.is_lost(record.address()) {
                     self.room.on_vanished();
+                    match self.members.has_crashed(record.address()) {
+                        true => self.search.on_left(record.address()),
+                        false => self.search.on_vanished(self.now.mono, record.address()),
+                    }
                 }
                 self.hide(record.address());
             }
             members::Output::Goodbye(address) => {
                 self.signal.on_goodbye(self.now.mono, address);
+                self.search.on_left(address);
                 self.on_member_goodbye(address);
                 if self.has_passes() {
                     // After a short visit, the goodbye may be the only record of the member that reaches us.
                     self.release_held(address, around);
                 }
             }
+            members::Output::LinkBroken => {
+                let checks = self.search.on_link_broken(self.now.mono);
+                self.out.extend(checks.then_some(Output::CheckTrackers));
+            }
+            members::Output::TakenForCrashed => self.on_taken_for_crashed(),
             members::Output::VoidPass => self.out.push_back(Output::Rejected),
             members::Output::BrokenRule(link) => self.broken_rule(link),
         }

@@ -18,6 +18,9 @@
 //! A member without a link may assume that it is alone once it has been connected to a tracker for
 //! [`RESYNC_TIMEOUT`]. It skips that wait only if the tracker counts nobody else and no member has recently
 //! *vanished*, that is, left without a goodbye. Time offline never counts.
+//!
+//! A member that loses the last links of a small room waits only for [`REFUTE_TIMEOUT`], as it would in a larger room,
+//! if its tracker answers and none of the others reacts to its offers. They are then frozen or offline.
 
 use std::time::Duration;
 
@@ -32,6 +35,9 @@ const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a member waits for a link while a tracker counts other members, who may be asleep or have another
 /// password. The same limit then applies to the wait for its stores.
 const RESYNC_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// In a room with at most this many other members, an offer soon reaches each of them.
+const MAX_OTHERS_IN_SMALL_ROOM: usize = 6;
 
 /// For this long after a member has vanished without a goodbye, a count of zero may be wrong, or about to change.
 const ZERO_COUNT_DISTRUST_PERIOD: Duration = Duration::from_secs(60);
@@ -65,6 +71,10 @@ pub(super) struct Facts {
     pub(super) is_in: bool,
     /// There are other members on the list.
     pub(super) knows_others: bool,
+    /// How many they are.
+    pub(super) listed: usize,
+    /// When a tracker last brought an offer or an answer.
+    pub(super) introduced_at: Option<Mono>,
     /// The number of other members according to the trackers, or `None` without a fresh count.
     pub(super) others: Option<usize>,
     /// The count is zero, and does not come from a tracker whose members are still reconnecting after its restart.
@@ -121,10 +131,10 @@ impl Default for Stage {
 
 /// The wait for a link, after which the member enters alone.
 #[derive(Debug, Clone, Copy)]
-enum LinkWait {
-    Until(Mono),
+struct LinkWait {
+    end: Mono,
     /// The time is up, but only a fresh count proves that the connection to the tracker has lasted.
-    Confirming,
+    is_confirming: bool,
 }
 
 /// The next step after the last link has broken while other members are listed.
@@ -156,6 +166,8 @@ pub(super) struct Life {
     /// Since when it has had neither a link nor a tracker's count.
     uncounted_since: Option<Mono>,
     loss: Option<LinkLoss>,
+    /// When the last link of a small room broke, and how many others it had. It is `None` once one of them may be alive.
+    silent_room: Option<(Mono, usize)>,
     /// When this member last had a link. This field and the next use the wall clock, which keeps running during a
     /// sleep.
     last_linked_ms: u64,
@@ -214,6 +226,7 @@ impl Life {
         (self.reading_since, self.comparing_since) = (None, None);
         self.has_met_nobody = false;
         if has_slept {
+            self.silent_room = None;
             (self.unlinked_since, self.uncounted_since) = (None, None);
             return ENTRY_STAGGER * 3;
         }
@@ -253,18 +266,24 @@ impl Life {
         }
         if facts.is_linked {
             (self.unlinked_since, self.uncounted_since, self.loss) = (None, None, None);
-            self.last_linked_ms = clocks.wall_ms;
+            (self.last_linked_ms, self.silent_room) = (clocks.wall_ms, None);
             return None;
         }
         if self.unlinked_since.is_none() && facts.knows_others {
             (self.unlinked_since, self.loss) = (Some(now), Some(LinkLoss::StepDown));
+            let is_small = facts.is_in && facts.listed <= MAX_OTHERS_IN_SMALL_ROOM;
+            self.silent_room = is_small.then_some((now, facts.listed));
             return Some(Action::AskTrackers);
         }
+        self.silent_room.take_if(|(since, listed)| {
+            facts.is_offline || facts.others > Some(*listed) || facts.introduced_at >= Some(*since)
+        });
         let since = *self.unlinked_since.get_or_insert(now);
         self.has_met_nobody |= facts.is_in && !facts.knows_others;
         if self.loss == Some(LinkLoss::StepDown) && self.has_passed(now, since + STEP_DOWN_TIMEOUT)
         {
             self.loss = Some(LinkLoss::CloseLinks);
+            self.silent_room.take_if(|_| facts.others.is_none());
             if facts.is_in && !facts.is_empty {
                 return Some(Action::Resynchronize);
             }
@@ -291,19 +310,20 @@ impl Life {
     }
 
     fn wait_at_tracker(&mut self, now: Mono, facts: Facts) -> Option<Action> {
-        let Stage::Waiting(Some(wait)) = self.stage else {
-            facts.others?;
-            let end = now + RESYNC_TIMEOUT + facts.stretch.relinking();
-            self.stage = Stage::Waiting(Some(LinkWait::Until(end)));
-            self.has_passed(now, end);
+        let Stage::Waiting(wait) = &mut self.stage else {
             return None;
         };
-        match wait {
-            LinkWait::Until(end) => self.has_passed(now, end).then(|| {
-                self.stage = Stage::Waiting(Some(LinkWait::Confirming));
-                Action::AskTrackers
-            }),
-            LinkWait::Confirming => facts.others.map(|_| Action::EnterAlone),
+        let first = || LinkWait {
+            end: now + RESYNC_TIMEOUT + facts.stretch.relinking(),
+            is_confirming: false,
+        };
+        *wait = wait.or_else(|| facts.others.map(|_| first()));
+        let wait = wait.as_mut()?;
+        let end = (self.silent_room).map_or(wait.end, |(since, _)| since + REFUTE_TIMEOUT);
+        let was_confirming = std::mem::replace(&mut wait.is_confirming, now >= end);
+        match self.has_passed(now, end) {
+            true if was_confirming => facts.others.map(|_| Action::EnterAlone),
+            has_passed => has_passed.then_some(Action::AskTrackers),
         }
     }
 

@@ -46,6 +46,7 @@
 //! - Delivering to the application: `items`, `early`.
 //! - Access control with passes: `gate`, `renewal`.
 //! - Resynchronising, the host and shared states: `life`, `sleep`, `room`, `documents`.
+//! - Recovering from crashes and splits: `healing`, `search`.
 //! - Persistence: `keep`.
 //! - Leaving without losing messages: `departure`.
 
@@ -58,6 +59,7 @@ mod early;
 mod effects;
 pub mod frames;
 mod gate;
+mod healing;
 mod interface;
 mod items;
 pub mod keep;
@@ -67,6 +69,7 @@ mod pacer;
 mod renewal;
 mod requests;
 mod room;
+mod search;
 mod sender;
 pub mod signatures;
 mod signer;
@@ -78,6 +81,7 @@ pub(crate) mod world;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::crypto::place::Lane;
@@ -89,6 +93,7 @@ use self::callers::Callers;
 use self::departure::Departure;
 pub use self::documents::{Documents, SharedDocuments, Standing};
 use self::early::EarlyMessages;
+use self::healing::Watched;
 pub use self::interface::{
     Answer, Body, Call, Count, Data, Encoded, Failure, Origin, Outgoing, Output, Settings,
     Surroundings, Turn,
@@ -98,6 +103,7 @@ use self::renewal::Renewal;
 use self::requests::Requests;
 pub use self::requests::{MAX_REQUESTS, Refusal, is_for_host};
 use self::room::Room;
+use self::search::Search;
 pub use self::sender::{CHANNEL, Pieces};
 use self::sender::{Event, Sender};
 pub use self::signer::{Crypto, Ed25519, Signer};
@@ -141,6 +147,14 @@ pub struct Peer {
     early: EarlyMessages,
     renewal: Renewal,
     room: Room,
+    search: Search,
+    watched: Vec<Watched>,
+    /// When the connection to a tracker last ended.
+    tracker_lost_at: Option<Mono>,
+    /// When a neighbour last said that it had taken this peer for crashed.
+    removed_at: Option<Mono>,
+    /// When a tracker last brought an offer or an answer.
+    introduced_at: Option<Mono>,
     pacer: Pacer,
     departure: Departure,
     /// The last allowed member left the list while this peer still had a link.
@@ -203,6 +217,11 @@ impl Peer {
             early: EarlyMessages::default(),
             renewal: Renewal::default(),
             room,
+            search: Search::new(),
+            watched: Vec::new(),
+            tracker_lost_at: None,
+            removed_at: None,
+            introduced_at: None,
             pacer: Pacer::default(),
             departure: Departure::default(),
             has_last_member_left: false,
@@ -241,15 +260,20 @@ impl Peer {
         if !self.guard_link(&input) {
             return;
         }
-        if let Input::LinkAdmitted {
-            peer,
-            keys: Some(_),
-            ..
-        } = input
-        {
-            self.signal.on_admitted(peer);
-        }
+        let admitted = match input {
+            Input::LinkAdmitted {
+                link,
+                peer,
+                keys: Some(_),
+                ..
+            } => Some((link, peer)),
+            _ => None,
+        };
         self.mesh.handle(now, input);
+        if let Some((link, peer)) = admitted {
+            self.signal.on_admitted(peer);
+            self.note_bridge(link, peer);
+        }
     }
 
     /// Handles an *addition*, which is a frame of a type that older releases skip.
@@ -329,6 +353,17 @@ impl Peer {
     /// Handles a signalling event: an offer, an answer or the result of a connection attempt.
     pub fn handle_signal(&mut self, now: Now, input: signal::Input, around: &dyn Surroundings) {
         self.set_time(now);
+        match input {
+            signal::Input::TrackerLost(_) => self.on_tracker_lost(),
+            signal::Input::Offer { peer, .. } | signal::Input::Answer { peer, .. } => {
+                self.introduced_at = Some(now.mono);
+                let is_offer = matches!(input, signal::Input::Offer { .. });
+                if is_offer && self.has_lost(peer) && self.search.may_pardon(now.mono) {
+                    self.signal.pardon(now.mono, peer);
+                }
+            }
+            _ => {}
+        }
         // A peer of Easypeers 1 can claim any address. A link to such a peer therefore rules out a second v1 link
         // for that address, but not a link to the member that really owns it.
         let is_from_v1 = match &input {
@@ -380,6 +415,7 @@ impl Peer {
     ) {
         self.handle(now, Input::SwarmSize(size));
         self.handle_signal(now, signal::Input::SwarmSize { tracker, size }, around);
+        self.search.on_count(now.mono, self.signal.swarm_size());
     }
 
     /// Queues a broadcast. With a `stream`, `data` is an item of a channel, and otherwise a plain message. It
@@ -488,13 +524,15 @@ impl Peer {
         match self.step {
             Step::Members => {
                 self.requests.expire(self.now.mono, &mut self.out);
+                self.advance_watched();
                 let is_judging = self.members.is_judging();
                 let round_trip = is_judging.then(|| self.mesh.survey(self.now));
-                let lateness = (!around.is_throttled()).then(|| self.mesh.lateness(self.now.mono));
+                let lateness = (!around.is_throttled()).then(|| self.mesh.lateness());
                 self.stretch = Stretch {
                     listed: self.members.digest().count,
                     counted: self.mesh.swarm_size(),
-                    lateness: lateness.unwrap_or_default(),
+                    lateness: lateness.map_or(Duration::ZERO, |it| it.get(self.now.mono)),
+                    stall: lateness.map_or(Duration::ZERO, |it| it.longest(self.now.mono)),
                 };
                 self.mesh.set_room_size(self.stretch.room_size());
                 (self.members).set_pace(round_trip.unwrap_or_default(), self.stretch);
@@ -507,6 +545,7 @@ impl Peer {
                 Step::Room
             }
             Step::Room => {
+                self.advance_search();
                 self.advance_room(around);
                 Step::Directs
             }
@@ -577,6 +616,8 @@ impl Peer {
             self.sender.deadline(),
             self.pacer.deadline(),
             self.departure.deadline,
+            self.search.deadline(),
+            self.watched.iter().filter_map(|it| it.report_at).min(),
         ];
         deadlines.into_iter().flatten().min()
     }

@@ -209,8 +209,8 @@ impl Peer {
     }
 
     fn on_wake(&mut self, now: Now, is_long: bool) {
+        self.mesh.on_wake(now.mono, is_long);
         if is_long {
-            self.mesh.forget_lateness(now.mono);
             self.forget_room();
             (self.signal).handle(now.mono, signal::Input::OffersOutdated, |_| false);
         }
@@ -265,7 +265,7 @@ impl Peer {
     }
 
     /// Begins a new round: gives up our rank, and marks all documents as not current.
-    fn resynchronize(&mut self, has_slept: bool) {
+    pub(super) fn resynchronize(&mut self, has_slept: bool) {
         let room = &mut self.room;
         let entry_delay =
             (room.life).begin_round(self.now.mono, room.host == Some(self.me), has_slept);
@@ -323,6 +323,8 @@ impl Peer {
             is_linked: self.is_linked(),
             is_in: self.members.is_in(),
             knows_others: self.members.list().next().is_some(),
+            listed: self.members.digest().count.saturating_sub(1) as usize,
+            introduced_at: self.introduced_at,
             others,
             is_empty: others == Some(0) && !count.is_starting,
             is_offline: count.is_complete && others.is_none(),
@@ -433,7 +435,8 @@ impl Peer {
                 .chain(room.life.poll_timeout()))
             .min(),
             has_documents: room.has_documents,
-            hidden_tab_lateness: (around.is_throttled()).then(|| self.mesh.lateness(self.now.mono)),
+            hidden_tab_lateness: (around.is_throttled())
+                .then(|| self.mesh.lateness().longest(self.now.mono)),
             is_linked: self.is_linked(),
             is_host: room.host == Some(self.me),
             stretch: self.stretch,

@@ -26,6 +26,9 @@ pub(super) const OPENING_TIMEOUT: Duration = Duration::from_secs(70);
 /// ignored. If connecting is only slow, the first attempt goes on, and the cost is one needless connection.
 const STALLED_AFTER: Duration = Duration::from_secs(5);
 
+/// The same for a member that we have lost. Our first answer has often gone to a socket or an offer that it has given up.
+const LOST_MEMBER_STALLED_AFTER: Duration = Duration::from_millis(900);
+
 /// Age at which an offer to one peer over the mesh is dropped.
 const INVITATION_LIFETIME: Duration = Duration::from_secs(15);
 
@@ -138,6 +141,25 @@ impl Attempts {
             return false;
         };
         attempt.has_stalled(now)
+    }
+
+    /// Makes room for another answer to a lost member, if our latest answer to it has not connected at once. The first
+    /// attempt goes on, because it may just be slow. Returns a second one that has to end.
+    pub(super) fn make_room_for(&mut self, now: Mono, peer: PeerId) -> Option<AttemptId> {
+        let attempts = self.attempts.iter_mut();
+        let mut attempts = attempts.filter(|(_, it)| it.peer == peer && it.exchange.is_none());
+        let ((_, first), second) = (attempts.next()?, attempts.next());
+        let latest = second.as_ref().map_or(&*first, |(_, it)| it);
+        if !matches!(latest.stage, Stage::Answered)
+            || now + OPENING_TIMEOUT < latest.deadline + LOST_MEMBER_STALLED_AFTER
+        {
+            return None;
+        }
+        first.deadline = (first.deadline).min(now + OPENING_TIMEOUT.saturating_sub(STALLED_AFTER));
+        let second = *second?.0;
+        drop(attempts);
+        self.attempts.remove(&second);
+        Some(second)
     }
 
     /// Whether this peer may be invited over the mesh.

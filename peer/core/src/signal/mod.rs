@@ -100,6 +100,29 @@ impl Signal {
         self.answers.note_success(peer);
     }
 
+    /// Prepares for an offer of a member that we have lost, which earlier attempts with it must not keep out.
+    pub(crate) fn pardon(&mut self, now: Mono, peer: PeerId) {
+        self.answers.note_success(peer);
+        let ended = self.attempts.make_room_for(now, peer);
+        (self.out).extend(ended.map(|attempt| Output::Drop { attempt }));
+    }
+
+    /// The highest count of any connected tracker.
+    pub(crate) fn swarm_size(&self) -> usize {
+        self.policy.size()
+    }
+
+    /// With this probability, publishes one offer although this peer may have all its links.
+    pub(crate) fn offer_by_chance(&mut self, now: Mono, probability: f64) {
+        if self.rng.random::<f64>() < probability
+            && let Some(tracker) = self.policy.fullest_tracker(&mut self.rng)
+        {
+            self.plan_announce(now, tracker, 1);
+            self.out.extend(self.offers.announce(now));
+            self.due = self.next_due();
+        }
+    }
+
     /// Whether an offer or an attempt may still bring a link.
     pub(crate) fn expects_link(&self) -> bool {
         self.attempts.len() > 0 || self.offers.next_deadline().is_some()

@@ -105,8 +105,7 @@ impl OfferPolicy {
     /// Draws the time of the next probe. The times between probes are exponentially distributed, so they
     /// may be drawn anew at any time.
     fn plan_probe(&mut self, now: Mono, rng: &mut Random) {
-        let size = self.sizes.values().max().copied().unwrap_or(1);
-        let size = u32::try_from(size).unwrap_or(u32::MAX);
+        let size = u32::try_from(self.size()).unwrap_or(u32::MAX);
         let swarm = SWARM_PROBE_SPACING * size;
         let is_eager = self
             .eager
@@ -142,6 +141,17 @@ impl OfferPolicy {
         let has_others = self.others(open) > 0;
         let trackers = self.sizes.keys().copied().filter(|_| has_others);
         trackers.choose(rng)
+    }
+
+    /// The highest count of any connected tracker.
+    pub(super) fn size(&self) -> usize {
+        self.sizes.values().max().copied().unwrap_or(1)
+    }
+
+    /// One of the trackers that count most peers.
+    pub(super) fn fullest_tracker(&self, rng: &mut Random) -> Option<TrackerId> {
+        let fullest = self.sizes.iter().filter(|(_, size)| **size == self.size());
+        fullest.map(|(tracker, _)| *tracker).choose(rng)
     }
 
     /// Peers of the swarm that are not neighbours, as far as we know.

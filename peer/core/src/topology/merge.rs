@@ -27,7 +27,7 @@ impl Topology {
             Verdict::Unknown => return,
             Verdict::Same => {
                 // A link within one mesh that is surplus for both sides is useless. Its offerer closes it.
-                if self.surplus.is_awaiting(link) {
+                if self.surplus.is_awaiting(link) && !self.surplus.is_bridge(link) {
                     self.out.push(Output::SameMesh);
                     if offered {
                         self.out.push(Output::Close(link, Reason::Full));

@@ -19,6 +19,8 @@
 //!   then linked instead, which keeps the mesh random (`flip`).
 //! - A *beacon* is a signed heartbeat that is flooded once a minute (`beacons`). New neighbours that have
 //!   heard different beacons are in separate meshes, and *merge* them with several flips (`merge`).
+//! - A *bridge* is a link that brings back members of a room that had split. It is not closed as surplus, and only
+//!   a split or a flip, which leave another path in its place, can replace it.
 //! - A *shuffle* trades peer addresses with a random member, for use when walks find nobody (`shuffle`).
 //! - A *bulk link* is an extra link for heavy traffic between two members (`bulk_link`).
 //!
@@ -338,10 +340,10 @@ impl Topology {
             && said.links >= said.max_links
             && !link.is_v1();
         if unneeded && settled.replaced.is_empty() && !settled.bulk {
-            // Both sides were full already. If an exchange led to this link, its offerer proposes a flip now.
-            // Otherwise the beacons decide later whether a flip is worthwhile.
+            // Both sides were full already. If an exchange led to this link or it is a bridge, its offerer
+            // proposes a flip now. Otherwise the beacons decide later whether a flip is worthwhile.
             self.surplus.await_proposal(now, id);
-            if link.offered && settled.by_exchange {
+            if link.offered && (settled.by_exchange || self.surplus.is_bridge(id)) {
                 self.propose_flip(now, cx, id);
             }
         }
@@ -425,6 +427,11 @@ impl Topology {
             let peer = split.target;
             self.send(partner, Split { id, peer });
         }
+    }
+
+    /// Marks a link as a bridge. Call it before the link is up.
+    pub(crate) fn note_bridge(&mut self, link: LinkId) {
+        self.surplus.note_bridge(link);
     }
 
     /// Marks the links that carry a busy room's broadcasts. Splits and flips prefer to replace other links.

@@ -43,6 +43,9 @@ const PREFERRED_PARTNER_AGE: Duration = Duration::from_secs(60);
 /// that forward nothing.
 const LINKS_PER_PROTECTED_LINK: usize = 6;
 
+/// How many bridges are remembered. A member that keeps vanishing and returning can claim no more links than that.
+const MAX_BRIDGES: usize = 2;
+
 /// How long a single surplus link is kept. If a neighbour leaves meanwhile, no split is needed.
 pub(super) const KEEP_SURPLUS_FOR: Duration = Duration::from_secs(60);
 
@@ -147,6 +150,8 @@ pub(super) struct Surplus {
     asked: Map<LinkId, TokenBucket>,
     /// The links that carry a busy room's broadcasts. Replacing one delays the members behind it by a second.
     pub(super) busy: Vec<LinkId>,
+    /// The latest links that may each be the only one to another part of the room.
+    bridges: Vec<LinkId>,
 }
 
 impl Surplus {
@@ -157,6 +162,7 @@ impl Surplus {
             guests: ExpiringMap::new(MAX_REMEMBERED_GUESTS, REMEMBER_GUEST_FOR),
             asked: Map::default(),
             busy: Vec::new(),
+            bridges: Vec::new(),
         }
     }
 
@@ -200,7 +206,17 @@ impl Surplus {
         heir.map(|(heir, _)| *heir)
     }
 
+    pub(super) fn note_bridge(&mut self, link: LinkId) {
+        self.bridges.truncate(MAX_BRIDGES - 1);
+        self.bridges.insert(0, link);
+    }
+
+    pub(super) fn is_bridge(&self, link: LinkId) -> bool {
+        self.bridges.contains(&link)
+    }
+
     pub(super) fn forget(&mut self, link: LinkId) {
+        self.bridges.retain(|it| *it != link);
         self.links.remove(&link);
         // Once the partner's link is gone, for whatever reason, the surplus is resolved.
         self.links.retain(|_, surplus| !surplus.gives_up(link));
@@ -440,8 +456,8 @@ impl Surplus {
     /// Chooses the link to close when more than `most` are up, and returns it with any flip that depends on
     /// it.
     ///
-    /// Links whose split has failed go first, then those of the neighbours with the most links. Ties go
-    /// against the newest, because a link that has lasted is likely to last. A neighbour's only link is never
+    /// Bridges go last. Links whose split has failed go first, then those of the neighbours with the most links.
+    /// Ties go against the newest, because a link that has lasted is likely to last. A neighbour's only link is never
     /// chosen.
     pub(super) fn least_needed(
         &self,
@@ -464,7 +480,10 @@ impl Surplus {
                     && !runs
                     && !new
             })
-            .max_by_key(|(id, link)| (self.links.contains_key(id), link.said().links, *id))?;
+            .max_by_key(|(id, link)| {
+                let has_failed = self.links.contains_key(id);
+                (!self.is_bridge(*id), has_failed, link.said().links, *id)
+            })?;
         let ended = match self.links.get(&id) {
             Some(SurplusLink::Splitting {
                 id: flip, target, ..

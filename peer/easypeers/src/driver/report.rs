@@ -254,6 +254,11 @@ impl Report {
         &self.status.reason
     }
 
+    /// Notes how many members are out of reach. Returns whether that number has changed.
+    pub(super) const fn set_out_of_reach(&mut self, count: usize) -> bool {
+        std::mem::replace(&mut self.trackers.out_of_reach, count) != count
+    }
+
     /// Works the status out again, and returns it if it has changed. The caller must write the view before it sends the
     /// event.
     pub(super) fn new_status(

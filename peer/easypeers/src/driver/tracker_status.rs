@@ -51,6 +51,8 @@ pub(super) struct TrackerStatus {
     obstacle: Option<String>,
     /// How many milliseconds the wall clock is ahead of other members', if that is too much.
     clock_ahead_ms: Option<i64>,
+    /// How many members of the room are known to be out of reach.
+    pub(super) out_of_reach: usize,
     /// Asked once, because in a browser that is a call into JavaScript.
     has_webrtc: bool,
 }
@@ -69,6 +71,7 @@ impl TrackerStatus {
             has_warned: false,
             obstacle: None,
             clock_ahead_ms: None,
+            out_of_reach: 0,
             has_webrtc: crate::link::has_webrtc(),
         }
     }
@@ -125,6 +128,7 @@ impl TrackerStatus {
             }
             TrackerEvent::Due(_)
             | TrackerEvent::Removed(..)
+            | TrackerEvent::Gone(..)
             | TrackerEvent::Changed(..)
             | TrackerEvent::Offer { .. }
             | TrackerEvent::Answer { .. } => {}
@@ -288,7 +292,9 @@ impl TrackerStatus {
         let state = match (links, connected) {
             (0, false) if tried => State::Offline,
             (0, _) => State::Connecting,
-            (_, true) if enough && self.clock_ahead_ms.is_none() => State::Joined,
+            (_, true) if enough && self.clock_ahead_ms.is_none() && self.out_of_reach == 0 => {
+                State::Joined
+            }
             _ => State::Degraded,
         };
         let is_announced = self.members().is_some();
@@ -305,6 +311,11 @@ impl TrackerStatus {
         let mut parts = Vec::new();
         if links > 0 {
             parts.push(format!("{links} of {max_peers} links"));
+            match self.out_of_reach {
+                0 => {}
+                1 => parts.push("one member is out of reach".to_owned()),
+                count => parts.push(format!("{count} members are out of reach")),
+            }
         }
         self.is_link_lost &= links == 0;
         if !connected {

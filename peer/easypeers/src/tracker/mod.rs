@@ -112,6 +112,8 @@ pub(crate) enum TrackerEvent {
     Changed(TrackerId, Vec<Prefix>),
     /// Removals of users, separated by spaces. They are not verified yet.
     Removed(TrackerId, String),
+    /// The connections of these peers have ended without a goodbye.
+    Gone(TrackerId, Vec<PeerId>),
     /// It refused something.
     Failure {
         tracker: TrackerId,
@@ -127,6 +129,7 @@ impl TrackerEvent {
             | Self::Due(tracker)
             | Self::Changed(tracker, _)
             | Self::Removed(tracker, _)
+            | Self::Gone(tracker, _)
             | Self::Lost { tracker, .. }
             | Self::Announced { tracker, .. }
             | Self::Offer { tracker, .. }
@@ -150,7 +153,7 @@ enum Command {
     Refresh(bool),
     /// Announce at once, and give the connection up soon if there is no reply.
     Check,
-    /// Whether to return to a tracker that restarts before it has started.
+    /// Whether to keep the pauses between attempts to connect short.
     Eager(bool),
     /// Ask for hints about the documents of its store from now on.
     Follow,
@@ -228,6 +231,7 @@ impl Trackers {
                 is_stale: false,
                 patience: CONNECT_TIMEOUT,
                 connect_time: Duration::ZERO,
+                timeouts: None,
                 may_be_starting: true,
                 started_at: None,
                 info_hash,

@@ -39,9 +39,11 @@ pub(super) struct Task {
     pub(super) follows: bool,
     /// The connection is from before a sleep, or its token has expired. That is no failure, so the next one follows at once.
     pub(super) is_stale: bool,
-    /// The time that the next connection gets to open, and the time that the last one took.
+    /// The time that the next connection gets to open, and the time that the last open one took.
     pub(super) patience: Duration,
     pub(super) connect_time: Duration,
+    /// How many attempts in a row have timed out. It is `None` until a connection has opened.
+    pub(super) timeouts: Option<u32>,
     /// The tracker has not said on this connection that it has started, and when it will have.
     pub(super) may_be_starting: bool,
     pub(super) started_at: Option<Mono>,

@@ -294,6 +294,8 @@ impl Order {
         // The time that the author reports as our neighbour keeps a replayed message from passing as new.
         let seen_ms = is_pushed.then_some(message.time_ms);
         run.note_clock(told_ms.map(ahead), seen_ms.map(ahead));
+        // An author that we know only from fetched messages is taken to have the clock of most of our neighbours.
+        run.assume_clock(|| neighbors.clock_offset().saturating_neg().min(0));
         if run.admit(cutoffs, message, is_pushed) {
             return self.on_progress(now.mono, message);
         }

@@ -89,6 +89,13 @@ impl Run {
         self.ahead_ms = told_ms.or(self.ahead_ms).max(seen_ms);
     }
 
+    /// Sets the author's clock offset, unless it is known.
+    pub(super) fn assume_clock(&mut self, ahead_ms: impl FnOnce() -> i64) {
+        self.ahead_ms = self
+            .ahead_ms
+            .or_else(|| Some(ahead_ms()).filter(|it| *it != 0));
+    }
+
     /// Decides whether a message is new enough for the application.
     pub(super) fn admit(&mut self, cutoffs: Cutoffs, message: &Signed, is_pushed: bool) -> bool {
         let ahead_ms = match self.ahead_ms.unwrap_or(0) {

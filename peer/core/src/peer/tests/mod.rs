@@ -187,7 +187,7 @@ fn time_offline_does_not_count_even_if_the_member_has_not_noticed_it() {
     };
     room.world.sleep(host);
     room.world.isolate(guest, true, true);
-    room.run(10 * SECOND);
+    room.run(4 * SECOND);
     room.tracker().count_delay = 20 * SECOND;
     room.go_offline(guest, 30 * SECOND, (true, true));
     assert!(!room.world.is_current(guest));

@@ -352,9 +352,19 @@ impl Room {
             let misses_somebody = member
                 .linked
                 .is_some_and(|it| now < it + ZERO_COUNT_DISTRUST_PERIOD);
+            // It has lost its links but not its tracker, and nobody has made an offer since.
+            let is_room_silent = member.linked.is_some_and(|linked| {
+                node.client
+                    .since
+                    .is_some_and(|it| it <= linked + 2 * SECOND + STEP)
+                    && node
+                        .client
+                        .introduced_at
+                        .is_none_or(|it| it <= linked || it == now)
+            });
             // A member that knows of no other has to believe a tracker's count of zero, even a wrong one.
             assert!(
-                waited >= Some(RESYNC_TIMEOUT) || (is_empty && !misses_somebody),
+                waited >= Some(RESYNC_TIMEOUT) || (is_empty && !misses_somebody) || is_room_silent,
                 "{now:?}: {at} went on alone with a count of {told:?}, after {waited:?} at the tracker"
             );
         }

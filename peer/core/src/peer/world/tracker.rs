@@ -53,6 +53,8 @@ pub(crate) struct Client {
     pub(crate) since: Option<Mono>,
     /// The last count of other members that the peer was given.
     pub(crate) told: Option<usize>,
+    /// When the tracker last brought an offer.
+    pub(crate) introduced_at: Option<Mono>,
     /// The connection has broken, and the peer learns of that at this time.
     fails_at: Option<Mono>,
     /// The tracker counts this member until then, although its connection has broken.
@@ -175,6 +177,12 @@ impl World {
                     || (tracker.is_sparse && self.reachable(a, |_| true).contains(&b))
                 {
                     continue;
+                }
+                // Their offers arrive at once, even if the link takes long.
+                for at in [a, b] {
+                    let node = &mut self.nodes[at];
+                    node.client.introduced_at = Some(self.now);
+                    node.peer.introduced_at = Some(node.clocks(self.now).mono);
                 }
                 let due = tracker.handshakes.get(&[a, b]).copied();
                 let due = due.unwrap_or_else(|| self.delay(tracker.link_delay));

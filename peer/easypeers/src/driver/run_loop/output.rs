@@ -51,6 +51,7 @@ impl Membership {
                 self.io.report.outdate_count();
                 self.trackers.refresh(reconnects);
             }
+            Output::CheckTrackers => self.trackers.check(),
             Output::AskPass => self.ask_for_pass(),
             Output::PassLost { is_removed } => self.on_pass_lost(is_removed),
             Output::Cut(data) => {

@@ -55,7 +55,10 @@ impl Membership {
         (self.successors).advance(now, &self.peer, self.trackers.are_used());
         self.io.shared.lock().is_partial = self.peer.members().is_partial();
         self.io.shared.lock().queued_bytes = self.peer.queued_bytes();
-        self.trackers.set_eager(self.peer.speaks_for_room());
+        if self.io.report.set_out_of_reach(self.peer.out_of_reach()) {
+            self.tell_status();
+        }
+        (self.trackers).set_eager(self.peer.speaks_for_room() || self.peer.is_cut_off());
         (self.trackers).follow(&self.io.shared.states.lock().stores);
         if self.io.report.is_due(now) {
             self.write_view();

@@ -49,6 +49,7 @@ impl Membership {
             TrackerEvent::Removed(_, removals) => {
                 self.peer.on_removals(self.clock.both(), None, &removals);
             }
+            TrackerEvent::Gone(_, peers) => self.peer.on_gone(self.clock.both(), &peers),
             TrackerEvent::Due(tracker) => {
                 (self.peer).on_announce_due(self.clock.both(), tracker, &self.io);
             }

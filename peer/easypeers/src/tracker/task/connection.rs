@@ -46,7 +46,7 @@ impl Task {
             self.schedule.asked(now);
         }
         self.tell(TrackerEvent::Connected(self.id)).await?;
-        let (mut signs, mut was_served) = (Signs::new(now), false);
+        let (mut signs, mut was_served) = (Signs::new(now, self.connect_time), false);
         loop {
             let deficit = self.schedule.deficit();
             let wake = (self.schedule.due())

@@ -35,6 +35,7 @@ impl Task {
             Ok(TrackerMessage::Removed(removals)) => {
                 Some(TrackerEvent::Removed(tracker, removals.into_owned()))
             }
+            Ok(TrackerMessage::Gone(peers)) => Some(TrackerEvent::Gone(tracker, peers)),
             Err(error) => {
                 self.reply_by = None;
                 let tracker = tracker.index();

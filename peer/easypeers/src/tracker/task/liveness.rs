@@ -16,6 +16,10 @@ const PING_INTERVAL: Duration = Duration::from_secs(50);
 /// the tracker. After twice this time, the connection is dead.
 pub(super) const URGENT_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The same while the driver suspects the connection. The time that the connection took to open is added, which allows
+/// for a slow network.
+const SUSPECT_REPLY_TIMEOUT: Duration = Duration::from_millis(2500);
+
 /// The latest signs of life of one connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Signs {
@@ -25,15 +29,17 @@ pub(super) struct Signs {
     announced: Option<Mono>,
     /// The driver suspects the connection, and nothing was heard since.
     is_suspect: bool,
+    connect_time: Duration,
 }
 
 impl Signs {
-    pub(super) const fn new(now: Mono) -> Self {
+    pub(super) const fn new(now: Mono, connect_time: Duration) -> Self {
         Self {
             heard: now,
             pinged: now,
             announced: None,
             is_suspect: false,
+            connect_time,
         }
     }
 
@@ -50,18 +56,20 @@ impl Signs {
         self.is_suspect |= matches!(command, Command::Check);
     }
 
-    /// Whether an announce without a reply soon ends the connection.
-    fn is_urgent(&self, deficit: Deficit) -> bool {
-        self.is_suspect || deficit.is_urgent()
+    /// When an announce without a reply was sent and how long the reply may take, if the peer needs one soon.
+    fn awaited(&self, deficit: Deficit) -> Option<(Mono, Duration)> {
+        let timeout = match self.is_suspect {
+            true => URGENT_REPLY_TIMEOUT.min(SUSPECT_REPLY_TIMEOUT + self.connect_time),
+            false => deficit.is_urgent().then_some(URGENT_REPLY_TIMEOUT)?,
+        };
+        Some((self.announced?, timeout))
     }
 
     /// When the next ping is due.
     pub(super) fn ping_at(&self, deficit: Deficit) -> Mono {
         let regular = self.pinged + PING_INTERVAL;
-        match self.announced {
-            Some(at) if self.is_urgent(deficit) && self.pinged < at => {
-                regular.min(at + URGENT_REPLY_TIMEOUT)
-            }
+        match self.awaited(deficit) {
+            Some((at, timeout)) if self.pinged < at => regular.min(at + timeout),
             _ => regular,
         }
     }
@@ -69,10 +77,7 @@ impl Signs {
     /// When the connection is dead, unless something is heard.
     pub(super) fn ends_at(&self, deficit: Deficit) -> Mono {
         let silent = self.heard + IDLE_TIMEOUT;
-        match self.announced {
-            Some(at) if self.is_urgent(deficit) => silent.min(at + 2 * URGENT_REPLY_TIMEOUT),
-            _ => silent,
-        }
+        (self.awaited(deficit)).map_or(silent, |(at, timeout)| silent.min(at + 2 * timeout))
     }
 }
 
@@ -88,7 +93,7 @@ mod tests {
 
     #[test]
     fn a_peer_without_links_soon_gives_up_a_tracker_that_does_not_answer() {
-        let mut signs = Signs::new(s(0));
+        let mut signs = Signs::new(s(0), s(0));
         assert_eq!(signs.ping_at(Deficit::Isolated), s(50));
         let answer = Command::Answer {
             to: PeerId::new([1; 20]),

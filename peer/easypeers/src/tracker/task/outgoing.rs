@@ -37,6 +37,7 @@ impl Task {
                     starting: self.may_be_starting,
                     user: event == Event::Started && self.signed_url.pass().is_some(),
                     follow: self.follows,
+                    gone: has_no_link || event == Event::Started,
                     ..AnnounceExtensions::default()
                 };
                 let mut offers = &offers[..];

@@ -15,12 +15,21 @@ use crate::tracker::{Command, TrackerEvent, Wish, Wishes};
 /// Pause between attempts while no tracker can be reached for lack of a network. They put no load on a tracker.
 const OFFLINE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Longest pause between attempts of a peer that speaks for its room. It is back while the tracker still says that it is starting.
+/// Longest pause between attempts of an eager peer, which speaks for its room or has lost a part of it. Such a peer is back
+/// while a restarted tracker still says that it is starting.
 const MAX_EAGER_RETRY_DELAY: Duration = Duration::from_millis(starting::MILLISECONDS * 2 / 3);
 
 /// The longest time that a connection gets to open. Four round trips of 3 s do not fit into the usual
 /// time, so the time doubles after an attempt that has used it up.
 const MAX_CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The time that an eager peer gives a connection to open. The system repeats a lost SYN ever more rarely, so a new attempt
+/// finds a network that has come back sooner than an old one. Chromium delays repeated attempts by up to this time.
+const EAGER_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// One in this many attempts of an eager peer gets twice the time, in case the network has become very slow. One in the
+/// square of this number gets four times as much.
+const ATTEMPTS_PER_PATIENT_ATTEMPT: u32 = 6;
 
 /// After a connection that lasted this long, the next pause is short again.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(30);
@@ -66,6 +75,10 @@ impl Task {
                 if is_offline {
                     return OFFLINE_RETRY_INTERVAL;
                 }
+                // An attempt that has timed out was a pause in itself.
+                if self.is_eager && self.timeouts > Some(0) {
+                    return Duration::ZERO;
+                }
                 let random: f64 = rand::rng().random();
                 // Peers that were refused together must not return together.
                 let asked = (ended.retry_after.min(MAX_RETRY_AFTER)).mul_f64(1.0 + random / 4.0);
@@ -97,10 +110,19 @@ impl Task {
                 .get(self.signed.as_ref(), MAX_REUSED_TOKEN_AGE)
                 .await?;
             let url = Arc::clone(&self.signed.insert(signed).url);
-            let clock = Clock::start();
-            let connected = self.connector.connect(&url, self.patience).await;
-            self.connect_time = clock.now();
-            self.patience = (2 * self.connect_time).clamp(CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT);
+            let (clock, patience) = (Clock::start(), self.next_patience());
+            let connected = self.connector.connect(&url, patience).await;
+            let took = clock.now();
+            self.patience = (2 * took).clamp(CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT);
+            self.timeouts = match connected {
+                Ok(_) => {
+                    self.connect_time = took;
+                    Some(0)
+                }
+                Err(_) => {
+                    (self.timeouts).map(|it| it.saturating_add(1) * u32::from(took >= patience))
+                }
+            };
             if let Err(ended) = connected {
                 return Err(self.connector.explain(&url, ended).await);
             }
@@ -118,13 +140,28 @@ impl Task {
         self.routes.add(self.id, socket.local_address());
         let why = tokio::select! {
             served = self.serve(&mut socket) => match served {
-                Ok(error) => return Ok(error.into()),
+                Ok(error) => {
+                    // Without a Close, the tracker would tell the room that this peer has crashed.
+                    rt::timeout(Duration::ZERO, socket.close()).await;
+                    return Ok(error.into());
+                }
                 Err(Left) => Err(Left),
             },
             why = unwanted(wishes) => why,
         };
         self.leave(&mut socket).await;
         why.map(|why| why.to_owned().into())
+    }
+
+    /// The time that the next connection gets to open.
+    fn next_patience(&self) -> Duration {
+        let Some(timeouts) = self.timeouts.filter(|_| self.is_eager) else {
+            return self.patience;
+        };
+        let is_turn = |every: u32| timeouts % every == every - 1;
+        let doublings = u32::from(is_turn(ATTEMPTS_PER_PATIENT_ATTEMPT))
+            + u32::from(is_turn(ATTEMPTS_PER_PATIENT_ATTEMPT.pow(2)));
+        (EAGER_CONNECT_TIMEOUT * (1 << doublings)).max(2 * self.connect_time)
     }
 
     /// Waits for `time`, or until the driver wants something else. Notes commands that outlast a

@@ -1,0 +1,51 @@
+//! Shortens the removal of a member that a tracker says is gone, once a neighbour has reported it too.
+
+use easypeers_proto::PeerId;
+use easypeers_proto::wire::frame::{self, Addition};
+
+use super::Members;
+use super::list::Status;
+use crate::time::Mono;
+
+/// A report with this incarnation tells a member that its neighbour has taken it for crashed. No record has it, so
+/// older releases ignore such a report.
+pub(super) const TAKEN_FOR_CRASHED: u64 = u64::MAX;
+
+impl Members {
+    /// Notes a tracker's hint about a member. Returns `false` if the hint is ignored.
+    pub(crate) fn note_hint(&mut self, now: Mono, address: PeerId) -> bool {
+        let now = self.clock.read(now);
+        self.list.hint(now, address)
+    }
+
+    /// Gives these members the usual time to refute a report again.
+    pub(crate) fn void_hints(&mut self, is_meant: impl Fn(PeerId) -> bool) {
+        self.list.void_hints(is_meant);
+    }
+
+    /// Reports a neighbour whose link is still up.
+    pub(crate) fn report_member(&mut self, now: Mono, address: PeerId) {
+        let now = self.clock.read(now);
+        if let Some(incarnation) = self.get(address).map(|it| it.incarnation()) {
+            self.report(now, None, address, incarnation);
+        }
+    }
+
+    /// Whether a hinted member has not refuted a report in time.
+    pub(crate) fn is_due_for_removal(&mut self, now: Mono, address: PeerId) -> bool {
+        let now = self.clock.read(now);
+        (self.list.get(address)).is_some_and(|it| it.is_hinted && it.expires_at <= now)
+    }
+
+    /// The frame that tells a member that it has been removed as crashed.
+    pub(crate) fn removal_notice(address: PeerId) -> Addition {
+        let mut frame = frame::Members::default();
+        (frame.is_news, frame.lost) = (true, vec![(address, TAKEN_FOR_CRASHED)]);
+        frame.into()
+    }
+
+    /// Whether a member was reported or removed after a tracker's hint.
+    pub(crate) fn has_crashed(&self, address: PeerId) -> bool {
+        (self.list.get(address)).is_some_and(|it| it.is_hinted && it.status != Status::Alive)
+    }
+}

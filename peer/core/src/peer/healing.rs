@@ -1,0 +1,150 @@
+//! Connects the member list, the trackers and the mesh, so that a room recovers quickly from a crash or a split.
+//!
+//! **A crash.** A tracker sends a *hint* when a member's connection has ended without a goodbye. Peers do not trust a
+//! tracker, so a hint alone removes nobody:
+//!
+//! 1. The member's neighbours send it a PING. Anything that it sends from then on voids the hint.
+//! 2. A neighbour that hears nothing reports the member as usual.
+//! 3. A member that is both hinted and reported has less time than usual to refute the report.
+//!
+//! **A split.** [`Search`](super::search::Search) decides when to look for the other part. A link that brings members
+//! back is a *bridge*, which the mesh keeps.
+
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+
+use super::search::Reach;
+use super::{Outgoing, Output, Peer, Turn};
+use crate::members::Members;
+use crate::mesh::{Input, LinkId};
+use crate::message::Class;
+use crate::time::{Mono, Now};
+
+/// How long a member that a tracker has named is watched. Its report has run out well before.
+const WATCH_TIME: Duration = Duration::from_secs(10);
+
+/// A member believes that others took it for crashed only if it loses a tracker within this time of hearing that.
+const REMOVAL_WINDOW: Duration = Duration::from_secs(60);
+
+/// A neighbour that a tracker has named, and that has been silent since.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Watched {
+    member: PeerId,
+    since: Mono,
+    /// `None` once it has been reported.
+    pub(super) report_at: Option<Mono>,
+}
+
+impl Peer {
+    /// Handles a tracker's hint that the connections of these peers have ended without a goodbye.
+    pub fn on_gone(&mut self, now: Now, peers: &[PeerId]) {
+        self.set_time(now);
+        // Under overload, silence says little.
+        if self.mesh.is_overloaded(now.mono) {
+            return;
+        }
+        for &member in peers {
+            if self.members.note_hint(now.mono, member)
+                && let Some(timeout) = self.mesh.ping_member(now, member)
+            {
+                self.watched.push(Watched {
+                    member,
+                    since: now.mono,
+                    report_at: Some(now.mono + timeout),
+                });
+            }
+        }
+    }
+
+    /// Whatever has cut this peer off from a tracker may have cut the hinted members off just before.
+    pub(super) fn on_tracker_lost(&mut self) {
+        self.tracker_lost_at = Some(self.now.mono);
+        self.search.on_tracker_lost();
+        self.watched.clear();
+        self.members.void_hints(|_| true);
+        self.check_removal();
+    }
+
+    /// Reports the watched neighbours that stay silent, and closes their links when they are due to be removed.
+    pub(super) fn advance_watched(&mut self) {
+        let now = self.now.mono;
+        for mut it in std::mem::take(&mut self.watched) {
+            let Some((link, heard_at)) = self.mesh.last_heard_from(it.member) else {
+                continue;
+            };
+            if heard_at > it.since || now >= it.since + WATCH_TIME {
+                self.members.void_hints(|member| member == it.member);
+            } else if self.members.is_due_for_removal(now, it.member) {
+                // A member that is only stalled will read this after the report, which it would otherwise refute.
+                let notice = Outgoing::Addition(Members::removal_notice(it.member));
+                self.send(vec![link], notice, Class::Control, Turn::First);
+                self.out.push_back(Output::Close(link, None));
+                self.tell_mesh(Input::LinkClosed(link));
+            } else {
+                if it.report_at.take_if(|at| *at <= now).is_some() {
+                    self.members.report_member(now, it.member);
+                }
+                self.watched.push(it);
+            }
+        }
+    }
+
+    /// A neighbour says that it has removed this peer after a hint.
+    pub(super) fn on_taken_for_crashed(&mut self) {
+        self.removed_at = Some(self.now.mono);
+        self.check_removal();
+    }
+
+    /// A peer that was taken for crashed has had no time to step down, and the room may have another host by now.
+    fn check_removal(&mut self) {
+        let times = self.removed_at.zip(self.tracker_lost_at);
+        if times.is_some_and(|(removed, lost)| removed.abs_diff(lost) < REMOVAL_WINDOW) {
+            (self.removed_at, self.tracker_lost_at) = (None, None);
+            if self.members.is_in() {
+                self.resynchronize(false);
+            }
+        }
+    }
+
+    /// Whether a member is missing, or has been reported.
+    pub(super) fn has_lost(&self, member: PeerId) -> bool {
+        self.search.is_missing(member) || self.members.suspects(member)
+    }
+
+    /// Tells the mesh if this new link may be the only one to another part of the room.
+    pub(super) fn note_bridge(&mut self, link: LinkId, peer: PeerId) {
+        if self.search.is_running() || self.has_lost(peer) {
+            self.mesh.note_bridge(link);
+        }
+    }
+
+    pub(super) fn advance_search(&mut self) {
+        let (listed, suspects) = (self.members.digest().count, self.members.suspect_count());
+        let reach = Reach {
+            reachable: (listed as usize).saturating_sub(suspects).max(1),
+            suspects,
+            max_peers: self.mesh.max_peers(),
+            has_list: self.members.is_in() && listed > 1 && !self.members.is_partial(),
+        };
+        if let Some(probability) = self.search.advance(self.now.mono, reach)
+            && !self.members.has_left()
+            && !self.lacks_pass()
+        {
+            self.signal.offer_by_chance(self.now.mono, probability);
+        }
+    }
+
+    /// How many members the trackers still count although they have vanished from the list. It is zero unless they are
+    /// a notable part of the room.
+    #[must_use]
+    pub const fn out_of_reach(&self) -> usize {
+        self.search.out_of_reach()
+    }
+
+    /// Whether this peer has lost members and cannot reach a tracker, so that it should try often.
+    #[must_use]
+    pub const fn is_cut_off(&self) -> bool {
+        self.search.needs_tracker()
+    }
+}

@@ -1,0 +1,319 @@
+//! Searches for the rest of a room that has split.
+//!
+//! After a split, the members of each part soon have all the links that they want, so nobody would make an offer. But
+//! they know two things: who is *missing*, which means gone from the list without a goodbye, and how many peers the
+//! trackers count. While that count is clearly higher than the list, the search runs in *rounds*. In each round, a few
+//! members make one offer through a tracker.
+//!
+//! The search goes on as long as missing members explain the difference. Otherwise it ends after a few rounds, and
+//! takes the difference for *strangers*, such as peers with another password.
+
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+
+use crate::map::Map;
+use crate::rate::{Rate, TokenBucket};
+use crate::time::Mono;
+
+/// How many missing members are remembered, and for how long.
+const MAX_MISSING: usize = 256;
+const REMEMBER_MISSING_FOR: Duration = Duration::from_secs(3600);
+
+/// A count is clearly higher than the list if it has one more peer for this many listed members. A smaller part finds
+/// the rest by itself, because nearly all its offers reach the other side.
+const MEMBERS_PER_SURPLUS_PEER: usize = 4;
+
+/// How many members of one part make an offer in each round, on average.
+const OFFERS_PER_ROUND: usize = 3;
+
+/// The wait before the first round. Within it, a member that was reported by mistake refutes that.
+const FIRST_ROUND_DELAY: Duration = Duration::from_secs(1);
+
+/// The same if nobody is missing. Within it, a newcomer that the trackers already count appears on the list.
+const FIRST_ROUND_DELAY_FOR_STRANGERS: Duration = Duration::from_secs(5);
+
+/// The pauses after the first rounds. A search that goes on repeats the last one. It is shorter than an attempt to
+/// connect, so an attempt is usually under way when the network comes back.
+const ROUND_PAUSES: [Duration; 4] = [
+    Duration::from_secs(1),
+    Duration::from_secs(2),
+    Duration::from_secs(4),
+    Duration::from_secs(8),
+];
+
+/// After an outage, this many rounds ignore the count, because it lacks the members that are still reconnecting.
+const ROUNDS_AFTER_OUTAGE: usize = 3;
+
+/// The burst covers a split of about 40 minutes. Afterwards, a room makes fewer offers than its usual probes, whatever
+/// its trackers and members claim.
+const ROUND_RATE: Rate = Rate::new(1.0 / 120.0, 300.0);
+
+/// The shortest time between two tests of the trackers' connections. The links to one member break within this time.
+const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How many offers of lost members are answered despite earlier attempts. Anybody can make an offer under their addresses.
+const PARDON_RATE: Rate = Rate::new(0.25, 8.0);
+
+/// What the member list and the mesh know.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Reach {
+    /// The listed members that nobody has reported, including this peer.
+    pub(super) reachable: usize,
+    pub(super) suspects: usize,
+    pub(super) max_peers: usize,
+    /// This peer has a member list that can be compared with a count.
+    pub(super) has_list: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Search {
+    /// When each missing member left the list.
+    missing: Map<PeerId, Mono>,
+    /// The trackers' last count, less the members that have left since.
+    counted: usize,
+    /// How many of the counted peers an earlier search has not found.
+    strangers: usize,
+    /// When the next round is due, and how many came before it.
+    round: Option<(Mono, usize)>,
+    follows_outage: bool,
+    /// A link has broken, and no tracker has answered since.
+    is_unconfirmed: bool,
+    /// The connection to a tracker has ended since the last count.
+    has_lost_tracker: bool,
+    out_of_reach: usize,
+    rounds: TokenBucket,
+    may_check_at: Mono,
+    pardons: TokenBucket,
+}
+
+impl Search {
+    pub(super) fn new() -> Self {
+        Self {
+            missing: Map::default(),
+            counted: 0,
+            strangers: 0,
+            round: None,
+            follows_outage: false,
+            is_unconfirmed: false,
+            has_lost_tracker: false,
+            out_of_reach: 0,
+            rounds: TokenBucket::full(Mono::ZERO, ROUND_RATE),
+            may_check_at: Mono::ZERO,
+            pardons: TokenBucket::full(Mono::ZERO, PARDON_RATE),
+        }
+    }
+
+    /// A link has broken without a goodbye. Returns whether to test the connections to the trackers, which the same
+    /// outage may have broken.
+    pub(super) fn on_link_broken(&mut self, now: Mono) -> bool {
+        self.is_unconfirmed = true;
+        let checks = now >= self.may_check_at;
+        if checks {
+            self.may_check_at = now + MIN_CHECK_INTERVAL;
+        }
+        checks
+    }
+
+    /// A member has left the list without a goodbye, and is not known to have crashed.
+    pub(super) fn on_vanished(&mut self, now: Mono, member: PeerId) {
+        if self.missing.len() == MAX_MISSING {
+            let oldest = self.missing.iter().min_by_key(|(_, since)| **since);
+            if let Some(oldest) = oldest.map(|(member, _)| *member) {
+                self.missing.remove(&oldest);
+            }
+        }
+        self.missing.insert(member, now);
+    }
+
+    /// A member has said goodbye or has crashed, so the trackers no longer count it.
+    pub(super) fn on_left(&mut self, member: PeerId) {
+        self.missing.remove(&member);
+        self.counted = self.counted.saturating_sub(1);
+    }
+
+    pub(super) fn on_listed(&mut self, member: PeerId) {
+        self.missing.remove(&member);
+    }
+
+    pub(super) const fn on_tracker_lost(&mut self) {
+        self.has_lost_tracker = true;
+    }
+
+    /// The trackers count this many peers, including this one.
+    pub(super) fn on_count(&mut self, now: Mono, counted: usize) {
+        self.missing
+            .retain(|_, since| now < *since + REMEMBER_MISSING_FOR);
+        if std::mem::take(&mut self.is_unconfirmed) & std::mem::take(&mut self.has_lost_tracker) {
+            (self.follows_outage, self.round) = (true, Some((now, 0)));
+        }
+        self.counted = counted;
+    }
+
+    pub(super) fn is_missing(&self, member: PeerId) -> bool {
+        self.missing.contains_key(&member)
+    }
+
+    /// Whether to answer a lost member although earlier attempts with it have failed, as they do throughout a split.
+    pub(super) fn may_pardon(&mut self, now: Mono) -> bool {
+        self.pardons.take(now, PARDON_RATE)
+    }
+
+    pub(super) const fn is_running(&self) -> bool {
+        self.round.is_some()
+    }
+
+    /// Whether this peer has lost members and has yet to reach a tracker.
+    pub(super) const fn needs_tracker(&self) -> bool {
+        self.is_unconfirmed && !self.missing.is_empty()
+    }
+
+    /// How many missing members the trackers still count, if they are a notable part of the room.
+    pub(super) const fn out_of_reach(&self) -> usize {
+        self.out_of_reach
+    }
+
+    /// Call it in every turn. If a round is due, returns the probability with which this peer is to make an offer.
+    pub(super) fn advance(&mut self, now: Mono, reach: Reach) -> Option<f64> {
+        let surplus = self.counted.saturating_sub(reach.reachable);
+        let lost = self.missing.len().saturating_add(reach.suspects);
+        let clearly = reach.reachable.div_ceil(MEMBERS_PER_SURPLUS_PEER);
+        let out_of_reach = surplus.min(self.missing.len());
+        self.out_of_reach = if out_of_reach >= clearly {
+            out_of_reach
+        } else {
+            0
+        };
+        self.strangers = self.strangers.min(surplus);
+        self.follows_outage &= lost > 0;
+        let has_surplus = surplus.saturating_sub(self.strangers) >= clearly;
+        if !(self.follows_outage || (has_surplus && (reach.has_list || lost > 0))) {
+            self.round = None;
+            return None;
+        }
+        let delay = match lost {
+            0 => FIRST_ROUND_DELAY_FOR_STRANGERS,
+            _ => FIRST_ROUND_DELAY,
+        };
+        let (due, done) = *self.round.get_or_insert((now + delay, 0));
+        if now < due {
+            return None;
+        }
+        // A single missing member has no links, so it searches by itself.
+        let is_split = self.out_of_reach >= reach.reachable.min(2);
+        let pause = (ROUND_PAUSES.get(done)).or_else(|| ROUND_PAUSES.last().filter(|_| is_split));
+        let Some(pause) = pause else {
+            (self.strangers, self.round) = (surplus, None);
+            return None;
+        };
+        self.round = Some((now + *pause, done.saturating_add(1)));
+        // Only the neighbours of the lost members have noticed an outage.
+        let searchers = match self.follows_outage {
+            true => reach.reachable.min(lost.saturating_mul(reach.max_peers)),
+            false => reach.reachable,
+        };
+        self.follows_outage &= done.saturating_add(1) < ROUNDS_AFTER_OUTAGE;
+        let share = OFFERS_PER_ROUND as f64 / searchers.max(OFFERS_PER_ROUND) as f64;
+        self.rounds.take(now, ROUND_RATE).then_some(share)
+    }
+
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        self.round.map(|(due, _)| due)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn reach(reachable: usize) -> Reach {
+        Reach {
+            reachable,
+            suspects: 0,
+            max_peers: 6,
+            has_list: true,
+        }
+    }
+
+    fn missing(count: u8, counted: usize) -> Search {
+        let mut search = Search::new();
+        (0..count).for_each(|it| search.on_vanished(Mono::ZERO, PeerId::new([it; 20])));
+        search.on_count(Mono::ZERO, counted);
+        search
+    }
+
+    /// The seconds at which rounds take place.
+    fn rounds(search: &mut Search, reachable: usize, seconds: std::ops::Range<u64>) -> Vec<u64> {
+        let is_round = |it: &u64| {
+            search
+                .advance(Mono::from_secs(*it), reach(reachable))
+                .is_some()
+        };
+        seconds.filter(is_round).collect()
+    }
+
+    #[test]
+    fn a_split_room_searches_until_its_list_is_whole() {
+        let mut search = missing(8, 16);
+        assert_eq!(rounds(&mut search, 8, 0..40), [1, 2, 4, 8, 16, 24, 32]);
+        assert_eq!(
+            search.advance(Mono::from_secs(40), reach(8)),
+            Some(3.0 / 8.0)
+        );
+        assert_eq!(search.out_of_reach(), 8);
+        assert!(rounds(&mut search, 16, 41..100).is_empty());
+        assert_eq!((search.out_of_reach(), search.deadline()), (0, None));
+    }
+
+    #[test]
+    fn a_count_has_to_be_a_quarter_higher_than_the_list() {
+        assert!(rounds(&mut missing(4, 24), 20, 0..100).is_empty());
+        assert!(!rounds(&mut missing(5, 25), 20, 0..100).is_empty());
+        assert!(rounds(&mut missing(20, 20), 20, 0..100).is_empty());
+    }
+
+    #[test]
+    fn members_that_have_said_goodbye_since_the_count_are_not_searched_for() {
+        let mut search = missing(0, 16);
+        (0..8).for_each(|it| search.on_left(PeerId::new([it; 20])));
+        assert!(rounds(&mut search, 8, 0..100).is_empty());
+    }
+
+    #[test]
+    fn strangers_and_a_single_frozen_member_get_four_rounds() {
+        let mut search = missing(0, 16);
+        assert_eq!(rounds(&mut search, 8, 0..1000), [5, 6, 8, 12]);
+        search.on_count(Mono::from_secs(1000), 16);
+        assert!(rounds(&mut search, 8, 1000..2000).is_empty());
+        assert_eq!(search.out_of_reach(), 0);
+        assert_eq!(rounds(&mut missing(1, 3), 2, 0..1000), [1, 2, 4, 8]);
+    }
+
+    #[test]
+    fn the_first_member_back_from_an_outage_searches_whatever_the_count() {
+        let mut search = missing(1, 200);
+        assert!(search.on_link_broken(Mono::ZERO) && !search.on_link_broken(Mono::ZERO));
+        search.on_tracker_lost();
+        assert!(search.needs_tracker());
+        search.on_count(Mono::ZERO, 2);
+        assert!(!search.needs_tracker());
+        assert_eq!(search.advance(Mono::ZERO, reach(199)), Some(0.5));
+        assert_eq!(rounds(&mut search, 199, 0..100), [1, 3]);
+    }
+
+    #[test]
+    fn liars_cannot_keep_a_room_searching() {
+        let mut search = Search::new();
+        let mut hour = |hour: u64| {
+            let rounds = (3600 * hour..3600 * (hour + 1)).filter_map(|second| {
+                let now = Mono::from_secs(second);
+                search.on_vanished(now, PeerId::new([second as u8; 20]));
+                search.on_count(now, 100 + second as usize);
+                search.advance(now, reach(8))
+            });
+            rounds.count()
+        };
+        assert!(hour(0) <= 330);
+        assert!(hour(1) <= 31 && hour(2) <= 31);
+    }
+}
