@@ -170,7 +170,8 @@ impl Host {
 
     /// Moves the host to a partition of the network. All hosts start in partition 0.
     pub(crate) fn set_partition(&self, partition: u8, is_offline: bool) {
-        (self.0.conditions).send_modify(|it| (it.partition, it.is_offline) = (partition, is_offline));
+        (self.0.conditions)
+            .send_modify(|it| (it.partition, it.is_offline) = (partition, is_offline));
     }
 
     pub(crate) fn is_browser(&self) -> bool {

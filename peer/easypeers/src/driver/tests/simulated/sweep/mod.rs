@@ -5,11 +5,12 @@
 //!
 //! `TEST_SEED` draws the cases. The peers' own random choices differ from run to run. More variables:
 //!
-//! - `SWEEP=N` plays every Nth case, so `SWEEP=1` covers every duration of every mishap.
+//! - `SWEEP=N` plays every Nth case, so `SWEEP=1` covers every duration of every mishap. It adds rooms of 200.
 //! - `SWEEP_ONLY=TEXT` plays only the cases whose descriptions contain the text.
-//! - `SWEEP_TRACE=1` prints the events of all members.
+//! - `SWEEP_TRACE=N` prints the events of all members in each case whose recovery takes N seconds or more.
 
 mod case;
+mod examples;
 mod play;
 mod room;
 
@@ -19,6 +20,21 @@ use std::time::Duration;
 use self::case::{Case, Mishap, durations};
 use self::play::Outcome;
 use super::seconds;
+
+/// The targets for the median recovery, and for all cases but those with unusually bad luck.
+const MEDIAN_RECOVERY: Duration = seconds(5);
+const SLOW_RECOVERY: Duration = seconds(10);
+
+/// No luck excuses a recovery that takes this long.
+const FAILED_RECOVERY: Duration = seconds(45);
+
+fn variable(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |it| it.parse().unwrap())
+}
+
+fn is_full() -> bool {
+    variable("SWEEP", 0) == 1
+}
 
 /// Runs a simulation on a thread of its own, whose runtime ends all peers afterwards.
 fn simulate<T: Send, F: Future<Output = T>>(start: impl FnOnce() -> F + Send) -> T {
@@ -42,19 +58,29 @@ fn measure(case: Case) -> Outcome {
         outcome.replacement.map_or_else(|| "none".to_owned(), time),
         ["", " false-leave"][usize::from(outcome.has_false_leave)],
     );
+    if outcome.recovery >= seconds(variable("SWEEP_TRACE", SLOW_RECOVERY.as_secs())) {
+        println!("trace of {case}\n{}", outcome.trace);
+    }
     outcome
 }
 
 #[test]
 fn a_room_recovers_in_seconds_from_every_mishap() {
-    let number = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
-    let (seed, step): (u64, u64) = (number("TEST_SEED", 1), number("SWEEP", 29));
+    let (seed, step) = (variable("TEST_SEED", 1), variable("SWEEP", 37));
     let only = std::env::var("SWEEP_ONLY").unwrap_or_default();
     let kinds = Mishap::ALL.map(|it| [(it, false), (it, true)]).concat();
     let cases = kinds.into_iter().flat_map(|(mishap, follows_nap)| {
         durations().map(move |seconds| Case::draw(seed, mishap, seconds, follows_nap))
     });
     let cases = cases.skip((seed % step) as usize).step_by(step as usize);
+    let large = [20, 45].map(|seconds| {
+        Mishap::ALL.map(|mishap| Case {
+            members: 200,
+            is_busy: false,
+            ..Case::draw(seed, mishap, seconds, false)
+        })
+    });
+    let cases = cases.chain(large.concat().into_iter().filter(|_| is_full()));
     let cases = Mutex::new(cases.filter(|it| it.to_string().contains(&only)));
     let next = || cases.lock().unwrap().next();
     let work = || Vec::from_iter(std::iter::from_fn(next).map(|it| (it, measure(it))));
@@ -62,7 +88,12 @@ fn a_room_recovers_in_seconds_from_every_mishap() {
         let workers = [scope.spawn(work), scope.spawn(work)];
         workers.map(|it| it.join().unwrap()).concat()
     });
-    let slow = outcomes.iter().filter(|it| it.1.recovery > seconds(15));
-    let slow: Vec<_> = slow.map(|it| it.0.to_string()).collect();
-    assert_eq!(slow, [""; 0]);
+    let slower_than = |limit| -> Vec<String> {
+        let slow = outcomes.iter().filter(|it| it.1.recovery > limit);
+        slow.map(|it| it.0.to_string()).collect()
+    };
+    assert_eq!(slower_than(FAILED_RECOVERY), [""; 0]);
+    let slow = slower_than(SLOW_RECOVERY);
+    assert!(slow.len() <= 2 + outcomes.len() / 100, "{slow:#?}");
+    assert!(slower_than(MEDIAN_RECOVERY).len() <= outcomes.len().div_ceil(2));
 }

@@ -25,7 +25,7 @@ const MAX_LINE_LATENCY: Duration = seconds(2);
 const BUSY_AFTER_MISHAP: Duration = seconds(15);
 const MAX_BUSY_MISHAP: Duration = seconds(70);
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct Outcome {
     /// From the end of the mishap until the room works for good.
     pub(super) recovery: Duration,
@@ -35,14 +35,17 @@ pub(super) struct Outcome {
     pub(super) missed_lines: Duration,
     /// From the start of the mishap until the other members agree on a room without its victims, if they do.
     pub(super) replacement: Option<Duration>,
-    /// The room worked again and later broke, or a member that was not hit has seen another such member leave.
+    /// A member that was not hit has seen another such member leave.
     pub(super) has_false_leave: bool,
+    pub(super) trace: String,
 }
 
 pub(super) async fn play(case: Case) -> Outcome {
     let mut room = Room::open(case).await;
     let victims = case.victims();
-    let spared: Vec<_> = (0..case.members).filter(|it| !victims.contains(it)).collect();
+    let spared: Vec<_> = (0..case.members)
+        .filter(|it| !victims.contains(it))
+        .collect();
     let sides = [victims[0], spared[spared.len() - 1]];
     if case.nap > 0 {
         let guest = &room.devices[sides[usize::from(case.hits_host)]];
@@ -59,8 +62,11 @@ pub(super) async fn play(case: Case) -> Outcome {
     }
     (room.devices.iter()).for_each(|it| it.seen.lock().unwrap().left.clear());
 
-    room.trace("the mishap begins");
-    victims.iter().for_each(|it| hit(&room, *it, case.mishap, true));
+    room.trace.text.lock().unwrap().clear();
+    room.trace.note("the mishap begins");
+    victims
+        .iter()
+        .for_each(|it| hit(&room, *it, case.mishap, true));
     let (began, mut replacement) = (Instant::now(), None);
     let others: Vec<_> = spared.iter().map(|it| &room.devices[*it]).collect();
     let mut sends = JoinSet::new();
@@ -78,7 +84,7 @@ pub(super) async fn play(case: Case) -> Outcome {
         }
         sleep(POLL_INTERVAL).await;
     }
-    room.trace("the mishap ends");
+    room.trace.note("the mishap ends");
     match case.mishap {
         Mishap::Crash => room.devices[victims[0]] = room.start(victims[0]).await,
         mishap => victims.iter().for_each(|it| hit(&room, *it, mishap, false)),
@@ -93,12 +99,18 @@ pub(super) async fn play(case: Case) -> Outcome {
         wait(ended, || lines.iter().all(|it| room.has_read(it))).await
     };
     let (recovery, missed_lines) = tokio::join!(watch(&room, sides, ended), missed_lines);
-    let is_spared = |address| spared.iter().any(|it| room.devices[*it].peer.address() == address);
+    let is_spared = |address| {
+        spared
+            .iter()
+            .any(|it| room.devices[*it].peer.address() == address)
+    };
     let has_false_leave = spared.iter().any(|it| {
         let seen = room.devices[*it].seen.lock().unwrap();
         seen.left.iter().any(|it| is_spared(*it))
     });
+    let trace = room.trace.text.lock().unwrap().clone();
     Outcome {
+        trace,
         recovery,
         answer: match answer.is_finished() {
             true => answer.await.unwrap() - ended,
@@ -160,7 +172,10 @@ async fn watch(room: &Room, sides: [usize; 2], ended: Instant) -> Duration {
             tokio::spawn(room.devices[*number].say(line));
         }
         let (sent, has_arrived) = (Instant::now(), || lines.iter().all(|it| room.has_read(it)));
-        wait(ended, || has_arrived() || sent.elapsed() >= MAX_LINE_LATENCY).await;
+        wait(ended, || {
+            has_arrived() || sent.elapsed() >= MAX_LINE_LATENCY
+        })
+        .await;
         round += 1;
         if !has_arrived() || !room.is_whole() {
             recovery = None;

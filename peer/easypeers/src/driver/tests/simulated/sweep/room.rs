@@ -55,12 +55,26 @@ impl Device {
     }
 }
 
+/// What has happened in a room, one line for each event.
+#[derive(Clone)]
+pub(super) struct Trace {
+    began: Instant,
+    pub(super) text: Arc<Mutex<String>>,
+}
+
+impl Trace {
+    pub(super) fn note(&self, what: &str) {
+        let line = format!("{:8.2} {what}\n", self.began.elapsed().as_secs_f64());
+        self.text.lock().unwrap().push_str(&line);
+    }
+}
+
 pub(super) struct Room {
     case: Case,
     pub(super) trackers: Vec<RealTracker>,
     pub(super) devices: Vec<Device>,
     identities: Vec<Arc<Identity>>,
-    began: Instant,
+    pub(super) trace: Trace,
 }
 
 impl Room {
@@ -76,7 +90,10 @@ impl Room {
             trackers: (0..=usize::from(is_cluster)).map(start).collect(),
             devices: Vec::new(),
             identities: identities.map(Arc::new).collect(),
-            began: Instant::now(),
+            trace: Trace {
+                began: Instant::now(),
+                text: Arc::default(),
+            },
         };
         // Beacons follow the minutes of the wall clock, so the cases start at different seconds.
         drop(room.trackers[0].host(Line::default()));
@@ -150,14 +167,13 @@ impl Room {
         }
     }
 
-    /// Returns a function that prints the events of a member, if `SWEEP_TRACE` is set.
+    /// Returns a function that adds the events of a member to the trace.
     fn tracer(&self, number: usize) -> impl Fn(&Event) + use<> {
-        let (began, is_on) = (self.began, std::env::var_os("SWEEP_TRACE").is_some());
+        let trace = self.trace.clone();
         let addresses: Vec<_> = self.identities.iter().map(|it| it.address()).collect();
         move |event| {
             let name = |it: &PeerId| addresses.iter().position(|other| other == it).unwrap();
             let what = match event {
-                _ if !is_on => return,
                 Event::Connect(it) => format!("links to {}", name(it)),
                 Event::Disconnect(it) => format!("loses its link to {}", name(it)),
                 Event::Join(it) => format!("lists {}", name(&it.address)),
@@ -170,13 +186,7 @@ impl Room {
                 },
                 _ => return,
             };
-            println!("{:8.2} {number} {what}", began.elapsed().as_secs_f64());
-        }
-    }
-
-    pub(super) fn trace(&self, what: &str) {
-        if std::env::var_os("SWEEP_TRACE").is_some() {
-            println!("{:8.2} == {what}", self.began.elapsed().as_secs_f64());
+            trace.note(&format!("{number} {what}"));
         }
     }
 
