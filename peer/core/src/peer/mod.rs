@@ -358,7 +358,7 @@ impl Peer {
             signal::Input::Offer { peer, .. } | signal::Input::Answer { peer, .. } => {
                 self.introduced_at = Some(now.mono);
                 let is_offer = matches!(input, signal::Input::Offer { .. });
-                if is_offer && self.has_lost(peer) && self.search.may_pardon(now.mono) {
+                if is_offer && self.has_lost(peer) {
                     self.signal.pardon(now.mono, peer);
                 }
             }

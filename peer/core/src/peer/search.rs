@@ -52,9 +52,6 @@ const ROUND_RATE: Rate = Rate::new(1.0 / 120.0, 300.0);
 /// The shortest time between two tests of the trackers' connections. The links to one member break within this time.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How many offers of lost members are answered despite earlier attempts. Anybody can make an offer under their addresses.
-const PARDON_RATE: Rate = Rate::new(0.25, 8.0);
-
 /// What the member list and the mesh know.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reach {
@@ -84,7 +81,6 @@ pub(super) struct Search {
     out_of_reach: usize,
     rounds: TokenBucket,
     may_check_at: Mono,
-    pardons: TokenBucket,
 }
 
 impl Search {
@@ -100,7 +96,6 @@ impl Search {
             out_of_reach: 0,
             rounds: TokenBucket::full(Mono::ZERO, ROUND_RATE),
             may_check_at: Mono::ZERO,
-            pardons: TokenBucket::full(Mono::ZERO, PARDON_RATE),
         }
     }
 
@@ -152,11 +147,6 @@ impl Search {
 
     pub(super) fn is_missing(&self, member: PeerId) -> bool {
         self.missing.contains_key(&member)
-    }
-
-    /// Whether to answer a lost member although earlier attempts with it have failed, as they do throughout a split.
-    pub(super) fn may_pardon(&mut self, now: Mono) -> bool {
-        self.pardons.take(now, PARDON_RATE)
     }
 
     pub(super) const fn is_running(&self) -> bool {

@@ -143,23 +143,27 @@ impl Attempts {
         attempt.has_stalled(now)
     }
 
-    /// Makes room for another answer to a lost member, if our latest answer to it has not connected at once. The first
-    /// attempt goes on, because it may just be slow. Returns a second one that has to end.
+    /// Whether our latest attempt with a lost member may be about to connect.
+    pub(super) fn is_promising(&self, now: Mono, peer: PeerId) -> bool {
+        let latest = self.through_trackers().filter(|it| it.peer == peer).last();
+        latest.is_some_and(|it| {
+            !matches!(it.stage, Stage::Answered)
+                || now + OPENING_TIMEOUT < it.deadline + LOST_MEMBER_STALLED_AFTER
+        })
+    }
+
+    /// Makes room for another answer to this peer. The first attempt counts as stalled but goes on, because it may just
+    /// be slow. Returns a second one, which has ended.
     pub(super) fn make_room_for(&mut self, now: Mono, peer: PeerId) -> Option<AttemptId> {
-        let attempts = self.attempts.iter_mut();
-        let mut attempts = attempts.filter(|(_, it)| it.peer == peer && it.exchange.is_none());
-        let ((_, first), second) = (attempts.next()?, attempts.next());
-        let latest = second.as_ref().map_or(&*first, |(_, it)| it);
-        if !matches!(latest.stage, Stage::Answered)
-            || now + OPENING_TIMEOUT < latest.deadline + LOST_MEMBER_STALLED_AFTER
-        {
-            return None;
-        }
-        first.deadline = (first.deadline).min(now + OPENING_TIMEOUT.saturating_sub(STALLED_AFTER));
-        let second = *second?.0;
-        drop(attempts);
-        self.attempts.remove(&second);
-        Some(second)
+        let second = {
+            let attempts = self.attempts.iter_mut();
+            let mut attempts = attempts.filter(|(_, it)| it.peer == peer && it.exchange.is_none());
+            let (_, first) = attempts.next()?;
+            let if_stalled = now + OPENING_TIMEOUT.saturating_sub(STALLED_AFTER);
+            first.deadline = first.deadline.min(if_stalled);
+            *attempts.next()?.0
+        };
+        self.attempts.remove(&second).map(|_| second)
     }
 
     /// Whether this peer may be invited over the mesh.

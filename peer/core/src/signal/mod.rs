@@ -34,6 +34,7 @@ use easypeers_proto::{OfferId, PeerId};
 use rand::{RngExt, SeedableRng};
 
 use crate::random::Random;
+use crate::rate::{Rate, TokenBucket};
 use crate::time::Mono;
 use crate::tracker::TrackerId;
 use answers::Answers;
@@ -50,6 +51,9 @@ const OFFER_LIFETIME: Duration = Duration::from_secs(50);
 /// How long making an offer or an answer may take.
 const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// How many offers of lost members are answered despite earlier attempts. Anybody can make an offer under their addresses.
+const PARDON_RATE: Rate = Rate::new(0.25, 8.0);
+
 /// The signalling core of one peer in one swarm.
 #[derive(Debug)]
 pub struct Signal {
@@ -60,6 +64,7 @@ pub struct Signal {
     /// Only if the swarm has a password.
     guesses: Option<Guesses>,
     policy: OfferPolicy,
+    pardons: TokenBucket,
     rng: Random,
     /// When something is due, as of the last input.
     due: Option<Mono>,
@@ -77,6 +82,7 @@ impl Signal {
             answers: Answers::default(),
             guesses: settings.has_password.then(Guesses::default),
             policy: OfferPolicy::default(),
+            pardons: TokenBucket::full(Mono::ZERO, PARDON_RATE),
             rng: Random::seed_from_u64(settings.seed),
             due: None,
             out: VecDeque::new(),
@@ -100,11 +106,14 @@ impl Signal {
         self.answers.note_success(peer);
     }
 
-    /// Prepares for an offer of a member that we have lost, which earlier attempts with it must not keep out.
+    /// Prepares for an offer of a member that we have lost. Earlier attempts with it must not keep it out, since they
+    /// fail throughout a split.
     pub(crate) fn pardon(&mut self, now: Mono, peer: PeerId) {
-        self.answers.note_success(peer);
-        let ended = self.attempts.make_room_for(now, peer);
-        (self.out).extend(ended.map(|attempt| Output::Drop { attempt }));
+        if !self.attempts.is_promising(now, peer) && self.pardons.take(now, PARDON_RATE) {
+            self.answers.note_success(peer);
+            let ended = self.attempts.make_room_for(now, peer);
+            (self.out).extend(ended.map(|attempt| Output::Drop { attempt }));
+        }
     }
 
     /// The highest count of any connected tracker.

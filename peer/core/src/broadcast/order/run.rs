@@ -45,6 +45,7 @@ pub(super) struct Run {
     pub(super) heard: Short,
     /// A lower bound for how far the author's clock is ahead of ours.
     ahead_ms: Option<i64>,
+    assumed_ahead_ms: i64,
     /// Lower sequence numbers were dealt with before we rejoined the room.
     resume_from: u64,
     /// The lowest sequence number whose timestamp was recent enough. All higher ones are wanted, whatever their
@@ -64,6 +65,7 @@ impl Run {
         Self {
             heard: now.into(),
             ahead_ms: None,
+            assumed_ahead_ms: 0,
             resume_from: 0,
             oldest_wanted: u64::MAX,
             last: 0,
@@ -89,16 +91,16 @@ impl Run {
         self.ahead_ms = told_ms.or(self.ahead_ms).max(seen_ms);
     }
 
-    /// Sets the author's clock offset, unless it is known.
+    /// Sets the offset that counts until the author's own is known.
     pub(super) fn assume_clock(&mut self, ahead_ms: impl FnOnce() -> i64) {
-        self.ahead_ms = self
-            .ahead_ms
-            .or_else(|| Some(ahead_ms()).filter(|it| *it != 0));
+        if self.ahead_ms.is_none() {
+            self.assumed_ahead_ms = ahead_ms();
+        }
     }
 
     /// Decides whether a message is new enough for the application.
     pub(super) fn admit(&mut self, cutoffs: Cutoffs, message: &Signed, is_pushed: bool) -> bool {
-        let ahead_ms = match self.ahead_ms.unwrap_or(0) {
+        let ahead_ms = match self.ahead_ms.unwrap_or(self.assumed_ahead_ms) {
             ahead_ms if !is_pushed && (-MAX_ASSUMED_LATENCY_MS..0).contains(&ahead_ms) => 0,
             ahead_ms => ahead_ms,
         };
@@ -116,7 +118,9 @@ impl Run {
     /// The earliest timestamp, by the author's clock, of a predecessor for which this message would wait. A live
     /// message never waits for history.
     pub(super) fn waits_from_ms(&self, cutoffs: Cutoffs, message: &Signed) -> u64 {
-        let by_author = |time_ms: u64| time_ms.saturating_add_signed(self.ahead_ms.unwrap_or(0));
+        let by_author = |time_ms: u64| {
+            time_ms.saturating_add_signed(self.ahead_ms.unwrap_or(self.assumed_ahead_ms))
+        };
         if message.time_ms >= by_author(cutoffs.start_ms) {
             by_author(cutoffs.start_ms)
         } else {
