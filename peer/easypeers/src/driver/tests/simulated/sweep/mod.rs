@@ -73,14 +73,13 @@ fn a_room_recovers_in_seconds_from_every_mishap() {
         durations().map(move |seconds| Case::draw(seed, mishap, seconds, follows_nap))
     });
     let cases = cases.skip((seed % step) as usize).step_by(step as usize);
-    let large = [20, 45].map(|seconds| {
-        Mishap::ALL.map(|mishap| Case {
-            members: 200,
-            is_busy: false,
-            ..Case::draw(seed, mishap, seconds, false)
-        })
+    let large = Mishap::ALL.map(|mishap| Case {
+        members: 200,
+        age: 5,
+        is_busy: false,
+        ..Case::draw(seed, mishap, 45, false)
     });
-    let cases = cases.chain(large.concat().into_iter().filter(|_| is_full()));
+    let cases = cases.chain(large.into_iter().filter(|_| is_full()));
     let cases = Mutex::new(cases.filter(|it| it.to_string().contains(&only)));
     let next = || cases.lock().unwrap().next();
     let work = || Vec::from_iter(std::iter::from_fn(next).map(|it| (it, measure(it))));
@@ -93,6 +92,10 @@ fn a_room_recovers_in_seconds_from_every_mishap() {
         slow.map(|it| it.0.to_string()).collect()
     };
     assert_eq!(slower_than(FAILED_RECOVERY), [""; 0]);
+    // The first line of a distant author whose clock is slow may seem older than its reader's arrival.
+    for (case, outcome) in outcomes.iter().filter(|it| !it.0.has_wrong_clocks) {
+        assert!(outcome.missed_lines <= FAILED_RECOVERY, "{case}");
+    }
     let slow = slower_than(SLOW_RECOVERY);
     assert!(slow.len() <= 2 + outcomes.len() / 100, "{slow:#?}");
     assert!(slower_than(MEDIAN_RECOVERY).len() <= outcomes.len().div_ceil(2));

@@ -18,8 +18,12 @@ const WATCH_TIME: Duration = seconds(60);
 /// A room that has not recovered after this time is given up.
 const PATIENCE: Duration = seconds(240);
 
-/// A line that takes longer to reach everybody shows that the room does not work.
+/// A room has not recovered as long as a line takes longer to reach everybody.
 const MAX_LINE_LATENCY: Duration = seconds(2);
+
+/// The same for the later checks. A healthy room may need this long when a link of its tree is replaced, because a member
+/// tells each neighbour only every 4 s what it has.
+const MAX_REPAIRED_LINE_LATENCY: Duration = seconds(6);
 
 /// A busy room talks until this long after the mishap. During a longer mishap than the second time, it falls quiet.
 const BUSY_AFTER_MISHAP: Duration = seconds(15);
@@ -171,11 +175,9 @@ async fn watch(room: &Room, sides: [usize; 2], ended: Instant) -> Duration {
         for (number, line) in sides.iter().zip(&lines) {
             tokio::spawn(room.devices[*number].say(line));
         }
+        let limit = recovery.map_or(MAX_LINE_LATENCY, |_| MAX_REPAIRED_LINE_LATENCY);
         let (sent, has_arrived) = (Instant::now(), || lines.iter().all(|it| room.has_read(it)));
-        wait(ended, || {
-            has_arrived() || sent.elapsed() >= MAX_LINE_LATENCY
-        })
-        .await;
+        wait(ended, || has_arrived() || sent.elapsed() >= limit).await;
         round += 1;
         if !has_arrived() || !room.is_whole() {
             recovery = None;
