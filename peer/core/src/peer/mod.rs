@@ -355,6 +355,11 @@ impl Peer {
         self.set_time(now);
         match input {
             signal::Input::TrackerLost(_) => self.on_tracker_lost(),
+            // This offer has waited in the old connection during a sleep. An answer would only hold up our own offers.
+            signal::Input::Offer {
+                via: signal::Via::Tracker(_),
+                ..
+            } if self.room.is_reconnecting => return,
             signal::Input::Offer { peer, .. } | signal::Input::Answer { peer, .. } => {
                 self.introduced_at = Some(now.mono);
                 let is_offer = matches!(input, signal::Input::Offer { .. });

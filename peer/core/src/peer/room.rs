@@ -57,6 +57,8 @@ pub(super) struct Room {
     headcount: Headcount,
     /// Every tracker has failed since the last count.
     has_lost_trackers: bool,
+    /// The trackers' connections are being replaced, and no count has arrived since.
+    pub(super) is_reconnecting: bool,
     has_been_in: bool,
     exchange: Exchange,
     host: Option<PeerId>,
@@ -98,6 +100,7 @@ impl Room {
             count: Count::default(),
             headcount: Headcount::default(),
             has_lost_trackers: false,
+            is_reconnecting: false,
             has_been_in: false,
             exchange,
             host: None,
@@ -186,6 +189,7 @@ impl Peer {
         let room = &mut self.room;
         let old = std::mem::replace(&mut room.count, count);
         room.has_lost_trackers |= count.is_lost();
+        room.is_reconnecting &= count.others.is_none();
         if old.others.is_none() && count.others.is_some() {
             let was_lost = std::mem::take(&mut room.has_lost_trackers);
             (room.documents.lock().keepers()).for_each(|it| it.on_tracker_reached(was_lost));
@@ -261,6 +265,7 @@ impl Peer {
             is_off: self.room.count.is_off,
             ..Count::default()
         };
+        self.room.is_reconnecting |= reconnects;
         self.out.push_back(Output::AskTrackers { reconnects });
     }
 
@@ -338,6 +343,13 @@ impl Peer {
         let now = self.now.mono;
         if let Some(woke) = self.room.sleep.take_link_check(now) {
             self.close_links(woke);
+            // What has killed every link has probably stalled a tracker's connection that is still silent too.
+            if !self.is_linked()
+                && self.room.count == Count::default()
+                && !self.room.is_reconnecting
+            {
+                self.ask_trackers(true);
+            }
         }
         self.advance_headcount();
         let mut facts = self.facts();

@@ -63,6 +63,22 @@ fn a_short_sleep_of_a_guest_does_not_delay_the_next_host() {
 }
 
 #[test]
+fn a_member_that_wakes_has_its_answer_within_three_seconds() {
+    for (mishap, seconds) in [
+        (Mishap::Sleep, 12),
+        (Mishap::Sleep, 21),
+        (Mishap::Freeze, 66),
+    ] {
+        let case = Case {
+            setting: Setting::WebRtcOnly,
+            hits_host: false,
+            ..Case::new(mishap, seconds, 2)
+        };
+        assert!(measure(case).answer < ms(3000), "{case}");
+    }
+}
+
+#[test]
 fn a_member_whose_clock_is_fast_fetches_the_lines_that_it_has_missed() {
     for outage in 18..22 {
         let case = Case {
