@@ -22,8 +22,9 @@ const STATES: [&str; 4] = ["connecting", "joined", "degraded", "offline"];
 
 /// Binds the address before the peer joins: a peer that cannot be watched does not start.
 pub(crate) async fn bind(address: SocketAddr) -> anyhow::Result<TcpListener> {
-    let listener = TcpListener::bind(address).await;
-    listener.with_context(|| format!("--metrics-listen {address}"))
+    let flag = || format!("--metrics-listen {address}");
+    easypeers_cli::platform::port::ensure_free(address).with_context(flag)?;
+    TcpListener::bind(address).await.with_context(flag)
 }
 
 /// Serves until the runtime ends.

@@ -1,8 +1,10 @@
 //! Listening sockets: bound here, or inherited from a supervisor such as systemd.
 
+use std::env::consts::OS;
 use std::io;
 use std::net::{self, IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use easypeers_cli::platform::port;
 use listenfd::ListenFd;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::TcpListener;
@@ -32,7 +34,10 @@ pub(super) const PRIVATE_NETWORKS: [(IpAddr, u8); 8] = [
 #[non_exhaustive]
 pub enum ListenError {
     /// An address cannot be bound.
-    #[error("cannot listen on {address}: {error}{}", hint(flag, error))]
+    #[error(
+        "cannot listen on {address}: {error}; {}",
+        hint(OS, address, flag, error)
+    )]
     Bind {
         /// Which one.
         address: Listen,
@@ -49,15 +54,23 @@ pub enum ListenError {
     Relay(io::Error),
 }
 
-fn hint(flag: &str, error: &io::Error) -> String {
-    match error.kind() {
-        io::ErrorKind::AddrInUse => format!("; choose another port with {flag} ADDRESS:PORT"),
-        io::ErrorKind::PermissionDenied => {
-            format!(
-                "; ports below 1024 need a privilege: give the program CAP_NET_BIND_SERVICE, or choose another with {flag} ADDRESS:PORT"
-            )
+/// What to do about an address that cannot be bound. `system` is a value of [`OS`].
+fn hint(system: &str, address: &Listen, flag: &str, error: &io::Error) -> String {
+    let another = format!("choose another port with {flag} ADDRESS:PORT");
+    match (error.kind(), address, system) {
+        (io::ErrorKind::AddrInUse, ..) => another,
+        (io::ErrorKind::PermissionDenied, Listen::Tcp(_), "windows") => format!(
+            "Windows may have reserved the port, as it does for Hyper-V and WSL; `netsh interface ipv4 show \
+             excludedportrange protocol=tcp` lists such ports, so {another}"
+        ),
+        (io::ErrorKind::PermissionDenied, Listen::Tcp(address), _) if address.port() < 1024 => {
+            let cure = match system {
+                "linux" => "give the program CAP_NET_BIND_SERVICE",
+                _ => "run the program as root",
+            };
+            format!("ports below 1024 need a privilege: {cure}, or {another}")
         }
-        _ => format!("; see {flag}"),
+        _ => format!("see {flag}"),
     }
 }
 
@@ -205,7 +218,15 @@ pub(crate) fn or_ipv4<T>(
     }
 }
 
+/// Whether another port may work after this error. Windows denies access to the ports that it has reserved.
+pub(crate) fn is_port_taken(error: &io::Error) -> bool {
+    /// WSAEACCES. No other system has an error with this number.
+    const RESERVED: i32 = 10013;
+    error.kind() == io::ErrorKind::AddrInUse || error.raw_os_error() == Some(RESERVED)
+}
+
 pub(crate) fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
+    port::ensure_free(address)?;
     let socket = Socket::new(
         Domain::for_address(address),
         Type::STREAM,
@@ -240,6 +261,29 @@ mod tests {
         assert_eq!(bound("[::]:3479", no_ipv6).unwrap(), "0.0.0.0:3479");
         assert_eq!(bound("[::1]:3479", no_ipv6), None);
         assert_eq!(bound("[::]:3479", io::ErrorKind::AddrInUse), None);
+    }
+
+    #[test]
+    fn a_denied_port_gets_the_advice_of_its_system() {
+        let denied = io::ErrorKind::PermissionDenied.into();
+        for (system, port, expected) in [
+            ("windows", 3000, "ipv4 show excludedportrange protocol=tcp"),
+            ("windows", 443, "excludedportrange"),
+            ("linux", 443, "CAP_NET_BIND_SERVICE"),
+            ("macos", 443, "as root"),
+            ("linux", 3000, "see --listen"),
+        ] {
+            let address = Listen::Tcp((Ipv4Addr::LOCALHOST, port).into());
+            let hint = hint(system, &address, "--listen", &denied);
+            assert!(hint.contains(expected), "{system}, {port}: {hint}");
+        }
+    }
+
+    #[test]
+    fn the_relay_tries_another_port_after_one_that_windows_has_reserved() {
+        assert!(is_port_taken(&io::Error::from_raw_os_error(10013)));
+        assert!(is_port_taken(&io::ErrorKind::AddrInUse.into()));
+        assert!(!is_port_taken(&io::ErrorKind::AddrNotAvailable.into()));
     }
 
     #[test]

@@ -19,7 +19,7 @@ mod urls;
 
 use std::cmp::Reverse;
 use std::fmt;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -182,7 +182,7 @@ fn listen(wanted: SocketAddr) -> io::Result<(SocketAddr, Listener, udp::Listener
     let mut attempts = 1..MAX_PORT_ATTEMPTS;
     loop {
         match listen::or_ipv4(wanted, both) {
-            Err(error) if error.kind() == ErrorKind::AddrInUse => {
+            Err(error) if listen::is_port_taken(&error) => {
                 if wanted.port() != 0 || attempts.next().is_none() {
                     return Err(error);
                 }

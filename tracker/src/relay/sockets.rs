@@ -15,6 +15,7 @@ use turn_server_proto::types::AddressFamily;
 use super::outbox::Outbox;
 use super::switch::{Client, Network, NoSocket, Via};
 use super::{host, udp};
+use crate::net::listen::is_port_taken;
 use crate::settings::RelaySettings;
 use crate::telemetry::metrics::{RelayMetrics, TurnDropped};
 
@@ -93,7 +94,7 @@ impl Sockets {
         let ports = ports.take(usize::from(last - first) + MAX_BIND_ATTEMPTS);
         for port in ports.filter(|port| is_free(*port)).take(MAX_BIND_ATTEMPTS) {
             let socket = match std::net::UdpSocket::bind((local, port)) {
-                Err(error) if error.kind() == ErrorKind::AddrInUse => continue,
+                Err(error) if is_port_taken(&error) => continue,
                 bound => bound?,
             };
             // Two addresses of this host may have the same port, but only one public address.

@@ -1,7 +1,7 @@
 //! The accept loop. `axum::serve` has no header timeout and no limit of connections, and it does
 //! not wait for upgraded sockets.
 
-use std::io;
+use std::io::ErrorKind::{ConnectionAborted, ConnectionReset};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,8 +55,8 @@ where
                     failing = false;
                     self.socket(stream, peer, &router);
                 }
-                // The client gave up while it waited.
-                Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
+                // The client gave up while it waited. Windows reports that as a reset.
+                Err(error) if matches!(error.kind(), ConnectionAborted | ConnectionReset) => {}
                 Err(error) => {
                     self.state.metrics.accept_errors.inc();
                     if !failing {
