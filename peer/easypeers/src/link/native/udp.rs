@@ -21,6 +21,10 @@ const RECEIVE_BUFFER: usize = 2 * 1024 * 1024;
 /// with more here, fewer than 16).
 const MAX_SEGMENTS_PER_SEND: usize = 14;
 
+/// Errors with which Windows reports the loss of one datagram: WSAEMSGSIZE for one that is larger than the buffer, and
+/// WSAENETRESET for an ICMP message about an expired TTL. No other system has errors with these numbers.
+const LOST_DATAGRAM_ERRORS: [i32; 2] = [10040, 10052];
+
 thread_local! {
     /// Room for the most that one call receives. All sockets of a thread share it.
     static ROOM: RefCell<Vec<u8>> = RefCell::new(vec![0; 1 << 16]);
@@ -47,7 +51,8 @@ struct Rest {
 impl Udp {
     pub(super) fn new(socket: std::net::UdpSocket) -> io::Result<Self> {
         socket.set_nonblocking(true)?;
-        socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER)?;
+        // macOS and the BSDs refuse a size above their limit, where Linux gives less.
+        let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER);
         Ok(Self {
             batches: batches(&socket)?,
             io: UdpSocket::from_std(socket)?,
@@ -121,7 +126,7 @@ impl Udp {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<SocketAddr>> {
         let Some(batches) = &self.batches else {
-            return self.io.poll_recv_from(cx, buf);
+            return skip_lost_datagrams(|| self.io.poll_recv_from(cx, buf));
         };
         let mut rest = self.rest.lock().unwrap_or_else(PoisonError::into_inner);
         if !rest.bytes.is_empty() {
@@ -150,6 +155,17 @@ impl Udp {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 received => return Poll::Ready(received),
             }
+        }
+    }
+}
+
+/// Reads again after an error that concerns only one datagram. The WebRTC stack would give up the socket, and with it the link.
+fn skip_lost_datagrams<T>(mut read: impl FnMut() -> Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+    loop {
+        let result = ready!(read());
+        let code = result.as_ref().err().and_then(io::Error::raw_os_error);
+        if !code.is_some_and(|code| LOST_DATAGRAM_ERRORS.contains(&code)) {
+            return Poll::Ready(result);
         }
     }
 }
@@ -224,6 +240,18 @@ mod tests {
         assert_eq!(carry(&from, b"one", 5).await, [b"one"]);
         assert_eq!(carry(&from, b"", 5).await, [b""]);
         assert_eq!(from.max_segments(), most, "failed");
+    }
+
+    #[test]
+    fn an_error_of_windows_about_one_datagram_does_not_reach_the_stack() {
+        let read = |codes: &[i32]| {
+            let mut errors = codes.iter().map(|code| io::Error::from_raw_os_error(*code));
+            let next = || Poll::Ready(errors.next().map_or(Ok("a datagram"), Err));
+            skip_lost_datagrams(next).map_err(|error| error.raw_os_error())
+        };
+        assert_eq!(read(&[10040, 10052, 10040]), Poll::Ready(Ok("a datagram")));
+        // WSAENETDOWN concerns the socket.
+        assert_eq!(read(&[10052, 10050]), Poll::Ready(Err(Some(10050))));
     }
 
     #[tokio::test]
