@@ -133,7 +133,8 @@ async fn a_tunnel_with_a_small_mtu_carries_long_messages() {
         .await;
 }
 
-/// Its IPv6 address stays tentative, and cannot be bound.
+/// Its IPv6 address stays tentative, and cannot be bound. On Windows that also goes for a static IPv4 address, which Linux
+/// imitates once the address has no local route.
 #[tokio::test]
 async fn a_second_port_without_a_cable_does_no_harm() {
     let Some((laptop, server)) = Host::new().zip(Host::new()) else {
@@ -141,7 +142,8 @@ async fn a_second_port_without_a_cable_does_no_harm() {
     };
     laptop.run(
         "ip link add eth1 type veth peer name unplugged; ip link set eth1 up
-         ip address add fd00:9::1/64 dev eth1; ip address show eth1 | grep -q tentative",
+         ip address add fd00:9::1/64 dev eth1; ip address show eth1 | grep -q tentative
+         ip address add 10.7.0.1/32 dev eth1; ip route delete table local 10.7.0.1",
     );
     laptop.plug("10.9.0.2/24", &server, "eth0", "10.9.0.1/24");
     let url = "ws://10.9.0.1:8000";

@@ -3,7 +3,7 @@
 //! A wildcard cannot be used, because the address of a candidate is that of its socket. A machine may have dozens of
 //! addresses, most of them on bridges of containers, so only the best are used: first those that reached a tracker.
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 use super::{LinkError, LinkOptions};
@@ -15,10 +15,25 @@ const MAX_ADDRESSES: usize = 8;
 /// Addresses that reached a tracker and are remembered.
 const MAX_REACHED_ADDRESSES: usize = 4;
 
-/// The name prefixes of interfaces that lead only to local containers and virtual machines.
-const VIRTUAL_INTERFACE_PREFIXES: [&str; 14] = [
-    "br-", "bridge", "cali", "cni", "docker", "flannel", "incusbr", "lxcbr", "lxdbr", "podman",
-    "vboxnet", "veth", "virbr", "vmnet",
+/// The name prefixes of interfaces that lead only to local containers and virtual machines. The last three are those of Windows.
+const VIRTUAL_INTERFACE_PREFIXES: [&str; 17] = [
+    "br-",
+    "bridge",
+    "cali",
+    "cni",
+    "docker",
+    "flannel",
+    "incusbr",
+    "lxcbr",
+    "lxdbr",
+    "podman",
+    "vboxnet",
+    "veth",
+    "virbr",
+    "vmnet",
+    "vEthernet",
+    "VirtualBox",
+    "VMware",
 ];
 
 /// An address of this machine, and the name of its interface.
@@ -79,13 +94,12 @@ impl Addresses {
         if !self.asked.is_empty() && !self.asked.iter().any(IpAddr::is_unspecified) {
             return Ok(self.choose(&[]));
         }
-        let interfaces = match rtc::shared::ifaces::ifaces() {
-            Ok(interfaces) => interfaces.into_iter(),
+        let mut found = match listed() {
+            Ok(found) => found,
             Err(error) => return Err(open_files::cause_of(&error).unwrap_or(LinkError::NoAddress)),
         };
-        let found = interfaces.filter_map(|interface| Some((interface.addr?.ip(), interface.name)));
-        let found = found.filter(|(address, _)| !is_tentative(*address));
-        Ok(self.choose(&found.collect::<Vec<_>>()))
+        found.retain(|(address, _)| !is_tentative(*address));
+        Ok(self.choose(&found))
     }
 
     fn choose(&self, found: &[Found]) -> Vec<IpAddr> {
@@ -137,6 +151,21 @@ impl Addresses {
     }
 }
 
+/// The addresses that the system lists.
+#[cfg(not(windows))]
+fn listed() -> io::Result<Vec<Found>> {
+    let interfaces = rtc::shared::ifaces::ifaces()?.into_iter();
+    let found = interfaces.filter_map(|interface| Some((interface.addr?.ip(), interface.name)));
+    Ok(found.collect())
+}
+
+/// The addresses that the system lists. On Windows, `rtc` leaves the names of the interfaces empty.
+#[cfg(windows)]
+fn listed() -> io::Result<Vec<Found>> {
+    let interfaces = if_addrs::get_if_addrs()?.into_iter();
+    Ok(interfaces.map(|it| (it.ip(), it.name)).collect())
+}
+
 /// Link-local addresses mean nothing to another machine without their zone.
 fn is_usable(address: IpAddr) -> bool {
     match address {
@@ -145,10 +174,11 @@ fn is_usable(address: IpAddr) -> bool {
     }
 }
 
-/// The system lists an IPv6 address before it can be bound (RFC 4862, section 5.4). Without a cable, it stays that way.
+/// The system lists an address before it can be bound (RFC 4862, section 5.4), and without a cable it stays that way.
+/// Windows does that for IPv4 too.
 fn is_tentative(address: IpAddr) -> bool {
-    let is_refused = |error: std::io::Error| error.kind() == ErrorKind::AddrNotAvailable;
-    address.is_ipv6() && is_usable(address) && UdpSocket::bind((address, 0)).is_err_and(is_refused)
+    let is_refused = |error: io::Error| error.kind() == ErrorKind::AddrNotAvailable;
+    is_usable(address) && UdpSocket::bind((address, 0)).is_err_and(is_refused)
 }
 
 #[cfg(test)]
@@ -225,6 +255,19 @@ mod tests {
             chosen[..3],
             all(&["2001:db8::1", "10.8.0.2", "2001:db8::2"])
         );
+    }
+
+    #[test]
+    fn the_virtual_adapters_of_windows_do_not_crowd_out_a_vpn() {
+        for start in [
+            "vEthernet (WSL) ",
+            "VirtualBox Host-Only Network #",
+            "VMware Network Adapter VMnet",
+        ] {
+            let host = [eight(start), on("Tailscale", &["100.64.0.2"])].concat();
+            let chosen = addresses(&[], false, &[]).choose(&host);
+            assert_eq!(chosen[..1], all(&["100.64.0.2"]), "{start}");
+        }
     }
 
     #[test]
