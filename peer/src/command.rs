@@ -9,6 +9,7 @@ use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
 
 use crate::args::Arguments;
+use crate::paths::quoted;
 use crate::transfer::{Code, Content, Destination, Filter, Task};
 
 const SEND_FORMS: &str = "peer send FILE..., peer send --text TEXT, or COMMAND | peer send -";
@@ -165,7 +166,10 @@ impl Command {
             "send" if has_more => Task::Send(content(arguments)?),
             "receive" if !operands.is_empty() => receive(operands.parse()?),
             topic if !arguments.operands.is_empty() => {
-                let mut text = format!("unexpected argument {:?} found", arguments.operands[0]);
+                let mut text = format!(
+                    "unexpected argument {} found",
+                    quoted(&arguments.operands[0])
+                );
                 if is_code(&operands) || is_code(&format!("{topic} {operands}")) {
                     text += &format!(". To fetch files, run {RECEIVE_FORM}");
                 }
@@ -285,8 +289,8 @@ fn content(arguments: &Arguments) -> Result<Content, String> {
         (Some(text), 0) => Content::Text(text.clone()),
         (Some(_), _) => {
             return Err(format!(
-                "a text is sent alone, without {:?}. Put quotes around a text with spaces",
-                paths[0]
+                "a text is sent alone, without {}. Put quotes around a text with spaces",
+                quoted(&paths[0])
             ));
         }
     };

@@ -3,7 +3,7 @@
 //!
 //! - `args`, `command`, `help`, `ice`, `config`, `identity_file`: the command line, what it asks for, and the files it names.
 //! - `input`, `pipe`, `typed`, `line`, `completion`, `members`: typed lines. `console`, `stdio`: the terminal or the pipes.
-//! - `transfer`: `peer send` and `peer receive`. `disk`: what differs between file systems.
+//! - `transfer`: `peer send` and `peer receive`. `disk`: what differs between file systems. `paths`: paths in messages.
 //! - `output`, `json`: printed lines, for people or scripts.
 //! - `chat`: the loop between them and the library.
 //! - `metrics`, `healthcheck`, `supervisor`: for Prometheus, containers and systemd.
@@ -27,6 +27,7 @@ mod line;
 mod members;
 mod metrics;
 mod output;
+mod paths;
 mod pipe;
 mod stdio;
 mod supervisor;

@@ -123,7 +123,8 @@ impl Listing {
         });
         listing.unwrap_or_else(|reason| {
             screen.note(&format!(
-                "warning: git cannot list {folder:?} ({reason}), so --gitignore also leaves out tracked files that match a pattern"
+                "warning: git cannot list {} ({reason}), so --gitignore also leaves out tracked files that match a pattern",
+                crate::paths::quoted(folder)
             ));
             None
         })

@@ -24,6 +24,7 @@ use super::screen::{Arrived, Outlook, Screen, amount};
 use super::source::{REQUEST_TIMEOUT, Source};
 use super::{pack, stream};
 use crate::disk;
+use crate::paths::quoted;
 use crate::stdio;
 
 /// We assume that the sender hashes a file at least this fast, and extend the request's timeout accordingly.
@@ -248,7 +249,7 @@ impl Receiver<'_> {
         self.warn_of_room(&found);
         self.agree(&format!("Save in {}?", self.root().display()))
             .await?;
-        let in_root = || format!("cannot save in {:?}", self.root());
+        let in_root = || format!("cannot save in {}", quoted(self.root()));
         let clashes = folder::clashes(self.root(), &self.list)
             .map_err(FileError::from)
             .with_context(in_root)?;
@@ -514,6 +515,6 @@ impl Receiver<'_> {
     }
 
     fn shown(&self, name: &str) -> String {
-        format!("{:?}", self.root().join(name))
+        quoted(&self.root().join(name))
     }
 }

@@ -14,6 +14,7 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use super::ignored::Rules;
 use super::list::{Details, Entry, List, Stamp};
 use super::screen::Screen;
+use crate::paths::quoted;
 
 /// Files and folders in one offer. Their details fit into one message.
 const MAX_OFFER_ENTRIES: usize = 250_000;
@@ -150,7 +151,7 @@ pub(super) fn list(
     };
     for path in paths {
         walk.add_named(path, paths.len() == 1)
-            .with_context(|| format!("cannot send {path:?}"))?;
+            .with_context(|| format!("cannot send {}", quoted(path)))?;
     }
     let Walk {
         list,
