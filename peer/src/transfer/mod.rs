@@ -2,7 +2,7 @@
 //! docs/internals/peer-protocol.md has the requests.
 //!
 //! - `code`, `invitation`: codes and links, and how the sender prints them. `meeting`: how the two sides find and lose each other.
-//! - `list`: what the receiver is told of an offer. `offer`, `walk`, `ignored`: how the sender makes it.
+//! - `list`: what the receiver is told of an offer. `offer`, `wildcards`, `walk`, `ignored`: how the sender makes it.
 //! - `send`, `receive`: the two sides. `source`: the sender, as the receiver sees it. `folder`: the receiver's disk.
 //! - `pack`, `stream`: many small files in one transfer, and one stream in many. `memory`: such transfers.
 //! - `screen`, `failure`: what is printed.
@@ -23,6 +23,7 @@ mod send;
 mod source;
 mod stream;
 mod walk;
+mod wildcards;
 
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -39,7 +39,10 @@ impl Offer {
     ) -> anyhow::Result<(Self, Option<Input>)> {
         let mut details = Details::default();
         let (name, held, input) = match content {
-            Content::Paths(paths, filter) => {
+            Content::Paths(mut paths, filter) => {
+                if cfg!(windows) {
+                    paths = super::wildcards::expand(&paths)?;
+                }
                 let (list, details) = walk::list(&paths, &filter, screen)?;
                 return Ok((
                     Self {
