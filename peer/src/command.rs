@@ -58,20 +58,9 @@ impl Terminals {
             input: io::stdin().is_terminal(),
             output: io::stdout().is_terminal(),
             errors: io::stderr().is_terminal(),
-            is_piped: is_stdout_a_pipe(),
+            is_piped: crate::stdio::is_pipe(&io::stdout()),
         }
     }
-}
-
-#[cfg(unix)]
-fn is_stdout_a_pipe() -> bool {
-    use rustix::fs::{FileType, fstat};
-    fstat(io::stdout()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == FileType::Fifo)
-}
-
-#[cfg(not(unix))]
-fn is_stdout_a_pipe() -> bool {
-    false
 }
 
 #[derive(Debug)]

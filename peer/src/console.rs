@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use easypeers_cli::platform::terminal::{self, Modes};
 
-use crate::stdio::Blocking;
+use crate::stdio::{self, Blocking};
 
 /// Prints above the prompt.
 pub(crate) type Printer = Box<dyn FnMut(String) + Send>;
@@ -109,7 +109,8 @@ impl Console {
 
     /// Restores the terminal's modes, because the editor is left in the middle of a line.
     pub(crate) fn restore(&self) {
-        if self.has_prompt() {
+        // In the background the modes are the shell's, and setting them would stop this job.
+        if self.has_prompt() && !stdio::is_in_background() {
             self.modes.restore();
             // The shell's next prompt should start on a new line.
             let _ = writeln!(io::stderr().lock());

@@ -3,11 +3,15 @@
 
 use std::io::{self, BufRead, IsTerminal};
 use std::sync::Arc;
+use std::sync::mpsc::{SyncSender, sync_channel};
 
 use anyhow::Context;
 use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
-use rustyline::{CompletionType, Config, Editor, ExternalPrinter as _};
+use rustyline::{
+    Cmd, CompletionType, ConditionalEventHandler, Config, Editor, Event, EventContext,
+    EventHandler, ExternalPrinter as _, KeyEvent, RepeatCount,
+};
 use tokio::sync::mpsc;
 
 use super::completion::Completion;
@@ -75,9 +79,31 @@ fn new_editor(members: Members) -> Result<LineEditor, ReadlineError> {
     Ok(editor)
 }
 
+/// Handles Ctrl-Z: it hands over the text before and after the cursor, and leaves the editor. The editor's own handler
+/// sets the terminal's modes as soon as the job continues, and after `bg` that stops the job again.
+struct Suspend(SyncSender<(String, String)>);
+
+impl ConditionalEventHandler for Suspend {
+    fn handle(&self, _: &Event, _: RepeatCount, _: bool, editor: &EventContext<'_>) -> Option<Cmd> {
+        let (before, after) = editor.line().split_at_checked(editor.pos())?;
+        self.0.try_send((before.into(), after.into())).ok()?;
+        Some(Cmd::Interrupt)
+    }
+}
+
 fn edit_lines(mut editor: LineEditor, sender: &mpsc::Sender<Typed>) {
+    let (suspend, suspended) = sync_channel(1);
+    if cfg!(unix) {
+        let handler = EventHandler::Conditional(Box::new(Suspend(suspend)));
+        editor.bind_sequence(KeyEvent::ctrl('Z'), handler);
+    }
     loop {
-        let typed = match editor.readline(PROMPT) {
+        let mut read = editor.readline(PROMPT);
+        while let Ok((before, after)) = suspended.try_recv() {
+            stdio::suspend_until_foreground();
+            read = editor.readline_with_initial(PROMPT, (&before, &after));
+        }
+        let typed = match read {
             Ok(line) => {
                 let _ = editor.add_history_entry(&line);
                 Typed::Line(line)

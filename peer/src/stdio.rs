@@ -1,12 +1,12 @@
 //! The standard streams as shells and other programs hand them over. A pipe may be non-blocking, its reader may
 //! leave, and a terminal may belong to another job.
 
-use std::io::{self, BufRead, BufReader, ErrorKind, IsTerminal as _, Read, Write};
+use std::io::{self, BufRead, BufReader, ErrorKind, IsTerminal, Read, Write};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-pub(crate) use system::{is_in_background, make_terminal_blocking};
+pub(crate) use system::{is_in_background, is_pipe, make_terminal_blocking};
 
 /// How often a background job checks whether `fg` has given it the terminal.
 const FOREGROUND_CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -99,9 +99,7 @@ impl Read for ForegroundInput {
 /// Returns when the program that reads standard output has left. If the system cannot tell, it never returns.
 pub(crate) async fn output_closed() {
     let (tell, closed) = oneshot::channel();
-    let watch = move || {
-        tell.send(!io::stdout().is_terminal() && system::wait(&io::stdout(), Until::Closed))
-    };
+    let watch = move || tell.send(wait_for_close(std::env::consts::OS, &io::stdout()));
     // Without this thread, the next write finds out.
     let _ = std::thread::Builder::new()
         .name("output".to_owned())
@@ -111,12 +109,33 @@ pub(crate) async fn output_closed() {
     }
 }
 
+/// Waits until the reader of a stream has left, and returns true. Returns false at once if the system `os` cannot tell.
+fn wait_for_close(os: &str, stream: &(impl system::Stream + IsTerminal)) -> bool {
+    // macOS also reports a hangup for a socket whose reader has only shut down its own sending side.
+    let can_tell = is_pipe(stream) || (os == "linux" && !stream.is_terminal());
+    can_tell && system::wait(stream, Until::Closed)
+}
+
+/// Stops this job as Ctrl-Z does, and returns when it has the terminal again. After `bg`, all other threads run meanwhile.
+pub(crate) fn suspend_until_foreground() {
+    system::suspend();
+    loop {
+        // The signal may reach another thread, so this one can run on for a moment before it is stopped.
+        std::thread::sleep(FOREGROUND_CHECK_INTERVAL);
+        if !is_in_background() {
+            return;
+        }
+    }
+}
+
 #[cfg(unix)]
 mod system {
     use std::io::{self, IsTerminal as _};
     pub(crate) use std::os::fd::AsFd as Stream;
 
     use rustix::event::{PollFd, PollFlags, poll};
+    use rustix::fs::{FileType, fstat};
+    use rustix::process::{Signal, kill_current_process_group};
 
     use super::Until;
 
@@ -132,6 +151,15 @@ mod system {
         streams[0]
             .revents()
             .intersects(PollFlags::ERR | PollFlags::HUP)
+    }
+
+    pub(crate) fn is_pipe(stream: &impl Stream) -> bool {
+        fstat(stream).is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == FileType::Fifo)
+    }
+
+    pub(super) fn suspend() {
+        // A process may always signal its own group.
+        let _ = kill_current_process_group(Signal::TSTP);
     }
 
     /// Whether standard input is a terminal that another job has.
@@ -157,9 +185,34 @@ mod system {
         false
     }
 
+    pub(crate) const fn is_pipe(_: &impl Stream) -> bool {
+        false
+    }
+
+    pub(super) const fn suspend() {}
+
     pub(crate) const fn is_in_background() -> bool {
         false
     }
 
     pub(crate) const fn make_terminal_blocking() {}
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    /// Linux reports a hangup for a socket that is closed in both directions, as macOS does for one direction.
+    #[test]
+    fn on_macos_only_the_hangup_of_a_pipe_means_that_the_reader_has_left() {
+        let socket = OwnedFd::from(UnixStream::pair().unwrap().0);
+        assert!(wait_for_close("linux", &socket));
+        assert!(!wait_for_close("macos", &socket));
+        let pipe = OwnedFd::from(io::pipe().unwrap().1);
+        assert!(wait_for_close("macos", &pipe));
+    }
 }

@@ -122,6 +122,44 @@ async fn a_background_job_listens_and_reads_the_terminal_after_fg() {
     assert!(terminal.ended().await.success());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_chat_goes_on_after_ctrl_z_and_bg_and_keeps_the_unfinished_line() {
+    let (server, other) = room().await;
+    let shell = with_peer(&server, "setsid", &["--ctty", "bash", "--norc", "-ib"]);
+    let mut terminal = Terminal::run("xterm", shell, None);
+    terminal.keys(&format!("{PEER}\n"));
+    other.event(json!({"event": "join"})).await;
+    let mut stops = 0;
+    let mut send_to_background = async |terminal: &mut Terminal, text: &str| {
+        e2e::until("the editor has the terminal", async || !terminal.is_plain()).await;
+        terminal.keys("\x1a");
+        stops += 1;
+        let has_stopped = async || terminal.shown().matches("Stopped").count() == stops;
+        e2e::until("the job stops", has_stopped).await;
+        terminal.keys("bg\n");
+        other.say(text);
+        terminal.shows(text).await;
+    };
+    terminal.shows("joined").await;
+    terminal.keys("half");
+    terminal.shows("half").await;
+    send_to_background(&mut terminal, "heard in the background").await;
+    let before = terminal.shown().len();
+    terminal.keys("fg\n");
+    let is_back = async || terminal.shown()[before..].contains("> half");
+    e2e::until("the line is back", is_back).await;
+    terminal.keys(" a line\r");
+    other
+        .event(json!({"event": "message", "data": "half a line"}))
+        .await;
+    terminal.keys("unsent");
+    terminal.shows("unsent").await;
+    send_to_background(&mut terminal, "heard once more").await;
+    // The shell ends with the status of the peer, which is not zero if it was stopped on its way out.
+    terminal.keys("kill %1; wait %1; exit\n");
+    assert!(terminal.ended().await.success());
+}
+
 /// A closed terminal ends the input, and then the shell and the kernel each send HUP.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hangup_does_not_cut_the_goodbye_short() {

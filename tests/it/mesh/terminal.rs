@@ -119,7 +119,7 @@ impl Terminal {
         kill_process(Pid::from_child(&self.child), Signal::HUP).unwrap();
     }
 
-    fn is_plain(&self) -> bool {
+    pub(super) fn is_plain(&self) -> bool {
         is_plain(&self.keyboard)
     }
 
