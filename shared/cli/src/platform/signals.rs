@@ -1,6 +1,7 @@
 //! Signals, and the console events that Windows has instead. All functions need a tokio runtime.
 
 use std::future::poll_fn;
+use std::io::IsTerminal as _;
 use std::task::{Context, Poll};
 use std::{fmt, io};
 
@@ -37,7 +38,9 @@ impl Signals {
     /// Those of the system.
     pub fn stop_or_hangup() -> io::Result<Self> {
         let mut signals = Self::stop()?;
-        if !ignores_hangups() {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let has_terminal = io::stdout().is_terminal() || io::stderr().is_terminal();
+        if !may_ignore_hangups(&status, has_terminal) {
             signals.hangups = system::hangup()?;
         }
         Ok(signals)
@@ -83,13 +86,13 @@ pub fn ignore_others() -> io::Result<()> {
     system::others().map(drop)
 }
 
-/// Whether the parent has set HUP to be ignored. Only Linux tells that without unsafe code.
-fn ignores_hangups() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+/// Whether the parent may have set HUP to be ignored, which a handler would undo. Only Linux tells that without unsafe
+/// code, in the process's `status`. Elsewhere it is possible whenever no output is a terminal, because `nohup` redirects both.
+fn may_ignore_hangups(status: &str, has_terminal: bool) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     // HUP is the lowest bit.
     let lowest = mask.and_then(|mask| mask.chars().last()?.to_digit(16));
-    lowest.is_some_and(|digit| digit & 1 == 1)
+    lowest.map_or(!has_terminal, |digit| digit & 1 == 1)
 }
 
 #[cfg(unix)]
@@ -143,5 +146,18 @@ mod system {
 
     pub(super) fn others() -> io::Result<Vec<Source>> {
         Ok(Vec::new())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nohup_is_respected_on_a_system_without_proc() {
+        assert!(may_ignore_hangups("", false));
+        assert!(!may_ignore_hangups("", true));
+        assert!(may_ignore_hangups("SigIgn:\t0000000000001001\n", true));
+        assert!(!may_ignore_hangups("SigIgn:\t0000000000001000\n", false));
     }
 }
