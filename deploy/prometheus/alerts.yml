@@ -177,6 +177,12 @@ groups:
         annotations:
           summary: "The Redis of {{ $labels.instance }} refuses to store counts; is its memory full?"
 
+      - alert: EasypeersClusterEvicts
+        expr: increase(easypeers_tracker_cluster_evictions_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The Redis of {{ $labels.instance }} evicts keys, so the nodes miss each other's peers"
+
       - alert: EasypeersRestarts
         expr: changes(process_start_time_seconds{job=~"easypeers-.*"}[1h]) > 3
         labels: { severity: warning }

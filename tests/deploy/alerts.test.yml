@@ -205,6 +205,8 @@ tests:
         values: 0x30
       - series: easypeers_tracker_cluster_errors_total{instance="t:1", operation="write"}
         values: 0+60x30
+      - series: easypeers_tracker_cluster_evictions_total{instance="t:1"}
+        values: 0x9 3x20
       # Alone, which is no fault.
       - series: easypeers_tracker_cluster_configured{instance="t:2"}
         values: 0x30
@@ -243,6 +245,11 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: "t:1" }
             exp_annotations: { summary: "The Redis of t:1 refuses to store counts; is its memory full?" }
+      - alertname: EasypeersClusterEvicts
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: "t:1" }
+            exp_annotations: { summary: "The Redis of t:1 evicts keys, so the nodes miss each other's peers" }
       - alertname: EasypeersRestarts
         eval_time: 20m
         exp_alerts:

@@ -4,7 +4,10 @@ use e2e::{Announce, Client, hash, peer, until};
 use easypeers_proto::tracker::starting;
 use rustix::process::Signal;
 
-use super::redis::{Redis, are_together};
+use super::faults::counts_become;
+use super::readiness::strict_becomes;
+use super::redis::{Redis, are_together, joined, swarm_key};
+use crate::binary::process::Tracker;
 
 fn announce(swarm: u32, number: u32) -> Announce {
     Announce::new(hash(swarm), peer(number))
@@ -60,4 +63,101 @@ async fn a_node_whose_redis_hangs_responds_and_warns_only_clients_that_ask() {
         "{response}"
     );
     until("the node serves by itself", is_sure).await;
+}
+
+/// Two nodes that have been together for long enough to be sure of their counts.
+async fn settled_nodes(redis: &Redis) -> [Tracker; 2] {
+    let nodes = [redis.node(&[]), redis.node(&[])];
+    are_together(&[&nodes[0], &nodes[1]]).await;
+    for node in &nodes {
+        becomes_sure(node).await;
+    }
+    nodes
+}
+
+async fn becomes_sure(node: &Tracker) {
+    let is_sure = || async { !is_in_doubt(&mut node.client().await, 99).await };
+    until("the node is sure of its counts", is_sure).await;
+    strict_becomes(node, 200, "ready\n").await;
+}
+
+/// A newcomer to a room of one must be told of that member, or that the count is in doubt.
+async fn is_not_told_that_it_is_alone(node: &Tracker, swarm: u32) -> Client {
+    let (mut newcomer, mut text) = (node.client().await, announce(swarm, 2).text());
+    starting::ask(&mut text);
+    newcomer.send(text).await;
+    let response = newcomer.next_text().await;
+    assert!(
+        response.contains("\"incomplete\":2") || starting::read(&response).is_some(),
+        "{response}"
+    );
+    newcomer
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_redis_that_refuses_writes_makes_no_room_look_empty() {
+    needs::program!("redis-server");
+    let redis = Redis::start(&[]);
+    let [a, b] = settled_nodes(&redis).await;
+    redis.ask(&["CONFIG", "SET", "maxmemory", "1"]);
+    let _member = joined(&a, hash(1), 1).await;
+    // The second node has had no write refused yet, and the first has not tried again.
+    redis.ask(&["CONFIG", "SET", "maxmemory", "0"]);
+    let _newcomer = is_not_told_that_it_is_alone(&b, 1).await;
+
+    redis.ask(&["CONFIG", "SET", "maxmemory", "1"]);
+    let _member = joined(&a, hash(2), 1).await;
+    let _newcomer = is_not_told_that_it_is_alone(&b, 2).await;
+    for node in [&a, &b] {
+        node.wait_for_log(
+            "is out of memory, so the nodes miss each other's peers; raise its maxmemory",
+        );
+        strict_becomes(node, 503, "cluster incomplete\n").await;
+        assert_eq!(node.get("/readyz").await.status, 200);
+    }
+    redis.ask(&["CONFIG", "SET", "maxmemory", "0"]);
+    becomes_sure(&b).await;
+    counts_become(&b, 2, (0, 2)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_redis_that_forbids_writes_and_hides_its_totals_makes_no_room_look_empty() {
+    needs::program!("redis-server");
+    let redis = Redis::start(&["--rename-command", "INFO", ""]);
+    let [a, b] = settled_nodes(&redis).await;
+    b.wait_for_log("refuses INFO");
+    redis.ask(&["ACL", "SETUSER", "default", "-hset"]);
+    let _member = joined(&a, hash(1), 1).await;
+    let _newcomer = is_not_told_that_it_is_alone(&b, 1).await;
+    b.wait_for_log("check its ACL");
+    strict_becomes(&b, 503, "cluster incomplete\n").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_redis_that_evicts_makes_no_room_look_empty_and_is_filled_again() {
+    needs::program!("redis-server");
+    let redis = Redis::start(&[
+        "--maxmemory-policy",
+        "volatile-ttl",
+        "--maxmemory",
+        "5mb",
+        "--maxmemory-samples",
+        "64",
+    ]);
+    let [a, b] = settled_nodes(&redis).await;
+    a.wait_for_log("with `maxmemory-policy volatile-ttl`");
+    let _member = joined(&a, hash(1), 1).await;
+    // The swarm's key becomes the largest and the first to expire, so it is the only one that is evicted. The nodes would
+    // notice the loss of their own statuses anyway.
+    let grow = "redis.call('HSET', KEYS[1], 'ballast', string.rep('x', 6e6)); redis.call('PEXPIRE', KEYS[1], 2000)
+                return redis.call('HLEN', KEYS[1])";
+    let key = swarm_key(hash(1));
+    assert_eq!(redis.ask(&[b"EVAL", grow.as_bytes(), b"1", &key]), ":2\r\n");
+    let _newcomer = is_not_told_that_it_is_alone(&b, 1).await;
+    strict_becomes(&b, 503, "cluster incomplete\n").await;
+    b.wait_for_log("raise its maxmemory, and set `maxmemory-policy noeviction`");
+    assert!(b.metric("cluster_evictions_total").await >= 1.0);
+    counts_become(&b, 1, (0, 2)).await;
+    becomes_sure(&b).await;
+    assert!(!a.stderr().contains("has forgotten this node"));
 }

@@ -13,7 +13,7 @@ async fn user_and_password_are_used_and_never_logged() {
     needs::program!("redis-server");
     let port = free_port().to_string();
     // What docs/operations.md says that an ACL needs.
-    let commands = "select hset hdel hgetall pexpire set getrange del sadd srem srandmember memory time publish subscribe";
+    let commands = "select hset hdel hgetall pexpire set getrange del sadd srem srandmember memory info time publish subscribe";
     let allowed: Vec<_> = commands.split(' ').map(|name| format!("+{name}")).collect();
     let mut options = vec![
         "--port", &port, "--user", "default", "off", "--user", "tracker", "on", ">geheim", "~ep:*",

@@ -23,7 +23,7 @@ async fn scrape(tracker: &Tracker, swarm: u32) -> (u32, u32) {
     (complete, incomplete)
 }
 
-async fn counts_become(tracker: &Tracker, swarm: u32, counts: (u32, u32)) {
+pub(super) async fn counts_become(tracker: &Tracker, swarm: u32, counts: (u32, u32)) {
     let what = format!("swarm {swarm} has {counts:?}");
     until(&what, || async { scrape(tracker, swarm).await == counts }).await;
 }

@@ -9,7 +9,7 @@ use super::redis::{Redis, are_together, metric_becomes, node_at};
 use crate::binary::process::{Tracker, command};
 use crate::hosts::namespace::Host;
 
-async fn strict_becomes(tracker: &Tracker, status: u16, body: &str) {
+pub(super) async fn strict_becomes(tracker: &Tracker, status: u16, body: &str) {
     until(&format!("/readyz?strict says {body:?}"), || async {
         let answer = tracker.get("/readyz?strict").await;
         (answer.status, &*answer.body) == (status, body)

@@ -45,10 +45,28 @@ pub(crate) struct Exchanged {
     pub(crate) views: Vec<Option<Entries>>,
     /// Entries that are none of ours.
     pub(crate) foreign: usize,
+    pub(crate) losses: Losses,
+}
+
+/// Signs that the directory lacks entries, although the engine answers.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Losses {
+    /// What the engine said when it refused a write of ours.
+    pub(crate) refusal: Option<String>,
+    /// Nothing if the engine was not asked, or does not tell.
+    pub(crate) totals: Option<LossTotals>,
+}
+
+/// What the engine has done to all of its clients since it started.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LossTotals {
+    pub(crate) evicted_keys: u64,
+    /// Commands that it refused for lack of memory.
+    pub(crate) refused_commands: u64,
 }
 
 /// What came of a heartbeat.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Heartbeat {
     /// The engine still remembered the one before.
     pub(crate) lease_was_valid: bool,
@@ -56,6 +74,7 @@ pub(crate) struct Heartbeat {
     pub(crate) stored: bool,
     /// The directory's clock.
     pub(crate) now_s: u64,
+    pub(crate) losses: Losses,
 }
 
 /// What the nodes share for the WebSocket fallback.

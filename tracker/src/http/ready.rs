@@ -1,7 +1,8 @@
 //! `/readyz` tells a load balancer whether to send new clients to this tracker.
 //!
 //! A node without its Redis is still ready, because it is better than no node. `/readyz?strict` fails
-//! in that case too. It is for balancers that fall back to the other nodes when none passes.
+//! in that case too, and while the Redis refuses writes or evicts keys. It is for balancers that
+//! fall back to the other nodes when none passes.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,6 +27,12 @@ pub(super) async fn readyz(
         "full\n"
     } else if cut_off.is_some_and(|node| is_strict || node.required) {
         "cluster away\n"
+    } else if is_strict
+        && state
+            .node()
+            .is_some_and(|node| node.is_directory_incomplete())
+    {
+        "cluster incomplete\n"
     } else if is_strict && state.store.get().is_some_and(|store| !store.is_answering()) {
         "store away\n"
     } else {

@@ -13,7 +13,7 @@ use easypeers_proto::cluster::{Counts, NodeId, NodeStatus};
 use crate::clock::Clock;
 use crate::cluster::model::{
     Deliver, Engine, Exchanged, FallbackView, Heartbeat, LOG_PAGE_ENTRIES, Later, LogEntry, LogId,
-    LogPage, Relay, Write,
+    LogPage, Losses, Relay, Write,
 };
 
 /// Buses by name, as long as somebody uses them.
@@ -96,6 +96,7 @@ impl Relay for Connected {
             lease_was_valid: before.is_some_and(|(_, until)| until > now_ms),
             stored: true,
             now_s: now_ms / 1000,
+            losses: Losses::default(),
         })))
     }
 

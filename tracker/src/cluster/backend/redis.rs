@@ -14,6 +14,7 @@
 //! Two connections: one for commands, which never waits for what comes in, and one that listens.
 
 pub(crate) mod endpoint;
+mod info;
 mod removals;
 mod tls_files;
 
@@ -37,7 +38,7 @@ use crate::cluster::backend::redis::endpoint::{
 };
 use crate::cluster::model::{
     Deliver, Engine, Entries, Exchanged, FallbackView, Heartbeat, Later, LogEntry, LogId, LogPage,
-    MAX_NODES, Relay, RelayError, Write,
+    Losses, MAX_NODES, Relay, RelayError, Write,
 };
 use crate::settings::cluster_address::ClusterAddressError;
 
@@ -83,6 +84,7 @@ impl Engine for Redis {
             let listening = connecting(&client, client.get_async_pubsub()).await?;
             let (mut sink, mut frames) = listening.split();
             bounded("subscribing", sink.subscribe(channel(node))).await?;
+            let has_info = info::check_policy(commands.clone()).await?;
             let lost = CancellationToken::new();
             let reader = tokio::spawn({
                 let lost = lost.clone();
@@ -99,6 +101,7 @@ impl Engine for Redis {
                 lost,
                 reader,
                 measures: AtomicBool::new(true),
+                has_info,
                 _sink: sink,
             });
             Ok(relay)
@@ -127,6 +130,8 @@ struct Connected {
     reader: JoinHandle<()>,
     /// False once the server has refused `MEMORY USAGE`, which some hosted ones lack.
     measures: AtomicBool,
+    /// False if the server refuses `INFO`.
+    has_info: bool,
     /// Keeps the subscription.
     _sink: PubSubSink,
 }
@@ -214,8 +219,11 @@ impl Relay for Connected {
                 .arg("ep:nodes")
                 .arg(self.node.to_string());
             pipeline.cmd("TIME");
+            if self.has_info {
+                info::ask_for_totals(&mut pipeline);
+            }
             let answers = self.ask(&mut pipeline).await?;
-            let [prolonged, set, _, time] = &answers[..] else {
+            let [prolonged, set, listed, time, totals @ ..] = &answers[..] else {
                 return Err(RelayError("an answer is missing".into()));
             };
             if let Err(error) = set
@@ -233,6 +241,14 @@ impl Relay for Connected {
                 lease_was_valid,
                 stored: lease_was_valid || set.is_ok(),
                 now_s,
+                losses: Losses {
+                    refusal: set
+                        .as_ref()
+                        .and(listed.as_ref())
+                        .err()
+                        .map(ToString::to_string),
+                    totals: info::totals(totals),
+                },
             })
         })
     }
@@ -296,9 +312,11 @@ impl Relay for Connected {
                 for (place, answer) in answers.chunks(2).enumerate() {
                     match &answer[0] {
                         Err(error) if is_copy(error) => return Err(RelayError(error.to_string())),
-                        Err(_) => exchanged
-                            .refused
-                            .push(chunk * MAX_PIPELINE_COMMANDS + place),
+                        Err(error) => {
+                            let refusal = &mut exchanged.losses.refusal;
+                            refusal.get_or_insert_with(|| error.to_string());
+                            (exchanged.refused).push(chunk * MAX_PIPELINE_COMMANDS + place);
+                        }
                         Ok(_) => {}
                     }
                 }
@@ -311,6 +329,10 @@ impl Relay for Connected {
                 for (key, _) in keys.iter().zip(&are_small).filter(|(_, small)| **small) {
                     pipeline.cmd("HGETALL").arg(key);
                 }
+                // After the reads, so that the totals include whatever those have missed.
+                if self.has_info {
+                    info::ask_for_totals(&mut pipeline);
+                }
                 let mut answers = self.ask(&mut pipeline).await?.into_iter();
                 for is_small in are_small {
                     let answer = if is_small { answers.next() } else { None };
@@ -320,6 +342,7 @@ impl Relay for Connected {
                     exchanged.foreign += usize::from(view.is_none());
                     exchanged.views.push(view);
                 }
+                exchanged.losses.totals = info::totals(answers.as_slice());
             }
             Ok(exchanged)
         })

@@ -6,6 +6,7 @@
 pub(crate) mod dirty;
 pub(crate) mod held_responses;
 pub(crate) mod inbox;
+mod losses;
 pub(crate) mod nodes;
 pub(crate) mod others;
 pub(crate) mod outgoing;
@@ -31,6 +32,7 @@ use crate::cluster::model::Write;
 use crate::cluster::state::dirty::{Dirty, Written};
 use crate::cluster::state::held_responses::{HeldResponses, Response};
 use crate::cluster::state::inbox::Inbox;
+use crate::cluster::state::losses::LossWatch;
 use crate::cluster::state::nodes::Nodes;
 use crate::cluster::state::others::{Others, ViewFreshness};
 use crate::cluster::state::outgoing::Outgoing;
@@ -71,6 +73,7 @@ pub(crate) struct Node {
     pub(crate) away_since_ms: AtomicU64,
     /// The last call of [`doubt_counts`](Self::doubt_counts).
     pub(crate) doubted_ms: AtomicU64,
+    losses: Mutex<LossWatch>,
     clock: Clock,
     /// Seconds that the directory's clock is ahead of ours.
     pub(crate) ahead_s: AtomicI64,
@@ -125,6 +128,7 @@ impl Node {
             is_avoided: AtomicBool::new(false),
             away_since_ms: AtomicU64::new(0),
             doubted_ms: AtomicU64::new(0),
+            losses: Mutex::default(),
             clock,
             ahead_s: AtomicI64::new(0),
             pong: AtomicU64::new(0),

@@ -185,6 +185,9 @@ async fn flush_once(
     relay: &dyn Relay,
 ) -> Result<usize, RelayError> {
     let now_ms = state.clock.now_ms();
+    if node.must_restore(node.dirty.len() >= MAX_ENTRIES_PER_FLUSH) {
+        node.write_all_again(&state.swarms);
+    }
     {
         // Quiet entries stay by being written again at half their time.
         let mut written = lock(&node.written);
@@ -211,6 +214,7 @@ async fn flush_once(
         let timer = node.metrics.flush_duration.start_timer();
         match relay.exchange(&writes, &[], node.keep()).await {
             Ok(exchanged) => {
+                node.note_losses(&exchanged.losses);
                 node.note_written(state, &writes, &exchanged.refused);
                 refused = exchanged.refused.len();
             }
@@ -307,14 +311,19 @@ async fn read_once(
         .collect();
     let reading = async {
         let exchanged = relay.exchange(&writes, &hashes, node.keep()).await?;
+        node.note_losses(&exchanged.losses);
         node.note_written(&state, &writes, &exchanged.refused);
         node.metrics
             .frames_dropped
             .add(FrameDropped::Foreign, exchanged.foreign);
         let mut strangers = false;
         for (info_hash, view) in hashes.iter().zip(&exchanged.views) {
-            if let Some(entries) = view {
-                strangers |= node.note_read(*info_hash, entries, state.clock.now_ms());
+            match view {
+                Some(entries) => {
+                    strangers |= node.note_read(*info_hash, entries, state.clock.now_ms());
+                }
+                // The engine has refused this read.
+                None => node.doubt_counts(),
             }
         }
         if strangers {

@@ -100,7 +100,8 @@ impl Heartbeats {
         let ours_s = self.state.clock.now_ms() / 1000;
         node.ahead_s
             .store(heartbeat.now_s as i64 - ours_s as i64, Ordering::Relaxed);
-        if !heartbeat.stored {
+        node.note_losses(&heartbeat.losses);
+        if heartbeat.losses.refusal.is_some() {
             node.metrics.errors.inc(Operation::Write);
         }
         let was_forgotten = !heartbeat.lease_was_valid && self.count > 1;

@@ -136,6 +136,7 @@ async fn serve(
 ) -> Option<RelayError> {
     // The directory's clock and the other nodes first: what is written and read needs both.
     node.pong.store(0, Ordering::Relaxed);
+    node.forget_loss_totals();
     let mut heartbeats = Heartbeats::new(state, node, relay);
     if let Err(error) = heartbeats.send().await {
         node.metrics.errors.inc(Operation::Heartbeat);

@@ -66,6 +66,7 @@ pub(crate) struct ClusterMetrics {
     pub(crate) nodes: IntGauge,
     pub(crate) connects: Counters<Connect>,
     pub(crate) errors: Counters<Operation>,
+    pub(crate) evictions: IntCounter,
     pub(crate) frames_received: Counters<Kind>,
     pub(crate) frames_sent: Counters<Kind>,
     pub(crate) frames_dropped: Counters<FrameDropped>,
@@ -100,6 +101,10 @@ impl ClusterMetrics {
                 "cluster_errors_total",
                 "operation",
                 "What the engine refused, or did not do in time.",
+            ),
+            evictions: b.counter(
+                "cluster_evictions_total",
+                "Keys that the engine has evicted while this node was connected.",
             ),
             frames_received: b.counters(
                 "cluster_frames_received_total",
