@@ -4,13 +4,17 @@
 #   docker compose -f deploy/compose.yaml --profile tls up -d    Caddy with a certificate for EASYPEERS_DOMAIN. Once that
 #                                                                variable is set, only this host can reach port 3000
 #   ... --profile peer       a native peer that keeps the topic EASYPEERS_TOPIC alive
-#   ... --profile turn       coturn; needs deploy/coturn/secret (openssl rand -hex 32 > deploy/coturn/secret),
-#                            and TURN_EXTERNAL_IP=PUBLIC/PRIVATE if the host's public address is mapped to a private one
+#   ... --profile turn       coturn; needs a secret that the containers' users can read:
+#                                openssl rand -hex 32 >deploy/coturn/secret && chmod 644 deploy/coturn/secret
+#                            It also needs TURN_EXTERNAL_IP=PUBLIC/PRIVATE if the host's public address is mapped to a private one
 #   ... --profile cluster    two more trackers as one, behind a proxy on :3002, over Redis. To keep documents, they
 #                            need the URL of a Redis that saves to disk in EASYPEERS_STORE
 #
 # Put the tracker's settings in deploy/.env, such as EASYPEERS_TOKEN_SECRET=... docs/reference.md lists them, and
 # docs/hosting.md is the guide. This file needs Compose 2.24 or newer.
+#
+# The configuration of Prometheus, Grafana, Caddy and coturn is copied into their images, so add --build after you change it.
+# A mounted file would keep its owner and mode, and with a strict umask the service could not read it.
 
 name: easypeers
 
@@ -62,27 +66,22 @@ services:
 
   prometheus:
     <<: *hardened
-    image: prom/prometheus:v2.53.0
+    build: prometheus
     mem_limit: 1g
-    volumes:
-      - ./prometheus:/etc/prometheus:ro
-      - prometheus:/prometheus
+    volumes: ["prometheus:/prometheus"]
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:
     <<: *hardened
-    image: grafana/grafana:11.1.0
+    build: grafana
     mem_limit: 512m
     environment:
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_PASSWORD:-change-me}
-      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /var/lib/grafana/dashboards/easypeers.json
-    volumes:
-      - ./grafana/provisioning:/etc/grafana/provisioning:ro
-      - ./grafana/dashboards:/var/lib/grafana/dashboards:ro
-      - grafana:/var/lib/grafana
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/easypeers.json
+    volumes: ["grafana:/var/lib/grafana"]
     ports: ["127.0.0.1:3001:3000"]
     depends_on: [prometheus]
 
@@ -113,7 +112,7 @@ services:
   coturn:
     <<: *hardened
     profiles: [turn]
-    image: coturn/coturn:4.18.0
+    build: coturn
     # The program's file has this capability, so it does not start without it.
     cap_add: [NET_BIND_SERVICE]
     mem_limit: 512m
@@ -125,9 +124,6 @@ services:
       TURN_EXTERNAL_IP: ${TURN_EXTERNAL_IP:-}
     secrets: [turn]
     tmpfs: [/tmp, /var/lib/coturn]
-    volumes:
-      - ./coturn/start.sh:/etc/coturn/start.sh:ro
-      - ./coturn/turnserver.conf:/etc/coturn/turnserver.conf:ro
 
   # A second tracker, on :3003, that names coturn in /ice.json.
   tracker-turn:
@@ -144,7 +140,7 @@ services:
   caddy:
     <<: *hardened
     profiles: [tls]
-    image: caddy:2.11.2-alpine
+    build: caddy
     cap_add: [NET_BIND_SERVICE]
     # Caddy needs about 85 KiB for each WebSocket, and refuses those beyond the maximum. Raise both limits together.
     mem_limit: ${CADDY_MEMORY:-1g}
@@ -152,9 +148,7 @@ services:
       CADDY_MAX_SOCKETS: ${CADDY_MAX_SOCKETS:-8000}
       EASYPEERS_DOMAIN: ${EASYPEERS_DOMAIN:-localhost}
       EASYPEERS_UPSTREAM: tracker:3000
-    volumes:
-      - ./caddy/Caddyfile:/etc/caddy/Caddyfile:ro
-      - caddy:/data
+    volumes: ["caddy:/data"]
     tmpfs: [/config]
     ports: ["80:80", "443:443"]
     networks: { front: { ipv4_address: 172.30.99.2 } }
@@ -187,7 +181,7 @@ services:
   balancer:
     <<: *hardened
     profiles: [cluster]
-    image: caddy:2.11.2-alpine
+    build: caddy
     cap_add: [NET_BIND_SERVICE]
     # The maximum is for each of the two nodes.
     mem_limit: ${CADDY_MEMORY:-2g}
@@ -195,7 +189,6 @@ services:
       CADDY_MAX_SOCKETS: ${CADDY_MAX_SOCKETS:-8000}
       EASYPEERS_DOMAIN: http://
       EASYPEERS_UPSTREAM: tracker-1:3000 tracker-2:3000
-    volumes: ["./caddy/Caddyfile:/etc/caddy/Caddyfile:ro"]
     tmpfs: [/config, /data]
     ports: ["3002:80"]
     networks: { front: { ipv4_address: 172.30.99.3 } }

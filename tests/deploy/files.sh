@@ -18,8 +18,8 @@ PATH=$PWD/$tools/python/bin:$PATH
 check() { echo "-- $1"; }
 
 check 'Dockerfile'
-hadolint deploy/Dockerfile
-if grep -nE '^# *syntax|--mount|--link|--chmod|--start-interval=|<<|[$]BUILDPLATFORM' deploy/Dockerfile; then
+hadolint deploy/Dockerfile deploy/*/Dockerfile
+if grep -nE '^# *syntax|--mount|--link|--chmod|--start-interval=|<<|[$]BUILDPLATFORM' deploy/Dockerfile deploy/*/Dockerfile; then
   echo "Docker's older builder does not know this" && exit 1
 fi
 # The image compiles its dependencies from the skeleton, so that must choose the same crates and features.

@@ -3,4 +3,4 @@ providers:
   - name: easypeers
     type: file
     disableDeletion: true
-    options: { path: /var/lib/grafana/dashboards }
+    options: { path: /etc/grafana/dashboards }
