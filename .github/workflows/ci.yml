@@ -1,5 +1,5 @@
 # The same as on any machine: `bash tests/run.sh --ci`, and once a week with `--full`. On Windows and macOS, the README's first commands.
-# Two more jobs run real containers and the oldest supported Rust, which tests/run.sh does not.
+# Two more jobs run real containers and the oldest supported Rust, which tests/run.sh does not. Once a week, another looks for advisories.
 name: CI
 on:
   push:
@@ -86,6 +86,25 @@ jobs:
           grep -F "$RUSTUP_TOOLCHAIN" docs/install.md
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
           cargo build --release --locked --manifest-path "$FOLDER/Cargo.toml"
+
+  # A new advisory has nothing to do with the change that happens to come next, so it does not fail a push.
+  advisories:
+    name: Security advisories of dependencies
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - name: Install Rust and cargo-deny
+        run: |
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+          cargo install cargo-deny --locked --debug --version "$(sed -n 's/.*cargo-deny==//p' tests/deploy/requirements.txt)"
+      - name: Compare Cargo.lock with the RustSec database
+        run: cargo deny --locked check advisories
 
   containers:
     name: Containers
