@@ -58,6 +58,11 @@ impl Console {
         self.printer.is_some()
     }
 
+    /// Whether another thread is in the editor's printer.
+    pub(crate) fn is_printing(&self) -> bool {
+        (self.printer.as_ref()).is_some_and(|printer| printer.try_lock().is_err())
+    }
+
     /// Prints a line of the chat on standard output.
     pub(crate) fn line(&self, text: &str) -> io::Result<()> {
         self.count(|| {

@@ -4,6 +4,7 @@
 use std::io::{self, BufRead, IsTerminal};
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
+use std::time::Duration;
 
 use anyhow::Context;
 use rustyline::error::ReadlineError;
@@ -23,6 +24,12 @@ use super::{pipe, stdio};
 /// The most lines that are read ahead.
 const MAX_READ_AHEAD_LINES: usize = 16;
 
+/// The same while the editor cannot wait for the chat, see [`wait_for_chat`]. It is far more than people paste.
+const MAX_UNPACED_LINES: usize = 1 << 20;
+
+/// How often the editor checks whether the chat has taken a line.
+const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
 /// The most lines that the arrow keys bring back.
 const MAX_HISTORY_LINES: usize = 1000;
 
@@ -33,7 +40,6 @@ pub(crate) fn open(
     json: bool,
     members: Members,
 ) -> anyhow::Result<(Arc<Console>, mpsc::Receiver<Typed>)> {
-    let (sender, typed) = mpsc::channel(MAX_READ_AHEAD_LINES);
     let edits = !json
         && io::stdin().is_terminal()
         && io::stdout().is_terminal()
@@ -54,14 +60,20 @@ pub(crate) fn open(
         Ok::<_, ReadlineError>(Some(print))
     })
     .context("cannot edit lines on this terminal")?;
+    let console = Arc::new(console);
+    let shared = Arc::clone(&console);
+    let (sender, typed) = mpsc::channel(match editor {
+        Some(_) => MAX_UNPACED_LINES,
+        None => MAX_READ_AHEAD_LINES,
+    });
     std::thread::Builder::new()
         .name("input".to_owned())
         .spawn(move || match editor {
-            Some(editor) => edit_lines(editor, &sender),
+            Some(editor) => edit_lines(editor, &shared, &sender),
             None => read_lines(stdio::foreground_input(), &sender),
         })
         .context("cannot start the thread that reads standard input")?;
-    Ok((Arc::new(console), typed))
+    Ok((console, typed))
 }
 
 type LineEditor = Editor<Completion, MemHistory>;
@@ -91,7 +103,7 @@ impl ConditionalEventHandler for Suspend {
     }
 }
 
-fn edit_lines(mut editor: LineEditor, sender: &mpsc::Sender<Typed>) {
+fn edit_lines(mut editor: LineEditor, console: &Console, sender: &mpsc::Sender<Typed>) {
     let (suspend, suspended) = sync_channel(1);
     if cfg!(unix) {
         let handler = EventHandler::Conditional(Box::new(Suspend(suspend)));
@@ -118,6 +130,18 @@ fn edit_lines(mut editor: LineEditor, sender: &mpsc::Sender<Typed>) {
         if sender.blocking_send(typed).is_err() || last {
             return;
         }
+        wait_for_chat(console, sender);
+    }
+}
+
+/// Waits until the chat is ready for more lines, unless it is printing. A print that began while a line was being edited
+/// waits for the editor, so the two would wait for each other. Later prints go straight to the terminal.
+fn wait_for_chat(console: &Console, sender: &mpsc::Sender<Typed>) {
+    if console.is_printing() {
+        return;
+    }
+    while MAX_UNPACED_LINES - sender.capacity() >= MAX_READ_AHEAD_LINES && !sender.is_closed() {
+        std::thread::sleep(ROOM_CHECK_INTERVAL);
     }
 }
 

@@ -278,6 +278,20 @@ async fn members_are_listed_with_names_that_stay_text() {
     script.event(json!({"event": "leave", "peer": b})).await;
 }
 
+/// The editor reads what is typed ahead before it prints, while the chat prints before it takes the next line.
+#[tokio::test(flavor = "multi_thread")]
+async fn many_pasted_commands_do_not_freeze_the_chat() {
+    let server = TestServer::start().await;
+    let mut alone = Terminal::start(&server, "pasted");
+    alone.shows("* alone").await;
+    for round in 1..=5 {
+        alone.keys(&format!("{}/nick round{round}\r", "/who\r".repeat(300)));
+        alone
+            .shows(&format!("the others see you as \"round{round}"))
+            .await;
+    }
+}
+
 /// After `/quit` the editor still has the terminal.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_does_not_want_to_wait_for_the_last_lines_sees_them() {
