@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# The libraries as users of crates.io would get them: what each may depend on, whether its package
-# builds by itself, and whether programs for the last release still compile.
+# The libraries as users of crates.io would get them: what each may depend on, whether each feature and each
+# package builds by itself, and whether programs for the last release still compile.
 #
-#   bash tests/crates.sh [dependencies|packages|semver]
+#   bash tests/crates.sh [dependencies|features|packages|semver]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -72,6 +72,22 @@ leaves_choices_to_applications() {
   fi
 }
 
+# Checks every crate that has features without any of them, and with each one alone. Other builds combine the features of the whole
+# workspace, which hides a feature that lacks one of its dependencies.
+features() {
+  local choices crate feature status=0
+  choices=$(cargo metadata --locked --no-deps --format-version 1 | node -e '
+    for (const { name, features } of JSON.parse(require("node:fs").readFileSync(0)).packages) {
+      const names = Object.keys(features).filter(feature => feature !== "default")
+      if (names.length > 0) for (const feature of ["", ...names]) console.log(name, feature)
+    }')
+  while read -r crate feature; do
+    echo "-- $crate with ${feature:-no feature}"
+    cargo check --quiet --locked -p "$crate" --no-default-features --features "$feature" || status=1
+  done <<<"${choices:?}"
+  return "$status"
+}
+
 packages() {
   RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --all-features -p easypeers-proto -p easypeers-core -p easypeers
 
@@ -107,14 +123,15 @@ semver() {
 }
 
 case ${1:-} in
-  dependencies | packages | semver) "$1" ;;
+  dependencies | features | packages | semver) "$1" ;;
   '')
     dependencies
+    features
     packages
     semver
     ;;
   *)
-    echo 'usage: bash tests/crates.sh [dependencies|packages|semver]' >&2
+    echo 'usage: bash tests/crates.sh [dependencies|features|packages|semver]' >&2
     exit 2
     ;;
 esac

@@ -31,7 +31,7 @@ fi
 
 default_steps=(build format javascript wasm browser readme rust)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(browser-slow simulator-hostile simulator-seeds book crates semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds sweep workloads workloads-real large-room fuzz windows readme-release install static)
+full_steps=(browser-slow simulator-hostile simulator-seeds book crates features semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds sweep workloads workloads-real large-room fuzz windows macos readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator simulator-hostile)
 
@@ -64,6 +64,7 @@ declare -A about=(
   [simulator-seeds]='the median and the worst of twenty seeds, for each limit of the simulator'
   [book]='the manual as a site, and its links'
   [crates]='documentation and packages of the libraries, and their tests without the feature compat'
+  [features]='each cargo feature builds alone'
   [semver]='the public API of the three libraries has all that the last release had'
   [wasm-build]='compiles and lints the browser package'
   [slow]='100 kills of the store, and tests/browser/*.full.mjs, which need more programs'
@@ -339,6 +340,11 @@ step_crates() {
   part bash tests/crates.sh packages
   # As applications get it, without the feature `compat`, which other packages turn on.
   part cargo_test -p easypeers --lib
+}
+
+step_features() {
+  can_run all npm || return 0
+  bash tests/crates.sh features
 }
 
 step_semver() {
