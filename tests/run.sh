@@ -79,7 +79,8 @@ declare -A about=(
   [workloads-real]='the same uses with real programs, for half a minute each'
   [large-room]='40 real peers join, broadcast and write at once, and then three tenths are killed'
   [fuzz]='every fuzz target for 15 s'
-  [windows]='the programs compile for Windows'
+  [windows]='the programs for Windows under Wine, with Linux peers and a browser'
+  [macos]='the programs pass the type checker for macOS'
   [readme-release]="the README's first commands as they stand, each with its own build"
   [install]='npm install, cargo install and cargo add from git, and an application in Next.js'
   [static]='static programs in an empty root, and the files of a release'
@@ -444,8 +445,16 @@ step_fuzz() {
 }
 
 step_windows() {
-  may_be_root || { skipped 'all, because only root may install the cross compiler' && return; }
-  bash tests/windows.sh
+  may_be_root || { skipped 'all, because only root may install the cross compiler and Wine' && return; }
+  can_run all npm "${browsers[0]}" || return 0
+  node_modules tests/browser
+  build --quiet
+  bash tests/windows.sh run
+}
+
+step_macos() {
+  may_be_root || has rustup || { skipped 'all, because only root may install the sources of the standard library' && return; }
+  bash tests/macos.sh
 }
 
 step_readme-release() {
