@@ -140,7 +140,7 @@ async fn a_redis_that_evicts_makes_no_room_look_empty_and_is_filled_again() {
         "--maxmemory-policy",
         "volatile-ttl",
         "--maxmemory",
-        "5mb",
+        "4mb",
         "--maxmemory-samples",
         "64",
     ]);
@@ -149,7 +149,8 @@ async fn a_redis_that_evicts_makes_no_room_look_empty_and_is_filled_again() {
     let _member = joined(&a, hash(1), 1).await;
     // The swarm's key becomes the largest and the first to expire, so it is the only one that is evicted. The nodes would
     // notice the loss of their own statuses anyway.
-    let grow = "redis.call('HSET', KEYS[1], 'ballast', string.rep('x', 6e6)); redis.call('PEXPIRE', KEYS[1], 2000)
+    let grow = "local ballast = 'x' for _ = 1, 22 do ballast = ballast .. ballast end
+                redis.call('HSET', KEYS[1], 'ballast', ballast); redis.call('PEXPIRE', KEYS[1], 2000)
                 return redis.call('HLEN', KEYS[1])";
     let key = swarm_key(hash(1));
     assert_eq!(redis.ask(&[b"EVAL", grow.as_bytes(), b"1", &key]), ":2\r\n");
