@@ -101,6 +101,8 @@ struct Tracked {
     published: Mono,
     sent: Mono,
     reach: Reach,
+    /// The application has been told that the message was not received, so nothing waits for it any more.
+    is_reported: bool,
     /// At most one copy for each link.
     copies: Vec<SentCopy>,
 }
@@ -210,14 +212,15 @@ impl Handover {
         let wanted = self
             .waiting
             .iter()
-            .filter(move |tracked| tracked.is_plain || !only_plain);
+            .filter(move |tracked| !tracked.is_reported && (tracked.is_plain || !only_plain));
         wanted.map(|tracked| (tracked.id, self.last_progress(tracked)))
     }
 
     /// The waiting messages that some member has received: each id, whether we are the author, and the last
     /// progress.
     pub(crate) fn received(&self) -> impl Iterator<Item = (MessageId, bool, Mono)> {
-        let received = self.waiting.iter().filter(|it| it.reach >= Reach::Received);
+        let received =
+            (self.waiting.iter()).filter(|it| it.reach >= Reach::Received && !it.is_reported);
         received.map(|it| (it.id, it.reach != Reach::Orphan, self.last_progress(it)))
     }
 
@@ -227,10 +230,13 @@ impl Handover {
         self.waiting.retain(|it| it.reach < Reach::Received);
     }
 
-    /// Forgets messages that were reported to the application as not received, so that they do not fail every later
-    /// flush too. Those that have reached nobody are kept, because they may still arrive.
+    /// Notes that these messages were reported to the application as not received, so that they fail no later flush.
+    /// A small one that has reached nobody is still offered to new neighbours.
     pub(crate) fn on_reported(&mut self, ids: &[MessageId]) {
-        (self.waiting).retain(|it| it.reach == Reach::Nobody || !ids.contains(&it.id));
+        self.waiting.retain_mut(|it| {
+            it.is_reported |= ids.contains(&it.id);
+            !it.is_reported || (it.reach == Reach::Nobody && !it.is_large)
+        });
     }
 
     /// The messages, except large ones, that have no copy in flight and have not been sent along this link.
@@ -273,6 +279,7 @@ impl Handover {
             published: now,
             sent: now,
             reach,
+            is_reported: false,
             copies: links
                 .map(|link| SentCopy::new(*link, self.send_count))
                 .collect(),

@@ -159,6 +159,8 @@ pub struct Peer {
     departure: Departure,
     /// The last allowed member left the list while this peer still had a link.
     has_last_member_left: bool,
+    /// The pending calls of [`flush_silently`](Self::flush_silently).
+    silent_flushes: Vec<Call>,
     /// How much the room's size and our load lengthen timeouts. It is updated once per turn.
     stretch: Stretch,
     /// Listed members that the application does not allow.
@@ -225,6 +227,7 @@ impl Peer {
             pacer: Pacer::default(),
             departure: Departure::default(),
             has_last_member_left: false,
+            silent_flushes: Vec::new(),
             stretch: Stretch::default(),
             blocked: Vec::new(),
             is_sending: false,
@@ -462,6 +465,14 @@ impl Peer {
         self.is_sending = true;
     }
 
+    /// Like [`flush`](Self::flush), for a wait that the application has not asked for. A loss is then still reported to the
+    /// application's next flush.
+    #[doc(hidden)]
+    pub fn flush_silently(&mut self, now: Now, call: Call) {
+        self.silent_flushes.push(call);
+        self.flush(now, call);
+    }
+
     /// Continues a large broadcast with the chunks that [`Output::Cut`] requested.
     pub fn on_pieces(&mut self, now: Now, pieces: Pieces) {
         self.set_time(now);
@@ -592,7 +603,9 @@ impl Peer {
             Event::Cut(data) => self.out.push_back(Output::Cut(data)),
             Event::Answer(room::STATE_WRITES_CALL, _) => self.room.on_writes_sent(),
             Event::Answer(call, result) => {
-                if let Err(Failure::NotReceived(ids)) = &result {
+                let is_silent = self.silent_flushes.contains(&call);
+                self.silent_flushes.retain(|it| *it != call);
+                if let (Err(Failure::NotReceived(ids)), false) = (&result, is_silent) {
                     self.mesh.on_reported(ids);
                 }
                 self.out.push_back(Output::Answer(call, result));

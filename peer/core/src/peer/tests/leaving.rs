@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use crate::peer::world::{SECOND, STEP, Tracker, World};
-use crate::peer::{Answer, Failure, Peer};
+use crate::peer::{Answer, Call, Failure, Peer};
+use crate::time::Now;
 
 fn run(world: &mut World, time: Duration) {
     let end = world.now + time;
@@ -131,6 +132,35 @@ fn a_message_that_a_restarted_listener_hides_is_reported_once() {
     );
     let call = world.call(1, Peer::flush);
     assert_eq!(world.answer(1, call), Some(&Ok(Answer::Flushed)));
+}
+
+#[test]
+fn a_message_that_nobody_has_received_fails_one_flush_of_the_application() {
+    for size in [10, 20_000, 1_000_000] {
+        let mut world = room(2, 1);
+        world.sleep(0);
+        world.broadcast(1, &vec![7; size]);
+        run(&mut world, SECOND);
+        world.crash(0);
+        let flush = |world: &mut World, how: fn(&mut Peer, Now, Call)| {
+            let call = world.call(1, how);
+            run(world, 20 * SECOND);
+            match world.answer(1, call).unwrap() {
+                Err(Failure::NotReceived(ids)) => ids.len(),
+                Ok(_) => 0,
+                Err(other) => panic!("{other:?}"),
+            }
+        };
+        assert_eq!(flush(&mut world, Peer::flush_silently), 1, "{size} bytes");
+        assert_eq!(flush(&mut world, Peer::flush), 1, "{size} bytes");
+        assert_eq!(flush(&mut world, Peer::flush), 0, "{size} bytes");
+        let newcomer = world.add_member(None, false, 0);
+        run(&mut world, 5 * SECOND);
+        world.broadcast(1, b"the next line");
+        assert_eq!(flush(&mut world, Peer::flush), 0, "{size} bytes");
+        assert_eq!(world.heard(newcomer).len(), 1);
+        assert_eq!(world.close(&[1], |_| {}), [0]);
+    }
 }
 
 #[test]
