@@ -40,6 +40,9 @@ const MAX_ROUND_TRIP: Duration = Duration::from_secs(6);
 /// How long a leaving member tries to hand on the messages of authors that have left before it.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The time between two questions whether anybody is left. The member that has just said goodbye leaves its trackers within that time.
+const RECOUNT_INTERVAL: Duration = Duration::from_secs(1);
+
 #[derive(Debug, Default)]
 pub(super) struct Departure {
     /// The caller that waits until the links may be closed, and the time of our goodbye.
@@ -47,6 +50,8 @@ pub(super) struct Departure {
     /// When the last goodbye of another member arrived.
     last_goodbye: Option<Mono>,
     pub(super) deadline: Option<Mono>,
+    /// When to ask the trackers whether anybody is left.
+    pub(super) recount_at: Option<Mono>,
 }
 
 impl Peer {
@@ -83,8 +88,25 @@ impl Peer {
         self.has_last_member_left && !self.misses_members()
     }
 
+    /// Asks the trackers for fresh counts while only their last one keeps our broadcasts waiting. It may include visitors that left
+    /// before we met them.
+    fn advance_recount(&mut self) {
+        let is_in_doubt = self.has_last_member_left
+            && self.misses_members()
+            && self.mesh.awaited(false).next().is_some();
+        let (now, due) = (self.now.mono, self.departure.recount_at);
+        let is_due = due.is_some_and(|due| due <= now);
+        // Without a count, the answer to the last question is still on its way.
+        if is_in_doubt && is_due && self.room.count.others.is_some() {
+            (self.out).push_back(Output::AskTrackers { reconnects: false });
+        }
+        let next = due.filter(|_| !is_due).unwrap_or(now + RECOUNT_INTERVAL);
+        self.departure.recount_at = is_in_doubt.then_some(next);
+    }
+
     pub(super) fn advance_departure(&mut self) {
         self.update_unreliable(None);
+        self.advance_recount();
         if self.is_deserted() || (!self.is_linked() && self.is_counted_alone()) {
             self.is_sending |= self.mesh.release_received();
         }

@@ -636,6 +636,7 @@ impl Peer {
             self.departure.deadline,
             self.search.deadline(),
             self.watched.iter().filter_map(|it| it.report_at).min(),
+            self.departure.recount_at,
         ];
         deadlines.into_iter().flatten().min()
     }

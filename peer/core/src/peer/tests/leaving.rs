@@ -75,6 +75,26 @@ fn a_whole_room_sends_and_closes_quickly_and_quietly() {
 }
 
 #[test]
+fn the_last_two_members_close_quickly_although_a_visitor_was_counted_that_they_never_met() {
+    for seed in 0..5 {
+        let mut world = room(1, seed);
+        let visitor = world.add_member(None, false, 0);
+        world.sleep(visitor);
+        world.nodes[visitor].client.since = Some(world.now);
+        let writer = world.add_member(None, false, 0);
+        run(&mut world, 5 * SECOND);
+        // A real tracker is asked much less often than that of this world.
+        world.nodes[writer].client.announces_at = world.now + 120 * SECOND;
+        world.crash(visitor);
+        assert!(world.nodes[writer].peer.misses_members());
+        let began = world.now;
+        world.broadcast(writer, b"bye");
+        assert_eq!(world.close(&[0, writer], |_| {}), [0, 0]);
+        assert!(world.now < began + 3 * SECOND);
+    }
+}
+
+#[test]
 fn a_single_member_closes_in_one_round_trip() {
     for members in [1, 2, 5] {
         let mut world = room(members, 1);

@@ -60,7 +60,7 @@ pub(crate) struct Client {
     /// The tracker counts this member until then, although its connection has broken.
     counted_until: Mono,
     connects_at: Option<Mono>,
-    pub(super) announces_at: Mono,
+    pub(crate) announces_at: Mono,
 }
 
 impl World {
