@@ -3,7 +3,7 @@
 //! In JSON an id is a *binary string*: 20 code points U+0000..=U+00FF, one per byte (the "latin1"
 //! form of bittorrent-tracker). Between its quotes it takes 20 to 120 bytes of JSON text. Ids
 //! are opaque: some clients put ASCII text there. For people, ids are written as 40 hex digits ([`Display`](fmt::Display),
-//! [`FromStr`]).
+//! [`FromStr`]). Serde writes the binary string, which released peers expect, and reads both forms.
 
 use std::fmt;
 use std::str::FromStr;
@@ -128,10 +128,12 @@ macro_rules! id_type {
                 impl de::Visitor<'_> for Binary {
                     type Value = $name;
                     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                        f.write_str("a binary string of 20 characters")
+                        f.write_str("40 hexadecimal digits, or a binary string of 20 characters")
                     }
                     fn visit_str<E: de::Error>(self, text: &str) -> Result<$name, E> {
-                        $name::from_binary(text).map_err(E::custom)
+                        // Twenty characters can also take 40 bytes, but then they are no hexadecimal digits.
+                        let id = text.parse().or_else(|_| $name::from_binary(text));
+                        id.map_err(|_| E::invalid_value(de::Unexpected::Str(text), &self))
                     }
                 }
                 deserializer.deserialize_str(Binary)
@@ -286,6 +288,23 @@ mod tests {
         assert_eq!(
             InfoHash::from_json(r#""\u0100aaaaaaaaaaaaaaaaaaa""#),
             Err(IdError::NotBinary)
+        );
+    }
+
+    #[test]
+    fn serde_reads_both_forms_and_writes_the_binary_one() {
+        let (id, binary) = (PeerId::new([0xab; 20]), "\u{ab}".repeat(20));
+        for text in [&binary, &"ab".repeat(20), &"AB".repeat(20)] {
+            assert_eq!(
+                serde_json::from_value::<PeerId>(text.as_str().into()).unwrap(),
+                id
+            );
+        }
+        assert_eq!(serde_json::to_value(id).unwrap(), binary);
+        let error = serde_json::from_str::<PeerId>("\"abab\"").unwrap_err();
+        assert!(
+            error.to_string().contains("40 hexadecimal digits"),
+            "{error}"
         );
     }
 
