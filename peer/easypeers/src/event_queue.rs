@@ -2,7 +2,7 @@
 //!
 //! A stream that is not read loses its oldest events, and is told how many. Direct messages are not among them: their
 //! senders wait, see [`EventSender::unread`]. Only a stream that nobody reads any more, while another one is read, loses
-//! direct messages too. Direct messages that arrive before their first stream wait for it, see [`Backlog`].
+//! direct messages too. Messages that arrive before their first stream wait for it, see [`Backlog`].
 
 mod backlog;
 
@@ -194,8 +194,8 @@ impl EventSender {
             lock(&stream.queue).push(event.clone());
             stream.changed.notify_one();
         }
-        if weigh(&event).1 {
-            lock(&self.0.backlog).keep(event);
+        if matches!(event, Event::Message(_) | Event::Channel(_)) {
+            lock(&self.0.backlog).keep(&self.0.clock, event);
         }
     }
 
@@ -243,7 +243,11 @@ impl WeakEventSender {
         match self.0.upgrade() {
             Some(streams) => {
                 let mut all = lock(&streams.all);
-                lock(&streams.backlog).hand_over(&stream.wanted, &mut lock(&stream.queue));
+                lock(&streams.backlog).hand_over(
+                    streams.clock.now(),
+                    &stream.wanted,
+                    &mut lock(&stream.queue),
+                );
                 all.push(Arc::clone(&stream));
             }
             None => lock(&stream.queue).is_closed = true,
@@ -368,6 +372,25 @@ mod tests {
         assert_eq!(first.recv().await, Some(Event::Lagged(3)));
         for number in 3..count {
             assert_eq!(first.recv().await, Some(message(number, &data, true)));
+        }
+        assert_eq!((first.recv().await, second.recv().await), (None, None));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn broadcasts_wait_ten_seconds_for_the_first_stream() {
+        let (events, data) = (EventSender::new(), Arc::from([1]));
+        let sent = [true, false, false, true, false].into_iter().zip(0..);
+        let sent: Vec<_> = sent
+            .map(|(direct, number)| message(number, &data, direct))
+            .collect();
+        for event in &sent {
+            events.send(event.clone());
+            tokio::time::advance(Duration::from_secs(3)).await;
+        }
+        let [mut first, mut second] = [(); 2].map(|()| events.downgrade().subscribe());
+        drop(events);
+        for at in [0, 2, 3, 4] {
+            assert_eq!(first.recv().await.as_ref(), Some(&sent[at]));
         }
         assert_eq!((first.recv().await, second.recv().await), (None, None));
     }

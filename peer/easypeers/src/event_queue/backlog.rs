@@ -1,39 +1,97 @@
-//! Direct messages that arrive before the first stream that wants them. Their senders have the receipt `delivered` already.
+//! Messages that arrive before the first stream that wants them. `peer/js/backlog.js` does the same for listeners.
 //!
-//! They slow no sender down, because an application may never open that stream. Beyond the limits the oldest are dropped.
+//! A direct message waits until the limits push it out, because its sender has the receipt `delivered` already. A broadcast waits for
+//! [`BROADCAST_WAIT`]. Neither slows its sender down, because an application may never open that stream.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use super::{EVENT_QUEUE, Queue, Wanted, weigh};
 use crate::model::{Event, MAX_MESSAGE};
+use crate::rt::Clock;
 
-/// Bytes that wait, in at most [`EVENT_QUEUE`] events.
+/// Bytes of direct messages that wait, in at most [`EVENT_QUEUE`] events. As many broadcasts wait.
 const MAX_BACKLOG_BYTES: usize = 2 * MAX_MESSAGE;
+
+/// A stream that is opened later than this wants what happens from then on.
+const BROADCAST_WAIT: Duration = Duration::from_secs(10);
 
 /// Channels whose losses are counted. Members choose the names.
 const MAX_COUNTED_CHANNELS: usize = 256;
 
+#[derive(Debug)]
+struct Entry {
+    /// Its place among direct messages and broadcasts together.
+    number: u64,
+    arrived: Duration,
+    event: Event,
+}
+
+/// Messages of one sort, oldest first.
+#[derive(Debug, Default)]
+struct Waiting {
+    entries: VecDeque<Entry>,
+    bytes: usize,
+}
+
+impl Waiting {
+    /// Takes the oldest message if the limits are exceeded, or if it arrived before `since`.
+    fn pop_excess(&mut self, since: Duration) -> Option<Event> {
+        let is_full = self.entries.len() > EVENT_QUEUE || self.bytes > MAX_BACKLOG_BYTES;
+        if !is_full && self.entries.front()?.arrived >= since {
+            return None;
+        }
+        let oldest = self.entries.pop_front()?.event;
+        self.bytes -= weigh(&oldest).0;
+        Some(oldest)
+    }
+
+    fn push(&mut self, entry: Entry) {
+        self.bytes += weigh(&entry.event).0;
+        self.entries.push_back(entry);
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
-    events: VecDeque<Event>,
-    bytes: usize,
+    directs: Waiting,
+    broadcasts: Waiting,
+    count: u64,
     /// What the streams so far have wanted. Nothing of that waits.
     opened: Vec<Wanted>,
-    /// How many were dropped that such a stream would have got.
+    /// How many direct messages were dropped that such a stream would have got.
     lost: Vec<(Wanted, u64)>,
 }
 
 impl Backlog {
-    pub(super) fn keep(&mut self, event: Event) {
+    pub(super) fn keep(&mut self, clock: &Clock, event: Event) {
         if self.opened.iter().any(|wanted| wanted.includes(&event)) {
             return;
         }
-        self.bytes += weigh(&event).0;
-        self.events.push_back(event);
-        while (self.events.len() > EVENT_QUEUE || self.bytes > MAX_BACKLOG_BYTES)
-            && let Some(oldest) = self.events.pop_front()
-        {
-            self.bytes -= weigh(&oldest).0;
+        self.count += 1;
+        let (number, arrived) = (self.count, clock.now());
+        self.waiting_for(&event).push(Entry {
+            number,
+            arrived,
+            event,
+        });
+        self.trim(arrived);
+    }
+
+    fn waiting_for(&mut self, event: &Event) -> &mut Waiting {
+        match weigh(event).1 {
+            true => &mut self.directs,
+            false => &mut self.broadcasts,
+        }
+    }
+
+    fn trim(&mut self, now: Duration) {
+        while (self
+            .broadcasts
+            .pop_excess(now.saturating_sub(BROADCAST_WAIT)))
+        .is_some()
+        {}
+        while let Some(oldest) = self.directs.pop_excess(Duration::ZERO) {
             self.count_loss(oldest);
         }
     }
@@ -55,23 +113,26 @@ impl Backlog {
         }
     }
 
-    /// Moves what a new stream wants into its queue.
-    pub(super) fn hand_over(&mut self, wanted: &Wanted, queue: &mut Queue) {
+    /// Moves what a new stream wants into its queue, in the order of arrival.
+    pub(super) fn hand_over(&mut self, now: Duration, wanted: &Wanted, queue: &mut Queue) {
         if self.opened.contains(wanted) {
             return;
         }
         self.opened.push(wanted.clone());
+        self.trim(now);
         for (_, lost) in
             (self.lost.iter_mut()).filter(|(it, _)| it == wanted || *wanted == Wanted::All)
         {
             queue.lost += std::mem::take(lost);
         }
-        for event in std::mem::take(&mut self.events) {
-            if wanted.includes(&event) {
-                self.bytes -= weigh(&event).0;
-                queue.push(event);
-            } else {
-                self.events.push_back(event);
+        let mut lanes =
+            [&mut self.directs, &mut self.broadcasts].map(|it| std::mem::take(it).entries);
+        let first = |lane: &VecDeque<Entry>| lane.front().map_or(u64::MAX, |it| it.number);
+        while let Some(entry) = lanes[usize::from(first(&lanes[1]) < first(&lanes[0]))].pop_front()
+        {
+            match wanted.includes(&entry.event) {
+                true => queue.push(entry.event),
+                false => self.waiting_for(&entry.event).push(entry),
             }
         }
     }
