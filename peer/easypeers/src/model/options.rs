@@ -1,5 +1,6 @@
 //! The options of a peer, with their defaults and limits.
 
+use std::fmt;
 #[cfg(not(target_family = "wasm"))]
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -141,7 +142,7 @@ impl SendOptions {
 }
 
 /// The options of a peer. Start from [`Options::default`] and change the fields.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 #[non_exhaustive]
 pub struct Options {
     /// What the other members call this peer, 256 bytes at most. Default: the nickname of its address.
@@ -209,6 +210,43 @@ pub struct Options {
     /// Connects to peers of Easypeers 1 too. Their messages are not authenticated; see SECURITY.md.
     #[cfg(feature = "compat")]
     pub compat: bool,
+}
+
+impl fmt::Debug for Options {
+    /// Leaves out the password and the key.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hidden = |secret: &Option<String>| secret.as_ref().map(|_| "***");
+        let mut options = f.debug_struct("Options");
+        options
+            .field("name", &self.name)
+            .field("profile", &self.profile)
+            .field("allow", &self.allow)
+            .field("max_peers", &self.max_peers)
+            .field("timeout", &self.timeout)
+            .field("trackers", &self.trackers)
+            .field("token", &self.token)
+            .field("identifier", &self.identifier)
+            .field("identity", &self.identity)
+            .field("password", &hidden(&self.password))
+            .field("key", &hidden(&self.key))
+            .field("transports", &self.transports)
+            .field("ice_servers", &self.ice_servers)
+            .field("relay_only", &self.relay_only)
+            .field("quic", &self.quic)
+            .field("history", &self.history)
+            .field("limits", &self.limits)
+            .field("accept_bridged", &self.accept_bridged);
+        #[cfg(not(target_family = "wasm"))]
+        options
+            .field("bind", &self.bind)
+            .field("udp_ports", &self.udp_ports)
+            .field("public_addresses", &self.public_addresses);
+        #[cfg(feature = "compat")]
+        options
+            .field("address", &self.address)
+            .field("compat", &self.compat);
+        options.finish()
+    }
 }
 
 impl Default for Options {

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
 
 /// The address of a WebTorrent tracker.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct TrackerUrl {
     secure: bool,
     /// `HOST` or `HOST:PORT` in lower case.
@@ -120,23 +120,27 @@ impl TrackerUrl {
 
     /// The URL for people and logs, which must not have the access token.
     pub(crate) fn shown(&self) -> String {
-        let mut text = self.to_string();
-        let start = ["?token=", "&token="]
-            .iter()
-            .find_map(|name| Some(text.find(name)? + name.len()));
-        if let Some(start) = start {
-            let end = text[start..]
-                .find('&')
-                .map_or(text.len(), |end| start + end);
-            text.replace_range(start..end, "***");
-        }
-        text
+        without_token(&self.to_string())
     }
 
     /// `HOST` or `HOST:PORT`, as in the header `Host`.
     pub(crate) fn authority(&self) -> &str {
         &self.authority
     }
+}
+
+/// Replaces the value of each parameter `token` by asterisks.
+fn without_token(url: &str) -> String {
+    let mut shown = String::new();
+    let mut is_parameter = false;
+    for part in url.split_inclusive(['?', '&']) {
+        match is_parameter && part.starts_with("token=") {
+            true => shown.extend(["token=***", if part.ends_with('&') { "&" } else { "" }]),
+            false => shown.push_str(part),
+        }
+        is_parameter = true;
+    }
+    shown
 }
 
 fn is_local_v6(ip: Ipv6Addr) -> bool {
@@ -179,7 +183,7 @@ impl FromStr for TrackerUrl {
 
     fn from_str(text: &str) -> Result<Self, TrackerUrlError> {
         let refuse = |reason| TrackerUrlError {
-            text: text.to_owned(),
+            text: without_token(text),
             reason,
         };
         let url = normalized(text.trim()).ok_or_else(|| refuse("not a URL"))?;
@@ -208,6 +212,13 @@ impl FromStr for TrackerUrl {
             authority: authority.to_ascii_lowercase(),
             path: format!("{slash}{path}"),
         })
+    }
+}
+
+impl fmt::Debug for TrackerUrl {
+    /// Leaves out the access token.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("TrackerUrl").field(&self.shown()).finish()
     }
 }
 
