@@ -21,7 +21,8 @@ tools=target/wasm-tools
 binaryen=132.0.0
 with_names='built with names'
 # The package leaves out the code for logs. The crate must not, because Cargo would switch off the logs of the whole application.
-crate=(--locked -p easypeers --features 'javascript,tracing/max_level_off' --target "$target")
+# It only passes numbers on, so it keeps their text, which is as exact as the feature exact-floats and takes less code.
+crate=(--locked -p easypeers --no-default-features --features 'javascript,serde_json/arbitrary_precision,tracing/max_level_off' --target "$target")
 example=(--locked -p easypeers --example browser --target "$target")
 
 # Bytes that a page downloads, with brotli.

@@ -208,9 +208,9 @@ pub use files::{
 pub use keep::{KeepError, Kept};
 pub use model::{
     Allow, AppError, ChannelBatch, ChannelOptions, DEFAULT_MAX_PEERS, DEFAULT_TIMEOUT,
-    DEFAULT_TRACKER, Data, Event, IceServers, JoinError, Limits, MAX_MAX_PEERS, MAX_MESSAGE,
-    MAX_REQUESTS, MIN_MAX_PEERS, Member, Message, Options, ParseTransportError, Payload, PeerInfo,
-    REQUEST_TIMEOUT, Receipt, Received, Request, RequestError, SendError, SendOptions, State,
-    Stats, Status, Target, Token, TrackerInfo, Transport, Value,
+    DEFAULT_TRACKER, Data, Event, HexAddress, IceServers, JoinError, Limits, MAX_MAX_PEERS,
+    MAX_MESSAGE, MAX_REQUESTS, MIN_MAX_PEERS, Member, Message, Options, ParseTransportError,
+    Payload, PeerInfo, REQUEST_TIMEOUT, Receipt, Received, Request, RequestError, SendError,
+    SendOptions, State, Stats, Status, Target, Token, TrackerInfo, Transport, Value,
 };
 pub use text::visible;

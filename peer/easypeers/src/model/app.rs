@@ -9,19 +9,22 @@ use easypeers_proto::crypto::record::{self, Record};
 use easypeers_proto::nickname::Nickname;
 use easypeers_proto::wire::item::{Format, Item, MAX_META, MAX_NAME};
 use easypeers_proto::{MessageId, PeerId};
-use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Serialize, Serializer};
 
+use super::hex_address::HexAddress;
 use super::send_error::SendError;
 
 /// How deep JSON may nest. serde_json reads no deeper.
 const MAX_DEPTH: usize = 127;
 
-/// A member of the topic.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A member of the topic. Serde writes it with the field names of JavaScript, and with the address in hexadecimal digits.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Member {
     /// Its address, which is proven.
+    #[serde(serialize_with = "write_address")]
     pub address: PeerId,
     /// What it calls itself, or else the [`Nickname`] of its address. Any member can take any name.
     pub name: String,
@@ -30,7 +33,19 @@ pub struct Member {
     /// `false` for a member with a view key. It is proven.
     pub can_write: bool,
     /// The user that it belongs to, in a room with passes. It is proven.
+    #[serde(serialize_with = "write_user", skip_serializing_if = "Option::is_none")]
     pub user: Option<User>,
+}
+
+fn write_address<S: Serializer>(address: &PeerId, serializer: S) -> Result<S::Ok, S::Error> {
+    HexAddress(*address).serialize(serializer)
+}
+
+fn write_user<S: Serializer>(user: &Option<User>, serializer: S) -> Result<S::Ok, S::Error> {
+    let json = user
+        .as_ref()
+        .and_then(|it| serde_json::from_str(it.json()).ok());
+    Option::<serde_json::Value>::serialize(&json, serializer)
 }
 
 impl Member {
@@ -154,7 +169,7 @@ pub trait Payload: Sized {
     /// The value to send.
     ///
     /// # Errors
-    /// [`AppError::BadValue`] if JSON cannot carry it.
+    /// [`AppError::BadValue`] if JSON cannot carry it, as with NaN and infinity.
     fn to_value(&self) -> Result<Value, AppError>;
 
     /// Reads a value that arrived.
@@ -177,6 +192,9 @@ impl Payload for Value {
 impl<T: Serialize + DeserializeOwned> Payload for T {
     fn to_value(&self) -> Result<Value, AppError> {
         let text = serde_json::to_string(self).map_err(AppError::bad_value)?;
+        if text.contains("null") {
+            super::finite::check(self).map_err(AppError::bad_value)?;
+        }
         Ok(Value::Json(text.into()))
     }
 
@@ -444,6 +462,66 @@ mod tests {
         ] {
             assert_eq!(checked_json(bad).unwrap_err().code(), "bad_value");
         }
+    }
+
+    #[test]
+    fn every_finite_float_comes_back_as_it_was() {
+        use rand::{RngExt, SeedableRng};
+
+        let mut random = rand::rngs::StdRng::seed_from_u64(1);
+        let drawn = (0..1000).flat_map(|_| {
+            [
+                100.0 * random.random::<f64>(),
+                f64::from_bits(random.random()),
+            ]
+        });
+        let edges = [
+            11.547_005_383_792_515,
+            -0.0,
+            f64::MAX,
+            f64::MIN_POSITIVE,
+            5e-324,
+        ];
+        for number in drawn.chain(edges).filter(|it| it.is_finite()) {
+            let read = f64::from_value(number.to_value().unwrap()).unwrap();
+            assert_eq!(read.to_bits(), number.to_bits(), "{number}");
+            let single = (number as f32).clamp(f32::MIN, f32::MAX);
+            let read = f32::from_value(single.to_value().unwrap()).unwrap();
+            assert_eq!(read.to_bits(), single.to_bits(), "{single}");
+        }
+    }
+
+    #[test]
+    fn nan_and_infinity_are_refused_wherever_they_are() {
+        #[derive(Serialize, serde::Deserialize)]
+        enum Shape {
+            Circle(f32),
+            Line(f64, f64),
+            Point { x: Option<f64> },
+            Named(std::collections::BTreeMap<u128, Vec<(f64,)>>),
+        }
+        for (number, is_allowed) in [(1.0, true), (f64::NAN, false), (f64::NEG_INFINITY, false)] {
+            for shape in [
+                Shape::Circle(number as f32),
+                Shape::Line(0.0, number),
+                Shape::Point { x: Some(number) },
+                Shape::Named([(u128::MAX, vec![(number,)])].into()),
+            ] {
+                let code = (shape, None::<u8>).to_value().err().map(|it| it.code());
+                assert_eq!(code, (!is_allowed).then_some("bad_value"));
+            }
+        }
+    }
+
+    #[test]
+    fn a_member_is_serialized_as_javascript_has_it() {
+        let (address, user) = (PeerId::new([0xab; 20]), User::parse(r#"{"id":"7"}"#));
+        let mut json = serde_json::json!({"address": "ab".repeat(20), "name": "Ann", "profile": {}, "canWrite": true});
+        let written =
+            |user| serde_json::to_value(Member::new(address, "Ann", "{}", true, user)).unwrap();
+        assert_eq!(written(None), json);
+        json["user"] = serde_json::json!({"id": "7"});
+        assert_eq!(written(user), json);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::pass::User;
 use easypeers_proto::{MessageId, PeerId};
+use serde::Serialize;
 
 use super::app::{ChannelBatch, Member};
 use crate::files::FileOffer;
@@ -105,7 +106,8 @@ pub struct Message {
 }
 
 /// How well a peer is connected to its mesh.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum State {
     /// No link yet; the peer is trying.
@@ -137,8 +139,8 @@ impl fmt::Display for State {
     }
 }
 
-/// A [`State`] and why.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A [`State`] and why. Serde writes it as JavaScript has it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Status {
     /// The state.

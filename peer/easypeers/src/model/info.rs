@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
+use serde::{Serialize, Serializer};
 
 /// A neighbour, as `Easypeers::peers` lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,8 +41,9 @@ pub struct TrackerInfo {
     pub trouble: Option<String>,
 }
 
-/// Counts since the peer joined, and current sizes.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+/// Counts since the peer joined, and current sizes. Serde writes the field names in camel case, as in JavaScript.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Stats {
     /// Links up now.
@@ -54,6 +56,7 @@ pub struct Stats {
     pub connections_created: u64,
     /// Links refused before they came up, by reason: `wrong_topic_key`, `bad_signature` and so on.
     /// All reasons are listed.
+    #[serde(serialize_with = "write_map")]
     pub links_refused: Vec<(&'static str, u64)>,
     /// Messages that this peer sent.
     pub messages_sent: u64,
@@ -79,6 +82,10 @@ pub struct Stats {
     pub quic_bytes_sent: u64,
     /// QUIC connections that failed or never came up. The data channel took over each time.
     pub quic_failures: u64,
+}
+
+fn write_map<S: Serializer>(counts: &[(&str, u64)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(counts.iter().copied())
 }
 
 impl Stats {

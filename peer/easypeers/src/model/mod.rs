@@ -3,6 +3,8 @@
 
 mod app;
 mod event;
+mod finite;
+mod hex_address;
 mod ice_server;
 mod info;
 mod join_error;
@@ -28,6 +30,7 @@ pub use app::{
     Allow, AppError, ChannelBatch, ChannelOptions, Member, Payload, Received, Request, Value,
 };
 pub use event::{Data, Event, MAX_MESSAGE, Message, Receipt, State, Status};
+pub use hex_address::HexAddress;
 pub use ice_server::IceServer;
 pub use info::{PeerInfo, Stats, TrackerInfo};
 pub use join_error::JoinError;

@@ -62,8 +62,9 @@ impl<'a> Object<'a> {
 
     /// Reads a time in seconds, which may have a fraction.
     pub(super) fn milliseconds(&self, key: &str) -> Option<u64> {
-        let seconds: serde_json::Value = self.raw(key)?.get().parse().ok()?;
-        let seconds = seconds.as_f64().filter(|it| (0.0..1e10).contains(it))?;
+        // In the browser package, `Value::as_f64` would add the large float parser of the standard library.
+        let seconds = serde_json::from_str::<f64>(self.raw(key)?.get()).ok();
+        let seconds = seconds.filter(|it| (0.0..1e10).contains(it))?;
         Some((seconds * 1000.0 + 0.5) as u64)
     }
 }
