@@ -1,4 +1,6 @@
-//! A WebTorrent-compatible WebSocket tracker as a library; the binary `tracker` is a thin wrapper.
+//! A WebTorrent-compatible WebSocket tracker as a library; the binary `tracker` is a thin wrapper. To embed the tracker in your own program, see [`Server`].
+//!
+//! The default features are `sqlite`, for a store in a file, and `redis`, for a cluster and a store in Redis.
 //!
 //! A message's way: `server::accept`, `http::upgrade` (who) -> `session::driver` (WebSocket frames) ->
 //! `easypeers_proto::tracker` (decode) -> `session::protocols::webtorrent`, `core::client` (may they) ->

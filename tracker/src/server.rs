@@ -81,7 +81,31 @@ pub enum ServerError {
     },
 }
 
-/// A bound tracker that does not serve yet.
+/// A tracker that has bound its ports, and serves once you [`run`](Self::run) it. This is how a Rust program embeds the tracker.
+///
+/// It has ports of its own, runs in your tokio runtime, and logs through `tracing`. It handles no signals and reads no settings from the
+/// environment. Each field of [`Settings`] is the command line flag of the same name.
+///
+/// ```
+/// use tracker::{Server, Settings};
+///
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let server = Server::bind(Settings {
+///     listen: vec!["127.0.0.1:0".parse()?],
+///     ..Settings::default()
+/// })?;
+/// println!("The tracker is at ws://{}", server.addresses()[0]);
+///
+/// let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
+/// let running = tokio::spawn(server.run(async { drop(stopped.await) }));
+///
+/// // When your application ends:
+/// drop(stop);
+/// running.await?;
+/// # Ok(())
+/// # }
+/// ```
 pub struct Server {
     state: Arc<TrackerState>,
     listeners: Vec<Listener>,
@@ -311,7 +335,7 @@ impl Server {
         }
     }
 
-    /// Serves the tracker until `shutdown` completes, then drains.
+    /// Serves until `shutdown` completes. It then closes its connections and its store, within [`Settings::drain_timeout`].
     pub async fn run(self, shutdown: impl Future<Output = ()>) {
         let state = Arc::clone(&self.state);
         let expiring = tokio::spawn(peerjs::exchange::expire(Arc::clone(&state)));

@@ -3,10 +3,21 @@
 //! In: requests of [`easypeers_proto::store`]. Out: their answers. A write is answered only when it is on
 //! the disk. No thread that serves connections ever waits for the disk.
 
+#![cfg_attr(
+    not(feature = "sqlite"),
+    expect(
+        dead_code,
+        unused_variables,
+        reason = "backups and some failures exist only for files"
+    )
+)]
+
 mod model;
 mod quotas;
 #[cfg(feature = "redis")]
 mod redis;
+mod signature;
+#[cfg(feature = "sqlite")]
 mod sqlite;
 
 use std::net::IpAddr;
@@ -31,7 +42,7 @@ use crate::telemetry::metrics::{StoreAction, StoreMetrics};
 
 pub(crate) use self::model::{Failure, Id, Summary};
 pub(crate) use self::quotas::Lease;
-pub(crate) use self::sqlite::file::is_store;
+pub(crate) use self::signature::is_store;
 
 /// A database that takes longer counts as failed. The client tries again.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -56,6 +67,10 @@ const MIN_TOUCH_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The log says the same fault at most this often.
 const FAULT_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+#[cfg(not(feature = "sqlite"))]
+const NO_SQLITE: &str =
+    "this tracker was built without the feature `sqlite`; turn it on, or give the URL of a Redis";
 
 /// Why the store cannot be used. The text has the cause and the cure, and no credentials.
 #[derive(Debug, thiserror::Error)]
@@ -110,7 +125,10 @@ pub(crate) struct Store {
 /// Opens a file, which may create it. A Redis is connected later, so the tracker starts without it.
 fn open(address: &StoreAddress) -> Result<Box<dyn Database>, StoreError> {
     let database = match address {
+        #[cfg(feature = "sqlite")]
         StoreAddress::File(path) => sqlite::open(path),
+        #[cfg(not(feature = "sqlite"))]
+        StoreAddress::File(_) => Err(NO_SQLITE.to_owned()),
         #[cfg(feature = "redis")]
         StoreAddress::Redis(url) => redis::open(url),
         #[cfg(not(feature = "redis"))]
@@ -127,7 +145,10 @@ fn open(address: &StoreAddress) -> Result<Box<dyn Database>, StoreError> {
 /// Why that does not work.
 pub async fn check_store(address: &StoreAddress) -> Result<Vec<String>, StoreError> {
     let checked = match address {
+        #[cfg(feature = "sqlite")]
         StoreAddress::File(path) => sqlite::file::check(path),
+        #[cfg(not(feature = "sqlite"))]
+        StoreAddress::File(_) => Err(NO_SQLITE.to_owned()),
         #[cfg(feature = "redis")]
         StoreAddress::Redis(url) => redis::check(url).await,
         #[cfg(not(feature = "redis"))]
@@ -156,7 +177,10 @@ pub async fn check_store_kind(address: &StoreAddress) -> Result<(), StoreError> 
 /// The store is a Redis or is damaged, or the copy exists or cannot be written.
 pub fn back_up(address: &StoreAddress, copy: &Path) -> Result<u64, StoreError> {
     let copied = match address {
+        #[cfg(feature = "sqlite")]
         StoreAddress::File(path) => sqlite::copy::backup(path, copy),
+        #[cfg(not(feature = "sqlite"))]
+        StoreAddress::File(_) => Err(NO_SQLITE.to_owned()),
         StoreAddress::Redis(_) => {
             Err("a Redis makes its own backups; use redis-cli --rdb FILE".to_owned())
         }
@@ -170,7 +194,10 @@ pub fn back_up(address: &StoreAddress, copy: &Path) -> Result<u64, StoreError> {
 /// The store is a Redis or is in use, or the copy is no sound store or cannot be written.
 pub fn restore(address: &StoreAddress, copy: &Path) -> Result<(u64, Option<PathBuf>), StoreError> {
     let restored = match address {
+        #[cfg(feature = "sqlite")]
         StoreAddress::File(path) => sqlite::copy::restore(path, copy),
+        #[cfg(not(feature = "sqlite"))]
+        StoreAddress::File(_) => Err(NO_SQLITE.to_owned()),
         StoreAddress::Redis(_) => {
             Err("a Redis restores its own backups; docs/store.md says how".to_owned())
         }

@@ -14,9 +14,7 @@ use rusqlite::{Connection, Error, ErrorCode, OpenFlags, ffi};
 use super::place;
 use super::reserve::{self, Reserve};
 use crate::store::model::{VERSION, later_version};
-
-/// "EPSt", in the header of the file.
-const APPLICATION_ID: u32 = 0x4550_5374;
+use crate::store::signature::APPLICATION_ID;
 
 /// Bytes up to which a start checks the whole file. A larger one would keep clients waiting for seconds.
 const MAX_STARTUP_CHECK_BYTES: u64 = 256 << 20;
@@ -30,13 +28,6 @@ const PERMISSION_ADVICE: &str = "the tracker's user must be able to write the fi
 
 pub(super) const DISK_FULL_ADVICE: &str =
     "the disk is full; make room on it, or delete documents. Nothing that was saved is lost";
-
-/// Whether these are the first bytes of a store, or of a write-ahead log.
-pub(crate) fn is_store(head: &[u8]) -> bool {
-    let is_ours = head.get(68..72) == Some(&APPLICATION_ID.to_be_bytes());
-    (head.starts_with(b"SQLite format 3\0") && is_ours)
-        || matches!(head, [0x37, 0x7f, 0x06, 0x82 | 0x83, ..])
-}
 
 /// A connection for writing and one for reading. The error is [`DISK_FULL_ADVICE`] if only room is missing.
 pub(super) fn open(path: &Path) -> Result<(Connection, Connection), String> {

@@ -1,0 +1,11 @@
+//! Recognises the file of a store. A tracker without SQLite needs that too, so that `--site` never serves one.
+
+/// "EPSt", in the header of the file.
+pub(super) const APPLICATION_ID: u32 = 0x4550_5374;
+
+/// Whether these are the first bytes of a store, or of a write-ahead log.
+pub(crate) fn is_store(head: &[u8]) -> bool {
+    let is_ours = head.get(68..72) == Some(&APPLICATION_ID.to_be_bytes());
+    (head.starts_with(b"SQLite format 3\0") && is_ours)
+        || matches!(head, [0x37, 0x7f, 0x06, 0x82 | 0x83, ..])
+}
