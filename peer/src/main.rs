@@ -111,7 +111,7 @@ fn run_transfer(
     identity: Option<Arc<easypeers::Identity>>,
 ) -> anyhow::Result<ExitCode> {
     let log = tracing_subscriber::fmt()
-        .with_env_filter(EnvFilter::try_new(&arguments.log_level).context("--log-level")?)
+        .with_env_filter(log_filter(&arguments.log_level)?)
         .with_target(false)
         .with_ansi(false)
         .with_writer(stdio::stderr);
@@ -142,8 +142,14 @@ fn generated(arguments: &Arguments) -> Option<Vec<u8>> {
     Some(text)
 }
 
+/// The program shows the peer's status itself, so the log does not repeat it.
+fn log_filter(level: &str) -> anyhow::Result<EnvFilter> {
+    let filter = EnvFilter::try_new(level).context("--log-level")?;
+    Ok(filter.add_directive("easypeers::status=off".parse()?))
+}
+
 fn start_log(filter: &str, console: &Arc<Console>) -> anyhow::Result<LogWriter> {
-    let filter = EnvFilter::try_new(filter).context("--log-level")?;
+    let filter = log_filter(filter)?;
     let log = LogWriter::start(Arc::clone(console)).context("cannot start a thread for the log")?;
     let writer = log.clone();
     let subscriber = tracing_subscriber::fmt()

@@ -65,6 +65,8 @@ pub(super) struct Report {
     pass_loss: Option<PassLoss>,
     /// The state as it was last told.
     status: Status,
+    /// The log has said that no tracker answers, and none has answered since.
+    has_warned_of_trackers: bool,
     timeout: Duration,
     /// Messages lost to slow neighbours that the application has not been told of.
     lagged: u64,
@@ -96,6 +98,7 @@ impl Report {
             trackers,
             has_secret: false,
             pass_loss: None,
+            has_warned_of_trackers: false,
             timeout,
             lagged: 0,
             lost: 0,
@@ -282,6 +285,17 @@ impl Report {
             self.status = status.clone();
             status
         })
+    }
+
+    /// Logs once for each outage that no tracker can be reached. A program that shows the status itself can switch this target off.
+    pub(super) fn warn_of_lost_trackers(&mut self, are_used: bool) {
+        self.has_warned_of_trackers &= self.status.trackers == 0;
+        if are_used
+            && self.status.code == "no_tracker"
+            && !std::mem::replace(&mut self.has_warned_of_trackers, true)
+        {
+            tracing::warn!(target: "easypeers::status", "{}", crate::visible(&self.status.reason));
+        }
     }
 
     /// The counts have changed: the view is written before long.
