@@ -26,11 +26,22 @@ dependencies() {
   without easypeers-proto peer,compat "${pure[@]}"
   without easypeers-core "" "${pure[@]}"
   # A library, without a program.
-  without easypeers compat axum clap prometheus rustyline
+  without easypeers compat,testing axum clap libsqlite3-sys prometheus rustyline
   # Without compatibility with Easypeers 1 there is none of its arithmetic.
   without easypeers-proto peer num-bigint num-integer
+  tracker_leaves_sqlite_to_applications
   leaves_choices_to_applications
   applications_get_the_tested_stack
+}
+
+# A program can link only one SQLite, so the tracker must do without its own.
+tracker_leaves_sqlite_to_applications() {
+  local tree
+  tree=$(cargo tree --locked --edges normal --prefix none --no-default-features --features redis -p tracker)
+  if grep -q '^libsqlite3-sys ' <<<"$tree"; then
+    echo 'the tracker depends on SQLite without the feature sqlite' >&2
+    return 1
+  fi
 }
 
 # Prints the name and version of each crate of the WebRTC stack in a lock file.
@@ -90,6 +101,7 @@ features() {
 
 packages() {
   RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --all-features -p easypeers-proto -p easypeers-core -p easypeers
+  cargo clippy --locked --no-default-features --features redis -p tracker -- -D warnings
 
   # What is packed, as a workspace that has nothing else.
   crates=(easypeers-proto easypeers-core easypeers)

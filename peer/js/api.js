@@ -197,6 +197,7 @@ export function define (Peer, defaultTracker) {
     #onLogin
     #credentials = new Credentials()
     #isClosing = false
+    #closed
     /** How often the states had become current when the listeners last had their turn. */
     #listened = 0
     #blocked = new Set()
@@ -223,6 +224,7 @@ export function define (Peer, defaultTracker) {
       },
       // The page comes back from the cache of pages that were left.
       comeBack: () => {
+        if (this.#closed) return
         this.#left = false
         const old = this.#peer
         // The last pass decides the key, the role and the user until the next one arrives.
@@ -537,19 +539,21 @@ export function define (Peer, defaultTracker) {
       this.#peer.call('leave').catch(closed)
     }
 
-    async close () {
-      const closing = this.#documents.size > 0 && this.#documents.close()
+    close () { return this.#closed ??= this.#close() }
+
+    /** The order is in api/close.rs. Yjs documents and Blobs are in JavaScript, so they are finished here, after the handlers. */
+    async #close () {
+      const handlers = this.#peer.call('finishHandlers')
+      if (handlers) await handlers.catch(closed)
+      const documents = this.#documents.close()
       this.#isClosing = true
       this.#leaveIfRemoved()
-      if (closing) await closing
+      await documents.yjs
       await this.#outbox.settled()
-      // What could not be sent keeps nobody from leaving.
-      await this.#peer.call('flush').catch(error => {
-        if (!this.#left) warn(`the peer closes, but ${error.message}.`)
-      })
+      const [warnings] = await Promise.all([this.#peer.call('close').catch(closed), documents.states])
+      if (!this.#left) warnings?.forEach(warning => warn(`${warning}.`))
       this.#left = true
       living.delete(this.#life)
-      await this.#peer.call('depart').catch(error => error.code === 'closed' || warn(`the peer has closed, but ${error.message}.`))
       await this.#peer.ended?.()
       this.#requests.stop()
       this.#credentials.cancelAll()

@@ -71,8 +71,6 @@ export class Documents {
     this.#onSaved()
   }
 
-  get size () { return this.#open.size + this.#closing.size + this.#kept.size }
-
   /**
    * Returns the function that frees the name again. The peer stays open until the promise that it gets has settled.
    * @param {Open} open
@@ -137,9 +135,10 @@ export class Documents {
     for (const kept of this.#kept.values()) kept.takeOver(old)
   }
 
-  /** The peer is about to close. */
-  async close () {
+  /** The peer is closing. It has to wait for the Yjs documents, whereas the states wait for it, because Rust saves them. */
+  close () {
     for (const { close } of this.#open) close()
-    await Promise.all([...this.#closing, ...[...this.#kept.values()].map(kept => kept.close())])
+    const closeKept = (/** @type {'yjs' | 'state'} */ kind) => [...this.#kept.values()].filter(kept => kept.kind === kind).map(kept => kept.close())
+    return { yjs: Promise.all([...this.#closing, ...closeKept('yjs')]), states: Promise.all(closeKept('state')) }
   }
 }

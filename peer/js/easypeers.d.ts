@@ -1044,7 +1044,7 @@ export class Easypeers {
 
   /**
    * Resolves when every earlier broadcast of this peer has fully arrived at a neighbour that is not leaving. It stops waiting for the values of channels once all other members have closed their peers.
-   * @throws Rejects with `not_received` if some have not, and nothing has moved for 15 s.
+   * @throws Rejects with `not_received` if some have not, and nothing has moved for 15 s. Each loss is reported once.
    * @example
    * ```js
    * await peer.send('Goodbye')
@@ -1054,7 +1054,8 @@ export class Easypeers {
   flush (): Promise<void>
 
   /**
-   * Leaves the room. It first finishes every earlier `send` and saves kept documents, and then says goodbye to neighbours and trackers.
+   * Leaves the room. It stops taking requests, and gives running handlers 5 s to finish. It then finishes every earlier `send`, saves kept
+   * documents, and says goodbye to neighbours and trackers. Every call waits for that end.
    * It never rejects, but prints a warning if messages could not be sent. Listeners get messages until it resolves.
    * If `saved` is false afterwards, the last changes have not reached the store, and this peer will not try again.
    * @example

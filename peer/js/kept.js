@@ -79,7 +79,7 @@ export class Kept {
     this.#call(kind)
   }
 
-  /** @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close'} verb */
+  /** @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close' | 'awaitClose'} verb */
   #call (verb) { return this.#peer().call('keep', [verb, this.#name, this.#url, this.number]) }
 
   /** A page that comes back has a new peer. @param {Peer} old */
@@ -90,6 +90,8 @@ export class Kept {
     this.#isReported = this.#isNoticed = false
     this.changed()
   }
+
+  get kind () { return this.#kind }
 
   /** @returns {Status} */
   get #status () { return this.#closed ? this.#last : this.#call('status') }
@@ -160,21 +162,23 @@ export class Kept {
     if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? 'rescue' : 'hurry')
   }
 
-  /** Resolves to whether every local change is saved. */
+  /** Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes. */
   close () {
     if (this.#closed) return this.#closed
     this.#last = this.#status
     const wasSaved = this.#last.isSaved
     // The tracker's hint about an erasure may close the document before the store's answer has arrived.
-    const closing = this.#erasing?.then(() => this.#call('close')) ?? this.#call('close')
+    const closing = this.#kind === 'state'
+      ? Promise.all([this.#call('awaitClose'), this.#erasing]).then(([error]) => error)
+      : this.#erasing?.then(() => this.#call('close')) ?? this.#call('close')
     return this.#closed = closing.then((/** @type {[string, string] | undefined} */ error) => {
       const wasDeleted = this.#isDeleted
       this.#isDeleted ||= error?.[0] === 'deleted'
-      this.#last.isSaved = !error && !this.#isChangedSince
+      this.#last.isSaved = !error && (this.#kind === 'state' || !this.#isChangedSince)
       this.#registry.onClosed()
       if (wasDeleted) return false
       if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST}`))
-      else if (!wasSaved) this.#owner.onProgress()
+      else if (!wasSaved || this.#isChangedSince) this.#owner.onProgress()
       return !error
     })
   }

@@ -144,7 +144,7 @@ export class Outbox {
   /** Follows a large broadcast to its end. That also keeps a Node process running. */
   #upload () {
     this.uploads++
-    this.#peer().call('flush')
+    this.#peer().call('flushSilently')
       .catch((/** @type {Error} */ error) => warnOnce(`a large broadcast may be lost: ${error.message}`))
       .finally(() => this.uploads--)
   }

@@ -77,10 +77,11 @@ class TestPeer extends nodePeer(Addon, timers, /** @type {any} */ ({ TextDecoder
   /** @type {import('./batch.js').Peer['call']} */
   call (name, argument, body) {
     if (name === 'useTrackers') this.usesTrackers = !!argument
-    if (name === 'leave' || name === 'depart') this.isOpen = false
-    // An application may close its peer after the network, and should get no warning for that.
-    if (name === 'flush' && this.isAbandoned) return Promise.resolve()
-    return super.call(name, argument, body)
+    if (name === 'leave') this.isOpen = false
+    // An application may flush or close its peer after the network, and should get no error for that.
+    if (name.startsWith('flush') && this.isAbandoned) return Promise.resolve()
+    const result = super.call(name, argument, body)
+    return name === 'close' ? result.finally(() => { this.isOpen = false }) : result
   }
 
   async end () {

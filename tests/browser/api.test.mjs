@@ -20,9 +20,10 @@ class Peer {
 
   call (name, argument, body) { return name === 'broadcast' ? this.broadcast(body, argument ?? undefined) : this[name](argument, body) }
   checkChannel () {}
-  flush () { return new Promise(() => {}) }
+  finishHandlers () {}
+  flushSilently () { return new Promise(() => {}) }
+  close () { return new Promise(() => {}) }
   async leave () { this.left++ }
-  depart () { return this.leave() }
 }
 
 const Easypeers = define(Peer, 'ws://localhost:3000')
@@ -89,8 +90,11 @@ test('a channel reports a value that cannot be read, and delivers history only o
 test('`close` warns of broadcasts that nobody has received', async t => {
   const warn = t.mock.method(console, 'warn', () => {})
   const easypeers = new Easypeers('topic')
-  Peer.last.flush = () => Promise.reject(new Error('no other peer has received 2 of the messages'))
-  await easypeers.close()
+  Peer.last.close = async () => {
+    await Peer.last.leave()
+    return ['the peer closes, but no other peer has received 2 of the messages']
+  }
+  await Promise.all([easypeers.close(), easypeers.close()])
   assert.deepEqual(warn.mock.calls.flatMap(call => call.arguments), ['easypeers: the peer closes, but no other peer has received 2 of the messages.'])
   assert.equal(Peer.last.left, 1)
 })

@@ -24,6 +24,7 @@ mod hosts;
 mod http;
 mod ice;
 mod layers;
+mod library;
 mod limits;
 mod liveness;
 mod manual;

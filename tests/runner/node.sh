@@ -8,7 +8,7 @@ slow_browser_tests=(bursts demo rooms trystero)
 # These fill the machine with peers. Beside another file, the clients' own handshakes time out.
 crowded_tests=(bursts promises rooms trystero yjs)
 # These open no browser and mostly wait, so they have a lane of their own.
-waiting_tests=(api backlog catching-up codes differential documents events failures keep leaving npm-tracker own-servers runner server stale testing)
+waiting_tests=(api backlog catching-up closing codes differential documents events failures keep leaving npm-tracker own-servers runner server stale testing)
 
 # Prints the names of the files of a step.
 browser_tests_in() { # STEP

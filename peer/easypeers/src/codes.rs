@@ -23,7 +23,7 @@ impl SendError {
 
 impl JoinError {
     /// The kind of this error as a word that never changes: `invalid_argument`, `bad_key`, `pass_failed`, `foreign_address`, `too_long`,
-    /// `unsupported` if WebRTC is required and missing, or `network` if this host has no address or port to use.
+    /// `unsupported` if WebRTC or a thread is required and missing, or `network` if this host has no address or port to use.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -34,6 +34,8 @@ impl JoinError {
             Self::Link(LinkError::NoWebRtc) => "unsupported",
             Self::Link(LinkError::IceServer { .. } | LinkError::NoRelay) => "invalid_argument",
             Self::Link(_) => "network",
+            #[cfg(not(target_family = "wasm"))]
+            Self::Thread(_) => "unsupported",
             _ => "invalid_argument",
         }
     }

@@ -9,7 +9,8 @@
 //! # Joining a room
 //!
 //! [`Easypeers::topic`] returns a [`Builder`]. Joining gives you an [`Easypeers`] handle, which you
-//! can clone, while a background task does the work. Outside a browser it needs a tokio runtime.
+//! can clone, while a background task does the work. Outside a browser it needs a tokio runtime,
+//! unless you use [`Builder::spawn`].
 //!
 //! ```no_run
 //! use easypeers::{Easypeers, Event};
@@ -140,14 +141,17 @@
 //!
 //! # Game loops
 //!
-//! Code that cannot await uses [`Channel::try_send`], and reads with [`Messages::try_recv`],
-//! [`Events::try_recv`] and [`StateChanges::try_recv`]. These methods return at once, as do
-//! [`SharedState::get`] and [`SharedState::set`].
+//! A program without async starts its peer with [`Builder::spawn`], which gives it a thread of its own.
+//! These methods return at once, and work on any thread:
+//!
+//! - [`Channel::try_send`] and [`Channel::try_send_to`] send, and [`Messages::try_recv`] and [`Events::try_recv`] receive.
+//! - [`Easypeers::try_request`] makes a request, and [`Easypeers::requests`] collects those to answer.
+//! - [`SharedState::get`], [`SharedState::set`], [`SharedState::keep`] and [`StateChanges::try_recv`] use a state.
 //!
 //! # Leaving
 //!
-//! Call [`Easypeers::close`] before your program ends. It finishes the messages that are under way,
-//! saves kept states, and says goodbye to the other members.
+//! Call [`Easypeers::close`] or [`Easypeers::close_blocking`] before your program ends. It lets running
+//! handlers finish, delivers messages, saves kept states, and says goodbye to the other members.
 //!
 //! # Errors
 //!
@@ -157,6 +161,8 @@
 //! # Cargo features
 //!
 //! - `quic`, on by default, moves files and large messages between native peers over QUIC.
+//! - `exact-floats`, on by default, reads floats exactly as they were sent. Native programs always do.
+//! - `testing` adds the module `testing`, a network in memory for the tests of your application.
 //! - `compat` allows links to peers of Easypeers 1, whose messages cannot be verified.
 //! - `javascript` has the bindings of the npm package. Applications do not need it.
 //!
@@ -179,9 +185,11 @@ mod model;
 #[cfg(not(target_family = "wasm"))]
 mod open_files;
 mod rt;
-#[cfg(test)]
+#[cfg(all(any(test, feature = "testing"), not(target_family = "wasm")))]
 mod simulation;
 mod socket;
+#[cfg(all(feature = "testing", not(target_family = "wasm")))]
+pub mod testing;
 mod text;
 pub mod tracker;
 #[cfg(all(target_family = "wasm", feature = "javascript"))]
@@ -190,7 +198,8 @@ pub mod web;
 mod web_panic;
 
 pub use api::{
-    Builder, Channel, Easypeers, Events, Messages, SharedState, StateChange, StateChanges,
+    Builder, Channel, Easypeers, Events, Messages, Pending, Requests, SharedState, StateChange,
+    StateChanges,
 };
 pub use easypeers_core::rate::Rate;
 pub use easypeers_proto::crypto::Identity;

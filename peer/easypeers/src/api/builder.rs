@@ -8,7 +8,9 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::Identity;
 
 use super::Easypeers;
+use crate::event_queue::EventSender;
 use crate::model::{Allow, JoinError, Options, Token, TrackerUrl, TrackerUrlError};
+use crate::rt::Spawner;
 
 /// A peer that has not joined yet. Made by [`Easypeers::topic`]; [`join`](Self::join) starts it.
 #[derive(Debug, Clone)]
@@ -105,12 +107,48 @@ impl Builder {
     /// # Errors
     /// [`JoinError`] for options that cannot work. An unreachable tracker is not an error.
     pub async fn join(self) -> Result<Easypeers, JoinError> {
+        self.join_in(Spawner::current()).await
+    }
+
+    async fn join_in(self, spawner: Spawner) -> Result<Easypeers, JoinError> {
         let mut options = self.options;
         let trackers = self.trackers?;
         if !trackers.is_empty() {
             options.trackers = trackers;
         }
-        Easypeers::join(&self.topic, options).await
+        Easypeers::start(&self.topic, options, EventSender::new(), spawner).await
+    }
+
+    /// Starts the peer on a thread of its own, for a program without an async runtime, such as a game. Like [`join`](Self::join), it
+    /// returns before there is a link.
+    ///
+    /// Every method that is not async works on any thread. The thread ends when the peer and everything that you have got from it
+    /// are dropped. Call [`close_blocking`](Easypeers::close_blocking) before your program ends.
+    ///
+    /// ```
+    /// # use easypeers::{ChannelOptions, Easypeers};
+    /// # let network = easypeers::testing::TestNetwork::new();
+    /// # let tracker = network.url();
+    /// let peer = Easypeers::topic("game").tracker(tracker).spawn()?;
+    /// let (positions, mut moves) = peer.channel::<(f32, f32)>("positions")?;
+    ///
+    /// // In each frame:
+    /// positions.try_send_with(&(1.5, 2.0), ChannelOptions::latest("me"))?;
+    /// while let Some(message) = moves.try_recv() {
+    ///     println!("{message:?}");
+    /// }
+    ///
+    /// peer.close_blocking();
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Those of [`join`](Self::join), and [`JoinError::Thread`].
+    #[cfg(not(target_family = "wasm"))]
+    pub fn spawn(self) -> Result<Easypeers, JoinError> {
+        let spawner = Spawner::on_new_thread().map_err(JoinError::Thread)?;
+        let joined = spawner.wait_for(self.join_in(spawner.clone()));
+        joined.unwrap_or_else(|| Err(JoinError::Thread(std::io::Error::other("it has panicked"))))
     }
 
     /// Starts the peer in a room with passes, where every member is a [`User`](crate::User) that your backend has vouched for.
@@ -181,6 +219,36 @@ mod tests {
         let peer = Easypeers::topic("demo").tracker("localhost:3000");
         let error = peer.tracker(DEFAULT_TRACKER).join().await.unwrap_err();
         assert!(error.to_string().contains("localhost:3000"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn no_public_type_prints_a_secret() {
+        let (key, identity) = (Easypeers::new_key(), Easypeers::new_identity());
+        let secrets = [
+            "hush".to_owned(),
+            key.clone(),
+            identity.to_text().trim().to_owned(),
+        ];
+        let turn = serde_json::json!([{"urls": "turn:127.0.0.1:9", "username": "me", "credential": "hush"}]);
+        let servers = crate::IceServers::Only(serde_json::from_value(turn).unwrap());
+        let builder = Easypeers::topic("demo")
+            .tracker("ws://127.0.0.1:9/?token=hush&a=b&token=hush")
+            .key(key)
+            .identity(identity)
+            .options(|options| options.ice_servers = servers);
+        let wrong = builder
+            .clone()
+            .password("hush")
+            .tracker("http://a/?token=hush");
+        let error = wrong.clone().join().await.unwrap_err();
+        let peer = builder.clone().join().await.unwrap();
+        let state = peer.state("board").unwrap();
+        let kept = state.keep().unwrap();
+        let printed =
+            format!("{builder:?} {wrong:?} {error} {error:?} {peer:?} {state:?} {kept:?}");
+        assert!(printed.contains("token=***&a=b"), "{printed}");
+        assert!(!secrets.iter().any(|it| printed.contains(it)), "{printed}");
+        peer.leave().await;
     }
 
     #[tokio::test]

@@ -11,7 +11,7 @@ use easypeers_proto::{MessageId, PeerId};
 use futures_util::{FutureExt, Stream, StreamExt};
 use tokio::sync::oneshot;
 
-use super::{Easypeers, Events};
+use super::{Easypeers, Events, Pending};
 use crate::driver::{AppCommand, Command, Encoded, with_value};
 use crate::event_queue::Wanted;
 use crate::model::{
@@ -20,14 +20,19 @@ use crate::model::{
 
 impl Easypeers {
     /// Opens the channel with this name: a sender, and the messages that arrive from now on. Drop the latter if you do not
-    /// read it. The first call also gets what was sent to this peer alone before it. A channel has its own order, so a large message on one holds up no other.
+    /// read it. The first call also gets the direct messages that came before it, and the broadcasts of the last 10 s. A channel has
+    /// its own order, so a large message on one holds up no other.
     ///
     /// ```no_run
     /// # async fn run(peer: easypeers::Easypeers) -> Result<(), easypeers::AppError> {
     /// let (chat, mut messages) = peer.channel::<String>("chat")?;
     /// chat.send(&"hello".to_owned()).await?;
-    /// while let Some(Ok(message)) = messages.next().await {
-    ///     println!("{}: {}", message.from, message.value);
+    /// while let Some(message) = messages.next().await {
+    ///     match message {
+    ///         Ok(message) => println!("{}: {}", message.from, message.value),
+    ///         // One message was lost or had another type. More follow.
+    ///         Err(error) => eprintln!("{error}"),
+    ///     }
     /// }
     /// # Ok(())
     /// # }
@@ -118,7 +123,7 @@ impl<T: Payload> Channel<T> {
     /// # Errors
     /// Those of [`try_send`](Self::try_send).
     pub fn try_send_with(&self, value: &T, options: ChannelOptions) -> Result<(), AppError> {
-        // The command queue stays open for a moment after `close` has returned.
+        // The command queue stays open while the peer says goodbye, although nothing reads it.
         if self.peer.states().lock().is_closed {
             return Err(SendError::Closed.into());
         }
@@ -165,19 +170,67 @@ impl<T: Payload> Channel<T> {
         value: &T,
         options: ChannelOptions,
     ) -> Result<Receipt, AppError> {
+        let receipt = self.send_direct(to, value, options)?;
+        Ok(receipt.await.map_err(|_| SendError::Closed)??)
+    }
+
+    /// Queues a message for one member and returns at once, so a game loop can call it. Messages to one member arrive in the order of
+    /// the calls. The message is sent even if you drop the receipt.
+    ///
+    /// ```
+    /// # use easypeers::{Easypeers, Receipt, testing::TestNetwork};
+    /// # let network = TestNetwork::new();
+    /// # let join = || Easypeers::topic("game").tracker(network.url()).spawn();
+    /// # let (peer, other) = (join()?, join()?);
+    /// # let address = other.address();
+    /// # let next_frame = || std::thread::sleep(std::time::Duration::from_millis(16));
+    /// let cards = peer.channel_sender::<String>("cards")?;
+    /// let mut pending = cards.try_send_to(address, &"queen of hearts".to_owned())?;
+    /// let receipt = loop {
+    ///     match pending.try_recv() {
+    ///         Some(receipt) => break receipt?,
+    ///         None => next_frame(),
+    ///     }
+    /// };
+    /// assert!(matches!(receipt, Receipt::Delivered { .. }));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// [`AppError`] if the value cannot be encoded or is too large, or if the peer is closed. Then the message was not queued. If
+    /// 64 MiB of direct messages are waiting already, [`SendError::Busy`] arrives in place of the receipt.
+    pub fn try_send_to(
+        &self,
+        to: PeerId,
+        value: &T,
+    ) -> Result<Pending<Result<Receipt, SendError>>, AppError> {
+        if self.peer.states().lock().is_closed {
+            return Err(SendError::Closed.into());
+        }
+        let receipt = self.send_direct(to, value, ChannelOptions::default())?;
+        Ok(Pending::start(
+            receipt.map(|it| it.unwrap_or(Err(SendError::Closed))),
+        ))
+    }
+
+    fn send_direct(
+        &self,
+        to: PeerId,
+        value: &T,
+        options: ChannelOptions,
+    ) -> Result<oneshot::Receiver<Result<Receipt, SendError>>, AppError> {
         if to == self.peer.address() {
             return Err(SendError::ToSelf.into());
         }
         let (message, latest) = (self.encode(value, &options)?, options.latest);
-        let sent = self.peer.ask(|reply| {
-            Command::App(AppCommand::Send {
-                to,
-                message,
-                latest,
-                reply,
-            })
-        });
-        Ok(sent.await??)
+        let (reply, receipt) = oneshot::channel();
+        self.peer.tell(Command::App(AppCommand::Send {
+            to,
+            message,
+            latest,
+            reply,
+        }))?;
+        Ok(receipt)
     }
 
     fn encode(&self, value: &T, options: &ChannelOptions) -> Result<Encoded, AppError> {

@@ -9,12 +9,12 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use crate::event_queue::EventReceiver;
 use crate::model::Event;
 
-/// The events from the moment it was made. Ends when the peer is closed.
+/// The events of a peer: see [`Easypeers::events`](crate::Easypeers::events). It ends when the peer is closed.
 ///
 /// It holds at most [`EVENT_QUEUE`](crate::EVENT_QUEUE) events and [`EVENT_BYTES`](crate::EVENT_BYTES) of
 /// broadcasts. An application that does not read in time gets [`Event::Lagged`] with the number of events that
 /// it missed. Direct messages are kept, and their senders wait. Drop a stream that you do not read.
-pub struct Events(Pin<Box<dyn Stream<Item = Event> + Send>>);
+pub struct Events(Pin<Box<dyn Stream<Item = Event> + Send + Sync>>);
 
 impl Events {
     pub(super) fn new(receiver: EventReceiver) -> Self {

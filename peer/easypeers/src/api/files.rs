@@ -54,7 +54,7 @@ impl Easypeers {
         self.send_file_from(to, name, file.size(), file)
     }
 
-    /// Offers a file of `size` bytes whose content comes from `source`. Must be called within a tokio runtime.
+    /// Offers a file of `size` bytes whose content comes from `source`.
     ///
     /// # Errors
     /// For a bad name, and above [`MAX_TRANSFERS`](crate::MAX_TRANSFERS).

@@ -38,19 +38,43 @@ impl Keeping {
         }
     }
 
-    /// Saves what is left of all states.
-    pub(super) async fn close(&self) {
-        let states = std::mem::take(&mut *lock(&self.states));
-        let mut closing = Vec::new();
-        for (name, kept) in states {
-            closing.push(async move {
-                if let Err(error) = kept.close().await {
-                    let error = crate::visible(&error.to_string()).to_string();
-                    tracing::warn!(state = &*name, error, "the last changes are not saved");
-                }
-            });
+    /// Saves all states side by side, and ends those that cannot be saved. The last round ends all of them, and asks the store
+    /// only for those that were written since the round before.
+    pub(super) async fn save(&self, is_last: bool) {
+        let states = lock(&self.states).clone();
+        let open = states.iter().filter(|(_, kept)| kept.outcome().is_none());
+        let saving = open.map(|(name, kept)| save(name, kept, is_last));
+        futures_util::future::join_all(saving).await;
+    }
+}
+
+async fn save(name: &str, kept: &Kept, is_last: bool) {
+    let result = match is_last && !kept.has_unsaved_changes() {
+        true => Ok(()),
+        false => kept.save_for_closing().await,
+    };
+    if let Err(error) = &result {
+        let error = crate::visible(&error.to_string()).to_string();
+        tracing::warn!(state = name, error, "the last changes are not saved");
+    }
+    if is_last || result.is_err() {
+        kept.end(result);
+    }
+}
+
+/// The last handle of the peer was dropped. JavaScript always closes its peers.
+#[cfg(not(all(target_family = "wasm", feature = "javascript")))]
+impl Drop for Keeping {
+    fn drop(&mut self) {
+        for (name, kept) in std::mem::take(&mut *lock(&self.states)) {
+            if kept.outcome().is_none() && kept.has_unsaved_changes() {
+                tracing::warn!(
+                    state = &*name,
+                    "the peer was dropped with unsaved changes, which are lost if the program ends now; call close() first"
+                );
+                (kept.spawner()).spawn(async move { save(&name, &kept, true).await });
+            }
         }
-        futures_util::future::join_all(closing).await;
     }
 }
 

@@ -1,7 +1,8 @@
-//! Edit keys and view keys.
+//! Edit keys, view keys and identities.
 
 use std::sync::Arc;
 
+use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::key::{Key, KeyError};
 
 use super::Easypeers;
@@ -24,6 +25,22 @@ impl Easypeers {
     #[must_use]
     pub fn new_key() -> String {
         Key::edit_text(&rt::random())
+    }
+
+    /// A new random identity. Store its text where only your program can read it, and give it to
+    /// [`Builder::identity`](crate::Builder::identity) at each start to keep the same address.
+    ///
+    /// ```
+    /// use easypeers::{Easypeers, Identity};
+    ///
+    /// let identity = Easypeers::new_identity();
+    /// let secret = identity.to_text();
+    /// assert_eq!(Identity::from_text(&secret)?.address(), identity.address());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn new_identity() -> Identity {
+        Identity::from_seed(&rt::random())
     }
 
     /// The key that admits viewers, if this peer has a key of either kind. The edit key cannot be worked out from it.

@@ -94,7 +94,7 @@ impl Easypeers {
     pub async fn resign(&self) -> Result<(), AppError> {
         if self.is_host() && self.wire_count() > 0 {
             // The next host has to do without what does not arrive.
-            let _ = self.flush().await;
+            let _ = self.flush_with(true).await;
         }
         (self.ask(|reply| Command::App(AppCommand::Resign(reply)))).await?
     }

@@ -2,12 +2,15 @@
 
 mod builder;
 mod channel;
+mod close;
 mod events;
 mod files;
 mod keep;
 mod key;
 mod members;
+mod pending;
 mod request;
+mod request_queue;
 mod state;
 
 use std::sync::{Arc, RwLock};
@@ -23,8 +26,11 @@ use tokio::sync::{mpsc, oneshot};
 pub use builder::Builder;
 pub use channel::{Channel, Messages};
 pub use events::Events;
+pub use pending::Pending;
+pub use request_queue::Requests;
 pub use state::{SharedState, StateChange, StateChanges};
 
+use self::close::Closing;
 use self::keep::Keeping;
 use crate::driver::{self, Change, Command};
 use crate::event_queue::{EventSender, WeakEventSender};
@@ -34,6 +40,7 @@ use crate::model::{
     MIN_MAX_PEERS, Options, PeerInfo, Receipt, SendError, SendOptions, Shared, States, Stats,
     Status, TrackerInfo, View,
 };
+use crate::rt::Spawner;
 
 /// Commands that wait for the peer. A full queue returns [`SendError::Busy`] instead of waiting,
 /// because waiting senders would lose their order. It holds as many short messages as may wait to be sent.
@@ -51,6 +58,7 @@ pub struct Easypeers {
     view: Arc<RwLock<View>>,
     shared: Shared,
     keeping: Arc<Keeping>,
+    closing: Arc<Closing>,
 }
 
 impl Easypeers {
@@ -73,7 +81,7 @@ impl Easypeers {
     /// # Errors
     /// [`JoinError`] for options that cannot work. An unreachable tracker is not an error.
     pub async fn join(topic: &str, options: Options) -> Result<Self, JoinError> {
-        Self::start(topic, options, EventSender::new()).await
+        Self::start(topic, options, EventSender::new(), Spawner::current()).await
     }
 
     /// Joins, and returns all events from the very first. The peer may run on another thread, so a stream that is opened
@@ -87,14 +95,20 @@ impl Easypeers {
 
         let sender = EventSender::new();
         let events = Events::new(sender.downgrade().subscribe_to(Wanted::All));
-        Ok((Self::start(topic, options, sender).await?, events))
+        Ok((
+            Self::start(topic, options, sender, Spawner::current()).await?,
+            events,
+        ))
     }
 
     async fn start(
         topic: &str,
         mut options: Options,
         events: EventSender,
+        spawner: Spawner,
     ) -> Result<Self, JoinError> {
+        #[cfg(all(feature = "testing", not(target_family = "wasm")))]
+        crate::simulation::move_to_own_host(&mut options);
         if !(MIN_MAX_PEERS..=MAX_MAX_PEERS).contains(&options.max_peers) {
             return Err(JoinError::MaxPeers(options.max_peers));
         }
@@ -124,9 +138,9 @@ impl Easypeers {
             ..AppState::default()
         };
         let (commands, receiver) = mpsc::channel(MAX_QUEUED_COMMANDS);
-        let files = Files::new(commands.downgrade());
+        let files = Files::new(commands.downgrade(), spawner.clone());
         let home = InfoHash::of_topic(topic);
-        let states = States::new(home, options.identifier.unwrap_or(home));
+        let states = States::new(home, options.identifier.unwrap_or(home), spawner);
         states.lock().key = key::read(&options)?;
         let shared = Shared::new(state, options.allow.clone(), files, states);
         let keeping = Arc::new(Keeping::new(topic, &options));
@@ -139,10 +153,12 @@ impl Easypeers {
             view,
             shared,
             keeping,
+            closing: Arc::default(),
         })
     }
 
-    /// The events from now on. Every call makes a stream of its own. The first one also gets the direct messages that came before it.
+    /// The events from now on. Every call makes a stream of its own. The first one also gets the direct messages that came before it,
+    /// and the broadcasts of the last 10 s.
     #[must_use]
     pub fn events(&self) -> Events {
         Events::new(self.events.subscribe())
@@ -183,10 +199,19 @@ impl Easypeers {
     /// broadcasts of channels once all other members have closed their peers.
     ///
     /// # Errors
-    /// [`SendError::NotReceived`] with the broadcasts that have not arrived when there was no progress for 15 s.
+    /// [`SendError::NotReceived`] with the broadcasts that have not arrived when there was no progress for 15 s. Each is
+    /// reported once.
     pub async fn flush(&self) -> Result<(), SendError> {
+        self.flush_with(false).await
+    }
+
+    /// A silent flush is the library's own. It leaves a loss to be reported to the application's next flush.
+    pub(crate) async fn flush_with(&self, is_silent: bool) -> Result<(), SendError> {
         let (reply, answer) = oneshot::channel();
-        let told = self.commands.send(Command::Flush { reply }).await;
+        let told = self
+            .commands
+            .send(Command::Flush { is_silent, reply })
+            .await;
         told.map_err(|_| SendError::Closed)?;
         let (reply, receipts) = oneshot::channel();
         let told = self.commands.send(Command::FlushDirect { reply }).await;
@@ -410,47 +435,13 @@ impl Easypeers {
         self.view(|view| view.stats.clone())
     }
 
-    /// Says goodbye to neighbours and trackers and ends. First [flushes](Self::flush) what was sent, which takes no
-    /// time if it has arrived. Call `flush` yourself to learn whether it did. Files that are under way fail. States that are
-    /// kept get 30 s to be saved: [`Kept::is_saved`](crate::Kept::is_saved) says whether they are.
-    pub async fn close(&self) {
-        self.keeping.close().await;
-        // Nothing that a removed user has sent can arrive any more.
-        if self.status().code != "removed" {
-            let _ = self.flush().await;
-            let _ = self.depart().await;
-        }
-        self.leave().await;
+    /// Tries the trackers at once, unless the application has switched them off.
+    #[cfg(all(feature = "testing", not(target_family = "wasm")))]
+    pub(crate) fn reconnect(&self) {
+        // A peer that is closed stays so.
+        let _ = self.tell(Command::App(driver::AppCommand::Reconnect));
     }
 
-    /// The last step of [`close`](Self::close), for this project's programs and bindings.
-    ///
-    /// # Errors
-    /// [`SendError::NotReceived`] with the broadcasts that only leaving members have, although somebody stays.
-    #[doc(hidden)]
-    pub async fn depart(&self) -> Result<(), SendError> {
-        let (reply, handed_over) = oneshot::channel();
-        self.end(Some(reply)).await;
-        handed_over.await.unwrap_or(Ok(()))
-    }
-
-    /// Says goodbye and ends without [flushing](Self::flush). Neighbours have 5 s to take what waits for them. The others,
-    /// and messages above 16 KiB that nobody has in whole yet, are lost.
-    pub async fn leave(&self) {
-        self.end(None).await;
-    }
-
-    async fn end(&self, handed_over: Option<oneshot::Sender<Result<(), SendError>>>) {
-        self.shared.files.leave();
-        self.keeping.stop();
-        let (reply, done) = oneshot::channel();
-        let close = Command::Close { handed_over, reply };
-        if self.commands.send(close).await.is_ok() {
-            let _ = done.await;
-        }
-    }
-
-    #[cfg(feature = "javascript")]
     pub(crate) fn serves_as_host(&self) -> bool {
         self.shared.serves_as_host(self.address())
     }

@@ -8,7 +8,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::wire::item::{Item, ItemKind, MAX_NAME};
 use futures_util::FutureExt;
 
-use super::Easypeers;
+use super::{Easypeers, Pending};
 use crate::driver::{AppCommand, Command, with_value};
 use crate::model::{
     AppError, Handler, MAX_REQUEST_TIMEOUT, Payload, REQUEST_TIMEOUT, Request, RequestError,
@@ -28,7 +28,7 @@ impl Easypeers {
     /// # }
     /// ```
     ///
-    /// A handler that holds a clone of its peer keeps it running until [`close`](Self::close). In a browser, `handle_local`
+    /// A handler that holds a clone of its peer keeps it running until [`close`](Self::close), which drops all handlers. In a browser, `handle_local`
     /// takes a handler that is not `Send`, such as one that awaits a promise.
     ///
     /// # Errors
@@ -96,9 +96,14 @@ impl Easypeers {
             }
             Err(error) => Box::pin(std::future::ready(Err(error.into()))),
         });
-        let old = self.shared.lock().handlers.insert(name.to_owned(), handler);
-        // It may own anything, so it is dropped without the lock.
-        drop(old);
+        // A closed peer has dropped its handlers, and takes no new one. They may own anything, so they are dropped without the lock.
+        let documents = self.states().lock();
+        let unused = match documents.is_closed {
+            true => Some(handler),
+            false => self.shared.lock().handlers.insert(name.to_owned(), handler),
+        };
+        drop(documents);
+        drop(unused);
         Ok(())
     }
 
@@ -185,6 +190,25 @@ impl Easypeers {
         cancel.0.take();
         let (from, value) = answer.map_err(AppError::Send)??;
         A::from_value(value).map_err(|error| error.sent_by(from).into())
+    }
+
+    /// Starts a request to a member or the host and returns at once, so a game loop can call it. It has [`REQUEST_TIMEOUT`] to be
+    /// answered. [`requests`](Self::requests) has an example.
+    ///
+    /// The result has the errors of [`request_with`](Self::request_with).
+    #[must_use = "dropping the result cancels the request"]
+    pub fn try_request<Q: Payload, A: Payload + 'static>(
+        &self,
+        to: impl Into<Target>,
+        name: &str,
+        question: &Q,
+    ) -> Pending<Result<A, RequestError>> {
+        let (peer, to, name) = (self.clone(), to.into(), name.to_owned());
+        let question = question.to_value();
+        Pending::start(async move {
+            peer.request_with(REQUEST_TIMEOUT, to, &name, &question?)
+                .await
+        })
     }
 
     fn next_request(&self) -> u64 {

@@ -30,6 +30,8 @@ enum Call {
     /// The body is the message.
     Direct(String),
     Flush,
+    /// Waits for a large broadcast, without taking the report of a loss away from the application's next flush.
+    FlushSilently,
     SetAddress(String),
     /// The body is the seed.
     SetIdentity,
@@ -38,6 +40,10 @@ enum Call {
     SetTimeout(u64),
     Disconnect(String),
     UseTrackers(bool),
+    /// Stops taking requests. It returns a promise only if there are handlers to wait for.
+    FinishHandlers,
+    /// Resolves to the warnings about what was lost.
+    Close,
     Leave,
     /// Leaves once a member that stays has the last messages.
     Depart,
@@ -158,7 +164,10 @@ impl Binding {
                     // Without `compat` there is no peer of Easypeers 1 that could get it.
                     sending(async move { Ok(events::receipt(peer.send_to_v1(to, data).await?)) })
                 }
-                Call::Flush => later(async move { peer.flush().await }),
+                call @ (Call::Flush | Call::FlushSilently) => {
+                    let is_silent = matches!(call, Call::FlushSilently);
+                    later(async move { peer.flush_with(is_silent).await })
+                }
                 Call::SetAddress(address) => {
                     let address = parse(&address)?;
                     if !self.compat && address != peer.address() {
@@ -290,6 +299,13 @@ impl Binding {
                 Call::WatchFile(id, known) => later(self.transfers.clone().watch(id, known)),
                 Call::StopFile(id) => done(|| self.transfers.stop(id)),
                 Call::Keep(call) => self.documents.call(&peer, &self.requests, call)?,
+                Call::FinishHandlers if !peer.refuse_requests() => now(()),
+                Call::FinishHandlers => {
+                    later(async move { Ok::<_, Failure>(peer.handlers_finished().await) })
+                }
+                Call::Close => {
+                    later(async move { Ok::<_, Failure>(peer.close_with_warnings().await) })
+                }
                 Call::Depart => later(async move { peer.depart().await }),
                 Call::Leave => later(async move {
                     peer.leave().await;

@@ -32,6 +32,8 @@ pub(super) enum Verb {
     Erase,
     Loaded,
     Close,
+    /// Wait until the peer, which is closing, has saved this state.
+    AwaitClose,
 }
 
 /// What to do, the name of the document, the URL of its tracker or nothing, and the number that JavaScript has given it.
@@ -94,7 +96,16 @@ impl Documents {
             Verb::Loaded => Box::pin(async move { kept.loaded().await }),
             Verb::Close => {
                 open.swap_remove(at);
-                Box::pin(async move { kept.close().await })
+                Box::pin(async move {
+                    let result = kept.save_for_closing().await;
+                    kept.end(result.clone());
+                    result
+                })
+            }
+            Verb::AwaitClose => {
+                open.swap_remove(at);
+                let states = Arc::clone(peer.states());
+                Box::pin(async move { states.wait(|_| kept.outcome()).await })
             }
         };
         // The tracker chooses the codes, so an error travels as a value.

@@ -44,6 +44,8 @@ pub(crate) enum Command {
         reply: Reply<Result<MessageId, SendError>>,
     },
     Flush {
+        /// The library waits for its own purposes, so a loss still has to be reported to the application.
+        is_silent: bool,
         reply: Reply<Result<(), SendError>>,
     },
     /// Answers once every direct message so far has its receipt.
@@ -80,7 +82,6 @@ pub(crate) enum Command {
     Close {
         /// With it, the links stay open until a member that stays has the last messages. It gets the result of that.
         handed_over: Option<Reply<Result<(), SendError>>>,
-        reply: Reply<()>,
     },
 }
 
@@ -112,6 +113,9 @@ pub(crate) enum AppCommand {
     LookAtStates,
     #[cfg(feature = "javascript")]
     Resume,
+    /// The test network is back, so the trackers are tried at once.
+    #[cfg(all(feature = "testing", not(target_family = "wasm")))]
+    Reconnect,
     Resign(Reply<Result<(), AppError>>),
     IceServers(Reply<Vec<IceServer>>),
 }

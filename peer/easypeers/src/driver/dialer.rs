@@ -161,6 +161,14 @@ impl Dialer {
         self.ways.fallbacks = allows(model::Transport::WebSocket).then(Vec::new);
     }
 
+    /// Whether the application has chosen the UDP ports.
+    pub(super) fn has_fixed_ports(&self) -> bool {
+        #[cfg(not(target_family = "wasm"))]
+        return self.transport.has_fixed_ports();
+        #[cfg(target_family = "wasm")]
+        false
+    }
+
     /// What makes WebRTC connections, unless they are switched off.
     pub(super) fn direct(&self) -> Option<Direct> {
         self.ways.direct.clone()
@@ -574,7 +582,12 @@ impl Dialer {
                 report(Ok(link)).await;
                 Ok(())
             };
-            if let (Err(error), None) = tokio::join!(direct, through_tracker) {
+            let results = tokio::select! {
+                biased;
+                results = async { tokio::join!(direct, through_tracker) } => results,
+                () = jobs.closed() => return,
+            };
+            if let (Err(error), None) = results {
                 let reason = refusal.and_then(|refusal| refusal.reason());
                 report(Err(reason.map_or(error, DialError::Fallback))).await;
             }
@@ -608,7 +621,11 @@ impl Dialer {
         let jobs = self.jobs.clone();
         rt::spawn(async move {
             // When the driver is gone, what the job made is dropped, which closes it.
-            let _ = jobs.send(work.await).await;
+            tokio::select! {
+                biased;
+                job = work => drop(jobs.send(job).await),
+                () = jobs.closed() => {}
+            }
         });
     }
 }

@@ -26,9 +26,27 @@ pub(super) type Handled = (PeerId, u64, Option<Encoded>);
 #[derive(Debug)]
 pub(super) struct Handlers {
     me: PeerId,
-    /// Dropping a sender stops its handler. The peer bounds their number.
-    running: HashMap<(PeerId, u64), oneshot::Sender<()>>,
+    /// The peer bounds their number.
+    running: HashMap<(PeerId, u64), Running>,
     handled: mpsc::Sender<Handled>,
+}
+
+/// Counts as a running handler, for which `close` waits. Dropping it stops the handler.
+#[derive(Debug)]
+struct Running {
+    shared: Shared,
+    _stop: oneshot::Sender<()>,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let mut state = self.shared.lock();
+        state.running_handlers -= 1;
+        if state.closing.is_some() {
+            drop(state);
+            self.shared.states.notify();
+        }
+    }
 }
 
 impl Handlers {
@@ -49,7 +67,7 @@ impl Handlers {
         self.running.remove(&(from, id));
     }
 
-    /// Starts the handler that a request names. If it cannot, returns the request's id and the refusal.
+    /// Starts the handler that a request names. If it cannot, returns the request's id and the refusal to send.
     pub(super) fn start(
         &mut self,
         from: PeerId,
@@ -65,17 +83,34 @@ impl Handlers {
             is_for_host: is_for_host(&item),
         };
         let refusal = self.spawn(asker, &item, shared).err()?;
-        Some((item.id, failure(item.name, item.id, &refusal.into())))
+        Some((item.id, failure(item.name, item.id, asker, &refusal)?))
     }
 
-    fn spawn(&mut self, asker: Request, item: &Item<'_>, shared: &Shared) -> Result<(), AppError> {
+    fn spawn(
+        &mut self,
+        asker: Request,
+        item: &Item<'_>,
+        shared: &Shared,
+    ) -> Result<(), RequestError> {
         let (name, id, from) = (item.name.to_owned(), item.id, asker.from);
         let handler = shared.lock().handlers.get(item.name).cloned();
         let handler = handler.ok_or_else(|| AppError::NoHandler(name.clone()))?;
         let value = Value::read(item)?;
         let timeout = Duration::from_millis(item.number).min(MAX_REQUEST_TIMEOUT);
+        {
+            let mut state = shared.lock();
+            // A handler that is finishing may still ask the host, which can be this peer.
+            if state.closing.is_some() && from != self.me {
+                return Err(RequestError::declined());
+            }
+            state.running_handlers += 1;
+        }
         let (stop, stopped) = oneshot::channel();
-        self.running.insert((from, id), stop);
+        let running = Running {
+            shared: shared.clone(),
+            _stop: stop,
+        };
+        self.running.insert((from, id), running);
         let (handled, shared, me) = (self.handled.clone(), shared.clone(), self.me);
         rt::spawn(async move {
             let work = AssertUnwindSafe(async {
@@ -90,13 +125,13 @@ impl Handlers {
                 result = rt::timeout(timeout, work.catch_unwind()) => result,
                 _ = stopped => return,
             };
-            let answer = result.map(|result| {
+            let answer = result.and_then(|result| {
                 let result =
                     result.unwrap_or_else(|_| Err(AppError::Handler("it panicked".into()).into()));
                 let mut response = Item::new(ItemKind::Response, &name);
                 response.id = id;
                 let encoded = result.and_then(|value| Ok(with_value(response, &value)?));
-                encoded.unwrap_or_else(|error| failure(&name, id, &error))
+                encoded.map_or_else(|error| failure(&name, id, asker, &error), Some)
             });
             // Nobody takes it if this peer has left.
             let _ = handled.send((from, id, answer)).await;
@@ -105,8 +140,11 @@ impl Handlers {
     }
 }
 
-fn failure(name: &str, id: u64, failed: &RequestError) -> Encoded {
+/// The item that reports a failure. A closing peer does not answer a request that is meant for itself: its goodbye fails the request
+/// with `left`, in every release, and only when the requester no longer has it on its list.
+fn failure(name: &str, id: u64, asker: Request, failed: &RequestError) -> Option<Encoded> {
     let (refusal, reason) = match &failed.error {
+        _ if failed.is_declined && !asker.is_for_host => return None,
         _ if failed.is_declined => (Refusal::NotHost, String::new()),
         AppError::NoHandler(_) => (Refusal::NoHandler, String::new()),
         AppError::TooManyRequests => (Refusal::TooMany, String::new()),
@@ -124,7 +162,7 @@ fn failure(name: &str, id: u64, failed: &RequestError) -> Encoded {
     if !failed.cause.is_null() && cause.len() <= MAX_META {
         item.meta = &cause;
     }
-    Encoded::new(&item)
+    Some(Encoded::new(&item))
 }
 
 /// What a member has answered to a request.

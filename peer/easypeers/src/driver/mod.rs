@@ -8,7 +8,7 @@
 //! - `link_table`: the links. `link_target`: how many to keep. `frames`: encodes what goes out on them.
 //! - `dialer`: offers, answers and new connections. `keyed` gives each its topic key. `ice_list`: their servers.
 //! - `pair`: the line of links that one offer and answer make. `successors` and `upgrade` switch between the transports.
-//! - `account`: this peer's passes.
+//! - `account`: this peer's passes. `ending`: what the application sees once the task is gone.
 //! - `calls`: the callers that wait. `handlers`: the tasks that answer requests.
 //! - `content`, `items`: the application's data as messages and items, and back. `file_sender`: the messages of transfers.
 //! - `report`: the view, events and counts. `tracker_status`: the state in words.
@@ -22,6 +22,7 @@ mod calls;
 mod command;
 mod content;
 mod dialer;
+mod ending;
 mod file_sender;
 mod frames;
 mod handlers;
@@ -62,6 +63,7 @@ use crate::model::{
 };
 use crate::rt;
 use account::Account;
+use ending::Ending;
 use run_loop::{End, Membership, Setup};
 use tracker_status::TrackerStatus;
 
@@ -171,7 +173,7 @@ pub(crate) async fn spawn(
         target_family = "wasm",
         expect(clippy::arc_with_non_send_sync, reason = "a page has one thread")
     )]
-    let mut node = Node {
+    let node = Node {
         topic,
         options,
         account,
@@ -191,21 +193,14 @@ pub(crate) async fn spawn(
         return Err(TopicError::EmptyPassword.into());
     }
     let view = Arc::clone(&node.view);
+    let ending = Ending::new(node.shared.clone(), Arc::clone(&view));
     rt::spawn(async move {
-        if let Some(account) = &node.account
-            && !Box::pin(account.log_in(identifier, address)).await
-        {
-            return;
-        }
-        // A password that is not empty has a key.
-        let mut credentials = node.credentials().await.ok();
-        while let Some(current) = credentials {
-            credentials = Box::pin(node.live(current)).await;
-        }
-        // A document that is being closed must not wait for a pass that will never come.
-        if let Some(account) = node.account.filter(|it| !it.token.is_usable()) {
-            account.token.set(Err(SendError::Closed.to_string()));
-        }
+        #[cfg(not(target_family = "wasm"))]
+        let ports_freed = node.transport.ports_freed();
+        Box::pin(node.run()).await;
+        #[cfg(not(target_family = "wasm"))]
+        ports_freed.await;
+        drop(ending);
     });
     Ok(view)
 }
@@ -219,6 +214,24 @@ fn for_room(identity: Arc<Identity>, has_passes: bool, room: &InfoHash) -> Arc<I
 }
 
 impl Node {
+    /// Runs one membership after the other, until the peer is closed.
+    async fn run(mut self) {
+        if let Some(account) = &self.account
+            && !Box::pin(account.log_in(self.identifier, self.address)).await
+        {
+            return;
+        }
+        // A password that is not empty has a key.
+        let mut credentials = self.credentials().await.ok();
+        while let Some(current) = credentials {
+            credentials = Box::pin(self.live(current)).await;
+        }
+        // A document that is being closed must not wait for a pass that will never come.
+        if let Some(account) = self.account.filter(|it| !it.token.is_usable()) {
+            account.token.set(Err(SendError::Closed.to_string()));
+        }
+    }
+
     /// One membership, from joining to leaving; the credentials of the next one, if there is one.
     async fn live(&mut self, credentials: Arc<Credentials>) -> Option<Arc<Credentials>> {
         let (max_peers, timeout) = self.settings();
@@ -239,12 +252,7 @@ impl Node {
             account: self.account.clone(),
         });
         let caller = match Box::pin(membership.run(&mut self.commands)).await {
-            End::Closed(reply) => {
-                if let Some(reply) = reply {
-                    let _ = reply.send(());
-                }
-                return None;
-            }
+            End::Closed => return None,
             End::Rejoin {
                 change,
                 use_trackers,

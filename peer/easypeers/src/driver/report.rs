@@ -340,15 +340,7 @@ impl Report {
     /// Writes the view of a peer that has left.
     pub(super) fn write_left(&self) {
         let mut view = self.view.write().unwrap_or_else(PoisonError::into_inner);
-        view.peers.clear();
-        view.stats.links = 0;
-        view.status = Status {
-            state: State::Offline,
-            reason: "left".to_owned(),
-            code: "closed",
-            links: 0,
-            trackers: 0,
-        };
+        view.set_left();
     }
 
     fn stats(&self, snapshot: &Snapshot) -> Stats {

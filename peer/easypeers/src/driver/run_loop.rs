@@ -50,7 +50,7 @@ const MAX_ITEMS_PER_TURN: usize = 1024;
 /// Why a membership ended.
 #[derive(Debug)]
 pub(super) enum End {
-    Closed(Option<Reply<()>>),
+    Closed,
     Rejoin {
         change: Change,
         use_trackers: bool,
@@ -105,7 +105,7 @@ pub(super) struct Membership {
 impl Membership {
     pub(super) async fn run(mut self, commands: &mut mpsc::Receiver<Command>) -> End {
         let mut end = self.until_end(commands).await;
-        self.io.shared.states.lock().is_closed = matches!(end, End::Closed(_));
+        self.io.shared.states.lock().is_closed = matches!(end, End::Closed);
         self.io.shared.states.notify();
         self.finish();
         if matches!(end, End::Rejoin { .. }) {
@@ -133,7 +133,7 @@ impl Membership {
             tokio::select! {
                 command = commands.recv() => {
                     let Some(command) = command else {
-                        return End::Closed(None);
+                        return End::Closed;
                     };
                     let more = std::iter::from_fn(|| commands.try_recv().ok()).take(MAX_ITEMS_PER_TURN);
                     let mut others = 0;

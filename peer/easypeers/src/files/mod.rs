@@ -45,6 +45,7 @@ pub(crate) struct Files(Arc<Inner>);
 #[derive(Debug)]
 struct Inner {
     sender: Arc<dyn DirectSender>,
+    spawner: rt::Spawner,
     table: Mutex<Table>,
     /// Each transfer that sends chunks holds a clone. They share one window.
     running: Arc<()>,
@@ -60,9 +61,10 @@ struct Table {
 }
 
 impl Files {
-    pub(crate) fn new(sender: impl DirectSender + 'static) -> Self {
+    pub(crate) fn new(sender: impl DirectSender + 'static, spawner: rt::Spawner) -> Self {
         Self(Arc::new(Inner {
             sender: Arc::new(sender),
+            spawner,
             table: Mutex::default(),
             running: Arc::default(),
         }))
@@ -160,11 +162,12 @@ impl Files {
             media_type: media_type.to_owned(),
             size,
             state: Mutex::new(State::new(post, is_sender)),
+            spawner: self.0.spawner.clone(),
         }));
         table.transfers.push(transfer.clone());
         if !std::mem::replace(&mut table.has_timer, true) {
             let files = self.clone();
-            rt::spawn(async move {
+            self.0.spawner.spawn(async move {
                 loop {
                     rt::sleep(Duration::from_secs(1)).await;
                     if !files.tick() {

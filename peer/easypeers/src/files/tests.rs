@@ -24,8 +24,8 @@ struct Pair {
 fn pair(wire: impl FnMut(FileMessage<'_>) -> (Option<Vec<u8>>, bool) + Send + 'static) -> Pair {
     let [(of_ann, from_ann), (of_bob, from_bob)] = [(); 2].map(|()| mpsc::channel(1 << 16));
     let (ann, bob) = (
-        Files::new(of_ann.downgrade()),
-        Files::new(of_bob.downgrade()),
+        Files::new(of_ann.downgrade(), rt::Spawner::current()),
+        Files::new(of_bob.downgrade(), rt::Spawner::current()),
     );
     let (offered, offers) = mpsc::channel(1 << 16);
     let wire = Arc::new(Mutex::new(Box::new(wire) as Wire));
@@ -192,7 +192,7 @@ async fn silence_ends_a_transfer_and_frees_its_place() {
 #[tokio::test(start_paused = true)]
 async fn of_ten_thousand_offers_the_first_wait_and_the_rest_are_busy() {
     let pair = pair(intact);
-    let bob = Files::new(pair.commands[0].downgrade());
+    let bob = Files::new(pair.commands[0].downgrade(), rt::Spawner::current());
     let offer = |id| bob.on_message(ANN, id, FileMessage::Offer(1, "a", ""));
     let offers = Vec::from_iter((0..10_000).filter_map(offer));
     assert_eq!(offers.len(), MAX_TRANSFERS);

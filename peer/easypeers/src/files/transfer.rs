@@ -28,6 +28,7 @@ pub(super) struct Inner {
     pub(super) media_type: String,
     pub(super) size: u64,
     pub(super) state: Mutex<State>,
+    pub(super) spawner: rt::Spawner,
 }
 
 /// A file that has arrived whole.
@@ -134,7 +135,7 @@ impl Transfer {
         work: impl Future<Output = Result<(), FileError>> + MaybeSend + 'static,
     ) {
         let (transfer, mut work): (_, rt::Boxed<_>) = (self.clone(), Box::pin(work));
-        rt::spawn(async move {
+        self.0.spawner.spawn(async move {
             tokio::select! {
                 biased;
                 () = transfer.until(|state| state.outcome.as_ref().map(drop)) => {}
@@ -235,8 +236,7 @@ impl FileOffer {
     }
 
     /// Saves the file under its name in `folder`, which is created if need be. Continues a partial file that an earlier
-    /// transfer has left there. Never overwrites a file. Must be called within a tokio runtime. Only the first answer to an
-    /// offer counts.
+    /// transfer has left there. Never overwrites a file. Only the first answer to an offer counts.
     #[cfg(not(target_family = "wasm"))]
     pub fn accept(&self, folder: impl Into<std::path::PathBuf>) -> Transfer {
         self.save(folder.into(), false)

@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use easypeers_core::peer::keep::{Keeper, Progress, Question, Trouble};
+use easypeers_core::peer::keep::{Changes, Keeper, Progress, Question, Trouble};
 use easypeers_core::tracker::TrackerId;
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Secret;
@@ -110,7 +110,7 @@ pub(crate) struct Setup {
 #[derive(Clone)]
 pub struct Kept(Arc<Owner>);
 
-/// Ends the task when it is dropped.
+/// Ends the keeper when it is dropped. The handles share one, and the task has another, because its runtime may be dropped.
 struct Owner(Arc<Handle>);
 
 impl Drop for Owner {
@@ -127,6 +127,8 @@ struct Handle {
     keys: Arc<Keys>,
     /// How it has ended.
     last: Mutex<Status>,
+    /// Whether its last changes were saved, once it is closed.
+    outcome: Mutex<Option<Result<(), KeepError>>>,
 }
 
 /// How far a document is.
@@ -216,6 +218,7 @@ impl Kept {
             url,
             keys: Arc::clone(&setup.keys),
             last: Mutex::default(),
+            outcome: Mutex::default(),
         });
         if !states.lock().is_home() {
             return Err(handle.error(&Trouble::other_swarm()));
@@ -226,7 +229,9 @@ impl Kept {
         states.lock().keep(keeper);
         (setup.announce)();
         let kept = Self(Arc::new(Owner(Arc::clone(&handle))));
-        rt::spawn(async move {
+        let owner = Owner(Arc::clone(&handle));
+        states.spawner.spawn(async move {
+            let _owner = owner;
             let (keys, kind, name) = (Arc::clone(&setup.keys), setup.kind, setup.name.clone());
             let keys = rt::computing(move || keys.of(kind, &name)).await;
             handle.set_keys(&setup, keys);
@@ -377,14 +382,36 @@ impl Kept {
         self.handle().stop();
     }
 
-    /// Saves what is left, whoever wrote it, and ends the task.
-    pub(crate) async fn close(&self) -> Result<(), KeepError> {
+    #[cfg(not(all(target_family = "wasm", feature = "javascript")))]
+    pub(crate) fn spawner(&self) -> rt::Spawner {
+        self.handle().states.spawner.clone()
+    }
+
+    /// Whether this peer has made changes that the store does not have yet.
+    pub(crate) fn has_unsaved_changes(&self) -> bool {
+        let progress = self.status().progress;
+        progress.saved.own < progress.changes.own
+    }
+
+    /// Ends the task, and remembers whether the last changes were saved.
+    pub(crate) fn end(&self, outcome: Result<(), KeepError>) {
+        *lock(&self.handle().outcome) = Some(outcome);
+        self.stop();
+    }
+
+    /// What [`end`](Self::end) was called with.
+    pub(crate) fn outcome(&self) -> Option<Result<(), KeepError>> {
+        lock(&self.handle().outcome).clone()
+    }
+
+    /// Saves the changes that were made before this call, whoever wrote them. It gives up after [`CLOSE_TIMEOUT`].
+    pub(crate) async fn save_for_closing(&self) -> Result<(), KeepError> {
         let clock = Clock::start();
         // What other members write from now on is theirs to save.
-        let others = self.status().progress.changes.others;
+        let Changes { own, others } = self.status().progress.changes;
         let is_unsaved = |others| {
-            let progress = self.status().progress;
-            progress.saved.own < progress.changes.own || progress.saved.others < others
+            let saved = self.status().progress.saved;
+            saved.own < own || saved.others < others
         };
         let saving = async {
             loop {
@@ -406,7 +433,6 @@ impl Kept {
             saving,
         )
         .await;
-        self.stop();
         match result {
             _ if !is_unsaved(others) => Ok(()),
             // A user who has been removed leaves at once, and loses only its own changes by that.

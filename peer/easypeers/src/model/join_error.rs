@@ -62,4 +62,8 @@ pub enum JoinError {
     /// WebRTC could not be started: addresses, ports or ICE servers.
     #[error(transparent)]
     Link(#[from] LinkError),
+    /// [`Builder::spawn`](crate::Builder::spawn) could not start the peer's thread.
+    #[cfg(not(target_family = "wasm"))]
+    #[error("cannot start the thread of the peer: {0}")]
+    Thread(std::io::Error),
 }

@@ -30,7 +30,7 @@ pub struct RequestError {
     /// What a handler says for programs, or `null`. JavaScript has it as `error.cause`, with the fields `code` and `data`.
     /// Above 4 KiB of JSON, only `code` arrives.
     pub cause: serde_json::Value,
-    /// The handler has not run, because this peer is no longer the host. The requester asks the next one.
+    /// The handler has not run, because this peer is closing or is no longer the host. A request for the host goes to the next one.
     pub(crate) is_declined: bool,
 }
 
@@ -39,6 +39,17 @@ impl RequestError {
     #[must_use]
     pub fn new(message: impl Into<String>, cause: serde_json::Value) -> Self {
         Self::with_cause(AppError::Handler(message.into()), cause)
+    }
+
+    /// The [code](AppError::code) of its error, such as `timeout` or `handler_failed`.
+    ///
+    /// ```
+    /// let failed = easypeers::RequestError::new("sold out", serde_json::json!({"code": "no_seats"}));
+    /// assert_eq!(failed.code(), "handler_failed");
+    /// ```
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        self.error.code()
     }
 
     pub(crate) const fn with_cause(error: AppError, cause: serde_json::Value) -> Self {

@@ -13,6 +13,7 @@ use super::app::{About, Allow, Member, Request, Value};
 use super::request::RequestError;
 use super::states::States;
 use crate::files::Files;
+use crate::rt::Clock;
 
 /// Requests that wait for their answers at once, and requests that handlers work on at once.
 pub const MAX_REQUESTS: usize = easypeers_core::peer::MAX_REQUESTS;
@@ -42,6 +43,12 @@ pub(crate) struct AppState {
     /// `try_send` knows at once whether another message fits.
     pub(crate) commanded_bytes: usize,
     pub(crate) queued_bytes: usize,
+    /// The handlers whose answers have not been handed to the core yet.
+    pub(crate) running_handlers: usize,
+    /// Started when the peer began to close. It takes no requests of other members from then on.
+    pub(crate) closing: Option<Clock>,
+    /// The driver's task has ended, and everything that it held is freed.
+    pub(crate) has_ended: bool,
 }
 
 /// A handle to the [`AppState`] of one peer.
@@ -68,6 +75,13 @@ impl Shared {
     pub(crate) fn lock(&self) -> MutexGuard<'_, AppState> {
         // No code of the application runs while it is held.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until the condition holds. Whoever makes it true has to call [`States::notify`].
+    pub(crate) async fn until(&self, holds: fn(&AppState) -> bool) {
+        self.states
+            .wait(|_| holds(&self.lock()).then_some(()))
+            .await;
     }
 
     /// The host, as the peer with the address `me` sees it.

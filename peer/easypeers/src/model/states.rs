@@ -8,13 +8,14 @@ use easypeers_proto::InfoHash;
 use tokio::sync::Notify;
 
 use super::app::checked_json;
-use crate::rt::Clock;
+use crate::rt::{Clock, Spawner};
 
 #[derive(Debug)]
 pub(crate) struct States {
     pub(crate) documents: SharedDocuments,
     /// It is held while the application computes an update, when the documents must not be locked.
     pub(crate) updates: Mutex<()>,
+    pub(crate) spawner: Spawner,
     changed: Notify,
     revision: AtomicU64,
     /// How far the backend's clock is ahead of this device's, if a pass has shown that the device is wrong.
@@ -23,10 +24,11 @@ pub(crate) struct States {
 
 impl States {
     /// `home` is the swarm of the topic.
-    pub(crate) fn new(home: InfoHash, swarm: InfoHash) -> Self {
+    pub(crate) fn new(home: InfoHash, swarm: InfoHash, spawner: Spawner) -> Self {
         Self {
             documents: SharedDocuments::new(home, swarm, |text| checked_json(text).is_ok()),
             updates: Mutex::default(),
+            spawner,
             changed: Notify::new(),
             revision: AtomicU64::new(0),
             clock_offset_ms: AtomicI64::new(0),

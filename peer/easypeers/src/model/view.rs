@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use easypeers_proto::{InfoHash, PeerId};
 
-use super::event::Status;
+use super::event::{State, Status};
 use super::info::{PeerInfo, Stats, TrackerInfo};
 use super::max_peers::DEFAULT_MAX_PEERS;
 use super::options::Options;
@@ -46,5 +46,21 @@ impl View {
             stats: Stats::default(),
             written: Clock::start(),
         }
+    }
+
+    /// Shows that the peer has left its room.
+    pub(crate) fn set_left(&mut self) {
+        self.peers.clear();
+        self.stats.links = 0;
+        for tracker in &mut self.trackers {
+            tracker.connected = false;
+        }
+        self.status = Status {
+            state: State::Offline,
+            reason: "left".to_owned(),
+            code: "closed",
+            links: 0,
+            trackers: 0,
+        };
     }
 }

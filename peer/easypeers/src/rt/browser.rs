@@ -55,6 +55,20 @@ pub(crate) fn spawn(future: impl Future<Output = ()> + MaybeSend + 'static) {
     spawn_boxed(Box::pin(future));
 }
 
+/// Starts the tasks of a peer. A page has only one event loop.
+#[derive(Debug, Clone)]
+pub(crate) struct Spawner;
+
+impl Spawner {
+    pub(crate) const fn current() -> Self {
+        Self
+    }
+
+    pub(crate) fn spawn(&self, future: impl Future<Output = ()> + MaybeSend + 'static) {
+        spawn(future);
+    }
+}
+
 fn spawn_boxed(mut future: Boxed<()>) {
     wasm_bindgen_futures::spawn_local(poll_fn(move |context| {
         TURN.set(Some(Turn::default()));

@@ -17,11 +17,11 @@ use tokio::sync::oneshot;
 
 #[cfg(target_family = "wasm")]
 pub(crate) use self::browser::{
-    Boxed, Clock, MaybeSend, blocking, blocking as computing, is_throttled, sleep, spawn,
+    Boxed, Clock, MaybeSend, Spawner, blocking, blocking as computing, is_throttled, sleep, spawn,
 };
 #[cfg(not(target_family = "wasm"))]
 pub(crate) use self::native::{
-    Boxed, Clock, MaybeSend, blocking, computing, is_throttled, sleep, spawn, warn_once,
+    Boxed, Clock, MaybeSend, Spawner, blocking, computing, is_throttled, sleep, spawn, warn_once,
 };
 
 /// Whether the application runs in the same task of the platform as we do, so that it has had its turn after a sleep of no time.

@@ -1,13 +1,16 @@
 //! Tasks, timers and clocks of tokio.
 
 use std::future::Future;
+use std::io;
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread::available_parallelism;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use easypeers_core::time::Now;
-use tokio::sync::Semaphore;
+use tokio::runtime::{self, Handle};
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::Instant;
 
 /// Anything that may move to another thread.
@@ -24,6 +27,59 @@ pub(crate) fn spawn(future: impl Future<Output = ()> + MaybeSend + 'static) {
         return process.spawn(future);
     }
     tokio::spawn(future);
+}
+
+/// Starts tasks in the runtime of a peer, from any thread. If that runtime has ended, the task is dropped at once.
+#[derive(Debug, Clone)]
+pub(crate) struct Spawner {
+    runtime: Handle,
+    /// A runtime with a thread of its own ends when the last clone of this is dropped.
+    _thread: Option<Arc<AssertUnwindSafe<oneshot::Sender<()>>>>,
+}
+
+impl Spawner {
+    /// The runtime in which the caller runs.
+    pub(crate) fn current() -> Self {
+        Self {
+            runtime: Handle::current(),
+            _thread: None,
+        }
+    }
+
+    /// Starts a runtime on a new thread.
+    pub(crate) fn on_new_thread() -> io::Result<Self> {
+        let (keep_running, dropped) = oneshot::channel();
+        let (started, runtime) = std::sync::mpsc::sync_channel(1);
+        // The runtime is built on its thread, because dropping one panics in async code, which the caller may be.
+        let run = move || match runtime::Builder::new_current_thread().enable_all().build() {
+            Ok(runtime) => {
+                let _ = started.send(Ok(runtime.handle().clone()));
+                let _ = runtime.block_on(dropped);
+            }
+            Err(error) => drop(started.send(Err(error))),
+        };
+        std::thread::Builder::new()
+            .name("easypeers".to_owned())
+            .spawn(run)?;
+        Ok(Self {
+            runtime: runtime.recv().map_err(io::Error::other)??,
+            _thread: Some(Arc::new(AssertUnwindSafe(keep_running))),
+        })
+    }
+
+    pub(crate) fn spawn(&self, future: impl Future<Output = ()> + MaybeSend + 'static) {
+        self.runtime.spawn(future);
+    }
+
+    /// Runs a future as a task, and blocks the calling thread until it has ended. Returns `None` if the task was dropped.
+    pub(crate) fn wait_for<T: Send + 'static>(
+        &self,
+        future: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let (sender, result) = std::sync::mpsc::sync_channel(1);
+        self.spawn(async move { drop(sender.send(future.await)) });
+        result.recv().ok()
+    }
 }
 
 /// Waits.
@@ -80,8 +136,11 @@ impl Clock {
 }
 
 fn wall_ms() -> u64 {
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     if let Some(simulated) = crate::simulation::wall_ms() {
+        #[cfg(test)]
+        let simulated =
+            simulated.saturating_add_signed(crate::simulation::Process::clock_ahead_ms());
         return simulated;
     }
     #[expect(clippy::disallowed_methods, reason = "this is where time comes from")]
@@ -107,6 +166,11 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
 pub(crate) async fn computing<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     static CORES: LazyLock<Semaphore> =
         LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, usize::from)));
+    // Paused time would race ahead while this waits for the work of another test.
+    #[cfg(any(test, feature = "testing"))]
+    if crate::simulation::wall_ms().is_some() {
+        return blocking(work).await;
+    }
     let core = CORES.acquire().await;
     blocking(move || {
         let _core = core;

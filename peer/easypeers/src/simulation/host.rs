@@ -1,15 +1,12 @@
 //! Simulated hosts, and reliable streams between them.
 
-use std::cell::{Cell, RefCell};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, duplex, split};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
-
-use super::process::Process;
 
 /// The first and the longest wait before a lost packet is sent again. The wait doubles each time, as in TCP and SCTP.
 const RETRANSMISSION_TIMEOUTS: (Duration, Duration) =
@@ -31,17 +28,11 @@ const PACKET_HEADER_BYTES: usize = 52;
 /// The most pieces in flight in one direction of a stream.
 const MAX_SEGMENTS_IN_FLIGHT: usize = 1024;
 
-thread_local! {
-    static HOSTS: RefCell<Vec<Host>> = const { RefCell::new(Vec::new()) };
-    static STARTED: Cell<Option<Instant>> = const { Cell::new(None) };
-}
+/// The wall time at which a simulation starts, unless its thread has a clock already.
+const START_MS: u64 = 1_800_000_000_000;
 
-/// The wall clock of this thread's simulation, if there is one. It follows the paused time.
-pub(crate) fn wall_ms() -> Option<u64> {
-    let elapsed = STARTED.get()?.elapsed();
-    let right_ms = 1_800_000_000_000 + elapsed.as_millis() as u64;
-    Some(right_ms.saturating_add_signed(Process::clock_ahead_ms()))
-}
+/// The hosts of all simulations in this process. The name of each has its index.
+static HOSTS: Mutex<Vec<Host>> = Mutex::new(Vec::new());
 
 /// A host's connection to the internet, where the tracker is.
 #[derive(Debug, Clone, Copy)]
@@ -107,6 +98,8 @@ struct Inner {
     busy: Mutex<[Instant; 2]>,
     tracker: mpsc::Sender<DuplexStream>,
     tracker_bytes: AtomicUsize,
+    /// It stands for a whole test network: see `test_network`.
+    is_template: AtomicBool,
     /// Held by the connection that a browser is opening.
     opening: tokio::sync::Mutex<()>,
 }
@@ -118,23 +111,39 @@ pub(crate) struct Host(Arc<Inner>);
 impl Host {
     /// `tracker` gets the far end of each connection to the tracker.
     pub(super) fn new(line: Line, tracker: mpsc::Sender<DuplexStream>) -> Self {
-        STARTED.set(STARTED.get().or_else(|| Some(Instant::now())));
+        super::clock::start(START_MS);
+        Self::add(line, tracker)
+    }
+
+    /// Another host with the same line and the same tracker.
+    pub(super) fn sibling(&self) -> Self {
+        Self::add(self.0.line, self.0.tracker.clone())
+    }
+
+    fn add(line: Line, tracker: mpsc::Sender<DuplexStream>) -> Self {
+        let mut hosts = HOSTS.lock().unwrap();
         let host = Self(Arc::new(Inner {
-            name: format!("host-{}.test", HOSTS.with_borrow(Vec::len)),
+            name: format!("host-{}.test", hosts.len()),
             line,
             conditions: watch::Sender::default(),
             busy: Mutex::new([Instant::now(); 2]),
             tracker,
             tracker_bytes: AtomicUsize::new(0),
+            is_template: AtomicBool::new(false),
             opening: tokio::sync::Mutex::default(),
         }));
-        HOSTS.with_borrow_mut(|hosts| hosts.push(host.clone()));
+        hosts.push(host.clone());
         host
     }
 
     /// The host that knows the tracker by this name. Each has a name of its own for it.
     pub(crate) fn of(name: &str) -> Option<Self> {
-        HOSTS.with_borrow(|hosts| hosts.iter().find(|host| host.0.name == name).cloned())
+        let index: usize = name
+            .strip_prefix("host-")?
+            .strip_suffix(".test")?
+            .parse()
+            .ok()?;
+        HOSTS.lock().unwrap().get(index).cloned()
     }
 
     /// The tracker's URL for a peer that is to run on this host.
@@ -146,6 +155,14 @@ impl Host {
     /// get an acknowledgement of its own.
     pub(crate) fn tracker_bytes(&self) -> usize {
         self.0.tracker_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn become_template(&self) {
+        self.0.is_template.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_template(&self) -> bool {
+        self.0.is_template.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_udp(&self, udp: Udp) {
@@ -213,7 +230,7 @@ impl Host {
         }
         let path = Path::new(&[self], false);
         path.retransmit(SYN_TIMEOUT).await;
-        sleep(2 * path.latency()).await;
+        pass(Instant::now() + 2 * path.latency()).await;
         self.hand_to_tracker(path).await
     }
 
@@ -221,6 +238,13 @@ impl Host {
         let (ours, theirs) = path.stream(TCP_BUFFER);
         let accepted = self.0.tracker.send(theirs).await;
         accepted.map(|()| ours).map_err(|_| "refused".to_owned())
+    }
+}
+
+/// Waits until this time. A timer would round a time that has come already up to the next millisecond.
+async fn pass(time: Instant) {
+    if time > Instant::now() {
+        sleep_until(time).await;
     }
 }
 
@@ -337,7 +361,7 @@ impl Path {
         };
         let deliver = async move {
             while let Some((arrives_at, bytes)) = in_flight.recv().await {
-                sleep_until(arrives_at).await;
+                pass(arrives_at).await;
                 self.retransmit(RETRANSMISSION_TIMEOUTS.0).await;
                 if to.write_all(&bytes).await.is_err() {
                     // A system answers data for a closed TCP socket with a reset.

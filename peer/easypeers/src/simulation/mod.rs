@@ -8,17 +8,44 @@
 //! - `direct`: a stand-in for WebRTC. `tracker`: a tracker that a test can turn against its peers.
 //! - `process`: the tasks of one peer, which a test can stop or kill.
 //! - `real_tracker`: the tracker that we ship, with all its limits.
+//! - `clock`: a wall clock that follows paused time. `test_network`: what the feature `testing` adds for applications.
 //!
-//! A simulation belongs to the thread that starts it, so tests must use a current-thread runtime.
+//! Paused time and `direct` belong to one thread, so the tests that use them need a current-thread runtime.
 
+#![cfg_attr(
+    not(test),
+    expect(
+        dead_code,
+        reason = "the feature `testing` offers only some of the faults"
+    )
+)]
+#![expect(
+    clippy::unwrap_used,
+    reason = "this is test code, where a panic fails the test"
+)]
+
+mod clock;
+#[cfg(test)]
 pub(crate) mod direct;
 mod host;
+#[cfg(test)]
 mod process;
+#[cfg(test)]
 mod real_tracker;
 mod store;
+#[cfg(feature = "testing")]
+mod test_network;
 mod tracker;
 
-pub(crate) use host::{Host, Line, Stack, Udp, wall_ms};
+pub(crate) use clock::wall_ms;
+pub(crate) use host::Host;
+#[cfg(test)]
+pub(crate) use host::{Line, Stack, Udp};
+#[cfg(test)]
 pub(crate) use process::Process;
+#[cfg(test)]
 pub(crate) use real_tracker::RealTracker;
+#[cfg(feature = "testing")]
+pub(crate) use test_network::{move_to_own_host, start_test_network};
+#[cfg(test)]
 pub(crate) use tracker::{Attack, Tracker};

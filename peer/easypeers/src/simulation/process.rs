@@ -41,7 +41,7 @@ impl Process {
     }
 
     /// How far the wall clock of the calling task is ahead.
-    pub(super) fn clock_ahead_ms() -> i64 {
+    pub(crate) fn clock_ahead_ms() -> i64 {
         CURRENT.with_borrow(|it| it.as_ref().map_or(0, |it| it.clock_ahead_ms))
     }
 

@@ -1,29 +1,33 @@
-//! The store of the simulated tracker. It keeps one document in memory, so paused time never has to wait for it.
+//! The store of the simulated tracker. It keeps documents in memory, so paused time never has to wait for it. It checks no signature,
+//! because only our own peers reach it.
 
+use std::collections::HashMap;
+
+use easypeers_proto::InfoHash;
 use easypeers_proto::store::{Action, Answer, Mark, Request};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt};
 
 /// A log this long asks for a snapshot. It is short, so that tests see many.
 const SNAPSHOT_THRESHOLD: usize = 10;
 
+/// The room, the document's name, and the public key of its writers.
+type Id = (InfoHash, [u8; 32], Option<[u8; 32]>);
+
 #[derive(Default)]
 pub(super) struct Store {
-    records: Vec<Vec<u8>>,
-    /// As at the real tracker, a snapshot voids all earlier marks.
-    snapshots: u128,
+    documents: HashMap<Id, Document>,
     pub(super) is_down: bool,
 }
 
 impl Store {
-    fn mark(&self, at: usize) -> Mark {
-        (self.snapshots << 64 | (at as u128 + 1)).to_be_bytes()
-    }
-
     /// The HTTP response to a request with this body.
     pub(super) fn respond(&mut self, body: &[u8]) -> Vec<u8> {
-        let (status, body) = match self.run(Request::decode(body).unwrap().action) {
+        let (status, body) = match self.run(body) {
             Ok(answer) => (200, answer),
-            Err(code) => (409, format!(r#"{{"code":"{code}","message":""}}"#).into()),
+            Err(code) => (
+                409,
+                format!(r#"{{"code":"{code}","message":"{code}"}}"#).into(),
+            ),
         };
         let head = format!(
             "HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n",
@@ -32,11 +36,52 @@ impl Store {
         [head.into_bytes(), body].concat()
     }
 
+    fn run(&mut self, body: &[u8]) -> Result<Vec<u8>, &'static str> {
+        let erasure = Request::decode_erase(body);
+        let request = erasure.or_else(|| Request::decode(body).ok()).unwrap();
+        let id = (
+            request.info_hash,
+            request.name,
+            request.writer.map(|it| it.key),
+        );
+        let document = self.documents.entry(id).or_default();
+        if self.is_down {
+            return Err("unavailable");
+        } else if document.secret.is_some_and(|it| it != request.secret) {
+            return Err("wrong_secret");
+        } else if document.is_erased {
+            return Err("deleted");
+        }
+        document.is_erased = erasure.is_some();
+        if document.is_erased || !matches!(request.action, Action::Load { .. }) {
+            document.secret = Some(request.secret);
+        }
+        match document.is_erased {
+            true => Ok(Answer::default().encode()),
+            false => document.run(request.action),
+        }
+    }
+}
+
+#[derive(Default)]
+struct Document {
+    /// The first write sets it.
+    secret: Option<[u8; 32]>,
+    is_erased: bool,
+    records: Vec<Vec<u8>>,
+    /// As at the real tracker, a snapshot voids all earlier marks.
+    snapshots: u128,
+}
+
+impl Document {
+    fn mark(&self, at: usize) -> Mark {
+        (self.snapshots << 64 | (at as u128 + 1)).to_be_bytes()
+    }
+
     fn run(&mut self, action: Action<'_>) -> Result<Vec<u8>, &'static str> {
         let find = |mark| (0..self.records.len()).find(|at| self.mark(*at) == mark);
         let mut answer = Answer::default();
         match action {
-            _ if self.is_down => return Err("unavailable"),
             Action::Load { after } => {
                 let first = find(after).map_or(0, |at| at + 1);
                 let rest = self.records.iter().enumerate().skip(first);

@@ -1,15 +1,15 @@
-//! A tracker for one room on the simulated network. It introduces peers and joins their WebSockets,
-//! and keeps one document. A test can restart it, and make it attack the links that it carries.
+//! A tracker on the simulated network. It introduces peers and joins their WebSockets, and keeps
+//! documents. A test can restart it, and make it attack the links that it carries.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use easypeers_proto::PeerId;
 use easypeers_proto::crypto::noise::{Cipher, Handshake, prologue};
 use easypeers_proto::tracker::client::{ClientMessage, Event};
 use easypeers_proto::tracker::fallback::{self, Notice};
 use easypeers_proto::tracker::server::ServerMessage;
 use easypeers_proto::tracker::starting;
+use easypeers_proto::{InfoHash, PeerId};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream};
@@ -39,7 +39,7 @@ pub(crate) enum Attack {
 
 #[derive(Default)]
 struct State {
-    members: Vec<(PeerId, mpsc::Sender<String>)>,
+    rooms: HashMap<InfoHash, Vec<(PeerId, mpsc::Sender<String>)>>,
     waiting: HashMap<[u8; 16], oneshot::Sender<Socket>>,
     attack: Option<Attack>,
     has_no_fallback: bool,
@@ -94,7 +94,7 @@ impl Tracker {
     pub(crate) fn set_down(&self, is_down: bool) {
         let mut state = self.state();
         if state.is_down.send_replace(is_down) {
-            (state.members, state.restarted) = (Vec::new(), Some(Instant::now()));
+            (state.rooms, state.restarted) = (HashMap::new(), Some(Instant::now()));
         }
     }
 
@@ -186,16 +186,17 @@ impl Tracker {
         match ClientMessage::decode(text).unwrap() {
             ClientMessage::Announce(announce) => {
                 let (info_hash, peer_id) = (announce.info_hash, announce.peer_id);
-                (state.members).retain(|(id, socket)| *id != peer_id && !socket.is_closed());
-                let others = state.members.clone();
+                let members = state.rooms.entry(info_hash).or_default();
+                members.retain(|(id, socket)| *id != peer_id && !socket.is_closed());
+                let others = members.clone();
                 if announce.event != Event::Stopped {
-                    state.members.push((peer_id, client.clone()));
+                    members.push((peer_id, client.clone()));
                 }
                 let mut reply = json(&ServerMessage::Announced {
                     info_hash,
                     interval: 120,
                     complete: 0,
-                    incomplete: state.members.len() as u32,
+                    incomplete: members.len() as u32,
                 });
                 if fallback::is_asked(text) && !state.has_no_fallback {
                     fallback::tell(&mut reply, [7; 8]);
@@ -223,7 +224,8 @@ impl Tracker {
                     offer_id: answer.offer_id,
                     answer: answer.answer.into(),
                 };
-                for (_, offerer) in state.members.iter().filter(|it| it.0 == answer.to_peer_id) {
+                let members = state.rooms.get(&answer.info_hash).into_iter().flatten();
+                for (_, offerer) in members.filter(|it| it.0 == answer.to_peer_id) {
                     send(offerer, json(&message));
                 }
             }
@@ -279,7 +281,9 @@ impl Tracker {
             }
             let (attack, notice) = {
                 let mut state = self.state();
-                state.seen.extend(record.iter().take(2048));
+                if cfg!(test) {
+                    state.seen.extend(record.iter().take(2048));
+                }
                 let is_once = |it: &mut Attack| !matches!(it, Attack::SwapKeys | Attack::WrongPair);
                 let attack = state
                     .attack

@@ -112,7 +112,7 @@ impl Connector {
     }
 
     async fn open_with(&self, url: &TrackerUrl, is_tls: bool) -> Result<Opened, Ended> {
-        #[cfg(test)]
+        #[cfg(any(test, feature = "testing"))]
         if let Some(host) = crate::simulation::Host::of(url.host()) {
             let stream = host.connect_to_tracker().await.map_err(Ended::offline)?;
             return Ok((Box::new(stream), std::net::Ipv4Addr::LOCALHOST.into()));

@@ -37,7 +37,13 @@ impl Membership {
                 }
             }
             Command::App(command) => self.on_app_command(command),
-            Command::Flush { reply } => self.peer.flush(now, self.calls.add(Caller::Flush(reply))),
+            Command::Flush { is_silent, reply } => {
+                let call = self.calls.add(Caller::Flush(reply));
+                match is_silent {
+                    true => self.peer.flush_silently(now, call),
+                    false => self.peer.flush(now, call),
+                }
+            }
             Command::FlushDirect { reply } => {
                 (self.peer).flush_directs(self.calls.add(Caller::Flush(reply)));
             }
@@ -81,9 +87,9 @@ impl Membership {
                 self.tell_count();
                 let _ = reply.send(());
             }
-            Command::Close { handed_over, reply } => {
+            Command::Close { handed_over } => {
                 self.handed_over = handed_over;
-                return Some(End::Closed(Some(reply)));
+                return Some(End::Closed);
             }
             Command::Rejoin { change, reply } => match change.address {
                 Some(address) if !self.credentials.accepts_v1 && !self.is_ours(address) => {
@@ -139,6 +145,11 @@ impl Membership {
             AppCommand::LookAtStates => {}
             #[cfg(feature = "javascript")]
             AppCommand::Resume => self.peer.on_resume(now),
+            #[cfg(all(feature = "testing", not(target_family = "wasm")))]
+            AppCommand::Reconnect => {
+                self.trackers.use_them(self.trackers.are_used());
+                self.tell_count();
+            }
             AppCommand::Resign(reply) => {
                 self.peer.resign(now, self.calls.add(Caller::Resign(reply)));
             }

@@ -20,6 +20,11 @@ const REJOIN_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time to say goodbye, once a neighbour has got everything.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long connections may go on opening after the membership has ended. They give up by themselves before that, so the limit matters
+/// only on ports that the application has chosen. `close` waits for those, because the next peer needs them.
+const OPENING_TIMEOUT: Duration = Duration::from_secs(60);
+const FIXED_PORT_OPENING_TIMEOUT: Duration = Duration::from_millis(250);
+
 /// Time to certify the last messages for neighbours of Easypeers 1.
 const V1_CERTIFY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -115,7 +120,11 @@ impl Membership {
         .await;
         // Connections that are still opening get our proof before they are closed. The task ends with the last of them.
         let (mut jobs, extras) = (inbox.jobs, dialer.extras());
-        rt::spawn(async move {
+        let limit = match dialer.has_fixed_ports() {
+            true => FIXED_PORT_OPENING_TIMEOUT,
+            false => OPENING_TIMEOUT,
+        };
+        let finish_opening = async move {
             while let Some(job) = jobs.recv().await {
                 if let Job::Opened {
                     attempt,
@@ -126,6 +135,9 @@ impl Membership {
                     links.leave();
                 }
             }
+        };
+        rt::spawn(async move {
+            rt::timeout(limit, finish_opening).await;
         });
     }
 }

@@ -4,7 +4,23 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::ops::RangeInclusive;
 
+use tokio::sync::watch;
+
 use super::LinkError;
+
+/// Each UDP socket of a transport holds a clone, so that the transport can wait until all of them are closed.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Lease {
+    _open: Option<watch::Receiver<()>>,
+}
+
+impl Lease {
+    pub(super) fn new(sockets: &watch::Sender<()>) -> Self {
+        Self {
+            _open: Some(sockets.subscribe()),
+        }
+    }
+}
 
 /// A port of the range that is free now. The search starts at a random port, so links made at the
 /// same time, or peers with the same range, seldom choose the same one.

@@ -19,6 +19,7 @@ use webrtc::runtime::{
     TokioRuntime,
 };
 
+use super::ports::Lease;
 use super::shared_port::SharedPort;
 use super::socket::{LinkSocket, Setup};
 use super::streams::{StreamSocket, Streams};
@@ -32,13 +33,18 @@ pub(super) struct LinkRuntime {
     pub(super) shared: Option<(Arc<[Arc<SharedPort>]>, String)>,
     pub(super) streams: Option<Arc<Streams>>,
     pub(super) setup: Arc<Setup>,
+    pub(super) lease: Lease,
 }
 
 impl LinkRuntime {
     fn udp(&self, socket: std::net::UdpSocket) -> io::Result<Arc<dyn AsyncUdpSocket>> {
         let setup = Arc::clone(&self.setup);
         let Some((ports, ufrag)) = &self.shared else {
-            return Ok(Arc::new(LinkSocket::new(socket, setup)?));
+            return Ok(Arc::new(LinkSocket::new(
+                socket,
+                setup,
+                self.lease.clone(),
+            )?));
         };
         // The stack bound a socket of its own, which only lends its address.
         let alias = socket.local_addr()?;

@@ -29,6 +29,7 @@ use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use webrtc::runtime::{AsyncUdpSocket, RecvMeta, Transmit};
 
+use super::ports::Lease;
 use super::socket::{Setup, received};
 use super::stun;
 use super::udp::Udp;
@@ -71,10 +72,10 @@ impl fmt::Debug for SharedPort {
 
 impl SharedPort {
     /// Binds the port and begins to read from it.
-    pub(super) fn bind(address: IpAddr, port: u16) -> io::Result<Arc<Self>> {
+    pub(super) fn bind(address: IpAddr, port: u16, lease: Lease) -> io::Result<Arc<Self>> {
         let bound = std::net::UdpSocket::bind((address, port))?;
         let local = bound.local_addr()?;
-        let socket = Arc::new(Udp::new(bound)?);
+        let socket = Arc::new(Udp::new(bound)?.with_lease(lease));
         let table = Arc::new(Mutex::new(Table::default()));
         let reader = tokio::spawn(read(Arc::clone(&socket), Arc::downgrade(&table)));
         Ok(Arc::new(Self {

@@ -16,6 +16,7 @@ use super::cookie::{Hellos, ServerCookie};
 use super::heartbeat::Heartbeat;
 use super::intake::Intake;
 use super::permissions::Permissions;
+use super::ports::Lease;
 use super::udp::Udp;
 
 /// What the sockets and timers of a connection need to know of it.
@@ -122,10 +123,14 @@ impl fmt::Debug for LinkSocket {
 }
 
 impl LinkSocket {
-    pub(super) fn new(socket: std::net::UdpSocket, setup: Arc<Setup>) -> io::Result<Self> {
+    pub(super) fn new(
+        socket: std::net::UdpSocket,
+        setup: Arc<Setup>,
+        lease: Lease,
+    ) -> io::Result<Self> {
         Ok(Self {
             local: socket.local_addr()?,
-            io: Arc::new(Udp::new(socket)?),
+            io: Arc::new(Udp::new(socket)?.with_lease(lease)),
             setup,
             hellos: Hellos::default(),
             permissions: Mutex::default(),

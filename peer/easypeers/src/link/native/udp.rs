@@ -13,6 +13,8 @@ use tokio::io::{Interest, ReadBuf};
 use tokio::net::UdpSocket;
 use tokio::task::coop;
 
+use super::ports::Lease;
+
 /// Requested size of the kernel's receive buffer, in bytes: a late driver must not lose datagrams.
 /// The system may give less (`net.core.rmem_max`).
 const RECEIVE_BUFFER: usize = 2 * 1024 * 1024;
@@ -37,6 +39,8 @@ pub(super) struct Udp {
     /// `None` where each datagram takes a call of its own.
     batches: Option<UdpSocketState>,
     rest: Mutex<Rest>,
+    /// As the last field, it is dropped after the socket is closed.
+    lease: Lease,
 }
 
 /// Datagrams that arrived together with one that was read.
@@ -57,7 +61,13 @@ impl Udp {
             batches: batches(&socket)?,
             io: UdpSocket::from_std(socket)?,
             rest: Mutex::default(),
+            lease: Lease::default(),
         })
+    }
+
+    pub(super) fn with_lease(mut self, lease: Lease) -> Self {
+        self.lease = lease;
+        self
     }
 
     /// How many datagrams [`try_send`](Self::try_send) takes in one call.

@@ -15,6 +15,7 @@ use rtc::dtls::cipher_suite::CipherSuiteId;
 use rtc::ice::mdns::MulticastDnsMode;
 use rtc::peer_connection::certificate::CertificateParams;
 use rtc::peer_connection::configuration::setting_engine::SctpMaxMessageSize;
+use tokio::sync::watch;
 use webrtc::data_channel::RTCDataChannelInit;
 use webrtc::peer_connection::{
     PeerConnectionBuilder, RTCCertificate, RTCConfigurationBuilder, RTCIceServer,
@@ -27,7 +28,7 @@ use super::cookie::{CookieProvider, ServerCookie};
 use super::heartbeat::{STACK_CHECK_INTERVAL, SUSPECT_AFTER_SILENCE};
 use super::packets::CheckedPackets;
 use super::pending::{PendingAnswer, PendingOffer, named_channel};
-use super::ports::{free_port, usable};
+use super::ports::{Lease, free_port, usable};
 use super::runtime::LinkRuntime;
 use super::server::{Usable, check_all, check_one_port};
 use super::shared_port::SharedPort;
@@ -44,6 +45,9 @@ use easypeers_proto::wire::sdp::{
 
 /// Ports of a range that are tried for one link. The first one is seldom lost to a race.
 const MAX_PORT_TRIES: u32 = 4;
+
+/// How long a peer that has left waits for the WebRTC stack to close its sockets. That usually takes milliseconds.
+const PORT_RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Most extra connections that are open at once. Each has a socket for every address.
 const MAX_EXTRA_CONNECTIONS: usize = 96;
@@ -69,6 +73,8 @@ struct Inner {
     local: Mutex<Addresses>,
     /// For [`UdpPorts::One`], else empty.
     shared: Mutex<SharedPorts>,
+    /// Whoever holds the transport may yet bind a socket.
+    _lease: Lease,
 }
 
 /// Sockets that connections share, one for each local address.
@@ -81,6 +87,8 @@ pub(super) struct SharedPorts {
     pub(super) current: Ports,
     /// All that links may still use. An address may come back.
     known: Vec<Weak<SharedPort>>,
+    /// Gives a [`Lease`] to each socket of the transport, shared or not.
+    leases: watch::Sender<()>,
 }
 
 impl SharedPorts {
@@ -90,7 +98,10 @@ impl SharedPorts {
         let bind = |address| {
             let mut known = self.known.iter().filter_map(Weak::upgrade);
             let known = known.find(|port| port.local().ip() == address);
-            let bound = known.map_or_else(|| SharedPort::bind(address, port), Ok);
+            let bound = known.map_or_else(
+                || SharedPort::bind(address, port, Lease::new(&self.leases)),
+                Ok,
+            );
             let failed =
                 |source| error = error.take().or(Some(LinkError::Port { address, source }));
             bound.map_err(failed).ok()
@@ -224,6 +235,7 @@ impl Transport {
                 open,
                 relay_patience: Mutex::new(GATHER_TIMEOUT),
                 local: Mutex::new(local),
+                _lease: Lease::new(&shared.leases),
                 shared: Mutex::new(shared),
             }),
             uses_relays: true,
@@ -244,6 +256,24 @@ impl Transport {
     /// were made before lack it.
     pub(crate) fn reached_tracker_from(&self, address: Option<IpAddr>) -> bool {
         address.is_some_and(|address| self.inner.local().reached_tracker_from(address))
+    }
+
+    pub(crate) fn has_fixed_ports(&self) -> bool {
+        !matches!(self.inner.options.udp_ports, UdpPorts::Any)
+    }
+
+    /// Waits until the ports that the application has chosen are free again. The future does not keep the transport alive.
+    pub(crate) fn ports_freed(&self) -> impl Future<Output = ()> + use<> {
+        let leases = (self.has_fixed_ports()).then(|| self.inner.shared().leases.clone());
+        async move {
+            if let Some(leases) = leases
+                && rt::timeout(PORT_RELEASE_TIMEOUT, leases.closed())
+                    .await
+                    .is_none()
+            {
+                tracing::warn!("the peer has closed, but some of its UDP ports are still in use");
+            }
+        }
     }
 
     /// Makes an offer.
@@ -378,6 +408,7 @@ impl Transport {
         servers.extend(streams.iter().flat_map(|streams| streams.stand_ins()));
         let mut runtime = LinkRuntime::default();
         runtime.streams.clone_from(&streams);
+        runtime.lease = Lease::new(&self.inner.shared().leases);
         let mut cookie = None;
         let stack: Arc<dyn RTCCryptoProvider> = Arc::new(CheckedPackets {
             stack: Arc::clone(&self.inner.crypto),

@@ -2,6 +2,7 @@
 //! simulated, so they do not depend on the machine.
 
 mod attacks;
+mod closing;
 mod connecting;
 mod slow;
 mod stale;

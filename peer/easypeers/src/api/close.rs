@@ -1,0 +1,168 @@
+//! Closes a peer. Rust and JavaScript both use the order in this file:
+//!
+//! 1. Stop taking requests.
+//! 2. Let the running handlers finish, for at most [`HANDLER_TIMEOUT`].
+//! 3. Deliver the messages and answers, and save the kept states. These two run side by side, so neither holds the other up.
+//! 4. Say goodbye. From here on, writes fail with `closed`.
+//! 5. Save what was written during step 3, and free the handlers and the sockets.
+//!
+//! A Yjs document lives in JavaScript, so `peer/js/api.js` waits for step 2 and closes those documents before it starts the rest.
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+
+use super::Easypeers;
+use crate::driver::Command;
+use crate::keep::lock;
+use crate::model::SendError;
+use crate::rt::{self, Clock};
+
+/// How long running handlers get to finish. It is half of what Docker waits before it kills a container, which leaves time to save.
+const HANDLER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Lets all callers of `close` share one task.
+#[derive(Debug, Default)]
+pub(super) struct Closing {
+    has_begun: AtomicBool,
+    /// What was lost, in words. It is set when the task has ended.
+    warnings: Mutex<Option<Vec<String>>>,
+}
+
+/// Wakes the callers of `close` when it is dropped, so that they also return if the runtime has ended.
+struct Task {
+    peer: Easypeers,
+    warnings: Vec<String>,
+}
+
+impl Task {
+    async fn run(mut self) {
+        let peer = self.peer.clone();
+        if !peer.handlers_finished().await {
+            // Only Rust drops a handler halfway. In JavaScript it runs on, and learns of the end from its signal.
+            tracing::warn!("the peer closes, but a request handler has not finished in 5 s");
+        }
+        // Nothing that a removed user has sent can arrive any more.
+        let is_removed = || peer.status().code == "removed";
+        let deliver = async {
+            if is_removed() {
+                Ok(())
+            } else {
+                peer.flush().await
+            }
+        };
+        let (delivered, ()) = tokio::join!(deliver, peer.keeping.save(false));
+        self.report("the peer closes, but ", delivered);
+        let handed_over = peer.say_goodbye(!is_removed()).await;
+        self.report("the peer has closed, but ", handed_over);
+        peer.keeping.save(true).await;
+    }
+
+    fn report(&mut self, introduction: &str, result: Result<(), SendError>) {
+        if let Some(error) = result.err().filter(|it| !matches!(it, SendError::Closed)) {
+            let warning = [introduction, &error.to_string()].concat();
+            tracing::warn!("{}", crate::visible(&warning));
+            self.warnings.push(warning);
+        }
+    }
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        *lock(&self.peer.closing.warnings) = Some(std::mem::take(&mut self.warnings));
+        self.peer.states().notify();
+    }
+}
+
+impl Easypeers {
+    /// Ends the peer without losing what it has accepted. Call it before your program ends.
+    ///
+    /// The peer stops taking requests, and gives running handlers 5 s to finish. It then [delivers](Self::flush) its messages, saves
+    /// its kept states within 30 s, says goodbye, and drops its handlers. Files that are under way fail. Every caller waits for that
+    /// end, and closing goes on if a caller's future is dropped.
+    ///
+    /// What could not be delivered or saved is logged as a warning. To handle it in your program, call `flush` before, and
+    /// [`Kept::is_saved`](crate::Kept::is_saved) afterwards. A handler that closes its own peer should spawn this call, because it
+    /// would otherwise wait for itself for those 5 s.
+    pub async fn close(&self) {
+        self.close_with_warnings().await;
+    }
+
+    /// [`close`](Self::close) for code that cannot await. It blocks the calling thread, so do not call it inside the peer's runtime.
+    ///
+    /// ```
+    /// # let network = easypeers::testing::TestNetwork::new();
+    /// # let peer = easypeers::Easypeers::topic("game").tracker(network.url()).spawn()?;
+    /// let scores = peer.state("scores")?;
+    /// let kept = scores.keep()?;
+    /// scores.set("Anna", &12)?;
+    /// peer.close_blocking();
+    /// assert!(kept.is_saved());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[cfg(not(target_family = "wasm"))]
+    pub fn close_blocking(&self) {
+        let peer = self.clone();
+        (self.states().spawner).wait_for(async move { peer.close().await });
+    }
+
+    pub(crate) async fn close_with_warnings(&self) -> Vec<String> {
+        self.refuse_requests();
+        if !self.closing.has_begun.swap(true, Ordering::Relaxed) {
+            let task = Task {
+                peer: self.clone(),
+                warnings: Vec::new(),
+            };
+            self.states().spawner.spawn(task.run());
+        }
+        (self.states().wait(|_| lock(&self.closing.warnings).clone())).await
+    }
+
+    /// Takes the first step, and returns whether any handler is running.
+    pub(crate) fn refuse_requests(&self) -> bool {
+        let mut state = self.shared.lock();
+        state.closing.get_or_insert_with(Clock::start);
+        let is_running = state.running_handlers > 0;
+        drop(state);
+        self.states().notify();
+        is_running
+    }
+
+    /// Takes the second step, and returns whether all handlers have finished in time.
+    pub(crate) async fn handlers_finished(&self) -> bool {
+        let waited = self.shared.lock().closing.map(|it| it.now());
+        let left = HANDLER_TIMEOUT.saturating_sub(waited.unwrap_or_default());
+        let finished = self.shared.until(|state| state.running_handlers == 0);
+        rt::timeout(left, finished).await.is_some()
+    }
+
+    /// Says goodbye as [`close`](Self::close) does, for this project's programs that have neither handlers nor kept states.
+    ///
+    /// # Errors
+    /// [`SendError::NotReceived`] with the broadcasts that only leaving members have, although somebody stays.
+    #[doc(hidden)]
+    pub async fn depart(&self) -> Result<(), SendError> {
+        self.keeping.stop();
+        self.say_goodbye(true).await
+    }
+
+    /// Says goodbye and ends without [flushing](Self::flush), saving or waiting for handlers. Neighbours have 5 s to take what waits
+    /// for them. The others, and messages above 16 KiB that nobody has in whole yet, are lost.
+    pub async fn leave(&self) {
+        self.keeping.stop();
+        let _ = self.say_goodbye(false).await;
+    }
+
+    /// Ends the driver. With `hands_over`, the links stay open until a member that stays has the last messages.
+    async fn say_goodbye(&self, hands_over: bool) -> Result<(), SendError> {
+        self.shared.files.leave();
+        let (reply, result) = oneshot::channel();
+        let handed_over = hands_over.then_some(reply);
+        // The driver may have ended already.
+        let _ = self.commands.send(Command::Close { handed_over }).await;
+        self.shared.until(|state| state.has_ended).await;
+        result.await.unwrap_or(Ok(()))
+    }
+}

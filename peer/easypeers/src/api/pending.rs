@@ -1,0 +1,47 @@
+//! The result of a call for code that cannot await.
+
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+/// A result that arrives later, such as a receipt or an answer. A game loop looks for it in each frame.
+///
+/// [`Channel::try_send_to`](crate::Channel::try_send_to) and [`Easypeers::try_request`](crate::Easypeers::try_request) return one,
+/// and have examples.
+pub struct Pending<T>(Mutex<Stage<T>>);
+
+/// It is in a mutex only so that a `Pending` is `Sync`, which game engines ask of their resources.
+enum Stage<T> {
+    Waiting(BoxFuture<'static, T>),
+    Ended(Option<T>),
+}
+
+impl<T> Pending<T> {
+    /// Polls the future once, which hands its command to the peer. It must need no runtime.
+    pub(super) fn start(future: impl Future<Output = T> + Send + 'static) -> Self {
+        let mut future = future.boxed();
+        Self(Mutex::new(match future.as_mut().now_or_never() {
+            Some(result) => Stage::Ended(Some(result)),
+            None => Stage::Waiting(future),
+        }))
+    }
+
+    /// The result, once it has arrived. It is returned only once. This never waits, and needs no async runtime.
+    pub fn try_recv(&mut self) -> Option<T> {
+        let stage = self.0.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let result = match stage {
+            Stage::Waiting(future) => Some(future.as_mut().now_or_never()?),
+            Stage::Ended(result) => result.take(),
+        };
+        *stage = Stage::Ended(None);
+        result
+    }
+}
+
+impl<T> fmt::Debug for Pending<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Pending")
+    }
+}

@@ -1,0 +1,34 @@
+//! Marks a peer as closed when its task ends, also if the task panics or its runtime is dropped.
+
+use std::sync::{Arc, PoisonError, RwLock};
+
+use crate::model::{Shared, View};
+
+/// The driver's task owns this, and drops it last.
+pub(super) struct Ending {
+    shared: Shared,
+    view: Arc<RwLock<View>>,
+}
+
+impl Ending {
+    pub(super) const fn new(shared: Shared, view: Arc<RwLock<View>>) -> Self {
+        Self { shared, view }
+    }
+}
+
+impl Drop for Ending {
+    fn drop(&mut self) {
+        let shared = &self.shared;
+        (self.view.write().unwrap_or_else(PoisonError::into_inner)).set_left();
+        shared.states.lock().is_closed = true;
+        shared.files.leave();
+        // A handler may own a handle of its peer, which would keep both in memory for ever. It may own anything else too, so it is
+        // dropped without the lock.
+        let handlers = std::mem::take(&mut shared.lock().handlers);
+        drop(handlers);
+        let mut state = shared.lock();
+        (state.host, state.members, state.has_ended) = (None, Default::default(), true);
+        drop(state);
+        shared.states.notify();
+    }
+}

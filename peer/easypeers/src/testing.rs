@@ -1,0 +1,131 @@
+//! A network in memory, for the tests of your application. It needs the cargo feature `testing`.
+//!
+//! The peers are real, and only their connections are replaced. No socket is opened, so tests can run side by side. With
+//! `#[tokio::test(start_paused = true)]`, timeouts and outages take no real time.
+//!
+//! ```
+//! use easypeers::Easypeers;
+//! use easypeers::testing::TestNetwork;
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let network = TestNetwork::new();
+//! let service = Easypeers::topic("shop").tracker(network.url()).join().await?;
+//! service.handle("double", |number: u32, _| async move { number.checked_mul(2).ok_or("too large") })?;
+//!
+//! let client = Easypeers::topic("shop").tracker(network.url()).join().await?;
+//! client.joined().await?;
+//! let answer: u32 = client.request(service.address(), "double", &21).await?;
+//! assert_eq!(answer, 42);
+//! # Ok(())
+//! # }
+//! ```
+
+use crate::Easypeers;
+use crate::model::TrackerUrl;
+use crate::rt::Spawner;
+use crate::simulation::{Host, start_test_network};
+
+/// A tracker and its store, in memory. Only the peers that use its [`url`](Self::url) meet there, in any number of rooms.
+///
+/// Its links go through the tracker and have no latency. It checks no access token, and has none of a real tracker's limits.
+/// The [module](self) has an example.
+#[derive(Debug)]
+pub struct TestNetwork {
+    url: String,
+    /// The thread of a network that was created outside a runtime.
+    _thread: Option<Spawner>,
+}
+
+impl TestNetwork {
+    /// Starts a network. It runs in the caller's tokio runtime until that ends. Outside a runtime, as in a test of a game loop, it runs
+    /// on a thread of its own until it is dropped.
+    ///
+    /// ```
+    /// # use easypeers::{Easypeers, testing::TestNetwork};
+    /// let network = TestNetwork::new();
+    /// let peer = Easypeers::topic("game").tracker(network.url()).spawn()?;
+    /// # Ok::<(), easypeers::JoinError>(())
+    /// ```
+    ///
+    /// # Panics
+    /// If that thread cannot be started.
+    #[must_use]
+    pub fn new() -> Self {
+        if tokio::runtime::Handle::try_current().is_ok() {
+            let url = start_test_network();
+            return Self { url, _thread: None };
+        }
+        let thread = Spawner::on_new_thread().expect("a thread for the test network");
+        let url = thread.wait_for(async { start_test_network() });
+        Self {
+            url: url.expect("a running test network"),
+            _thread: Some(thread),
+        }
+    }
+
+    /// The URL to give to [`Builder::tracker`](crate::Builder::tracker). A peer that has it ignores its other trackers, and its
+    /// options for transports, ports and ICE servers.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Takes a peer offline. Its connections to the other members, the tracker and the store break, and new ones get no answer.
+    ///
+    /// ```
+    /// # use easypeers::{Easypeers, testing::TestNetwork};
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let network = TestNetwork::new();
+    /// let peer = Easypeers::topic("notes").tracker(network.url()).join().await?;
+    /// let notes = peer.state("notes")?;
+    /// let kept = notes.keep()?;
+    /// notes.loaded().await?;
+    ///
+    /// network.disconnect(&peer);
+    /// notes.set("written offline", &true)?;
+    /// tokio::time::sleep(std::time::Duration::from_secs(60)).await;
+    /// assert!(!kept.is_saved());
+    ///
+    /// network.reconnect(&peer);
+    /// kept.saved().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Panics
+    /// If the peer is not on a test network.
+    #[track_caller]
+    pub fn disconnect(&self, peer: &Easypeers) {
+        let host = host_of(peer);
+        host.set_down(true);
+        host.cut_websockets();
+    }
+
+    /// Ends an outage that [`disconnect`](Self::disconnect) has begun. The peer reconnects at once.
+    ///
+    /// # Panics
+    /// If the peer is not on a test network.
+    #[track_caller]
+    pub fn reconnect(&self, peer: &Easypeers) {
+        host_of(peer).set_down(false);
+        peer.reconnect();
+    }
+}
+
+impl Default for TestNetwork {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+#[track_caller]
+fn host_of(peer: &Easypeers) -> Host {
+    let url = peer
+        .trackers()
+        .first()
+        .and_then(|it| it.url.parse::<TrackerUrl>().ok());
+    let host = url.and_then(|url| Host::of(url.host()));
+    host.expect("this peer is not on a test network; give it network.url() as its tracker")
+}

@@ -1,0 +1,366 @@
+//! The library as Rust applications use it: on any thread, without a runtime, and on the test network.
+
+use std::collections::HashMap;
+use std::net::{Ipv4Addr, UdpSocket};
+use std::time::Duration;
+
+use e2e::{TestServer, within};
+use easypeers::link::UdpPorts;
+use easypeers::testing::TestNetwork;
+use easypeers::{
+    Builder, Channel, Easypeers, Event, Events, FileError, FileSource, Kept, Messages, Pending,
+    Receipt, Requests, SharedState, StateChanges, Target,
+};
+use futures_util::FutureExt;
+use tokio::time::sleep;
+
+fn member(network: &TestNetwork, topic: &str) -> Builder {
+    Easypeers::topic(topic).tracker(network.url())
+}
+
+/// Runs frames until one returns something.
+fn play<T>(what: &str, mut frame: impl FnMut() -> Option<T>) -> T {
+    for _ in 0..6000 {
+        if let Some(found) = frame() {
+            return found;
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    panic!("gave up waiting for {what}");
+}
+
+struct Zeros;
+
+impl FileSource for Zeros {
+    async fn read(&mut self, _: u64, length: usize) -> Result<Vec<u8>, FileError> {
+        Ok(vec![0; length])
+    }
+}
+
+/// Game engines ask this of their resources.
+const _: () = {
+    const fn is_resource<T: Send + Sync + 'static>() {}
+    is_resource::<(Easypeers, Events, Channel<u8>, Messages<u8>)>();
+    is_resource::<(SharedState, StateChanges, Kept)>();
+    is_resource::<(Requests<u8, u8>, Pending<u8>)>();
+};
+
+async fn two_peers_talk() {
+    let network = TestNetwork::new();
+    let anna = member(&network, "chat").join().await.unwrap();
+    let ben = member(&network, "chat").join().await.unwrap();
+    let (_, mut messages) = anna.channel::<u8>("numbers").unwrap();
+    within("a link", ben.ready()).await.unwrap();
+    ben.channel_sender("numbers")
+        .unwrap()
+        .send(&7_u8)
+        .await
+        .unwrap();
+    let message = within("a value", messages.next()).await.unwrap().unwrap();
+    assert_eq!((message.from, message.value), (ben.address(), 7));
+    tokio::join!(anna.close(), ben.close());
+}
+
+#[tokio::test]
+async fn two_peers_talk_on_the_test_network() {
+    two_peers_talk().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_peers_talk_in_paused_time() {
+    two_peers_talk().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_peers_talk_on_several_threads() {
+    two_peers_talk().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rooms_documents_and_networks_stay_apart() {
+    let networks = [TestNetwork::new(), TestNetwork::new()];
+    for expected in [None, Some(1)] {
+        let mut peers = Vec::new();
+        for (network, topic) in [(0, "a"), (0, "b"), (1, "a")] {
+            let peer = member(&networks[network], topic).join().await.unwrap();
+            for name in ["x", "y"] {
+                let state = peer.state(name).unwrap();
+                state.keep().unwrap();
+                state.loaded().await.unwrap();
+                let key = format!("{network} {topic} {name}");
+                let found: HashMap<String, u8> = serde_json::from_value(state.to_json()).unwrap();
+                assert_eq!(
+                    found,
+                    HashMap::<_, _>::from_iter(expected.map(|it| (key.clone(), it)))
+                );
+                state.set(&key, &1).unwrap();
+            }
+            peers.push(peer);
+        }
+        for peer in peers {
+            assert_eq!(peer.members(), []);
+            peer.close().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_test_store_checks_passwords_and_erases() {
+    let network = TestNetwork::new();
+    let open = async |password| {
+        let peer = member(&network, "a")
+            .password(password)
+            .join()
+            .await
+            .unwrap();
+        let state = peer.state("x").unwrap();
+        (state.keep().unwrap(), state)
+    };
+    let (kept, state) = open("right").await;
+    state.set("a", &1).unwrap();
+    kept.saved().await.unwrap();
+    let refusal = async |password| {
+        let (kept, _state) = open(password).await;
+        kept.loaded().await.unwrap_err().code().to_owned()
+    };
+    assert_eq!(refusal("wrong").await, "wrong_secret");
+    kept.erase().await.unwrap();
+    assert_eq!(refusal("right").await, "deleted");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_was_cut_off_returns_and_resynchronises() {
+    let network = TestNetwork::new();
+    let anna = member(&network, "game").join().await.unwrap();
+    let hers = anna.state("score").unwrap();
+    hers.loaded().await.unwrap();
+    let ben = member(&network, "game").join().await.unwrap();
+    let his = ben.state("score").unwrap();
+    his.loaded().await.unwrap();
+    for outage in [20, 45, 600] {
+        network.disconnect(&ben);
+        hers.set("anna", &outage).unwrap();
+        his.set("ben", &outage).unwrap();
+        sleep(Duration::from_secs(outage)).await;
+        assert!(anna.members().is_empty() && !his.is_current());
+        assert_ne!(hers.get("ben").unwrap(), Some(outage));
+        network.reconnect(&ben);
+        sleep(Duration::from_secs(3)).await;
+        let both = serde_json::json!({"anna": outage, "ben": outage});
+        assert_eq!([hers.to_json(), his.to_json()], [both.clone(), both]);
+        assert_eq!(ben.host(), Some(anna.address()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_channel_that_is_opened_late_gets_recent_broadcasts_and_the_history() {
+    let network = TestNetwork::new();
+    let join = |history| {
+        member(&network, "chat")
+            .history(Duration::from_secs(history))
+            .join()
+    };
+    let (anna, ben) = (join(0).await.unwrap(), join(0).await.unwrap());
+    anna.ready().await.unwrap();
+    anna.channel_sender("numbers")
+        .unwrap()
+        .send(&7_u8)
+        .await
+        .unwrap();
+    sleep(Duration::from_secs(1)).await;
+    let chloe = join(60).await.unwrap();
+    chloe.joined().await.unwrap();
+    sleep(Duration::from_secs(5)).await;
+    for peer in [ben, chloe] {
+        let (_, mut messages) = peer.channel::<u8>("numbers").unwrap();
+        assert_eq!(messages.try_recv().unwrap().unwrap().value, 7);
+    }
+}
+
+#[test]
+fn a_game_without_a_runtime_sends_asks_answers_saves_and_closes() {
+    let network = TestNetwork::new();
+    let host = member(&network, "game").spawn().unwrap();
+    let scores = host.state("scores").unwrap();
+    let kept = scores.keep().unwrap();
+    let mut goals = host.requests::<u8, u8>("goal").unwrap();
+    let (_, mut cards) = host.channel::<u8>("cards").unwrap();
+    let mut events = host.events();
+    play("the state", || scores.is_current().then_some(()));
+
+    let guest = member(&network, "game").spawn().unwrap();
+    play("the host", || guest.host());
+    let to_host = guest.channel_sender::<u8>("cards").unwrap();
+    to_host.try_send_to(host.address(), &1).unwrap();
+    let mut receipt = to_host.try_send_to(host.address(), &2).unwrap();
+    assert!(matches!(
+        play("a receipt", || receipt.try_recv()),
+        Ok(Receipt::Delivered { .. })
+    ));
+    assert!(receipt.try_recv().is_none());
+    for expected in [1, 2] {
+        assert_eq!(play("a card", || cards.try_recv()).unwrap().value, expected);
+    }
+
+    let mut score = 0_u8;
+    for (points, expected) in [
+        (200, Ok(200)),
+        (100, Err("handler_failed")),
+        (300, Err("bad_value")),
+    ] {
+        let mut answer = guest.try_request::<u16, u8>(Target::Host, "goal", &points);
+        let answer = play("an answer", || {
+            goals.answer(|points, request| {
+                assert_eq!(request.from, guest.address());
+                score = score.checked_add(points).ok_or("too many")?;
+                scores
+                    .set("guest", &score)
+                    .map(|()| score)
+                    .map_err(|_| "closed")
+            });
+            answer.try_recv()
+        });
+        assert_eq!(answer.map_err(|error| error.code()), expected);
+    }
+
+    let folder = e2e::TempDir::new();
+    let transfer = guest
+        .send_file_from(host.address(), "level", 10, Zeros)
+        .unwrap();
+    play("the file", || {
+        if let Some(Event::File(offer)) = events.try_recv() {
+            offer.accept(folder.root());
+        }
+        transfer.done().now_or_never()
+    })
+    .unwrap();
+
+    // The message follows the request on one stream, so the request is then waiting for a frame that never comes.
+    let mut unanswered = guest.try_request::<u8, u8>(host.address(), "goal", &1);
+    let mut receipt = guest
+        .channel_sender("goal")
+        .unwrap()
+        .try_send_to(host.address(), &0)
+        .unwrap();
+    play("a receipt", || receipt.try_recv()).unwrap();
+    host.close_blocking();
+    assert!(kept.is_saved());
+    assert_eq!(
+        play("the failure", || unanswered.try_recv())
+            .unwrap_err()
+            .code(),
+        "left"
+    );
+    goals.answer(|_, _| -> Result<u8, String> { panic!("a request was left over") });
+    guest.close_blocking();
+    assert_eq!(
+        to_host.try_send_to(host.address(), &3).unwrap_err().code(),
+        "closed"
+    );
+
+    let scores = member(&network, "game")
+        .spawn()
+        .unwrap()
+        .state("scores")
+        .unwrap();
+    scores.keep().unwrap();
+    assert_eq!(
+        play("the score", || scores.get::<u8>("guest").unwrap()),
+        200
+    );
+}
+
+#[test]
+fn everything_says_closed_after_the_runtime_is_dropped() {
+    let network = TestNetwork::new();
+    let other = member(&network, "game").spawn().unwrap();
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let peer = runtime.block_on(member(&network, "game").join()).unwrap();
+    let state = peer.state("scores").unwrap();
+    let (kept, mut changes, mut events) = (state.keep().unwrap(), state.changes(), peer.events());
+    play("the room", || {
+        (state.is_current() && !peer.members().is_empty()).then_some(())
+    });
+    let _offers = other.events();
+    let transfer = peer
+        .send_file_from(other.address(), "level", 10, Zeros)
+        .unwrap();
+    drop(runtime);
+
+    assert_eq!(peer.status().code, "closed");
+    assert_eq!(
+        (peer.members(), peer.host(), peer.wire_count()),
+        (Vec::new(), None, 0)
+    );
+    assert_eq!(state.set("a", &1).unwrap_err().code(), "closed");
+    assert_eq!(
+        peer.send("a").now_or_never().unwrap().unwrap_err().code(),
+        "closed"
+    );
+    assert_eq!(
+        kept.erase().now_or_never().unwrap().unwrap_err().code(),
+        "closed"
+    );
+    assert_eq!(
+        transfer.done().now_or_never().unwrap().unwrap_err().code(),
+        "closed"
+    );
+    let late = peer.state("late").unwrap().keep().unwrap();
+    assert_eq!(
+        late.loaded().now_or_never().unwrap().unwrap_err().code(),
+        "closed"
+    );
+    assert_eq!(changes.next().now_or_never(), Some(None));
+    while events.next().now_or_never().unwrap().is_some() {}
+    peer.close().now_or_never().unwrap();
+    peer.close_blocking();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fixed_ports_are_free_as_soon_as_close_returns() {
+    let server = TestServer::with(|settings| settings.no_stun = true).await;
+    let url = format!("ws://{}", server.address());
+    let join = async |ports: UdpPorts| {
+        let builder = Easypeers::topic("ports").tracker(&url).options(|options| {
+            (options.udp_ports, options.bind) = (ports, vec![Ipv4Addr::LOCALHOST.into()]);
+        });
+        builder.join().await.unwrap()
+    };
+    let _other = join(UdpPorts::Any).await;
+    let is_free = |port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
+    // The system hands out no port below 32768 by itself.
+    let firsts = std::iter::repeat_with(|| rand::random_range(20_000..30_000));
+    let range = firsts
+        .map(|it| it..=it + 15)
+        .find(|it| it.clone().all(is_free))
+        .unwrap();
+    for ports in [
+        UdpPorts::One(*range.start()),
+        UdpPorts::Range(range.clone()),
+    ] {
+        // The peer closes at its start, while it connects, and when it has a link.
+        for limit_ms in [0, 3, 10, 30, 60_000, 60_000] {
+            let peer = join(ports.clone()).await;
+            let _ = tokio::time::timeout(Duration::from_millis(limit_ms), peer.ready()).await;
+            peer.close().await;
+            assert!(range.clone().all(is_free), "{ports:?} after {limit_ms} ms");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_status_and_the_counts_are_serialized_as_javascript_has_them() {
+    let peer = member(&TestNetwork::new(), "a").join().await.unwrap();
+    peer.joined().await.unwrap();
+    let (status, stats) = (
+        serde_json::json!(peer.status()),
+        serde_json::json!(peer.stats()),
+    );
+    assert_eq!(status["state"], peer.status().state.as_str());
+    assert_eq!(
+        (&status["code"], &status["trackers"]),
+        (&"alone".into(), &1.into())
+    );
+    assert_eq!(stats["messagesSent"], 0);
+    assert_eq!(stats["linksRefused"]["wrong_topic_key"], 0);
+}
