@@ -22,6 +22,7 @@ export class Member {
 
   /** Calls the function inside the member, with its `app` and the argument. */
   run (call, argument = null) {
+    if (this.place.apps) return this.place.apps.run(this.name, String(call), argument)
     return this.place.page.evaluate(([name, source, argument]) => (0, eval)(`(${source})`)(apps[name], argument), [this.name, String(call), argument])
   }
 
@@ -36,7 +37,8 @@ export class Member {
     const { room, name } = this
     this.arrivals++
     const options = room.optionsOf(name)
-    this.address = await this.place.page.evaluate(app.arrive, { ...how, topic: room.topic, name, visit: this.visit, keep: room.trackers.keep ?? true, options })
+    const arrival = { ...how, topic: room.topic, name, visit: this.visit, keep: room.trackers.keep ?? true, options }
+    this.address = await (this.place.apps?.arrive(arrival) ?? this.place.page.evaluate(app.arrive, arrival))
     if (how.isVisitor) await this.close()
     await this.until('the arrival ends', ({ pending }) => pending.size === 0)
     const seen = await this.run(({ seen }) => seen)
@@ -46,7 +48,7 @@ export class Member {
   /** WebDriver runs one script at a time, so no script waits for the end. */
   close () {
     const start = `app => { (${app.close})(app.name).then(() => { app.isClosed = true }) }`
-    return this.#closed ??= this.run(start).then(() => this.until('it closes', ({ isClosed }) => isClosed))
+    return this.#closed ??= (this.place.apps?.close(this.name) ?? this.run(start)).then(() => this.until('it closes', ({ isClosed }) => isClosed))
   }
 
   /** Stands still for so long, and arrives again at the moment of waking. */

@@ -1,9 +1,11 @@
 // Where a member runs: a Node process or a browser tab. A place has `page.evaluate` and `close`, and a process also has `child`.
+// The Rust program has `apps` in place of `page`.
 import { startFirefox } from '../firefox.mjs'
 import { openHideable, openNode } from '../harness.mjs'
 import { withoutAddon } from '../project.mjs'
 import { SEVENTH, serveReleased } from '../released.mjs'
 import { startWebKit } from '../webkit.mjs'
+import { RustApps, startRust } from './rust.mjs'
 
 const pageOf = ({ lab }, origin = lab.tracker.http) => `${lab.site.url}/peer.html#${origin}`
 
@@ -29,4 +31,9 @@ export async function webKit (room) {
   const browser = await startWebKit()
   room.atEnd(browser.stop)
   return browser.open(pageOf(room))
+}
+
+export function rust ({ stories }) {
+  const program = startRust()
+  return { ...program, apps: new RustApps(program.call, stories) }
 }

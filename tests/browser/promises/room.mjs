@@ -47,6 +47,7 @@ export class Room {
   }
 
   async install (place) {
+    if (place.apps) return
     await place.page.evaluate(app.prepare, this.stories.map(sourceOf))
     await addYjs(place, place.release)
   }
@@ -63,7 +64,7 @@ export class Room {
 
   /** What happens while Anna is by herself. */
   async prepare () {
-    await this.anna.run(app => stories.forEach(story => story.before?.(app)))
+    await (this.anna.place.apps?.before('Anna') ?? this.anna.run(app => stories.forEach(story => story.before?.(app))))
     this.isPrepared = true
     await this.trackers.beforeArrival?.()
   }
@@ -71,7 +72,7 @@ export class Room {
   /** The unexpected warnings and errors since the last call. Those of a release cannot be mended any more. */
   async takeProblems () {
     const places = this.#places.filter(({ release }) => !release)
-    const found = await Promise.all(places.map(async ({ page, errors = [] }) => [...errors.splice(0), ...await page.evaluate(() => problems.splice(0))]))
+    const found = await Promise.all(places.map(async ({ page, errors = [] }) => [...errors.splice(0), ...await page?.evaluate(() => problems.splice(0)) ?? []]))
     return found.flat().filter(problem => !this.expected.some(pattern => pattern.test(problem)))
   }
 }

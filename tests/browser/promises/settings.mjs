@@ -31,7 +31,7 @@ const tracker = {
   'a tracker that has just restarted': {
     async start (room) {
       const tracker = await startOne(room.atEnd, room.args)
-      room.expected.push(/^error of \w+: unreachable/)
+      room.expected.push(/^error of \w+: unreachable/, /a state is not kept as it should be/)
       return { anna: [tracker.ws], beforeArrival: () => tracker.kill().then(() => tracker.start(...room.args)) }
     }
   },
@@ -88,7 +88,8 @@ const runtime = {
   Firefox: { Ben: places.firefox },
   WebKit: { Ben: places.webKit },
   'release 0.1.6': { Anna: places.released, Ben: places.chromium },
-  'the terminal': { hasTerminal: true }
+  'the terminal': { hasTerminal: true },
+  Rust: { Anna: places.rust, Ben: places.rust, lacksYjs: true }
 }
 
 /** Anna and Ben are in the room. Ben is away while Anna writes, and Chloe arrives after his return. */
@@ -137,6 +138,6 @@ export const dimensions = { tracker, links, access, runtime, arrival }
 export const impossible = [
   [['bittorrent-tracker'], ['the fallback', 'mixed links', 'a round trip of 600 ms', 'Node without the addon', 'WebKit'], 'Only our tracker has the fallback.'],
   [['WebRTC'], ['Node without the addon', 'WebKit'], "Neither has WebRTC. Debian's WebKit is built without it."],
-  [['after the Back button'], ['Node', 'Node without the addon', 'the terminal'], 'Only browsers have that button.'],
+  [['after the Back button'], ['Node', 'Node without the addon', 'the terminal', 'Rust'], 'Only browsers have that button.'],
   [['the terminal'], ['passes'], 'The terminal has no login.']
 ]

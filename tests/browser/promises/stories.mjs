@@ -4,6 +4,7 @@
 //   start    adds listeners, right after the peer is created.
 //   before   runs in Anna alone, before the others arrive or return. It is left out if all arrive at the same moment.
 //   arrive   runs at once on arrival, and returns what the member sees at the moment of the promise.
+// tests/src/bin/member has the same three in Rust.
 // `check` then runs in the test, with those results by name. Checks run in the order of this list, and the last ones empty the room.
 /* global yjs, bytes, sha256 */
 import assert from 'node:assert/strict'
@@ -96,6 +97,7 @@ export const stories = [
   },
   {
     name: 'Yjs: a document gets its first content once',
+    needs: ({ runtime }) => !runtime.lacksYjs,
     assumesOneHost: true,
     start (app) {
       app.provider = app.watch(new yjs.EasypeersProvider(app.peer, new yjs.Doc()))
