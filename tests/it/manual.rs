@@ -98,6 +98,93 @@ async fn save_files(mut events: easypeers::Events, folder: &Path, out: Out) -> R
     Ok(())
 }
 
+#[rustfmt::skip]
+fn lasting_address(path: &Path) -> Result<easypeers::Builder> {
+    if !path.exists() {
+        fs::write(path, Easypeers::new_identity().to_text())?;
+    }
+    let identity = easypeers::Identity::from_text(&fs::read_to_string(path)?)?;
+    let builder = Easypeers::topic("shop").identity(identity);
+    Ok(builder)
+}
+
+#[rustfmt::skip]
+mod service {
+    use easypeers::{Easypeers, SharedState};
+
+    type Error = Box<dyn std::error::Error + Send + Sync>;
+
+    /// Starts a service that hands out ticket numbers, and never the same one twice.
+    async fn start_service(tracker: &str) -> Result<Easypeers, Error> {
+        let peer = Easypeers::topic("bakery").tracker(tracker).join().await?;
+        let counters: SharedState = peer.state("counters")?;
+        let kept = counters.keep()?;
+        peer.handle("ticket", move |(), _request| {
+            let (counters, kept) = (counters.clone(), kept.clone());
+            async move {
+                counters.loaded().await?;
+                let ticket = counters.update("ticket", |last: Option<u32>| last.unwrap_or(0) + 1)?;
+                kept.saved().await?;
+                Ok::<_, Error>(ticket)
+            }
+        })?;
+        Ok(peer)
+    }
+
+    use easypeers::testing::TestNetwork;
+
+    #[tokio::test(start_paused = true)]
+    async fn tickets_go_on_after_a_restart() -> Result<(), Error> {
+        let network = TestNetwork::new();
+        let client = Easypeers::topic("bakery").tracker(network.url()).join().await?;
+        for expected in [1, 2] {
+            let service = start_service(network.url()).await?;
+            service.joined().await?;
+            let ticket: u32 = client.request(service.address(), "ticket", &()).await?;
+            assert_eq!(ticket, expected);
+            service.close().await;
+        }
+        Ok(())
+    }
+}
+
+#[rustfmt::skip]
+mod embedded {
+    use std::net::SocketAddr;
+    use tokio::net::TcpListener;
+    use tracker::{Server, Settings};
+
+    /// Serves an application and a tracker until `shutdown` completes.
+    async fn serve(listener: TcpListener, tracker_address: SocketAddr, shutdown: impl Future<Output = ()> + Send + 'static) -> anyhow::Result<()> {
+        let server = Server::bind(Settings { listen: vec![tracker_address.into()], ..Settings::default() })?;
+        let url = format!("ws://{}", server.addresses()[0]);
+        let routes = axum::Router::new().route("/tracker", axum::routing::get(url));
+        let application = axum::serve(listener, routes).with_graceful_shutdown(shutdown);
+        // The tracker shuts down when the application has answered its last request.
+        server.run(async { drop(application.await) }).await;
+        Ok(())
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_tracker_runs_beside_the_application_and_ends_with_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (address, (stop, stopped)) = (listener.local_addr().unwrap(), tokio::sync::oneshot::channel::<()>());
+        let serving = tokio::spawn(serve(listener, ([127, 0, 0, 1], 0).into(), async { drop(stopped.await) }));
+        let connect = tokio::net::TcpStream::connect;
+        let url = e2e::http::exchange(connect(address).await.unwrap(), "GET /tracker HTTP/1.0").await.unwrap().body;
+
+        let no_stun = |options: &mut easypeers::Options| options.ice_servers = easypeers::IceServers::Only(Vec::new());
+        let join = || easypeers::Easypeers::topic("embedded").tracker(&url).options(no_stun).join();
+        let (anna, _ben) = (join().await.unwrap(), join().await.unwrap());
+        e2e::within("a link", anna.ready()).await.unwrap();
+
+        drop(stop);
+        e2e::within("the end", serving).await.unwrap().unwrap();
+        assert!(connect(address).await.is_err());
+        assert!(connect(url["ws://".len()..].parse().unwrap()).await.is_err());
+    }
+}
+
 type Point = (i32, i32);
 
 #[rustfmt::skip]
@@ -222,6 +309,21 @@ async fn the_snippets_do_what_they_say() {
     let unhandled = requests(&one, two.address()).await.unwrap_err();
     assert!(unhandled.to_string().contains("handler"), "{unhandled}");
     assert_eq!(requests(&two, one.address()).await.unwrap(), 6);
+}
+
+#[tokio::test]
+async fn an_identity_file_keeps_the_address() {
+    let (folder, network) = (e2e::TempDir::new(), easypeers::testing::TestNetwork::new());
+    let start = async || {
+        let builder = lasting_address(&folder.path("identity")).unwrap();
+        builder
+            .tracker(network.url())
+            .join()
+            .await
+            .unwrap()
+            .address()
+    };
+    assert_eq!(start().await, start().await);
 }
 
 /// The game's thread is outside the runtime, as the main thread of a game engine is.
