@@ -4495,19 +4495,19 @@ function __wbg_get_imports() {
       return ret;
     },
     __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee);
       return ret;
     },
     __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_7);
       return ret;
     },
     __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_8);
       return ret;
     },
     __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h932ac068a6058057);
+      const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h77ce356fc9021ea6);
       return ret;
     },
     __wbindgen_generic_0000000000000006: function(arg0) {
@@ -4532,17 +4532,17 @@ function __wbg_get_imports() {
     "./wasm_bg.js": import0
   };
 }
-function wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h77ce356fc9021ea6(arg0, arg1) {
+  wasm.wasm_bindgen__convert__closures_____invoke__h77ce356fc9021ea6(arg0, arg1);
 }
-function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_7(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_7(arg0, arg1, arg2);
 }
-function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2) {
-  wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_8(arg0, arg1, arg2) {
+  wasm.wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_8(arg0, arg1, arg2);
 }
 function wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2) {
   const ret = wasm.wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2);

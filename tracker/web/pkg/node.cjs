@@ -526,7 +526,7 @@ var init_kept = __esm({
         this.#owner = owner;
         this.#call(kind);
       }
-      /** @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close'} verb */
+      /** @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close' | 'awaitClose'} verb */
       #call(verb) {
         return this.#peer().call("keep", [verb, this.#name, this.#url, this.number]);
       }
@@ -537,6 +537,9 @@ var init_kept = __esm({
         this.#call(this.#kind);
         this.#isReported = this.#isNoticed = false;
         this.changed();
+      }
+      get kind() {
+        return this.#kind;
       }
       /** @returns {Status} */
       get #status() {
@@ -615,20 +618,20 @@ var init_kept = __esm({
       hurry(isLeaving) {
         if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? "rescue" : "hurry");
       }
-      /** Resolves to whether every local change is saved. */
+      /** Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes. */
       close() {
         if (this.#closed) return this.#closed;
         this.#last = this.#status;
         const wasSaved = this.#last.isSaved;
-        const closing = this.#erasing?.then(() => this.#call("close")) ?? this.#call("close");
+        const closing = this.#kind === "state" ? Promise.all([this.#call("awaitClose"), this.#erasing]).then(([error]) => error) : this.#erasing?.then(() => this.#call("close")) ?? this.#call("close");
         return this.#closed = closing.then((error) => {
           const wasDeleted = this.#isDeleted;
           this.#isDeleted ||= error?.[0] === "deleted";
-          this.#last.isSaved = !error && !this.#isChangedSince;
+          this.#last.isSaved = !error && (this.#kind === "state" || !this.#isChangedSince);
           this.#registry.onClosed();
           if (wasDeleted) return false;
           if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST}`));
-          else if (!wasSaved) this.#owner.onProgress();
+          else if (!wasSaved || this.#isChangedSince) this.#owner.onProgress();
           return !error;
         });
       }
@@ -704,9 +707,6 @@ var init_documents = __esm({
         }
         this.#onSaved();
       }
-      get size() {
-        return this.#open.size + this.#closing.size + this.#kept.size;
-      }
       /**
        * Returns the function that frees the name again. The peer stays open until the promise that it gets has settled.
        * @param {Open} open
@@ -766,10 +766,11 @@ var init_documents = __esm({
         this.#earlierRounds += old.call("standing").round + 1;
         for (const kept2 of this.#kept.values()) kept2.takeOver(old);
       }
-      /** The peer is about to close. */
-      async close() {
+      /** The peer is closing. It has to wait for the Yjs documents, whereas the states wait for it, because Rust saves them. */
+      close() {
         for (const { close } of this.#open) close();
-        await Promise.all([...this.#closing, ...[...this.#kept.values()].map((kept2) => kept2.close())]);
+        const closeKept = (kind) => [...this.#kept.values()].filter((kept2) => kept2.kind === kind).map((kept2) => kept2.close());
+        return { yjs: Promise.all([...this.#closing, ...closeKept("yjs")]), states: Promise.all(closeKept("state")) };
       }
     };
   }
@@ -1142,7 +1143,7 @@ var init_outbox = __esm({
       /** Follows a large broadcast to its end. That also keeps a Node process running. */
       #upload() {
         this.uploads++;
-        this.#peer().call("flush").catch((error) => warnOnce(`a large broadcast may be lost: ${error.message}`)).finally(() => this.uploads--);
+        this.#peer().call("flushSilently").catch((error) => warnOnce(`a large broadcast may be lost: ${error.message}`)).finally(() => this.uploads--);
       }
     };
   }
@@ -1575,6 +1576,7 @@ function define(Peer2, defaultTracker) {
     #onLogin;
     #credentials = new Credentials();
     #isClosing = false;
+    #closed;
     /** How often the states had become current when the listeners last had their turn. */
     #listened = 0;
     #blocked = /* @__PURE__ */ new Set();
@@ -1600,6 +1602,7 @@ function define(Peer2, defaultTracker) {
       },
       // The page comes back from the cache of pages that were left.
       comeBack: () => {
+        if (this.#closed) return;
         this.#left = false;
         const old = this.#peer;
         const login = this.#pass && old.call("login");
@@ -1929,18 +1932,22 @@ function define(Peer2, defaultTracker) {
       this.#left = true;
       this.#peer.call("leave").catch(closed);
     }
-    async close() {
-      const closing = this.#documents.size > 0 && this.#documents.close();
+    close() {
+      return this.#closed ??= this.#close();
+    }
+    /** The order is in api/close.rs. Yjs documents and Blobs are in JavaScript, so they are finished here, after the handlers. */
+    async #close() {
+      const handlers = this.#peer.call("finishHandlers");
+      if (handlers) await handlers.catch(closed);
+      const documents = this.#documents.close();
       this.#isClosing = true;
       this.#leaveIfRemoved();
-      if (closing) await closing;
+      await documents.yjs;
       await this.#outbox.settled();
-      await this.#peer.call("flush").catch((error) => {
-        if (!this.#left) warn(`the peer closes, but ${error.message}.`);
-      });
+      const [warnings] = await Promise.all([this.#peer.call("close").catch(closed), documents.states]);
+      if (!this.#left) warnings?.forEach((warning) => warn(`${warning}.`));
       this.#left = true;
       living.delete(this.#life);
-      await this.#peer.call("depart").catch((error) => error.code === "closed" || warn(`the peer has closed, but ${error.message}.`));
       await this.#peer.ended?.();
       this.#requests.stop();
       this.#credentials.cancelAll();

@@ -662,28 +662,28 @@ function __wbg_get_imports() {
             return ret;
         },
         __wbindgen_generic_0000000000000001: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 111, ret: Result(Unit), inner_ret: Some(Result(Unit)) }, mutable: true }) -> Externref`.
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 113, ret: Result(Unit), inner_ret: Some(Result(Unit)) }, mutable: true }) -> Externref`.
             const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8);
             return ret;
         },
         __wbindgen_generic_0000000000000002: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [Externref], shim_idx: 17, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee);
             return ret;
         },
         __wbindgen_generic_0000000000000003: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("CloseEvent")], shim_idx: 17, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_7);
             return ret;
         },
         __wbindgen_generic_0000000000000004: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [NamedExternref("MessageEvent")], shim_idx: 17, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_8);
             return ret;
         },
         __wbindgen_generic_0000000000000005: function(arg0, arg1) {
-            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 18, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
-            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h932ac068a6058057);
+            // Cast intrinsic for `Closure(Closure { owned: true, function: Function { arguments: [], shim_idx: 15, ret: Unit, inner_ret: Some(Unit) }, mutable: true }) -> Externref`.
+            const ret = makeMutClosure(arg0, arg1, wasm_bindgen__convert__closures_____invoke__h77ce356fc9021ea6);
             return ret;
         },
         __wbindgen_generic_0000000000000006: function(arg0) {
@@ -711,20 +711,20 @@ function __wbg_get_imports() {
     };
 }
 
-function wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h932ac068a6058057(arg0, arg1);
+function wasm_bindgen__convert__closures_____invoke__h77ce356fc9021ea6(arg0, arg1) {
+    wasm.wasm_bindgen__convert__closures_____invoke__h77ce356fc9021ea6(arg0, arg1);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_7(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_7(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_7(arg0, arg1, arg2);
 }
 
-function wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2) {
-    wasm.wasm_bindgen__convert__closures_____invoke__h2980472252471ac5_8(arg0, arg1, arg2);
+function wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_8(arg0, arg1, arg2) {
+    wasm.wasm_bindgen__convert__closures_____invoke__ha28231ff96bc81ee_8(arg0, arg1, arg2);
 }
 
 function wasm_bindgen__convert__closures_____invoke__h9f4a83faef1928b8(arg0, arg1, arg2) {
