@@ -88,6 +88,9 @@ use roll_call::{DUPLICATE_ANSWER_WINDOW, RollCall};
 /// The minimum time between two records that we sign to change our profile or to refute a report.
 const MIN_SIGN_INTERVAL: Duration = Duration::from_millis(250);
 
+/// If more than one member in this many misses a roll call, the room has probably split, and reports would be in vain.
+const MEMBERS_PER_REPORTED_SILENCE: usize = 8;
+
 /// A frame to send or an event to handle, from [`Members::poll_output`].
 #[derive(Debug)]
 #[non_exhaustive]
@@ -422,8 +425,10 @@ impl Members {
         self.set_links(now, neighbors);
         let mut cutoff = self.roll_call.finish(now);
         // A roll call is reliable only while the clocks of all members run at the same speed. If ours was
-        // slowed down, we report the silent members instead of removing them, so that they can refute it.
-        if let Some(cutoff) = cutoff.take_if(|_| self.clock.is_out_of_step()) {
+        // slowed down, we report the silent members instead of removing them, so that they can refute it. We do the
+        // same if only a few are silent, because their answers may have been lost with a link.
+        let reports = |it: &mut Mono| self.clock.is_out_of_step() || self.are_few_silent(*it);
+        if let Some(cutoff) = cutoff.take_if(reports) {
             self.report_matching(now, &|it| it.last_heard() < cutoff);
         }
         if let Some(end) = self.exodus.finish(now, self.list.digest.count) {
@@ -458,6 +463,13 @@ impl Members {
             self.batches.last = Some(now);
             self.flush();
         }
+    }
+
+    /// Whether some members, but only a small share, have not been heard since `cutoff`.
+    fn are_few_silent(&self, cutoff: Mono) -> bool {
+        let silent = self.list.listed().filter(|it| it.last_heard() < cutoff);
+        let few = self.list.digest.count as usize / MEMBERS_PER_REPORTED_SILENCE;
+        (1..=few).contains(&silent.count())
     }
 
     /// Reports every listed member that `matches`, except our neighbours.

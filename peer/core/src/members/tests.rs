@@ -247,6 +247,22 @@ fn a_roll_call_reaches_members_that_get_a_way_to_the_caller_only_after_it_began(
 }
 
 #[test]
+fn a_member_whose_answer_to_a_roll_call_is_lost_stays_listed() {
+    let mut graph = Graph::chain(12);
+    let lost = prefix(graph.nodes[10].own.address());
+    graph.isolate(11);
+    while graph.now < 90 * SECOND {
+        graph.run(STEP);
+        for (_, to, frame) in &mut graph.frames {
+            if let (5, Addition::Present(present)) = (to, frame) {
+                present.prefixes.retain(|it| *it != lost);
+            }
+        }
+    }
+    assert!(graph.events[..11].iter().all(|events| *events == ["-11"]));
+}
+
+#[test]
 fn parts_of_equal_size_exchange_their_lists_as_soon_as_they_meet() {
     let mut graph = Graph::default();
     for _ in 0..4 {
