@@ -5,11 +5,7 @@
 
 #![cfg_attr(
     not(feature = "sqlite"),
-    expect(
-        dead_code,
-        unused_variables,
-        reason = "backups and some failures exist only for files"
-    )
+    expect(unused_variables, reason = "only a file has backups")
 )]
 
 mod model;
