@@ -136,12 +136,14 @@ mod service {
     #[tokio::test(start_paused = true)]
     async fn tickets_go_on_after_a_restart() -> Result<(), Error> {
         let network = TestNetwork::new();
-        let client = Easypeers::topic("bakery").tracker(network.url()).join().await?;
         for expected in [1, 2] {
             let service = start_service(network.url()).await?;
             service.joined().await?;
+            let client = Easypeers::topic("bakery").tracker(network.url()).join().await?;
             let ticket: u32 = client.request(service.address(), "ticket", &()).await?;
             assert_eq!(ticket, expected);
+            // Every member holds every state. A client that stayed would hand it to the next service, even without a store.
+            client.close().await;
             service.close().await;
         }
         Ok(())

@@ -12,7 +12,8 @@ const { values: options, positionals } = parseArgs({
   options: {
     rounds: { type: 'string', default: '5' },
     members: { type: 'string', default: '2' },
-    libraries: { type: 'string', default: 'easypeers,trystero,server' }
+    libraries: { type: 'string', default: 'easypeers,trystero,server' },
+    mixed: { type: 'string' }
   }
 })
 const { lab, work, BIN } = process.env
@@ -118,8 +119,8 @@ async function loseHost (library, name) {
   return Math.max(...await Promise.all(times)) - began
 }
 
-function startProcess (side, topic) {
-  const child = spawn('ip', ['netns', 'exec', `${lab}-${side}`, `${BIN}/peer`, topic, '--json', '--tracker', `ws://${HUB}:3000`], { stdio: ['pipe', 'pipe', 'ignore'] })
+function startProcess (program, side, topic) {
+  const child = spawn('ip', ['netns', 'exec', `${lab}-${side}`, program, topic, '--json', '--tracker', `ws://${HUB}:3000`], { stdio: ['pipe', 'pipe', 'ignore'] })
   const peer = { members: 0, lines: new Set(), say: line => child.stdin.write(`${line}\n`) }
   child.stdin.on('error', () => {})
   createInterface({ input: child.stdout }).on('line', line => {
@@ -157,7 +158,8 @@ const PARTS = {
   async split (_, round) {
     const [peers, topic] = [[], randomUUID()]
     while (peers.length < 16) {
-      peers.push(startProcess(['far', 'near'][peers.length % 2], topic))
+      const program = (peers.length % 4 >= 2 && options.mixed) || `${BIN}/peer`
+      peers.push(startProcess(program, ['far', 'near'][peers.length % 2], topic))
       await sleep(500)
     }
     const whole = () => until('whole lists', () => peers.every(peer => peer.members === peers.length - 1), 300_000)

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Measures with real browsers and processes how long a room needs to recover. It needs root.
 #
-#   bash tests/bench/healing/run.sh [--rounds 5] [--members 2] [--libraries easypeers,trystero,server] [PART...]
+#   bash tests/bench/healing/run.sh [--rounds 5] [--members 2] [--libraries easypeers,trystero,server] [--mixed PEER] [PART...]
 #
 # The parts are join, crash, freeze, wake and split, and all run by default. measure.mjs describes them. BIN names a
-# folder that has the programs tracker, peer and wan, and saves the build.
+# folder that has the programs tracker, peer and wan, and saves the build. With --mixed, half of the peers on each side of a
+# split are this program, such as that of an earlier release.
 #
 #   namespace far --- 50 ms round trip --- namespace hub: tracker --- 50 ms round trip --- namespace near
 set -euo pipefail
