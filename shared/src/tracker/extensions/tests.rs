@@ -56,7 +56,8 @@ fn code(fields: &str) -> Option<RefusalCode> {
 
 #[test]
 fn spaces_escapes_and_the_order_of_keys_do_not_matter() {
-    let fields = r#" "follow": true , "\u0075ser" :true, "starting": true, "fallback": true "#;
+    let fields =
+        r#" "follow": true , "\u0075ser" :true, "gone":true, "starting": true, "fallback": true "#;
     assert_eq!(asked(fields), ALL_ASKED);
     let fields = r#" "starting": 5000 , "anonymous": true, "fallback" : "1f1f1f1f1f1f1f1f" "#;
     assert_eq!(answered(fields), ALL_ANSWERED);
@@ -102,7 +103,7 @@ fn released_programs_get_the_bytes_that_they_search_for() {
     ALL_ASKED.append_to(&mut announce);
     assert_eq!(
         announce,
-        r#"{"a":0,"fallback":true,"starting":true,"user":true,"follow":true}"#
+        r#"{"a":0,"fallback":true,"starting":true,"user":true,"follow":true,"gone":true}"#
     );
     let mut response = br#"{"a":0}"#.to_vec();
     ResponseExtensions::default().append_to(&mut response);
