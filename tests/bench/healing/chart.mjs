@@ -23,14 +23,16 @@ const LONG_DURATIONS = { 120: 78, 300: 86, 1800: 94 }
 
 const cases = [...readFileSync(0, 'utf8').matchAll(/sweep: (\w+) (\d+)s (.*?): recovery=([\d.]+)/g)].map(([, mishap, seconds, rest, recovery]) =>
   ({ mishap, seconds: Number(seconds), way: rest.includes('Fallback') ? 'blocked' : 'direct', recovery: Number(recovery) }))
-const highest = Math.max(15, ...cases.map(it => it.recovery))
+
+/** A longer recovery is drawn at this height, with its time beside it. */
+const HIGHEST = 15
 
 const text = (x, y, content, more = '') => `<text x="${x}" y="${y}"${more}>${content}</text>`
 
 function panel ([mishap, title], number) {
   const [left, top] = [44 + (number % 2) * PANEL_WIDTH, TOP + 24 + Math.floor(number / 2) * PANEL_HEIGHT]
   const x = seconds => Math.round(left + PLOT_WIDTH * (LONG_DURATIONS[seconds] ?? seconds) / 96)
-  const y = seconds => Math.round(top + PLOT_HEIGHT * (1 - seconds / highest))
+  const y = seconds => Math.round(top + PLOT_HEIGHT * (1 - Math.min(seconds, HIGHEST) / HIGHEST))
   const levels = [0, 5, 10, 15].flatMap(seconds => [
     `<path d="M${left} ${y(seconds)}h${PLOT_WIDTH}" stroke="#dee2e6"/>`, text(left - 6, y(seconds) + 4, `${seconds} s`, ' text-anchor="end" fill="#555"')
   ])
@@ -40,7 +42,9 @@ function panel ([mishap, title], number) {
     const points = cases.filter(it => it.mishap === mishap && it.way === way).map(it => `M${x(it.seconds)} ${y(it.recovery)}h0`)
     return `<path d="${points.join('')}" stroke="${colour}" stroke-width="4" stroke-linecap="round"/>`
   })
-  return [text(left, top - 10, title, ' font-weight="bold"'), ...levels, ...ticks, ...dots]
+  const outliers = cases.filter(it => it.mishap === mishap && it.recovery > HIGHEST)
+    .map(it => text(x(it.seconds) + 6, y(HIGHEST) + 10, `${Math.round(it.recovery)} s`, ` fill="${COLOURS[it.way]}"`))
+  return [text(left, top - 10, title, ' font-weight="bold"'), ...levels, ...ticks, ...dots, ...outliers]
 }
 
 const [width, height] = [2 * PANEL_WIDTH + 24, TOP + 4 * PANEL_HEIGHT]
