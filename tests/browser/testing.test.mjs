@@ -205,7 +205,9 @@ const BEHAVIOURS = {
     hers.set('anna', 1)
     his.set('ben', 2)
     assert.equal((await left).address, ben.address)
-    assert.deepEqual([ben.status().state, ben.saved, hers.get('ben')], ['offline', false, undefined])
+    // A tracker takes the cut sockets for a crash and tells Anna, while Ben still tries to replace his link.
+    await until('Ben is offline', () => ben.status().state === 'offline', timeout)
+    assert.deepEqual([ben.saved, hers.get('ben')], [false, undefined])
     room.reconnect(ben)
     await until('both have both', () => hers.get('ben') === 2 && his.get('anna') === 1 && ben.saved && ben.wireCount === 1, timeout)
   }
