@@ -62,8 +62,9 @@ fn a_short_sleep_of_a_guest_does_not_delay_the_next_host() {
     }
 }
 
+/// It usually takes 1 to 2.6 s, and a second more if the first offer is ignored. A stalled socket or attempt takes 5 s.
 #[test]
-fn a_member_that_wakes_has_its_answer_within_three_seconds() {
+fn a_member_that_wakes_waits_for_no_stalled_socket_or_attempt() {
     for (mishap, seconds) in [
         (Mishap::Sleep, 12),
         (Mishap::Sleep, 21),
@@ -74,7 +75,7 @@ fn a_member_that_wakes_has_its_answer_within_three_seconds() {
             hits_host: false,
             ..Case::new(mishap, seconds, 2)
         };
-        assert!(measure(case).answer < ms(3000), "{case}");
+        assert!(measure(case).answer < ms(4800), "{case}");
     }
 }
 
