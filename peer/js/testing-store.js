@@ -1,5 +1,5 @@
 // The store of a test network: for each document, a log of encrypted records in memory. It follows the rules of a tracker's store with
-// default limits, but checks no signature, because only our own peers reach it. docs/internals/protocol.md describes the format.
+// default limits, but checks no signature, because only our own peers reach it. docs/spec/protocol.md describes the format.
 import { Buffer } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 

@@ -1,5 +1,5 @@
 // The tracker of a test network. It introduces the members of a swarm, joins their sockets into links, and tells them when a stored
-// document changes or a user is removed. It checks only for removals. docs/internals/protocol.md describes the messages.
+// document changes or a user is removed. It checks only for removals. docs/spec/protocol.md describes the messages.
 import { claimsOf, concerns, userOf, voids } from './testing-users.js'
 
 /** @typedef {{ deliver (data: string | Uint8Array): void, cut (reason?: string): void }} Socket */

@@ -1,7 +1,7 @@
 //! Requests to a tracker's store, and its answers. They are the bodies of `POST /easypeers/store`.
 //!
 //! A document is a log of records that the tracker cannot read. Numbers are big-endian. Decoding borrows and
-//! allocates nothing by a length that it has not checked. docs/internals/protocol.md describes the format.
+//! allocates nothing by a length that it has not checked. docs/spec/protocol.md describes the format.
 
 use crate::InfoHash;
 

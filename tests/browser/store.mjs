@@ -41,7 +41,7 @@ export async function startStore (...args) {
 
 const ACTIONS = [, 'load', 'append', 'compact', 'erase'] // eslint-disable-line no-sparse-arrays
 
-/** Sends a request of docs/internals/protocol.md. `document` is the infohash, the name and the secret. */
+/** Sends a request of docs/spec/protocol.md. `document` is the infohash, the name and the secret. */
 export const ask = (store, action, document, record = Buffer.alloc(0)) => fetch(`${store.http}easypeers/store`, {
   method: 'POST',
   body: Buffer.concat([Buffer.from('eps\x01'), Buffer.of(ACTIONS.indexOf(action)), document, Buffer.alloc(16), record])

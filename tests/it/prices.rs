@@ -1,4 +1,4 @@
-//! docs/internals/peer-protocol.md has the price of every frame and the caps on what is under way. `UPDATE_DOCS=1` writes
+//! docs/spec/peer-protocol.md has the price of every frame and the caps on what is under way. `UPDATE_DOCS=1` writes
 //! the tables anew.
 
 use std::fs;
@@ -45,7 +45,7 @@ fn grouped(number: usize) -> String {
 
 #[test]
 fn the_protocol_has_the_prices_and_caps_that_there_are() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/internals/peer-protocol.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/spec/peer-protocol.md");
     let mut text = fs::read_to_string(&path).unwrap();
     for (mark, table) in [("<!-- prices -->\n", prices()), ("<!-- caps -->\n", caps())] {
         let start = text.find(mark).unwrap() + mark.len();
@@ -57,7 +57,7 @@ fn the_protocol_has_the_prices_and_caps_that_there_are() {
             let same = text[start..end] == table;
             assert!(
                 same,
-                "docs/internals/peer-protocol.md is stale: run this test with UPDATE_DOCS=1"
+                "docs/spec/peer-protocol.md is stale: run this test with UPDATE_DOCS=1"
             );
         }
     }

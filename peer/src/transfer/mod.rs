@@ -1,5 +1,5 @@
 //! `peer send` and `peer receive`. Both join the topic of a code, and the receiver asks for the list and then for the files.
-//! docs/internals/peer-protocol.md has the requests.
+//! docs/spec/peer-protocol.md has the requests.
 //!
 //! - `code`, `invitation`: codes and links, and how the sender prints them. `meeting`: how the two sides find and lose each other.
 //! - `list`: what the receiver is told of an offer. `offer`, `wildcards`, `walk`, `ignored`: how the sender makes it.

@@ -32,7 +32,7 @@ const BUSY_ERROR: &str = "another receiver is fetching this offer, and a code wo
 const ENDED_ERROR: &str = "the offer has ended";
 const CUT_SHORT_ERROR: &str = "the stream was cut short, and its input cannot be read again";
 
-/// A request. docs/internals/peer-protocol.md describes them.
+/// A request. docs/spec/peer-protocol.md describes them.
 enum Asked {
     /// The receiver has compared the file with this index with its own.
     Compared(usize),

@@ -5,7 +5,7 @@
 //! so that two peers can tell that they share it even if they know it by different URLs.
 //!
 //! Each end of a link then opens a WebSocket to the path [`SEGMENT`] with the same [`query`], and
-//! waits for [`Notice::Paired`]. docs/internals/protocol.md has the details.
+//! waits for [`Notice::Paired`]. docs/spec/protocol.md has the details.
 
 use serde_json::value::RawValue;
 

@@ -1,7 +1,7 @@
 //! The WebTorrent tracker dialect: one JSON object per WebSocket text message.
 //!
 //! No BEP describes it. The reference is the source of npm `bittorrent-tracker` and what its clients
-//! send. docs/internals/protocol.md lists the fields and what is tolerated. Session descriptions (`offer`,
+//! send. docs/spec/protocol.md lists the fields and what is tolerated. Session descriptions (`offer`,
 //! `answer`) are never decoded: they are borrowed as raw JSON and relayed byte for byte.
 
 pub mod client;

@@ -6,7 +6,7 @@
 //!
 //! `http::link` admits a socket. In a cluster, `hop` passes it on to the node that owns its name.
 //! There `splice` pairs it and forwards its records, at the pace that `quota` and `allowance` allow.
-//! docs/internals/protocol.md describes the wire.
+//! docs/spec/protocol.md describes the wire.
 
 mod allowance;
 mod hop;

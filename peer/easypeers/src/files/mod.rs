@@ -1,4 +1,4 @@
-//! Files between two members, as direct messages. docs/internals/peer-protocol.md has the rules. This file is the table of a peer's
+//! Files between two members, as direct messages. docs/spec/peer-protocol.md has the rules. This file is the table of a peer's
 //! transfers: offers and messages go in, and a timer runs while it has any.
 //!
 //! - `transfer`: the handles of the application. `state`: what one side knows. `post`: its messages on their way out.

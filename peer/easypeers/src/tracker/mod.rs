@@ -2,7 +2,7 @@
 //!
 //! Takes announces with offers, answers, and how many links the peer needs. Returns
 //! `TrackerEvent`s. A task reconnects with growing pauses, and says when it is time to announce. The
-//! dialect is that of docs/internals/protocol.md.
+//! dialect is that of docs/spec/protocol.md.
 //!
 //! - `task`: one tracker's connections, one after the other.
 //! - `routes`: which are connected, and from which address.

@@ -4,7 +4,7 @@
 //! have their length before them; the last byte string of a frame ends with the frame. Bytes after
 //! the known fields are an error, which gives a frame exactly one form; additions get a kind or a
 //! flag. Unknown flags are ignored. Unknown kinds below 128 are [skipped](Frame::Unknown), those
-//! from 128 on close the link. docs/internals/peer-protocol.md describes the protocol.
+//! from 128 on close the link. docs/spec/peer-protocol.md describes the protocol.
 //!
 //! A kind is described in one place: a struct and, below it, its number, its largest length and its
 //! bytes.

@@ -1,7 +1,7 @@
 //! Reads the two statements of an application's backend that concern the tracker: user tokens and removals.
 //!
 //! Nothing here checks a signature or reads a clock. Times are milliseconds since 1970.
-//! docs/internals/protocol.md has the formats.
+//! docs/spec/protocol.md has the formats.
 
 use data_encoding::BASE64URL_NOPAD;
 use easypeers_proto::InfoHash;

@@ -1,5 +1,5 @@
 // The sender of `peer send`, as the page sees it: its list goes in, and its files come out in order, a few megabytes ahead of the reader
-// at most. docs/peer-protocol.md has the requests.
+// at most. docs/spec/peer-protocol.md has the requests.
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /** @typedef {import('easypeers').FileOffer} FileOffer */
