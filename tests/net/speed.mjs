@@ -1,11 +1,10 @@
 // Prints the results of speed.sh as Markdown tables: speed.mjs RESULTS [DOCUMENT]. With a document, the tables also replace
-// what is between its marks. Fails if something did not arrive, or QUIC was on and carried nothing.
-import { readFileSync, writeFileSync } from 'node:fs'
+// what is between its marks, condensed into ranges. Fails if something did not arrive, or QUIC was on and carried nothing.
+import { readFileSync } from 'node:fs'
+import { merge, replaceSection, table } from './document.mjs'
 
 const [file, document] = process.argv.slice(2)
 const results = readFileSync(file, 'utf8').trim().split('\n').map(line => JSON.parse(line))
-
-const MARKS = ['<!-- speed -->\n', '<!-- /speed -->']
 
 /** What TCP alone gets on the line of the rows with Cubic: 20 Mbit/s less its headers, in MB/s. */
 const LINE = 2.5 * 1448 / 1514
@@ -32,7 +31,7 @@ const tables = [
     const { p50, p99 } = run.received?.delay_ms ?? {}
     return isGood(run) ? [mark(p50.toFixed(), p50 <= parseInt(path) + 50), p99.toFixed()] : ['**failed**', '']
   }],
-  ['TCP with Cubic next to a file', ['MB/s', 'of the line'], ({ cubic }) => cubic && [rate(cubic).toFixed(2), share(rate(cubic), LINE, 0.25)]],
+  ['TCP with Cubic next to a file', ['MB/s', "TCP's share"], ({ cubic }) => cubic && [rate(cubic).toFixed(2), share(rate(cubic), LINE, 0.25)]],
   ['Whole commands, in MB/s', ['`wormhole receive`', '`peer receive`'], ({ wormhole, peer }) => peer && [speed(wormhole), speed(peer)]],
   ['500 KB on a slow network, in seconds', ['TCP with Cubic', '`peer receive`', 'of TCP'], ({ 'narrow-tcp': tcp, narrow }) => {
     if (!narrow) return
@@ -43,23 +42,21 @@ const tables = [
   ['Behind NATs, in MB/s', ['direct messages'], ({ tcp, direct }) => !tcp && direct && [speed(direct)]]
 ]
 
-const line = cells => `| ${cells.join(' | ')} |\n`
-let text = ''
-for (const [title, columns, cells] of tables) {
-  let lines = ''
-  for (const row of new Set(results.map(result => result.row))) {
+/** The rows of a table, each beginning with its network. */
+function rowsOf (cells) {
+  return [...new Set(results.map(result => result.row))].flatMap(row => {
     const runs = results.filter(result => result.row === row)
     const made = cells(Object.fromEntries(runs.map(run => [run.column, run])), runs[0].path)
-    if (made) lines += line([runs[0].path, ...made])
-  }
-  if (lines) text += `### ${title}\n\n${line(['', ...columns])}${line(Array(columns.length + 1).fill('---'))}${lines}\n`
+    return made ? [[runs[0].path, ...made]] : []
+  })
 }
-process.stdout.write(text)
 
-if (document) {
-  const [before, rest] = readFileSync(document, 'utf8').split(MARKS[0])
-  const head = `Measured on ${new Date().toISOString().slice(0, 10)}.\n\n`
-  writeFileSync(document, before + MARKS[0] + head + text + rest.slice(rest.indexOf(MARKS[1])))
-}
+/** Leaves only the round trip and the rate in a network's name, so that its losses and queues share a row. */
+const withoutDetails = ([path, ...figures]) => [path.replace(/, [\d.]+ %( in bursts)?|, queue of .*/g, ''), ...figures]
+
+const render = change => tables.map(([title, columns, cells]) => table(title, ['network', ...columns], change(rowsOf(cells)), 1)).join('')
+
+process.stdout.write(render(rows => rows))
+if (document) replaceSection(document, 'speed', render(rows => merge(rows.map(withoutDetails), 1)))
 
 process.exitCode = results.every(isGood) ? 0 : 1

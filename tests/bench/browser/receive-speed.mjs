@@ -1,5 +1,5 @@
 // How long the tracker's page takes for a folder of small files from `peer send`, from the click to the saved archive:
-// node receive-speed.mjs [FILES]. Not part of the tests; results go to docs/internals/measurements/network.md.
+// node receive-speed.mjs [FILES]. Not part of the tests.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'

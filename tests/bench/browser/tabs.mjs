@@ -1,5 +1,5 @@
 // Many tabs in one mesh, with figures: node tabs.mjs [TABS] [LINKS] [SETTLE] [QUIET], the last two in seconds. Not part
-// of the tests; results go to docs/internals/measurements/browser.md.
+// of the tests.
 import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Lab, hex20, pagePeer, until } from '../../browser/harness.mjs'
