@@ -1,7 +1,7 @@
 // The documents that are open on one peer. yjs.js is a module of its own, and reaches this through `peer[DOCUMENTS]()`.
 // It is no part of the API.
 import { invalid } from './errors.js'
-import { Kept, storeOf } from './kept.js'
+import { Kept, storeOf } from './kept-document.js'
 import { warnOnce } from './warnings.js'
 
 export const DOCUMENTS = Symbol.for('easypeers documents')
@@ -93,7 +93,7 @@ export class Documents {
    * @param {'yjs' | 'state'} kind
    * @param {string} name
    * @param {unknown} keep
-   * @param {import('./kept.js').Owner} owner
+   * @param {import('./kept-document.js').Owner} owner
    */
   keep (kind, name, keep, owner) {
     const url = storeOf(keep)

@@ -3,7 +3,7 @@ import init, { initSync, Peer as WasmPeer } from 'easypeers-wasm'
 import { define, trackerOf } from './api.js'
 import { download } from './download.js'
 import { failure, notLoaded } from './errors.js'
-import { pagePeer } from './page-peer.js'
+import { pagePeer } from './browser-peer.js'
 
 // A worker has XMLHttpRequest and no WebRTC. An edge server has neither, and a test that imitates a page runs in Node.
 const isBrowser = typeof RTCPeerConnection === 'function' || (typeof XMLHttpRequest === 'function' && !globalThis.process?.versions?.node)

@@ -5,7 +5,7 @@ import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { workerData } from 'node:worker_threads'
 import { initSync, Peer } from 'easypeers-wasm'
-import { HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-line.js'
+import { HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-thread-channel.js'
 import { Socket } from './node-socket.js'
 import { wasmAddon } from './wasm-addon.js'
 
@@ -15,7 +15,7 @@ const [ANSWER, FINISH, GOODBYE] = [2000, 5000, 500]
 /** The cost of the batches that may be on their way to the program. Further events wait in each peer's own queue. */
 const MAX_UNREAD = 16 << 20
 
-/** @type {{ cells: Int32Array<SharedArrayBuffer>, calls: import('./node-line.js').Port, events: import('./node-line.js').Port }} */
+/** @type {{ cells: Int32Array<SharedArrayBuffer>, calls: import('./node-thread-channel.js').Port, events: import('./node-thread-channel.js').Port }} */
 const { cells, calls, events } = workerData
 
 process.on('exit', () => Atomics.store(cells, HAS_ENDED, 1))

@@ -3,7 +3,7 @@
 // during `process.exit()`, when the program's event loop no longer runs.
 import { MessageChannel, Worker, receiveMessageOnPort } from 'node:worker_threads'
 import { failure } from './errors.js'
-import { CELLS, HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-line.js'
+import { CELLS, HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-thread-channel.js'
 
 /** Seconds after which a thread that does not reply counts as dead. They are counted one by one, so a suspended laptop uses up only one. */
 const PATIENCE = 60
@@ -23,7 +23,7 @@ new Worker(require.resolve('./node-thread.cjs'), {
 }).unref()
 events.port1.on('message', deliver).unref()
 
-/** @param {import('./node-line.js').Batch} batch */
+/** @param {import('./node-thread-channel.js').Batch} batch */
 function deliver ([id, heads, bodies, isLast]) {
   Atomics.sub(cells, UNREAD, costOf(heads, bodies))
   Atomics.notify(cells, UNREAD)

@@ -4,7 +4,7 @@ import { initSync, Peer } from 'easypeers-wasm'
 import { define, trackerOf } from './api.js'
 import { download } from './download.js'
 import { failure, notLoaded } from './errors.js'
-import { pagePeer } from './page-peer.js'
+import { pagePeer } from './browser-peer.js'
 
 const source = globalThis.document?.currentScript?.src
 if (source === undefined) throw failure('unsupported', 'easypeers: easypeers.js is for a plain <script>. In a module, import easypeers.mjs.')

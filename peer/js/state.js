@@ -30,7 +30,7 @@ export function openState (name, peer, onOpen) {
   let hasWritten = false
   /** @type {Promise<void> | undefined} */
   let loaded
-  /** @type {import('./kept.js').Kept | undefined} */
+  /** @type {import('./kept-document.js').Kept | undefined} */
   let kept
   // After these two refusals there is no stored copy to wait for.
   /** @type {import('./health.js').Health} */

@@ -61,7 +61,7 @@ export class YjsLog {
   /**
    * @param {Y.Doc} doc
    * @param {unknown} origin of the updates of other members
-   * @param {import('./kept.js').Kept} kept
+   * @param {import('./kept-document.js').Kept} kept
    * @param {(error: unknown) => void} onObserverError
    * @param {boolean} canWrite
    */

@@ -8,9 +8,9 @@
 // With a key, all that is between writers. They also broadcast their hashes, and a viewer with another one fetches from them.
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from 'y-protocols/awareness'
 import * as Y from 'yjs'
-import { Arrival } from './yjs-arrival.js'
+import { Arrival } from './yjs-initial-sync.js'
 import { applying, merge } from './yjs-merge.js'
-import { Paced } from './yjs-paced.js'
+import { Paced } from './yjs-throttle.js'
 import { Roles } from './yjs-roles.js'
 
 /** @typedef {import('easypeers').Easypeers} Easypeers */

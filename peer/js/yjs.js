@@ -75,7 +75,7 @@ export class EasypeersProvider {
   #options
   #channel
   #keep
-  /** With `keep`, those of the last connection. @type {import('./kept.js').Kept | undefined} */
+  /** With `keep`, those of the last connection. @type {import('./kept-document.js').Kept | undefined} */
   #kept
   /** @type {YjsLog | undefined} */
   #log
@@ -285,7 +285,7 @@ export class EasypeersProvider {
       if (kept?.isDeleted && kept === this.#kept) this.disconnect()
       this.#session?.look()
     }
-    /** @type {import('./kept.js').Owner['answer']} */
+    /** @type {import('./kept-document.js').Owner['answer']} */
     const answer = (question, data) => {
       const result = log?.answer(question, data)
       if (log?.takeGain()) this.#session?.compare()

@@ -8,7 +8,7 @@ import path from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { runInThisContext } from 'node:vm'
 import { pEvent } from 'p-event'
-import { Failures } from '../../peer/js/failures.js'
+import { Failures } from '../../peer/js/status-failures.js'
 import { hex20, install, running, standIn, startTracker, until } from './harness.mjs'
 
 describe('the rules', () => {

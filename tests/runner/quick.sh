@@ -42,12 +42,13 @@ browser_tests_of() { # FILE
     *.md) ;;
     peer/js/*react*) echo hooks ;;
     peer/js/yjs*) printf '%s\n' yjs documents ;;
-    peer/js/kept.js | peer/js/documents.js) printf '%s\n' keep documents ;;
+    peer/js/kept-document.js | peer/js/documents.js) printf '%s\n' keep documents ;;
     peer/js/state.js) printf '%s\n' room keep ;;
     peer/js/server*) echo server ;;
     peer/js/testing*) echo testing ;;
     peer/js/node*) echo node ;;
-    peer/js/failures.js | peer/js/files.js | peer/js/media.js | peer/js/backlog.js) basename "$1" .js ;;
+    peer/js/status-failures.js) echo failures ;;
+    peer/js/files.js | peer/js/media.js | peer/js/backlog.js) basename "$1" .js ;;
     peer/js/* | peer/node/*) printf '%s\n' api app ;;
     tracker/web/src/*) echo demo ;;
   esac
