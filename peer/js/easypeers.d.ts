@@ -21,19 +21,19 @@ export interface Message {
   data: Uint8Array
   /** Whether the message was sent as bytes rather than as text. */
   binary: boolean
-  /** Whether it was sent to this peer alone. It was then end-to-end encrypted, unless `verified` is `false`. */
+  /** Whether the message was sent to this peer alone. It was then end-to-end encrypted, unless `verified` is `false`. */
   direct: boolean
   /** Whether `from` is proven. It is `false` only for messages from Easypeers 1, which anyone may have written. */
   verified: boolean
   /** The number of links that the message travelled along. It is 1 for a message from a neighbour. */
   hops: number
-  /** When it was sent, in milliseconds since 1970 by its author's clock. */
+  /** When the message was sent, in milliseconds since 1970 by its author's clock. */
   time: number
   /** Messages of one author normally arrive in order. This field is present if later ones were delivered before this one. */
   late?: true
 }
 
-/** What became of a message to one member. */
+/** The outcome of sending a message to one member. */
 export interface Receipt {
   /**
    * `delivered` means that the receiver's peer has the whole message. `timeout` means that no confirmation came, so the message may or
@@ -50,7 +50,7 @@ export interface Receipt {
 /** How well a peer is connected. */
 export interface Status {
   /**
-   * `connecting` means that there is no link yet, which is also so for a peer that is alone. `joined` means that the peer has a tracker
+   * `connecting` means that there is no link yet, which includes a peer that is alone. `joined` means that the peer has a tracker
    * and enough links. `degraded` means that it has links, but too few, no tracker or a wrong clock. `offline` means that it has neither
    * a link nor a tracker.
    */
@@ -66,11 +66,11 @@ export interface Status {
 }
 
 export type StatusCode =
-  /** All is well. */
+  /** The peer is working normally. */
   | 'connected' | 'alone'
-  /** Under way: to a tracker, to a first link, to enough links. */
+  /** The peer is still connecting to a tracker, making its first link, or adding more links. */
   | 'connecting' | 'linking' | 'few_links'
-  /** No tracker takes this peer. */
+  /** No tracker can be reached, or none accepts this peer. */
   | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'token_failed'
   /** This peer has no valid pass. */
   | 'pass_failed' | 'removed'
@@ -158,15 +158,15 @@ export type Profile = { [key: string]: Json | undefined }
 
 /** A peer in the room, whether or not it is a neighbour. */
 export interface Member {
-  /** Its peer address, 40 hex digits. No other peer can use it. */
+  /** The member's peer address, 40 hex digits. No other peer can use it. */
   address: string
-  /** The name that it chose, or else its nickname. Anyone can choose any name. */
+  /** The name that the member chose, or else its nickname. Anyone can choose any name. */
   name: string
-  /** Whatever else it says about itself. */
+  /** The other information that the member publishes about itself. */
   profile: Profile
-  /** `false` if it joined with a view key. A member cannot fake this. */
+  /** `false` if the member joined with a view key. A member cannot fake this. */
   canWrite: boolean
-  /** Its proven user, in a room with passes. */
+  /** The member's proven user, in a room with passes. */
   user?: User
 }
 
@@ -287,9 +287,9 @@ type Missing<Use> = Use extends 'call' ? undefined : any
 export interface SharedState<T = Record<string, any>> {
   readonly name: string
   /**
-   * Resolves when this peer has what the room already had, and with `keep` also what the tracker has stored. Await it before you write
-   * defaults. It rejects if the store refuses the document, or if the peer is closed first. When the store accepts after a refusal, this property
-   * holds a new promise.
+   * Resolves when this peer has received the room's existing values, and with `keep` also those that the tracker has stored. Await it
+   * before you write defaults. It rejects if the store refuses the document, or if the peer is closed first. When the store accepts after a
+   * refusal, this property holds a new promise.
    */
   readonly loaded: Promise<void>
   /** `false` while the peer resynchronises: at the start, after the device has slept, and after an outage. You can still write. */
@@ -437,7 +437,7 @@ export interface Progress {
 
 /** A file that has arrived whole. */
 export interface Transferred {
-  /** Its BLAKE3 hash, 64 hex digits. */
+  /** The file's BLAKE3 hash, 64 hex digits. */
   hash: string
   /** The number of bytes that the receiver already had from an earlier transfer. */
   resumed: number
@@ -499,7 +499,7 @@ export interface FileOffer extends Transfer {
    */
   accept (stream: WritableLike): Promise<void>
   /**
-   * In Node, it can save the file and resolve to its path. It continues a partial file, and never overwrites a file.
+   * In Node, `accept` can save the file and resolve to its path. It resumes a partial file, and never overwrites a file.
    * @param folder The folder to save into.
    */
   accept (folder: string): Promise<string>
@@ -519,9 +519,9 @@ export interface SendFileOptions {
 }
 
 export type ErrorCode =
-  /** An argument or option cannot work. */
+  /** An argument or option is invalid. */
   | 'invalid_argument' | 'foreign_address' | 'to_self' | 'not_for_v1'
-  /** A key is cut short or of a later version, or a viewer writes. */
+  /** A key is truncated or from a later version, or a viewer has tried to write. */
   | 'bad_key' | 'read_only'
   /** JSON cannot carry a value, or a value, name or profile is above its limit. */
   | 'bad_value' | 'too_long'
@@ -529,7 +529,7 @@ export type ErrorCode =
   | 'unsupported' | 'network'
   /** The peer cannot reach its room, as its event `error` reports. It may also be `token_failed`. */
   | 'password_mismatch' | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'link_failed' | 'no_network' | 'wrong_clock'
-  /** The option `pass` has brought no usable pass, or the backend has removed this user. */
+  /** The option `pass` has returned no usable pass, or the backend has removed this user. */
   | 'pass_failed' | 'removed'
   /** `issuer.remove` failed. It may also be `unreachable`, `timeout` or `unavailable`. */
   | 'no_removals' | 'bad_removal' | 'too_many_removals'
@@ -595,7 +595,7 @@ export interface Options {
    * the environment variable `EASYPEERS_TRACKER`, or else `ws://localhost:3000`.
    */
   trackers?: string | { href: string } | (string | { href: string })[]
-  /** The same as `trackers`, under its name in Easypeers 1. */
+  /** An alias of `trackers`. Easypeers 1 used this name. */
   tracker?: string
   /** The infohash under which trackers know the room, 40 hex digits. Default: the SHA-1 of `easypeers-` followed by the topic. */
   identifier?: string
@@ -654,7 +654,7 @@ export interface Events {
   state: Status
   /**
    * The peer cannot reach its room, for example because of a wrong password, a refused token or a tracker that is down. The error's
-   * `code` is that of the status, and its message names the cure. The peer keeps trying, and reports each code once until it has
+   * `code` is that of the status, and its message says what to do. The peer keeps trying, and reports each code once until it has
    * recovered. Without a listener, the error is a console warning and is never thrown.
    */
   error: EasypeersError
@@ -668,7 +668,7 @@ export interface Events {
  */
 export type CredentialRequest = { topic: string, address: string, readonly signal?: any }
 
-/** The options of `Easypeers.login`. The pass brings the room's key and the access token. */
+/** The options of `Easypeers.login`. The pass contains the room's key and the access token. */
 export interface LoginOptions extends Omit<Options, 'key' | 'password' | 'token' | 'identifier' | 'address' | 'compat' | 'acceptBridged'> {
   /**
    * Fetches the text of a new pass from your backend, within 10 s. It is called once, and again at half of each pass's lifetime or
@@ -725,9 +725,9 @@ export class Easypeers {
    * ```
    */
   off<Name extends keyof Events> (name: Name, callback?: (value: Events[Name]) => void): this
-  /** The same as `on`, under the name that Node's `events.once` and `events.on` use. */
+  /** An alias of `on`, under the name that Node's `events.once` and `events.on` use. */
   addListener<Name extends keyof Events> (name: Name, callback: (value: Events[Name]) => void): this
-  /** The same as `off`. */
+  /** An alias of `off`. */
   removeListener<Name extends keyof Events> (name: Name, callback: (value: Events[Name]) => void): this
   /**
    * Removes all listeners of one event, or of every event.
@@ -912,7 +912,7 @@ export class Easypeers {
 
   /**
    * Closes the link to a peer, refuses new ones, and ignores its messages. That peer stays in the room for the other members.
-   * @param address Its peer address.
+   * @param address The address of the peer to block.
    * @throws Rejects with `invalid_argument` if that is no peer address.
    * @example
    * ```js
@@ -945,7 +945,7 @@ export class Easypeers {
    * Joins a room in which every member is a user that your backend has vouched for. Resolves to the peer once it has its first pass.
    * @param topic The name of the room.
    * @param options The function that fetches passes, and other options of a peer.
-   * @throws Rejects with `pass_failed` and a `cause` if the first call of `pass` brings no usable pass, and with the errors of the
+   * @throws Rejects with `pass_failed` and a `cause` if the first call of `pass` returns no usable pass, and with the errors of the
    * constructor.
    * @example
    * ```js
@@ -1044,7 +1044,8 @@ export class Easypeers {
 
   /**
    * Resolves when every earlier broadcast of this peer has fully arrived at a neighbour that is not leaving. It stops waiting for the values of channels once all other members have closed their peers.
-   * @throws Rejects with `not_received` if some have not, and nothing has moved for 15 s. Each loss is reported once.
+   * @throws Rejects with `not_received` if some broadcasts have not arrived, and there has been no progress for 15 s. Each loss is reported
+   * once.
    * @example
    * ```js
    * await peer.send('Goodbye')
@@ -1055,7 +1056,7 @@ export class Easypeers {
 
   /**
    * Leaves the room. It stops taking requests, and gives running handlers 5 s to finish. It then finishes every earlier `send`, saves kept
-   * documents, and says goodbye to neighbours and trackers. Every call waits for that end.
+   * documents, and says goodbye to neighbours and trackers. If you call it again, that call waits for the same shutdown.
    * It never rejects, but prints a warning if messages could not be sent. Listeners get messages until it resolves.
    * If `saved` is false afterwards, the last changes have not reached the store, and this peer will not try again.
    * @example

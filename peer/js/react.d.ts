@@ -22,7 +22,7 @@ export interface UseLoginOptions extends LoginOptions {
  * @param options The options of a peer. A new `name`, `profile`, `allow`, `token` or `pass` applies to the same peer, and any other
  * change makes a new one. With `pass`, it logs in as `Easypeers.login` does, and returns `null` until the first pass has arrived.
  * @throws A failed download or login reaches the nearest error boundary, and is tried again when the component mounts again. In older
- * browsers, only a reload brings back a script that has failed.
+ * browsers, a script that has failed to download is fetched again only after a reload.
  * @example
  * ```js
  * const peer = usePeer('chess club', { trackers: 'ws://localhost:3000' })
@@ -85,13 +85,13 @@ export interface SharedStateOptions {
   keep?: boolean | string
 }
 
-/** How far a shared state is. */
+/** Whether a shared state has been loaded and saved, and the error if that has failed. */
 export interface Persistence {
-  /** Whether the state has what the room and the store had. It stays `false` while the store cannot be read. */
+  /** Whether the state has received the data of the room and the store. It stays `false` while the store cannot be read. */
   loaded: boolean
   /** With `keep`: whether every write is on the tracker's disk. It is `false` while an update waits. */
   saved: boolean
-  /** With `keep`: why the state cannot be loaded or saved, or `null`. The peer keeps trying, and it is `null` again after a success. */
+  /** With `keep`: why the state cannot be loaded or saved, or `null`. The peer keeps trying, and the error is `null` again after a success. */
   error: EasypeersError | null
 }
 
@@ -101,9 +101,9 @@ export interface Persistence {
  * @param key The map key.
  * @param initial Shown while the key has no value. It is never written to the room.
  * @param options The state's `name` and `keep`, or just the name as a string.
- * @returns The value, a setter, and how far the state is. `set(value)` writes at once. `set(now => next)` waits until the state is loaded
- * and `current`, and then calls `state.update`, so it does not overwrite what this peer has not seen. During an outage, the hook shows
- * its result meanwhile. The function runs again if the value changes before it is written.
+ * @returns The value, a setter, and the state's `Persistence`. `set(value)` writes at once. `set(now => next)` waits until the state is
+ * loaded and `current`, and then calls `state.update`, so it does not overwrite what this peer has not seen. During an outage, the hook
+ * already shows the function's result. The function runs again if the value changes before it is written.
  * @example
  * ```js
  * const [title, setTitle, { loaded, saved, error }] = useSharedState(peer, 'title', 'Untitled', { keep: true })
@@ -121,7 +121,7 @@ export interface SharedMap<T = Record<string, any>> extends Persistence {
   values: string extends keyof T ? T : Partial<T>
   /** Writes a value at once. */
   set: <Key extends keyof T & string>(key: Key, value: T[Key]) => void
-  /** Waits until the state is loaded and `current`, and then calls `state.update`. During an outage, `values` shows its result meanwhile. */
+  /** Waits until the state is loaded and `current`, and then calls `state.update`. During an outage, `values` already shows the result. */
   update: <Key extends keyof T & string, Use extends string = 'call'>(key: Key, next: (now: T[Key] | undefined) => T[Key] | Missing<Use>) => void
   /** Removes a key at once. */
   delete: (key: keyof T & string) => void

@@ -68,7 +68,7 @@ export class Issuer {
   pass (options: PassOptions): Promise<string>
 
   /**
-   * Voids all passes that a user has got so far. The user's peers ask for new ones at once, so change your database first.
+   * Revokes all passes that have been issued to a user so far. The user's peers ask for new ones at once, so change your database first.
    * @returns A promise that resolves when the tracker has accepted the removal. If it rejects, you can safely call `remove` again.
    * @throws `unreachable`, `timeout`, `unavailable`, `no_removals`, `bad_removal`, `too_many_removals`, `too_long` or `invalid_argument`.
    * @example

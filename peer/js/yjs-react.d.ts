@@ -10,7 +10,8 @@ export type UseProviderOptions = Pick<ProviderOptions, 'keep' | 'connect'> & { d
  * @param peer The result of `usePeer`.
  * @param name The name of the document.
  * @param options `keep` and `connect`, as for the provider. `doc` is a document of your own, which you can show and edit before there is
- * a peer. The hook never destroys it. Pass another one when the room or the name changes, or its content is copied there.
+ * a peer. The hook never destroys it. Pass a new document when the room or the name changes. Otherwise the old content is copied into the
+ * new room or name.
  * @example
  * ```js
  * const provider = useProvider(peer, 'notes', { keep: true })
@@ -18,7 +19,7 @@ export type UseProviderOptions = Pick<ProviderOptions, 'keep' | 'connect'> & { d
  */
 export function useProvider (peer: Easypeers | null | undefined, name: string, options?: UseProviderOptions): EasypeersProvider | null
 
-/** How far a provider is. */
+/** Whether a provider is connected, and whether its document has been loaded and saved. */
 export interface ProviderStatus extends Pick<EasypeersProvider, 'connected' | 'synced' | 'current' | 'saved'> {
   /** Whether `provider.loaded` has resolved. */
   loaded: boolean
@@ -37,7 +38,7 @@ export interface ProviderStatus extends Pick<EasypeersProvider, 'connected' | 's
 export function useProviderStatus (provider: EasypeersProvider | null | undefined): ProviderStatus
 
 /**
- * Returns the content of a Yjs type as its `toJSON()` has it, and renders again when the type or anything in it changes.
+ * Returns the content of a Yjs type as its `toJSON()` returns it, and renders again when the type or anything in it changes.
  * @param type A `Y.Map`, `Y.Array` or `Y.Text`, for example. Without one, the result is `undefined`.
  * @example
  * ```js

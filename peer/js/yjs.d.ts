@@ -18,7 +18,7 @@ export interface ProviderOptions extends Omit<Options, 'password'> {
   signaling?: string[]
   /** y-webrtc's name for `maxPeers`. */
   maxConns?: number
-  /** Of y-webrtc's options for simple-peer, only these two count. */
+  /** Of y-webrtc's options for simple-peer, only these two are used. */
   peerOpts?: { config?: { iceServers?: IceServer[], iceTransportPolicy?: 'all' | 'relay' } }
   /** Accepted as in y-webrtc, and without effect: tabs of one browser meet through the tracker too. */
   filterBcConns?: boolean
@@ -36,7 +36,7 @@ export interface ProviderEvents {
   reload: Doc
   /** The property `synced` has changed. */
   synced: { synced: boolean }
-  /** The same as `synced`, under y-websocket's name, which Lexical waits for. */
+  /** An alias of the event `synced`. It has y-websocket's name, which Lexical waits for. */
   sync: boolean
   /** With `keep`: every local change is on the tracker's disk now. */
   saved: { saved: true }
@@ -85,7 +85,7 @@ export class EasypeersProvider {
   /** `false` while the peer resynchronises: at the start, after the device has slept, and after an outage. You can still edit. */
   readonly current: boolean
   /**
-   * Resolves when the document has what the room and the store have, also for a member that is alone. It rejects if the store refuses.
+   * Resolves when the document has the content of the room and the store, even if this member is alone. It rejects if the store refuses.
    * When the store accepts after a refusal, this property holds a new promise.
    */
   readonly loaded: Promise<void>
@@ -133,7 +133,7 @@ export class EasypeersProvider {
   disconnect (): Promise<boolean>
   /**
    * Disconnects for good, and removes the provider's listeners. Destroying the document does this too.
-   * @returns The same as `disconnect()`.
+   * @returns Whether the last edits are safe, as for `disconnect()`.
    * @example
    * ```js
    * await provider.destroy()
