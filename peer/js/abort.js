@@ -1,4 +1,4 @@
-// Calls that an `AbortSignal` can end.
+// Lets an `AbortSignal` cancel an asynchronous call.
 import { shown } from './checks.js'
 import { failure, invalid } from './errors.js'
 
@@ -13,7 +13,7 @@ export function throwIfAborted (signal) {
 }
 
 /**
- * The result of the work, unless the signal aborts first.
+ * Starts the work and resolves to its result. If the signal aborts first, it calls `stop` and rejects with the code `aborted`.
  * @template T
  * @param {AbortSignal | undefined} signal
  * @param {(id: number) => Promise<T>} start gets an id that no other call has

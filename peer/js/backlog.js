@@ -1,25 +1,26 @@
-// Messages and values that arrive before their first listener. The sender of a direct one has the receipt `delivered` already.
+// Buffers the messages and channel values that arrive before the application has added a listener for them. Direct messages do not expire,
+// because their senders already have the receipt `delivered`.
 import { warnOnce } from './warnings.js'
 
-/** Direct ones that wait in one peer, and their bytes. As many broadcasts wait. Beyond that, the oldest are dropped. */
-const MOST = 4096
-const MOST_BYTES = 2 ** 25
+/** A peer has one queue for direct messages and one for broadcasts. A queue that exceeds these limits drops its oldest entries. */
+const MAX_QUEUED_MESSAGES = 4096
+const MAX_QUEUED_BYTES = 2 ** 25
 
-/** Milliseconds that a broadcast waits. A listener that is added much later wants what happens from then on. */
-const BROADCAST_WAIT = 10_000
+/** How long a broadcast is buffered. A listener that is added much later wants only what happens from then on. */
+const BROADCAST_TTL_MS = 10_000
 
-/** @typedef {{ name?: string, direct?: boolean, data?: Uint8Array, message?: string }} Arrival A value has the name of its channel. */
+/** @typedef {{ name?: string, direct?: boolean, data?: Uint8Array, message?: string }} Arrival `name` is the channel, if there is one. */
 /** @typedef {{ arrival: Arrival, number: number, time: number, bytes: number }} Entry */
 
 /**
- * Whether it is a hash that a Yjs provider has sent for comparison. Every open document greets every new neighbour, and a provider
- * that opens later has no use for old greetings, so they must not push out the application's messages.
+ * Whether a message is a hash that a Yjs provider has sent for comparison. Every open document greets every new neighbour. A provider that
+ * opens later has no use for old greetings, so they must not push the application's messages out of the queue.
  * @param {Arrival} arrival
  */
 const isComparison = ({ name, message }) => !!name?.endsWith(' state') && /^\{"kind":"(greeting|news|reply)","hash":\d+[,}]/.test(message ?? '')
 
-/** Entries, oldest first. */
-class Lane {
+/** A queue of buffered messages, oldest first. */
+class Queue {
   /** @type {Set<Entry>} */
   entries = new Set()
   #bytes = 0
@@ -35,11 +36,11 @@ class Lane {
     if (this.entries.delete(entry)) this.#bytes -= entry.bytes
   }
 
-  /** Drops what is beyond the limits or older than `time`, and returns it. @param {number} time */
+  /** Drops the entries that exceed the limits or arrived before `time`, and returns them. @param {number} time */
   trim (time) {
     const dropped = []
     for (const entry of this.entries) {
-      if (this.entries.size <= MOST && this.#bytes <= MOST_BYTES && entry.time >= time) break
+      if (this.entries.size <= MAX_QUEUED_MESSAGES && this.#bytes <= MAX_QUEUED_BYTES && entry.time >= time) break
       this.delete(entry)
       dropped.push(entry)
     }
@@ -48,12 +49,12 @@ class Lane {
 }
 
 export class Backlog {
-  #directs = new Lane()
-  #broadcasts = new Lane()
+  #directs = new Queue()
+  #broadcasts = new Queue()
   #count = 0
-  /** Channels whose first listener has had what waited. `undefined` stands for plain messages. @type {Set<string | undefined>} */
+  /** The channels whose backlog has been delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
   #opened = new Set()
-  /** Those whose first listener has not had it yet. @type {Set<string | undefined>} */
+  /** The channels that have just got a listener, and whose backlog is yet to be delivered. @type {Set<string | undefined>} */
   #opening = new Set()
   #deliver
   #onLost
@@ -64,38 +65,38 @@ export class Backlog {
     this.#onLost = onLost
   }
 
-  /** Delivers it, or keeps it for the first listener. @param {Arrival} arrival */
+  /** Delivers a message, or buffers it if its channel has never had a listener. @param {Arrival} arrival */
   take (arrival) {
-    this.#handOver(arrival.name)
+    this.#flush(arrival.name)
     if (this.#opened.has(arrival.name)) return this.#deliver(arrival)
     if (isComparison(arrival)) return
     const time = performance.now()
-    const lane = arrival.direct ? this.#directs : this.#broadcasts
-    lane.add({ arrival, number: this.#count++, time, bytes: (arrival.data ?? arrival.message)?.length ?? 0 })
-    this.#broadcasts.trim(time - BROADCAST_WAIT)
+    const queue = arrival.direct ? this.#directs : this.#broadcasts
+    queue.add({ arrival, number: this.#count++, time, bytes: (arrival.data ?? arrival.message)?.length ?? 0 })
+    this.#broadcasts.trim(time - BROADCAST_TTL_MS)
     const lost = this.#directs.trim(0)
     if (lost.length === 0) return
-    warnOnce(`more than ${MOST} direct messages or 32 MiB wait for their first listener, so the oldest are dropped. ` +
+    warnOnce(`more than ${MAX_QUEUED_MESSAGES} direct messages or 32 MiB wait for their first listener, so the oldest are dropped. ` +
       'Listen for "message" on the peer and on each channel that members send to.')
     this.#onLost(lost.length)
   }
 
   /**
-   * A listener was added. What waited follows in a microtask, so listeners that are added together all get it, or before the next
-   * arrival if that is sooner.
+   * Call this when a listener has been added. The backlog is delivered in a microtask, so that listeners which are added together all get
+   * it. If another message arrives sooner, the backlog is delivered just before that message.
    * @param {string} [name]
    */
   open (name) {
     if (this.#opened.has(name)) return
     this.#opening.add(name)
-    queueMicrotask(() => this.#handOver(name))
+    queueMicrotask(() => this.#flush(name))
   }
 
-  /** Delivers what waited, if a listener has just been added. @param {string} [name] */
-  #handOver (name) {
+  /** Delivers the backlog of a channel, if that channel has just got its first listener. @param {string} [name] */
+  #flush (name) {
     if (!this.#opening.delete(name)) return
     this.#opened.add(name)
-    this.#broadcasts.trim(performance.now() - BROADCAST_WAIT)
+    this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS)
     const waiting = [...this.#directs.entries, ...this.#broadcasts.entries].filter(({ arrival }) => arrival.name === name)
     for (const entry of waiting.sort((one, other) => one.number - other.number)) {
       this.#directs.delete(entry)

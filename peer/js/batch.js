@@ -5,12 +5,12 @@
 /** @typedef {(name: string, value: any) => void} Listener */
 
 /**
- * The peer of a page or of Node. A call returns its result, or a promise of it.
+ * The Rust peer, in a browser or in Node. A call returns its result, or a promise of it.
  * @typedef {{ call (name: string, argument?: unknown, body?: string | Uint8Array): any }} Peer
  */
 
 /**
- * JSON that Rust can read: half of a surrogate pair becomes U+FFFD, as in the text of a message.
+ * Returns JSON that Rust can read. An unpaired surrogate becomes U+FFFD, as it does in the text of a message.
  * @param {unknown} value
  */
 export function toJson (value) {
@@ -38,7 +38,7 @@ export function unpack (heads, bodies, utf8) {
     if (!value.binary) {
       value.message = utf8.decode(data)
     } else if (name === 'message') {
-      // Decoded when somebody reads it: 16 MiB would hold up the page.
+      // The text is decoded only when it is read, because decoding 16 MiB would block the main thread.
       /** @type {string | undefined} */
       let text
       Object.defineProperty(value, 'message', { get: () => text ??= utf8.decode(data), enumerable: true, configurable: true })

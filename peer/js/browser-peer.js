@@ -1,4 +1,4 @@
-// The WebAssembly's peer as `api.js` uses it.
+// Adapts the WebAssembly's peer to the interface that api.js uses in a browser.
 import { pack, toJson, unpack } from './batch.js'
 
 /** @param {any} Peer the class of the WebAssembly */

@@ -1,4 +1,5 @@
-// A channel: values under one name, with an order of their own. It is a plain object, so it works behind a Proxy.
+// A channel is a named stream of values, which is ordered independently of other channels. It is a plain object without private fields, so
+// it works behind a Proxy.
 import { abortable, throwIfAborted } from './abort.js'
 import { hex, object, text, warnOfUnknown } from './checks.js'
 import { failure } from './errors.js'
@@ -16,7 +17,7 @@ function keyOf (latest) {
 }
 
 /**
- * The channel that a program gets, and the function that gives it what arrives.
+ * Returns the channel object for the application, and the function that delivers incoming values to its listeners.
  * @param {string} name
  * @param {import('./outbox.js').Outbox} outbox
  * @param {import('./backlog.js').Backlog} backlog
@@ -44,15 +45,15 @@ export function openChannel (name, outbox, backlog) {
     /** @param {unknown} value @param {SendOptions} options */
     async send (value, options = {}) {
       warnOfUnknown(object('options', options), ['to', 'target', 'latest', 'meta', 'signal'])
-      // Code that was ported from Trystero must not send to everybody what is meant for one. There, `null` is everybody.
+      // Trystero calls this option `target`, and uses `null` for everybody. If we ignored it, ported code would broadcast private values.
       const { to = options.target ?? undefined, signal } = options
       if (to === undefined && 'to' in options) {
         warnOnce(`"to" is undefined, so a value on the channel "${name}" goes to everybody. Pass an address, or leave "to" out.`)
       }
       const { format, data } = encode(value)
       const head = { name, format, latest: keyOf(options.latest), meta: options.meta === undefined ? undefined : jsonOf('meta', options.meta) }
-      /** @type {import('./outbox.js').Way} */
-      const way = {
+      /** @type {import('./outbox.js').Sender} */
+      const sender = {
         lane: `#${name}`,
         start (peer, data, to) {
           throwIfAborted(signal)
@@ -60,9 +61,9 @@ export function openChannel (name, outbox, backlog) {
         }
       }
       return abortable(signal, () => {
-        if (to === undefined) return outbox.broadcast(way, data)
-        if (Array.isArray(to)) return outbox.directToAll(way, to.map(address => hex('to', address)), data)
-        return outbox.direct(way, hex('to', to), data)
+        if (to === undefined) return outbox.broadcast(sender, data)
+        if (Array.isArray(to)) return outbox.directToAll(sender, to.map(address => hex('to', address)), data)
+        return outbox.direct(sender, hex('to', to), data)
       })
     }
   }

@@ -3,13 +3,13 @@ import { invalid } from './errors.js'
 import { unknown, warnOnce } from './warnings.js'
 
 /**
- * Unlike `instanceof`, this knows the values of other windows.
+ * Returns the built-in type of a value, such as `Blob`. Unlike `instanceof`, it also recognises values from other windows.
  * @param {unknown} value
  */
 export const kindOf = value => Object.prototype.toString.call(value).slice(8, -1)
 
 /**
- * A wrong value as an error shows it.
+ * Formats an invalid value for an error message.
  * @param {unknown} value
  */
 export function shown (value) {
@@ -54,7 +54,7 @@ export function warnOfUnknown (options, known) {
 }
 
 /**
- * A Blob stays as it is. Everything else made of bytes becomes a Uint8Array.
+ * Returns a Blob unchanged, other binary data as a Uint8Array, and `undefined` for any other value.
  * @param {any} data
  * @returns {Uint8Array | Blob | undefined}
  */
@@ -66,7 +66,7 @@ export function bytesOf (data) {
 }
 
 /**
- * The bytes of a Blob. Those of jsdom 26, under which applications run their tests, have no `arrayBuffer`.
+ * Reads a Blob. Applications run their tests under jsdom 26, whose Blobs have no method `arrayBuffer`.
  * @param {Blob} blob
  * @returns {Promise<ArrayBuffer>}
  */

@@ -8,7 +8,7 @@ export class Credentials {
   #running = new Map()
 
   /**
-   * Hands the function's result to the mesh.
+   * Calls the application's function, and passes its result or its error to the mesh.
    * @param {import('./batch.js').Peer} peer
    * @param {number} id
    * @param {Request} request

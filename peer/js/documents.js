@@ -1,7 +1,7 @@
-// The documents that are open on one peer. yjs.js is a module of its own, and reaches this through `peer[DOCUMENTS]()`.
-// It is no part of the API.
+// Tracks the documents that are open on one peer, and whether their changes are saved. yjs.js is bundled separately, and reaches this
+// registry through `peer[DOCUMENTS]()`. The registry is not part of the public API.
 import { invalid } from './errors.js'
-import { Kept, storeOf } from './kept-document.js'
+import { KeptDocument, storeOf } from './kept-document.js'
 import { warnOnce } from './warnings.js'
 
 export const DOCUMENTS = Symbol.for('easypeers documents')
@@ -9,13 +9,13 @@ export const DOCUMENTS = Symbol.for('easypeers documents')
 /** @typedef {{ name: string, doc: object, close: () => Promise<unknown>, look: () => void }} Open */
 /** @typedef {{ isSettled: boolean }} Unsaved Changes that are on their way to a store. */
 /**
- * How far the membership has caught up.
+ * The peer's progress in resynchronising with its room.
  * @typedef {object} Standing
- * @property {number} round counts the times that it began to catch up
- * @property {boolean} isIn it has the list of members
- * @property {boolean} isStranded it has had no link for a while
- * @property {boolean} isOnItsOwn it has had neither a link nor a tracker for a while
- * @property {string[]} earlier the writers that came in before it, or for a viewer all writers
+ * @property {number} round how often the peer has begun to resynchronise
+ * @property {boolean} isIn the peer has the list of members
+ * @property {boolean} isStranded the peer has had no link for a while
+ * @property {boolean} isOnItsOwn the peer has had neither a link nor a tracker for a while
+ * @property {string[]} earlier the writers that joined before this peer, or all writers if this peer is a viewer
  */
 
 /** @param {'yjs' | 'state'} kind @param {string} name @param {string} url */
@@ -24,13 +24,17 @@ const keyOf = (kind, name, url) => JSON.stringify([kind, name, url])
 export class Documents {
   /** @type {Set<Open>} */
   #open = new Set()
-  /** Documents that are closed, and still hand their last changes over. @type {Set<Promise<unknown>>} */
+  /** The documents that have been closed, but are still saving or sending their last changes. @type {Set<Promise<unknown>>} */
   #closing = new Set()
-  /** @type {Map<number, Kept>} */
+  /** @type {Map<number, KeptDocument>} */
   #kept = new Map()
-  /** What has had changes since all was last saved. A document that closed unsaved stays until it is changed again. @type {Map<unknown, Unsaved>} */
+  /**
+   * The documents that have changed since everything was last saved. A document that was closed with unsaved changes stays here until it is
+   * changed again.
+   * @type {Map<unknown, Unsaved>}
+   */
   #unsaved = new Map()
-  /** The rounds of the peers that the page had before it was left. */
+  /** The rounds of this tab's earlier peers. A tab that returns from the back-forward cache starts a new peer, which counts from zero. */
   #earlierRounds = 0
   #peer
   #onSaved
@@ -47,11 +51,15 @@ export class Documents {
     return true
   }
 
-  /** The peer is not saved until this has settled. It replaces what had the same key. @param {unknown} key @param {Unsaved} unsaved */
+  /**
+   * Keeps `isSaved` false until these changes have settled. They replace an earlier entry with the same key.
+   * @param {unknown} key
+   * @param {Unsaved} unsaved
+   */
   waitFor (key, unsaved) { this.#unsaved.set(key, unsaved) }
 
   /**
-   * A Yjs document has a change that this peer cannot save now. By default, it stays unsaved until the document is connected.
+   * Records a change to a Yjs document that this peer cannot save now. By default, it counts as unsaved until the document is connected.
    * @param {string} name
    * @param {unknown} keep
    * @param {Unsaved} unsaved
@@ -61,7 +69,7 @@ export class Documents {
     if (url !== undefined) this.waitFor(keyOf('yjs', name, url), unsaved)
   }
 
-  /** Something may have settled. */
+  /** Calls `onSaved` if the last unsaved changes have now settled. */
   checkSaved () {
     if (this.#unsaved.size === 0) return
     for (const [key, { isSettled }] of this.#unsaved) {
@@ -72,7 +80,8 @@ export class Documents {
   }
 
   /**
-   * Returns the function that frees the name again. The peer stays open until the promise that it gets has settled.
+   * Registers an open Yjs document, and returns the function that unregisters it. That function takes a promise, and a peer that is closing
+   * waits until the promise has settled.
    * @param {Open} open
    */
   add (open) {
@@ -99,8 +108,8 @@ export class Documents {
     const url = storeOf(keep)
     if (url === undefined) return undefined
     const key = keyOf(kind, name, url)
-    /** @type {Kept} */
-    const kept = new Kept(this.#peer, kind, name, url, owner, {
+    /** @type {KeptDocument} */
+    const kept = new KeptDocument(this.#peer, kind, name, url, owner, {
       onChanged: () => this.waitFor(key, kept),
       onClosed: () => {
         this.#kept.delete(kept.number)
@@ -111,7 +120,7 @@ export class Documents {
     return kept
   }
 
-  /** @param {{ number: number } & Parameters<Kept['take']>[0]} entry */
+  /** @param {{ number: number } & Parameters<KeptDocument['take']>[0]} entry */
   take (entry) {
     this.#kept.get(entry.number)?.take(entry)
     if (!entry.question) this.checkSaved()
@@ -123,7 +132,7 @@ export class Documents {
     return { ...standing, round: this.#earlierRounds + standing.round }
   }
 
-  /** The standing may have changed. */
+  /** Tells the open Yjs documents that the result of `standing()` may have changed. */
   look () { for (const { look } of this.#open) look() }
 
   /** @param {boolean} isLeaving */
@@ -135,7 +144,10 @@ export class Documents {
     for (const kept of this.#kept.values()) kept.takeOver(old)
   }
 
-  /** The peer is closing. It has to wait for the Yjs documents, whereas the states wait for it, because Rust saves them. */
+  /**
+   * Closes all documents, because the peer is closing. The peer has to wait for the promise `yjs` before it closes. The promise `states`
+   * settles only afterwards, because Rust saves the states as part of closing the peer.
+   */
   close () {
     for (const { close } of this.#open) close()
     const closeKept = (/** @type {'yjs' | 'state'} */ kind) => [...this.#kept.values()].filter(kept => kept.kind === kind).map(kept => kept.close())

@@ -1,4 +1,4 @@
-// Fetches the WebAssembly for code that cannot await it.
+// Downloads the WebAssembly synchronously, for code that cannot await it.
 
 /** @param {URL} url */
 export function download (url) {

@@ -1,23 +1,23 @@
-// The broadcasts that a page's listeners have had. A page that returns from the back-forward cache starts a new peer,
-// which knows nothing of them and may be offered them again as history.
+// Remembers the ids of the broadcasts that a tab's listeners have received. A tab that returns from the back-forward cache starts a new
+// peer, which does not know these broadcasts and may receive them again as history.
 
-/** Ids that are remembered at least: twice as many as members keep for others. */
-const KEPT = 8192
+/** The filter remembers at least this many ids, which is twice the number of messages that members keep for others. */
+const IDS_PER_GENERATION = 8192
 
-export class Heard {
+export class DuplicateFilter {
   /** @type {Set<string>} */
   #newer = new Set()
   /** @type {Set<string>} */
   #older = new Set()
 
   /**
-   * Notes a message.
+   * Records the id of a message.
    * @param {string} id
-   * @returns {boolean} whether it is new
+   * @returns {boolean} whether the id is new
    */
   add (id) {
     if (this.#newer.has(id) || this.#older.has(id)) return false
-    if (this.#newer.size === KEPT) [this.#older, this.#newer] = [this.#newer, new Set()]
+    if (this.#newer.size === IDS_PER_GENERATION) [this.#older, this.#newer] = [this.#newer, new Set()]
     this.#newer.add(id)
     return true
   }

@@ -1,4 +1,4 @@
-// Every error of this package has a `code`. Those of the mesh get theirs in Rust.
+// Every error of this package has a `code`. The errors of the mesh get their codes in Rust.
 
 /**
  * @param {string} code
@@ -8,18 +8,18 @@
 export const failure = (code, message, options) => Object.assign(new Error(message, options), { code })
 
 /**
- * An argument or option that cannot work.
+ * Creates the error for an invalid argument or option.
  * @param {string} message
  * @param {ErrorConstructor} [Kind]
  */
 export const invalid = (message, Kind = TypeError) => Object.assign(new Kind(message), { code: 'invalid_argument' })
 
-/** A module with one type, whose parameters need SIMD and reference types, as ours does. */
-const FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0)
+/** A minimal WebAssembly module that is valid only in browsers with SIMD and reference types, both of which our module needs. */
+const FEATURE_PROBE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0)
 
 /** @param {Error} cause */
-function cure (cause) {
-  if (!globalThis.WebAssembly?.validate(FEATURES)) {
+function adviceFor (cause) {
+  if (!globalThis.WebAssembly?.validate(FEATURE_PROBE)) {
     return 'This browser is too old, or has WebAssembly switched off. Easypeers needs Chrome 96, Firefox 90 or Safari 16.4.'
   }
   if (/4 ?KB/.test(cause.message)) return 'This browser is too old for the plain script, which needs Chrome 115. Import easypeers.mjs instead.'
@@ -30,8 +30,8 @@ function cure (cause) {
 }
 
 /**
- * The browser's own words name neither the file nor the cure.
+ * Creates the error for WebAssembly that failed to load. The browser's own message names neither the file nor a remedy.
  * @param {URL} url
  * @param {Error} cause
  */
-export const notLoaded = (url, cause) => failure('unsupported', `easypeers: cannot load ${url}: ${cause.message}. ${cure(cause)}`, { cause })
+export const notLoaded = (url, cause) => failure('unsupported', `easypeers: cannot load ${url}: ${cause.message}. ${adviceFor(cause)}`, { cause })

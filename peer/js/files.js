@@ -1,18 +1,19 @@
-// Files to and from one member. The protocol is in Rust, which asks here for the bytes of a Blob, and hands over those for a
-// Blob or a stream. The other side is peer/easypeers/src/binding/files.rs.
+// Sends files to one member, and receives them. The protocol is in Rust, which calls this module to read chunks from a Blob, and to write
+// chunks to a Blob or a stream. The other side is peer/easypeers/src/binding/files.rs.
 import { hex, kindOf, object, readBlob, shown, text, warnOfUnknown } from './checks.js'
 import { invalid } from './errors.js'
 import { Listeners } from './listeners.js'
 
 /** @typedef {import('./batch.js').Peer} Peer */
-/** @typedef {{ id: number, name: string, size: number, type?: string, from?: string }} About */
+/** @typedef {{ id: number, name: string, size: number, type?: string, from?: string }} FileInfo */
 /** @typedef {{ id: number, transfer: number, offset: number, length: number, data: Uint8Array<ArrayBuffer> }} Io */
 /** @typedef {(io: Io) => Promise<ArrayBuffer | void> | void} Serve */
 
 const ignore = () => {}
 
 /**
- * When Chromium's storage for Blobs is full, it still makes one of the right size. Only reading it fails.
+ * Creates a Blob and checks that it can be read. When Chromium's storage for Blobs is full, it still creates one of the right size, and
+ * only reading it fails.
  * @param {BlobPart[]} parts @param {string} [type]
  */
 async function storedBlob (parts, type) {
@@ -24,10 +25,10 @@ async function storedBlob (parts, type) {
 }
 
 /**
- * The object that a program gets. It has no private fields, so it works behind the Proxy of a framework.
+ * Creates the transfer object for the application. It has no private fields, so it works behind the Proxy of a framework.
  * @param {Peer} peer
- * @param {Partial<About>} known
- * @param {() => About | Promise<never>} start fails through `done`
+ * @param {Partial<FileInfo>} known
+ * @param {() => FileInfo | Promise<never>} start if it fails, the transfer's `done` rejects
  * @param {(id: number) => void} forget
  */
 function transferOf (peer, known, start, forget) {
@@ -67,17 +68,17 @@ function transferOf (peer, known, start, forget) {
     const about = 'id' in started ? started : await started
     ;({ id, name: transfer.name, size: transfer.size } = about)
     for (;;) {
-      const news = await peer.call('watchFile', [id, transfer.bytes])
-      if (typeof news !== 'number') return news
-      transfer.bytes = news
-      listeners.emit(transfer, 'progress', { bytes: news, size: transfer.size })
+      const progress = await peer.call('watchFile', [id, transfer.bytes])
+      if (typeof progress !== 'number') return progress
+      transfer.bytes = progress
+      listeners.emit(transfer, 'progress', { bytes: progress, size: transfer.size })
     }
   }
   transfer.done = watch().finally(() => forget(id))
   return transfer
 }
 
-/** The transfers of one peer. A page that comes back has a new peer, and new transfers. */
+/** The transfers of one peer. A tab that returns from the back-forward cache has a new peer, and a new instance of this class. */
 export class Files {
   #peer
   /** @type {Map<number, Serve>} */
@@ -104,7 +105,7 @@ export class Files {
     }, this.#forget)
   }
 
-  /** The offer for the listeners of `file`. @param {About} about */
+  /** Creates the offer that the listeners of the event `file` get. @param {FileInfo} about */
   offer (about) {
     const { id, ...known } = about
     const transfer = transferOf(this.#peer, known, () => about, this.#forget)
@@ -124,7 +125,7 @@ export class Files {
       if (isAccepted) throw invalid('the offer is accepted already')
       if (typeof target === 'string') return receive(ignore, target).then(() => `${target}/${about.name}`)
       if (target === undefined) {
-        // A browser may keep Blobs on its disk. The end has no data, and its Blob is made of all others.
+        // A browser may keep Blobs on its disk. The last chunk is empty, and we then join all parts into one Blob.
         /** @type {Blob[]} */
         const parts = []
         await receive(async ({ data }) => { parts.push(await storedBlob(data.length > 0 ? [data] : parts, about.type)) })

@@ -1,11 +1,11 @@
-// What the hooks for React show of a state or a Yjs provider besides its public properties. They reach it through `object[HEALTH]`, and
-// it is no part of the API. Listening for `error` would not do: a component may mount after the failure, no event says that it is over,
-// and a listener would silence the console's warning.
+// Holds what the React hooks show of a state or a Yjs provider besides its public properties: whether it is loaded, and its last error. The
+// hooks reach it through `object[HEALTH]`, which is not part of the public API. They cannot listen for `error` instead: a component may
+// mount after the failure, no event says that a failure is over, and a listener would silence the console's warning.
 
 export const HEALTH = Symbol.for('easypeers health')
 
-/** Errors that stay true although later changes are saved. */
-const LASTING = ['bad_record', 'diverged', 'too_long']
+/** The errors that still apply after later changes have been saved. */
+const PERMANENT_ERRORS = ['bad_record', 'diverged', 'too_long']
 
 /** @typedef {ReturnType<typeof createHealth>} Health */
 
@@ -22,8 +22,8 @@ export function createHealth (isLoaded) {
       health.error = error
       for (const watcher of [...health.watchers]) watcher()
     },
-    /** The document may be loaded now. @param {boolean} isWell whether that also ends the last failure */
-    progress: isWell => health.set(isWell && !LASTING.includes(health.error?.code ?? '') ? null : health.error)
+    /** Tells the watchers that the document may be loaded now. @param {boolean} hasRecovered whether the last failure is over */
+    progress: hasRecovered => health.set(hasRecovered && !PERMANENT_ERRORS.includes(health.error?.code ?? '') ? null : health.error)
   }
   return health
 }

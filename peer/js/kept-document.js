@@ -1,27 +1,31 @@
-// One document that a tracker keeps. Loading, saving and compacting are in Rust (binding/keep.rs), which asks for the data.
+// A state or Yjs document that is stored at a tracker, with the option `keep`. Rust loads, saves and compacts it
+// (peer/easypeers/src/binding/keep.rs), and asks this class for the content of a Yjs document.
 import { kindOf, shown } from './checks.js'
 import { failure, invalid } from './errors.js'
 
 /** @typedef {import('./batch.js').Peer} Peer */
 /**
  * @typedef {object} Owner
- * @property {() => void} onProgress it may be loaded or saved now
- * @property {(error: Error & { code?: string }, isLoss?: boolean) => void} onError `isLoss` is false for the news of an erasure that this peer has asked for
+ * @property {() => void} onProgress the document may be loaded or saved now
+ * @property {(error: Error & { code?: string }, isLoss?: boolean) => void} onError `isLoss` is false for an erasure that this peer requested
  * @property {(question: string, data: Uint8Array) => Uint8Array | undefined} [answer] only for Yjs
  */
 
 /**
- * What a kept document tells the list of its peer's documents.
+ * The callbacks with which a kept document informs the registry in documents.js.
  * @typedef {{ onChanged: () => void, onClosed: () => void }} Registry
  */
 
 /** @typedef {{ isLoaded: boolean, isSaved: boolean, isRead: boolean, isCurrent: boolean }} Status */
 
-/** Milliseconds between two reports of other members' changes. Rust uses them to tell which hints of the tracker need no load. */
-const NOTICE_PAUSE = 1000
+/**
+ * The minimum interval between two reports of other members' changes. Rust uses the reports to decide which of the tracker's change hints
+ * need no load.
+ */
+const REMOTE_CHANGE_REPORT_INTERVAL_MS = 1000
 
-const LOST = 'The document is closed, so they are lost unless another member or a local copy has them'
-const RETRIED = 'Changes are saved when it is back, if the document is still open then'
+const LOST_NOTE = 'The document is closed, so they are lost unless another member or a local copy has them'
+const RETRY_NOTE = 'Changes are saved when it is back, if the document is still open then'
 
 let lastNumber = 0
 
@@ -29,7 +33,7 @@ let lastNumber = 0
 const errorOf = error => error && failure(...error)
 
 /**
- * The option `keep` as a URL, which is empty for the peer's first tracker. `undefined` if nothing is to be kept.
+ * Converts the option `keep` to a URL. Returns an empty string for the peer's first tracker, and `undefined` if nothing is to be stored.
  * @param {any} keep
  */
 export function storeOf (keep) {
@@ -39,7 +43,7 @@ export function storeOf (keep) {
   throw invalid(`keep must be true or the URL of a tracker, not ${shown(keep)}`)
 }
 
-export class Kept {
+export class KeptDocument {
   number = ++lastNumber
   #peer
   #kind
@@ -47,16 +51,16 @@ export class Kept {
   #url
   #owner
   #registry
-  /** Rust knows of a change that it has not asked for yet. */
-  #isReported = false
-  /** Whether it was saved in the end. @type {Promise<boolean> | undefined} */
+  /** A local change has been reported to Rust, which has not asked for the unsaved data yet. */
+  #isLocalChangeReported = false
+  /** The result of `close`, which resolves to whether every local change was saved. @type {Promise<boolean> | undefined} */
   #closed
-  /** The same for changes of other members. */
-  #isNoticed = false
-  #noticedAt = 0
-  /** How it has ended. @type {Status} */
-  #last = { isLoaded: false, isSaved: false, isRead: false, isCurrent: false }
-  #isChangedSince = false
+  /** Another member's change has been reported to Rust, which has not asked for the unsaved data yet. */
+  #isRemoteChangeReported = false
+  #remoteChangeReportedAt = 0
+  /** The status that the document has once it is closed. @type {Status} */
+  #finalStatus = { isLoaded: false, isSaved: false, isRead: false, isCurrent: false }
+  #isChangedSinceClose = false
   #isDeleted = false
   /** The last call of `erase`. @type {Promise<unknown> | undefined} */
   #erasing
@@ -82,27 +86,27 @@ export class Kept {
   /** @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close' | 'awaitClose'} verb */
   #call (verb) { return this.#peer().call('keep', [verb, this.#name, this.#url, this.number]) }
 
-  /** A page that comes back has a new peer. @param {Peer} old */
+  /** Moves the document to the new peer of a tab that has returned from the back-forward cache. @param {Peer} old */
   takeOver (old) {
     if (this.#closed) return
     old.call('keep', ['close', '', '', this.number])
     this.#call(this.#kind)
-    this.#isReported = this.#isNoticed = false
+    this.#isLocalChangeReported = this.#isRemoteChangeReported = false
     this.changed()
   }
 
   get kind () { return this.#kind }
 
   /** @returns {Status} */
-  get #status () { return this.#closed ? this.#last : this.#call('status') }
+  get #status () { return this.#closed ? this.#finalStatus : this.#call('status') }
   get isLoaded () { return this.#status.isLoaded }
   get isSaved () { return !this.#isDeleted && this.#status.isSaved }
   /** Nothing is left to save: the changes are in the store, or the document has been erased. */
   get isSettled () { return this.#isDeleted || this.isSaved }
   get isDeleted () { return this.#isDeleted }
-  /** The store was read since the peer last began to catch up. */
+  /** Whether the store has been read since the peer last began to resynchronise. */
   get isRead () { return this.#status.isRead }
-  /** Waiting for the store would bring nothing more. */
+  /** Whether the document is as up to date as the store can make it, so that there is no reason to wait for the store. */
   get isCurrent () { return this.#status.isCurrent }
 
   async loaded () {
@@ -110,39 +114,39 @@ export class Kept {
     if (error) throw error
   }
 
-  /** There is a local change. The call keeps a Node process running until it was tried. */
+  /** Reports a local change. The pending call keeps a Node process running until Rust has tried to save the change. */
   changed () {
-    if (this.#closed) [this.#last.isSaved, this.#isChangedSince] = [false, true]
+    if (this.#closed) [this.#finalStatus.isSaved, this.#isChangedSinceClose] = [false, true]
     if (this.#isDeleted) return
     this.#registry.onChanged()
-    if (this.#closed || this.#isReported) return
-    this.#isReported = true
+    if (this.#closed || this.#isLocalChangeReported) return
+    this.#isLocalChangeReported = true
     if (this.#kind === 'yjs') return void this.#call('changed')
-    // Rust has seen the write to a state, and asks nothing here.
+    // A state's data is in Rust, which already knows of the write and will not ask for it.
     this.#call('check').then((/** @type {unknown} */ error) => {
-      this.#isReported = false
+      this.#isLocalChangeReported = false
       if (!error && !this.#closed && !this.isSaved) this.changed()
     })
   }
 
-  /** Another member has changed a Yjs document. */
+  /** Reports that another member has changed a Yjs document. */
   noticed () {
     const now = performance.now()
-    if (this.#closed || (this.#isNoticed && now - this.#noticedAt < NOTICE_PAUSE)) return
+    if (this.#closed || (this.#isRemoteChangeReported && now - this.#remoteChangeReportedAt < REMOTE_CHANGE_REPORT_INTERVAL_MS)) return
     this.#call('noticed')
-    this.#isNoticed = true
-    this.#noticedAt = now
+    this.#isRemoteChangeReported = true
+    this.#remoteChangeReportedAt = now
   }
 
   /** @param {'compact' | 'erase'} verb */
-  async #order (verb) {
+  async #runCommand (verb) {
     if (this.#isDeleted) throw failure('deleted', `"${this.#name}" has been erased`)
     const error = this.#closed ? failure('closed', `"${this.#name}" is closed`) : errorOf(await this.#call(verb))
     if (error) throw error
   }
 
   async erase () {
-    const erasing = this.#order('erase')
+    const erasing = this.#runCommand('erase')
     this.#erasing = erasing.catch(() => { this.#erasing = undefined })
     await erasing
     this.#onDeleted(failure('deleted', `"${this.#name}" has been erased`))
@@ -155,9 +159,12 @@ export class Kept {
     this.#owner.onError(error, !this.#erasing)
   }
 
-  compact () { return this.#order('compact') }
+  compact () { return this.#runCommand('compact') }
 
-  /** The page is online or shown again. @param {boolean} isLeaving or it may be gone in a moment */
+  /**
+   * Tries to save at once, because the tab is online or visible again, or is about to go away.
+   * @param {boolean} isLeaving whether the tab may be gone in a moment
+   */
   hurry (isLeaving) {
     if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? 'rescue' : 'hurry')
   }
@@ -165,8 +172,8 @@ export class Kept {
   /** Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes. */
   close () {
     if (this.#closed) return this.#closed
-    this.#last = this.#status
-    const wasSaved = this.#last.isSaved
+    this.#finalStatus = this.#status
+    const wasSaved = this.#finalStatus.isSaved
     // The tracker's hint about an erasure may close the document before the store's answer has arrived.
     const closing = this.#kind === 'state'
       ? Promise.all([this.#call('awaitClose'), this.#erasing]).then(([error]) => error)
@@ -174,23 +181,26 @@ export class Kept {
     return this.#closed = closing.then((/** @type {[string, string] | undefined} */ error) => {
       const wasDeleted = this.#isDeleted
       this.#isDeleted ||= error?.[0] === 'deleted'
-      this.#last.isSaved = !error && (this.#kind === 'state' || !this.#isChangedSince)
+      this.#finalStatus.isSaved = !error && (this.#kind === 'state' || !this.#isChangedSinceClose)
       this.#registry.onClosed()
       if (wasDeleted) return false
-      if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST}`))
-      else if (!wasSaved || this.#isChangedSince) this.#owner.onProgress()
+      if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST_NOTE}`))
+      else if (!wasSaved || this.#isChangedSinceClose) this.#owner.onProgress()
       return !error
     })
   }
 
-  /** Takes news or a question from Rust. @param {{ error?: [string, string], id: number, question?: string, data: Uint8Array }} entry */
+  /**
+   * Handles an error, a progress report or a request for data from Rust.
+   * @param {{ error?: [string, string], id: number, question?: string, data: Uint8Array }} entry
+   */
   take ({ error, id, question, data }) {
     if (error?.[0] === 'deleted' && !this.#closed) return this.#onDeleted(failure(...error))
-    if (error?.[0] === 'unreachable') error[1] += `. ${RETRIED}`
-    // `close` reports how its attempts end.
+    if (error?.[0] === 'unreachable') error[1] += `. ${RETRY_NOTE}`
+    // Once the document is closed, `close` reports the outcome of the remaining attempts.
     if (error) return this.#closed && error[0] !== 'bad_record' ? undefined : this.#owner.onError(failure(...error))
     if (!question) return this.#owner.onProgress()
-    if (question === 'unsaved') this.#isReported = this.#isNoticed = false
+    if (question === 'unsaved') this.#isLocalChangeReported = this.#isRemoteChangeReported = false
     try {
       this.#peer().call('answer', { id, format: 'bytes' }, this.#owner.answer?.(question, data))
     } catch (cause) {

@@ -1,4 +1,4 @@
-// The listeners of a peer or a channel.
+// The event emitter behind peers, channels, states and transfers.
 import { callable } from './checks.js'
 import { unknown, warnOnce } from './warnings.js'
 
@@ -13,10 +13,13 @@ export const report = error => queueMicrotask(() => { throw error })
 export class Listeners {
   #names
   #onListener
-  /** A list is replaced, never changed, so it can be called meanwhile. @type {Map<string, Listener[]>} */
+  /**
+   * Each list is replaced rather than changed, so listeners can be added and removed while an event is emitted.
+   * @type {Map<string, Listener[]>}
+   */
   #lists = new Map()
 
-  /** @param {string[]} names the events that exist @param {(name: string) => void} [onListener] called when one was added */
+  /** @param {string[]} names the events that exist @param {(name: string) => void} [onListener] called when a listener has been added */
   constructor (names, onListener) {
     this.#names = names
     this.#onListener = onListener
@@ -31,18 +34,23 @@ export class Listeners {
     this.#onListener?.(name)
   }
 
-  /** Without a callback, removes all of this name. @param {string} name @param {Function} [callback] */
+  /** Removes a listener, or all listeners of the event if there is no callback. @param {string} name @param {Function} [callback] */
   remove (name, callback) {
-    this.#keep(name, other => !!callback && other.callback !== callback)
+    this.#retain(name, other => !!callback && other.callback !== callback)
   }
 
   clear () { this.#lists.clear() }
 
-  /** Returns whether there was a listener. @param {unknown} target @param {string} name @param {unknown[]} values */
+  /**
+   * Calls the listeners of an event, and returns whether there were any.
+   * @param {unknown} target
+   * @param {string} name
+   * @param {unknown[]} values
+   */
   emit (target, name, ...values) {
     const listeners = this.#lists.get(name) ?? []
     for (const listener of listeners) {
-      if (listener.once) this.#keep(name, other => other !== listener)
+      if (listener.once) this.#retain(name, other => other !== listener)
       try {
         listener.callback.apply(target, values)
       } catch (error) {
@@ -53,7 +61,7 @@ export class Listeners {
   }
 
   /** @param {string} name @param {(listener: Listener) => boolean} wanted */
-  #keep (name, wanted) {
+  #retain (name, wanted) {
     this.#lists.set(name, (this.#lists.get(name) ?? []).filter(wanted))
   }
 }

@@ -5,25 +5,25 @@ import { invalid } from './errors.js'
 /** The key under which `login` gives the constructor the function for passes. */
 export const PASS = Symbol('pass')
 
-/** Options whose place a pass takes, or that would let unproven messages in. */
-const EXCLUDED = ['key', 'password', 'token', 'identifier', 'address', 'compat', 'acceptBridged']
+/** The options that a pass replaces, or that would admit unauthenticated messages. */
+const INCOMPATIBLE_OPTIONS = ['key', 'password', 'token', 'identifier', 'address', 'compat', 'acceptBridged']
 
-/** A longer text is no pass, and its beginning is enough to say why. */
-const MAX_TEXT = 9000
+/** No valid pass is this long. A longer text is truncated, because its beginning is enough to explain why it is invalid. */
+const MAX_PASS_CHARS = 9000
 
-/** The constructor's options for those of `login`. @param {Record<string, any>} given */
+/** Converts the options of `login` to those of the constructor. @param {Record<string, any>} given */
 export function loginOptions (given) {
   const { pass, ...options } = object('options', given)
-  // `callable` would show the text, which has secrets.
+  // The error of `callable` would quote the string, which contains secrets.
   if (typeof pass === 'string') throw invalid('pass must be a function that fetches a new pass, not a string')
   callable('pass', pass)
-  const other = EXCLUDED.find(name => options[name] !== undefined && options[name] !== false)
+  const other = INCOMPATIBLE_OPTIONS.find(name => options[name] !== undefined && options[name] !== false)
   if (other) throw invalid(`a pass cannot be combined with the option ${other}; remove that option`)
   return {
     ...options,
     async [PASS] (/** @type {{ topic: string, address: string }} */ peer) {
       const text = await pass(peer)
-      if (typeof text === 'string') return text.trim().slice(0, MAX_TEXT)
+      if (typeof text === 'string') return text.trim().slice(0, MAX_PASS_CHARS)
       throw invalid(`it returned a value of type ${kindOf(text)}. Return the text of issuer.pass(), as with response.text()`)
     }
   }

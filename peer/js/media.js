@@ -2,7 +2,7 @@
 //
 // Each pair that exchanges media has a connection of its own. Its two sides send each other direct messages on one channel:
 //
-//   { id, to, streams, turns } what this side sends: `{ key, meta, mids }` for each stream. `null` says goodbye
+//   { id, to, streams, turns } the streams that this side sends, each as `{ key, meta, mids }`. `null` says goodbye
 //   { id, to, description }    perfect negotiation (W3C WebRTC, 10.7). The side with the lower address is polite
 //   { id, to, candidate }
 //   { id, to, turn }           if both say `turns`, the polite side asks before it offers, and the other lends it the turn. From version 148
@@ -27,20 +27,23 @@
  * @property {(name: string, value: unknown, context: object) => void} emit
  */
 
-const CHANNEL = 'easypeers/media'
+const CHANNEL_NAME = 'easypeers/media'
 const EVENTS = ['stream', 'streamend', 'error']
 
-/** Streams that one member sends, and bytes of JSON in the `meta` of each. */
+/** The limits for the streams that one member sends, and for the JSON in the `meta` of each stream. */
 const MAX_STREAMS = 32
-const MAX_META = 4096
+const MAX_META_BYTES = 4096
 
-/** Milliseconds before a pair starts again: after a failure, without packets, and while it negotiates. Each doubles up to 3 times. */
-const FAILED = 1000
-const DISCONNECTED = 2000
-const NEGOTIATING = 15_000
+/**
+ * How long a pair waits before it starts a new connection: after a failure, while it is disconnected, and while it negotiates. Each time
+ * doubles with every restart, up to three times.
+ */
+const RESTART_DELAY_MS = 1000
+const DISCONNECTED_TIMEOUT_MS = 2000
+const NEGOTIATION_TIMEOUT_MS = 15_000
 
-/** Peers that have an open `Media`. @type {WeakSet<object>} */
-const taken = new WeakSet()
+/** The signalling channels of the peers that have an open `Media`. @type {WeakSet<object>} */
+const channelsInUse = new WeakSet()
 
 /** @param {string} code @param {string} message @param {unknown} [cause] */
 const failure = (code, message, cause) => Object.assign(new Error(message, cause === undefined ? {} : { cause }), { code })
@@ -58,7 +61,7 @@ const successors = new WeakMap()
  */
 const predecessors = new WeakMap()
 
-/** Firefox names the source in a setting of its own. @param {MediaStreamTrack} track */
+/** Whether a track shows a shared screen. Firefox names the source in a setting of its own. @param {MediaStreamTrack} track */
 function isScreen (track) {
   const { displaySurface, mediaSource } = /** @type {any} */ (track.getSettings())
   return !!displaySurface || /screen|window|browser/.test(mediaSource)
@@ -70,7 +73,7 @@ function isScreen (track) {
  * @param {MediaStreamTrack} old
  * @param {MediaStreamTrack} track
  */
-function handOver (old, track) {
+function forwardMuting (old, track) {
   if (old === track) return
   if (successors.delete(track)) Reflect.deleteProperty(track, 'enabled')
   successors.set(old, track)
@@ -98,7 +101,7 @@ function isSignal (signal) {
   return signal.streams === null || !!signal.candidate || signal.turn === true
 }
 
-/** A copy of `meta`, so later changes to it do not travel. @param {unknown} meta */
+/** Validates `meta` and returns a copy, so that later changes to the original are not sent. @param {unknown} meta */
 function checkedMeta (meta) {
   if (meta === undefined) return undefined
   let json
@@ -111,14 +114,14 @@ function checkedMeta (meta) {
   } catch (cause) {
     throw failure('bad_value', `JSON cannot carry meta: ${/** @type {Error} */ (cause).message}`, cause)
   }
-  if (new Blob([json]).size > MAX_META) throw failure('too_long', `meta may have ${MAX_META} bytes of JSON at most`)
+  if (new Blob([json]).size > MAX_META_BYTES) throw failure('too_long', `meta may have ${MAX_META_BYTES} bytes of JSON at most`)
   return JSON.parse(json)
 }
 
 /** @param {string} name @param {unknown} value */
 function checkedOptions (name, value) {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(`${name} takes options, such as { to: address }`)
-  // Code that was ported from Trystero must not show everybody what is meant for one. There, `null` is everybody.
+  // Trystero calls this option `target`, and uses `null` for everybody. If we ignored it, ported code would show everybody a private stream.
   const { meta, target, to = target ?? undefined } = /** @type {any} */ (value)
   /** @type {string[] | undefined} */
   const addresses = to === undefined ? undefined : [to].flat()
@@ -139,7 +142,7 @@ function connect (servers, relayOnly) {
   }
 }
 
-/** One attempt's connection. Its steps run one after the other, so an offer never overlaps the handling of another. */
+/** The WebRTC connection of one attempt. Its steps run one after the other, so an offer never overlaps the handling of another. */
 class Connection {
   /** @type {RTCPeerConnection | undefined} */
   rtc
@@ -149,7 +152,7 @@ class Connection {
   #started = new Set()
   /** The polite side's turn to offer. @type {'asked' | 'lent' | undefined} */
   #turn
-  /** Transceivers of removed streams, for the next ones. @type {RTCRtpTransceiver[]} */
+  /** The transceivers of removed streams, which later streams reuse. @type {RTCRtpTransceiver[]} */
   #idle = []
   #steps = Promise.resolve()
   #isClosed = false
@@ -170,7 +173,7 @@ class Connection {
     }).catch(cause => { if (!this.#isClosed) pair.fail('network', 'no connection can be made', cause) })
   }
 
-  /** Firefox before 113 has only the state of ICE. */
+  /** The state of the connection. Firefox before 113 reports only the state of ICE. */
   get state () { return this.rtc?.connectionState ?? this.rtc?.iceConnectionState.replace('completed', 'connected') }
 
   get isStable () { return this.rtc?.signalingState === 'stable' && !this.#turn }
@@ -221,7 +224,7 @@ class Connection {
     })
   }
 
-  /** Sends exactly these. @param {Source[]} sources */
+  /** Adds and removes transceivers, so that the connection sends exactly these sources. @param {Source[]} sources */
   carry (sources) {
     const { rtc } = this
     if (!rtc || (this.#pair.isPolite && !rtc.currentRemoteDescription)) return
@@ -243,7 +246,8 @@ class Connection {
   }
 
   /**
-   * A track that has ended before it was carried must be left out. A video element would wait for its first frame, and play no sound.
+   * Whether a track still matches its transceiver, or its lack of one. A track that ended before it was sent must be left out, because a
+   * video element would wait for its first frame and play no sound.
    * @param {MediaStreamTrack} track
    * @param {RTCRtpTransceiver | undefined} transceiver
    */
@@ -264,7 +268,10 @@ class Connection {
     return transceiver
   }
 
-  /** Its key, and the sections that carry it once the other side has agreed to them. @param {Source} source */
+  /**
+   * Returns the key of a source, and the ids of the SDP sections that carry it once the other side has agreed to them.
+   * @param {Source} source
+   */
   describe (source) {
     const all = this.#sending.get(source)
     const used = all?.filter(one => !!one)
@@ -287,7 +294,7 @@ class Connection {
   }
 }
 
-/** This peer and one member. */
+/** The signalling and the connection between this peer and one other member. */
 class Pair {
   /** @type {Connection | undefined} */
   connection
@@ -295,10 +302,10 @@ class Pair {
   #owner
   #address
   #id = newId()
-  /** The other side's id, once it is known to have a `Media`. @type {string | null} */
-  #theirs = null
-  /** The last list of streams that it got from us, as JSON. */
-  #told = ''
+  /** The id of the other side's attempt, once that side is known to have a `Media`. @type {string | null} */
+  #remoteId = null
+  /** The last list of streams that we sent to the other side, as JSON. */
+  #lastSentList = ''
   /** @type {Map<string, { stream: MediaStream, meta: unknown }>} */
   #streams = new Map()
   /** @type {{ timer: ReturnType<typeof setTimeout>, time: number } | undefined} */
@@ -321,7 +328,7 @@ class Pair {
       this.#hasFailed ||= id === this.#id
       this.watch()
     }
-    const sent = this.#owner.channel.send({ id, to: this.#theirs, ...fields }, { to: this.#address })
+    const sent = this.#owner.channel.send({ id, to: this.#remoteId, ...fields }, { to: this.#address })
     sent.then(({ result }) => { if (result !== 'delivered') lost() }, lost)
   }
 
@@ -333,43 +340,43 @@ class Pair {
     this.connection?.carry(sources)
     const streams = sources.map(source => ({ key: source.key, meta: source.meta, mids: null, ...this.connection?.describe(source) }))
     const list = JSON.stringify(streams)
-    if (list !== this.#told) this.send({ streams, turns: true })
-    this.#told = list
-    if (sources.length > 0) this.#call()
+    if (list !== this.#lastSentList) this.send({ streams, turns: true })
+    this.#lastSentList = list
+    if (sources.length > 0) this.#connectIfImpolite()
     this.watch()
   }
 
-  #call () {
-    if (this.#theirs && !this.isPolite && !this.#isClosed) this.connection ??= new Connection(this, this.#owner)
+  #connectIfImpolite () {
+    if (this.#remoteId && !this.isPolite && !this.#isClosed) this.connection ??= new Connection(this, this.#owner)
   }
 
   /** @param {Signal} signal */
   receive (signal) {
     const { id, to, streams } = signal
     if (streams === undefined) {
-      if (id !== this.#theirs || to !== this.#id) return
+      if (id !== this.#remoteId || to !== this.#id) return
       this.connection ??= new Connection(this, this.#owner)
       return this.connection.receive(signal)
     }
-    if (id !== this.#theirs || !streams) {
+    if (id !== this.#remoteId || !streams) {
       this.#hangUp()
-      this.#theirs = streams && id
+      this.#remoteId = streams && id
     }
     this.takesTurns = signal.turns === true
     if (streams) this.update()
-    if (streams?.length) this.#call()
-    this.#show(streams ?? [], to === this.#id)
+    if (streams?.length) this.#connectIfImpolite()
+    this.#updateRemoteStreams(streams ?? [], to === this.#id)
     this.watch()
   }
 
-  /** @param {Listed[]} listed @param {boolean} isCurrent whether their sections are those of this connection */
-  #show (listed, isCurrent) {
+  /** @param {Listed[]} listed @param {boolean} isCurrent whether the listed SDP sections belong to the current connection */
+  #updateRemoteStreams (listed, isCurrent) {
     const from = this.#address
     for (const [key, { stream, meta }] of this.#streams) {
       if (listed.some(one => one.key === key)) continue
       this.#streams.delete(key)
       this.#owner.emit('streamend', stream, { from, meta })
-      // Its tracks may carry another stream later.
+      // The stream's tracks may carry another stream later.
       for (const track of stream.getTracks()) stream.removeTrack(track)
     }
     for (const { key, meta, mids } of listed) {
@@ -390,9 +397,9 @@ class Pair {
     this.#owner.emit('error', failure(code, `media with ${from}: ${what}: ${cause.message}`, cause), { from })
   }
 
-  /** Starts again with fresh ICE servers, unless the connection is well soon. That also follows a change of network. */
+  /** Schedules a restart with fresh ICE servers, which is cancelled if the connection recovers. This also handles a change of network. */
   watch () {
-    const time = this.#patience()
+    const time = this.#restartDelay()
     if (time === this.#restart?.time) return
     clearTimeout(this.#restart?.timer)
     if (time === undefined) {
@@ -413,12 +420,12 @@ class Pair {
     this.#restart = { timer, time }
   }
 
-  #patience () {
+  #restartDelay () {
     if (this.#isClosed) return undefined
     const state = this.connection?.state
-    if (this.#hasFailed || state === 'failed' || state === 'closed') return FAILED
-    if (state === 'disconnected') return DISCONNECTED
-    return !this.connection || (state === 'connected' && this.connection.isStable) ? undefined : NEGOTIATING
+    if (this.#hasFailed || state === 'failed' || state === 'closed') return RESTART_DELAY_MS
+    if (state === 'disconnected') return DISCONNECTED_TIMEOUT_MS
+    return !this.connection || (state === 'connected' && this.connection.isStable) ? undefined : NEGOTIATION_TIMEOUT_MS
   }
 
   #hangUp () {
@@ -426,8 +433,8 @@ class Pair {
     clearTimeout(this.#restart?.timer)
     this.connection = this.#restart = undefined
     this.#hasFailed = false
-    this.#told = ''
-    this.#show([], false)
+    this.#lastSentList = ''
+    this.#updateRemoteStreams([], false)
   }
 
   /** @param {boolean} saysGoodbye */
@@ -445,17 +452,17 @@ export class Media {
   #pairs = new Map()
   /** @type {Map<string, { callback: Function, once: boolean }[]>} */
   #listeners = new Map(EVENTS.map(name => [name, []]))
-  /** Streams that came while nobody listened, with their contexts. @type {Map<unknown, object>} */
-  #unheard = new Map()
+  /** The streams that arrived while there was no listener, with their contexts. @type {Map<unknown, object>} */
+  #pendingStreams = new Map()
   #isClosed = false
 
   /** @param {Peer} peer @param {{ relayOnly?: boolean }} [options] */
   constructor (peer, { relayOnly = peer?.relayOnly } = {}) {
     if (typeof peer?.channel !== 'function') throw invalid('Media needs a peer: new Media(new Easypeers(topic))')
     if (typeof RTCPeerConnection !== 'function') throw failure('unsupported', 'easypeers/media needs a browser with WebRTC')
-    const channel = peer.channel(CHANNEL)
-    if (taken.has(channel)) throw invalid('this peer has a Media already. Use that one, or close it first.')
-    taken.add(channel)
+    const channel = peer.channel(CHANNEL_NAME)
+    if (channelsInUse.has(channel)) throw invalid('this peer has a Media already. Use that one, or close it first.')
+    channelsInUse.add(channel)
     this.#owner = { peer, channel, relayOnly: !!relayOnly, sources: new Map(), emit: this.#emit }
     peer.members().forEach(this.#onJoin)
     peer.on('join', this.#onJoin).on('leave', this.#onLeave)
@@ -477,7 +484,7 @@ export class Media {
   }
 
   #onSignal = (/** @type {unknown} */ signal, /** @type {{ from: string }} */ { from }) => {
-    // A member that is not listed yet is greeted at its `join`, and then says all of it again.
+    // A signal from a member that is not listed yet is dropped. We greet that member at its `join`, and it then repeats its signals.
     if (isSignal(signal)) this.#pairs.get(from)?.receive(signal)
     else this.#emit('error', failure('bad_value', `media with ${from}: it sent a malformed signal`), { from })
   }
@@ -485,8 +492,8 @@ export class Media {
   /** @type {Owner['emit']} */
   #emit = (name, value, context) => {
     const listeners = this.#listeners.get(name) ?? []
-    if (name === 'stream' && listeners.length === 0) this.#unheard.set(value, context)
-    if (name === 'streamend' && this.#unheard.delete(value)) return
+    if (name === 'stream' && listeners.length === 0) this.#pendingStreams.set(value, context)
+    if (name === 'streamend' && this.#pendingStreams.delete(value)) return
     if (name === 'error' && listeners.length === 0) console.warn(`easypeers: ${/** @type {Error} */ (value).message}`)
     this.#listeners.set(name, listeners.filter(({ once }) => !once))
     for (const { callback } of listeners) {
@@ -518,7 +525,7 @@ export class Media {
     this.#listeners.set(name, [...listeners, { callback, once }])
     if (name === 'stream') {
       queueMicrotask(() => {
-        for (const [stream, context] of [...this.#unheard]) if (this.#unheard.delete(stream)) this.#emit(name, stream, context)
+        for (const [stream, context] of [...this.#pendingStreams]) if (this.#pendingStreams.delete(stream)) this.#emit(name, stream, context)
       })
     }
     return this
@@ -574,7 +581,7 @@ export class Media {
     if (sources.length === 0) throw invalid('replaceTrack: the first track is in no stream that was added')
     if (track?.kind !== old.kind) throw invalid(`replaceTrack: the second track must be of the kind "${old.kind}" too`)
     if (!isLive(track)) throw failure('ended', 'the new track has ended. Get a new one, for example with getUserMedia.')
-    handOver(old, track)
+    forwardMuting(old, track)
     track.addEventListener('ended', this.#onEnded)
     const replaced = sources.flatMap(source => {
       const at = source.tracks.indexOf(old)
@@ -596,7 +603,7 @@ export class Media {
     const { peer, channel, sources } = this.#owner
     peer.off('join', this.#onJoin).off('leave', this.#onLeave)
     channel.off('message', this.#onSignal)
-    taken.delete(channel)
+    channelsInUse.delete(channel)
     sources.clear()
     for (const pair of this.#pairs.values()) pair.close(true)
     this.#pairs.clear()

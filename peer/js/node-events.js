@@ -1,4 +1,4 @@
-// `once(peer, 'join')` and `on(peer, 'message')` of node:events also listen for `error`, and throw what they hear. So does the package
+// `once(peer, 'join')` and `on(peer, 'message')` of node:events also listen for `error`, and throw the error. So does the package
 // p-event. A peer recovers from its failures, so an outage of the tracker must not end such a wait, and with it the program.
 
 /** For each kind of helper, the name of its listener and a frame of its call stack. Deno has its own copy of node:events. */
@@ -7,11 +7,15 @@ const HELPERS = [
   [/^rejectHandler$/, /[\\/]p-event[\\/]/]
 ]
 
-/** Only the call stack tells the helpers' listeners from a program's own. @param {string} name @param {Function} listener */
+/**
+ * Whether one of those helpers is adding this listener. Only the call stack distinguishes it from a program's own.
+ * @param {string} name
+ * @param {Function} listener
+ */
 const isHelper = (name, listener) => name === 'error' &&
   HELPERS.some(([own, frame]) => own.test(listener?.name) && frame.test(String(new Error().stack)))
 
-/** Makes the peers of this class leave those listeners out. @param {{ prototype: any }} Easypeers */
+/** Patches `on` and `once` of the class, so that they ignore the `error` listeners of those helpers. @param {{ prototype: any }} Easypeers */
 export function ignoreHelpers ({ prototype }) {
   for (const method of ['on', 'once']) {
     const add = prototype[method]

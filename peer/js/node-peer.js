@@ -1,16 +1,16 @@
-// The addon's peer, or one with its interface, as `api.js` uses it: its batches become events and promises, it keeps the process
-// running, and it finishes its messages when the process ends.
+// Adapts the addon's peer, or another class with its interface, to what api.js uses. The adapter turns batches into events and promises,
+// keeps the process running, and finishes sending messages when the process exits.
 import { pack, toJson, unpack } from './batch.js'
 import { failure } from './errors.js'
 import { counted, warn } from './warnings.js'
 
-/** The longest that a timer waits. */
-const LONG = 2 ** 31 - 1
+/** The longest delay that a timer accepts, in milliseconds. The numbers of calls also wrap around at this value. */
+const MAX_INT32 = 2 ** 31 - 1
 
 /** @typedef {{ resolve (value: unknown): void, reject (error: Error): void, isSending: boolean }} Call */
 
 /**
- * Test runners that imitate a page replace the global timers and remove `TextDecoder`, so both come from Node's own modules.
+ * Test runners that imitate a browser replace the global timers and remove `TextDecoder`, so both come from Node's own modules.
  * @param {any} Peer the class of the addon
  * @param {typeof import('node:timers')} timers
  * @param {typeof import('node:util')} util
@@ -20,7 +20,7 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
   /** @type {Set<NodePeer>} */
   const running = new Set()
 
-  /** The end of the process waits for no promise. All peers finish side by side, and say goodbye. */
+  /** An exiting process waits for no promise, so this blocks while all peers finish their messages in parallel and leave. */
   function exit () {
     for (const peer of running) peer.startExit()
     for (const peer of running) peer.finishExit()
@@ -36,11 +36,11 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
     #calls = new Map()
     #number = 0
     /** Keeps the process running, as an open socket does. */
-    #timer = setInterval(() => {}, LONG)
-    #isHeld = true
+    #timer = setInterval(() => {}, MAX_INT32)
+    #isReferenced = true
     #hasEnded = false
     /** @type {(() => void)[]} */
-    #leavers = []
+    #endWaiters = []
 
     /**
      * @param {string} topic
@@ -48,7 +48,7 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
      * @param {Uint8Array} seed
      * @param {import('./batch.js').Listener} listener
      * @param {((address: string) => boolean) | undefined} allow
-     * @param {() => number} waiting counts the accepted messages that have not come here yet
+     * @param {() => number} waiting counts the accepted messages that are still waiting in the outbox
      */
     constructor (topic, options, seed, listener, allow, waiting) {
       super(topic, toJson(options), seed, (/** @type {string} */ heads, /** @type {Uint8Array[]} */ bodies) => {
@@ -59,7 +59,7 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
             continue
           }
           this.#entries.push(entry)
-          // Each in a turn of its own. Code that awaits one of them can then listen for the next.
+          // Each entry gets its own turn of the event loop, so that code which awaits one entry can add a listener for the next.
           setImmediate(this.#dispatch)
         }
       }, allow !== undefined)
@@ -77,58 +77,61 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
       else if (name === 'end') this.#hasEnded = true
       else return this.#listener(name, value)
       this.#calls.delete(number)
-      this.#hold()
+      this.#updateKeepAlive()
     }
 
-    /** Calls that wait for their results keep the process running, also after `unref()`. */
-    #hold () {
+    /** Decides whether this peer keeps the process running. Pending calls do so even after `unref()`. */
+    #updateKeepAlive () {
       if (this.#hasEnded && this.#calls.size === 0) {
         clearInterval(this.#timer)
         running.delete(this)
         if (running.size === 0) process.off('exit', exit)
-        for (const resolve of this.#leavers.splice(0)) resolve()
-      } else if (this.#isHeld || this.#calls.size > 0 || this.#leavers.length > 0) this.#timer.ref()
+        for (const resolve of this.#endWaiters.splice(0)) resolve()
+      } else if (this.#isReferenced || this.#calls.size > 0 || this.#endWaiters.length > 0) this.#timer.ref()
       else this.#timer.unref()
     }
 
     /** @type {import('./batch.js').Peer['call']} */
     call (name, argument, body) {
-      const number = this.#number = this.#number % LONG + 1
+      const number = this.#number = this.#number % MAX_INT32 + 1
       /** @type {string | boolean} */
       let result
       try {
         result = super.call(number, pack(name, argument), body)
       } catch (error) {
-        // In a page, too, this error comes with the promise.
+        // A browser's peer reports this error by rejecting the promise, so we do the same.
         if (/** @type {any} */ (error).code === 'closed') return Promise.reject(error)
         throw error
       }
       if (typeof result === 'string') return JSON.parse(result)
       return new Promise((resolve, reject) => {
         this.#calls.set(number, { resolve, reject, isSending: result })
-        this.#hold()
+        this.#updateKeepAlive()
       })
     }
 
     ref () {
-      this.#isHeld = true
-      this.#hold()
+      this.#isReferenced = true
+      this.#updateKeepAlive()
     }
 
     unref () {
-      this.#isHeld = false
-      this.#hold()
+      this.#isReferenced = false
+      this.#updateKeepAlive()
     }
 
-    /** Resolves when the peer has left and the listener has had every event. Senders have receipts for them. */
+    /**
+     * Resolves when the peer has left and the listener has had every event. Those events must not be lost, because their senders already
+     * have receipts.
+     */
     ended () {
       return new Promise(resolve => {
-        this.#leavers.push(() => resolve(undefined))
-        this.#hold()
+        this.#endWaiters.push(() => resolve(undefined))
+        this.#updateKeepAlive()
       })
     }
 
-    /** Waits for what `startExit` began, and says what is lost. */
+    /** Waits for what `startExit` began, and warns about messages that may be lost. */
     finishExit () {
       const { isFlushed, heads } = super.finishExit()
       /** @type {import('./batch.js').Entry[]} */

@@ -2,20 +2,21 @@
 // interface, so the cause of a failure reaches it as the reason of the event `close`.
 import { WebSocket } from 'ws'
 
-const PROXY = 'the headers Upgrade and Connection'
+const UPGRADE_HEADERS = 'the headers Upgrade and Connection'
 
-/** Milliseconds for the tracker to answer a close frame. By itself, `ws` would keep a dead connection for 30 s. */
-const CLOSE_TIMEOUT = 2000
+/** How long the tracker may take to answer a close frame. By default, `ws` would keep a dead connection for 30 s. */
+const CLOSE_TIMEOUT_MS = 2000
 
 /**
- * Why a connection did not open, in the words of the native peer. Without any, the peer asks the tracker itself why it refuses access.
+ * Explains why a connection did not open, in the same words as the native peer. If the result is empty, the peer asks the tracker why it
+ * refuses access.
  * @param {Error & { code?: string }} error
  */
 function reasonOf ({ code = '', message }) {
   const [, status] = /^Unexpected server response: (\d+)/.exec(message) ?? []
   if (['401', '403'].includes(status)) return ''
-  if (['200', '400', '426'].includes(status)) return `HTTP error: ${status} instead of a WebSocket (check that a proxy passes on ${PROXY})`
-  if (status === '404') return `HTTP error: 404 (check the URL, and that a proxy forwards its path with ${PROXY})`
+  if (['200', '400', '426'].includes(status)) return `HTTP error: ${status} instead of a WebSocket (check that a proxy passes on ${UPGRADE_HEADERS})`
+  if (status === '404') return `HTTP error: 404 (check the URL, and that a proxy forwards its path with ${UPGRADE_HEADERS})`
   if (status) return `HTTP error: ${status}`
   if (code === 'ECONNREFUSED') return 'connection refused'
   if (code === 'EPROTO') return 'it does not answer with TLS: check the port, and whether it needs ws://'
@@ -40,7 +41,7 @@ export class Socket extends WebSocket {
   /** @param {number} [code] @param {string | Buffer} [reason] */
   close (code, reason) {
     super.close(code, reason)
-    setTimeout(() => { if (this.bufferedAmount === 0) this.terminate() }, CLOSE_TIMEOUT).unref()
+    setTimeout(() => { if (this.bufferedAmount === 0) this.terminate() }, CLOSE_TIMEOUT_MS).unref()
   }
 
   /** @param {string | symbol} name @param {any[]} values */

@@ -1,15 +1,18 @@
-// What node-wasm.js and node-thread.js share. Either thread can block until the other has posted a message, because each message
-// also advances a counter in shared memory.
+// The channel between the program's thread (node-wasm.js) and the peers' worker thread (node-thread.js). Either thread can block until the
+// other has posted a message, because each message also advances a counter in shared memory.
 import { receiveMessageOnPort } from 'node:worker_threads'
 
-/** The cells of the shared memory: messages posted by each thread, whether the peers' thread has ended, and the cost of unread batches. */
-export const [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELLS] = [0, 1, 2, 3, 4]
+/**
+ * The indexes of the cells in shared memory. They hold the number of messages that each thread has posted, whether the worker has ended,
+ * and the cost of the unread batches. The last constant is the number of cells.
+ */
+export const [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELL_COUNT] = [0, 1, 2, 3, 4]
 
 /** @typedef {import('node:worker_threads').MessagePort} Port */
 /** @typedef {[id: number, heads: string, bodies: Uint8Array<ArrayBuffer>[], isLast: boolean]} Batch */
 
 /**
- * What a batch counts towards the limit of unread ones. The constant part bounds their number.
+ * Returns how many bytes a batch counts towards the limit for unread batches. The constant part also bounds their number.
  * @param {string} heads
  * @param {Uint8Array[]} bodies
  */
@@ -23,13 +26,13 @@ export function post (port, cells, counter, message, moved) {
 }
 
 /**
- * Blocks until the port has a message, and returns it. Returns nothing if none comes within `patience` milliseconds.
- * @param {Port} port @param {Int32Array} cells @param {number} counter @param {number} patience
+ * Blocks until the port has a message, and returns it. Returns nothing if none comes within `timeoutMs` milliseconds.
+ * @param {Port} port @param {Int32Array} cells @param {number} counter @param {number} timeoutMs
  */
-export function receive (port, cells, counter, patience) {
+export function receive (port, cells, counter, timeoutMs) {
   for (;;) {
     const seen = Atomics.load(cells, counter)
     const received = receiveMessageOnPort(port)
-    if (received || Atomics.wait(cells, counter, seen, patience) === 'timed-out') return received?.message
+    if (received || Atomics.wait(cells, counter, seen, timeoutMs) === 'timed-out') return received?.message
   }
 }

@@ -9,11 +9,16 @@ import { HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './n
 import { Socket } from './node-socket.js'
 import { wasmAddon } from './wasm-addon.js'
 
-/** Milliseconds that the addon waits too: for an answer of `allow`, and at the end of the process for messages and then for goodbyes. */
-const [ANSWER, FINISH, GOODBYE] = [2000, 5000, 500]
+// The addon has the same three timeouts.
+/** How long a peer waits for the result of the application's function `allow`. */
+const ALLOW_TIMEOUT_MS = 2000
+/** How long an exiting process waits for its messages to be sent. */
+const EXIT_FLUSH_TIMEOUT_MS = 5000
+/** How long an exiting process then waits for its peers to say goodbye. */
+const EXIT_GOODBYE_TIMEOUT_MS = 500
 
-/** The cost of the batches that may be on their way to the program. Further events wait in each peer's own queue. */
-const MAX_UNREAD = 16 << 20
+/** The limit for the batches that the program has not read yet. Further events wait in each peer's own queue. */
+const MAX_UNREAD_BYTES = 16 << 20
 
 /** @type {{ cells: Int32Array<SharedArrayBuffer>, calls: import('./node-thread-channel.js').Port, events: import('./node-thread-channel.js').Port }} */
 const { cells, calls, events } = workerData
@@ -27,9 +32,12 @@ setDefaultAutoSelectFamilyAttemptTimeout(3000)
 Object.defineProperty(globalThis, 'WebSocket', { value: Socket })
 initSync({ module: readFileSync(require.resolve('./easypeers.wasm')) })
 
-/** Meanwhile it serves requests. The program may be blocked in one, and its `allow` may call the peer. */
+/**
+ * While a peer waits for the result of `allow`, this thread keeps serving requests. The program may be blocked in a request, and its
+ * `allow` may call the peer.
+ */
 const Addon = wasmAddon(Peer, isAnswered => {
-  const end = performance.now() + ANSWER
+  const end = performance.now() + ALLOW_TIMEOUT_MS
   while (!isAnswered() && performance.now() < end) {
     const request = receive(calls, cells, REQUESTS, end - performance.now())
     if (request) serve(request)
@@ -41,8 +49,8 @@ const peers = {}
 /** @type {Record<number, Promise<boolean>>} */
 const exits = {}
 
-async function roomForEvents () {
-  for (let unread; (unread = Atomics.load(cells, UNREAD)) > MAX_UNREAD;) await Atomics.waitAsync(cells, UNREAD, unread).value
+async function waitForReader () {
+  for (let unread; (unread = Atomics.load(cells, UNREAD)) > MAX_UNREAD_BYTES;) await Atomics.waitAsync(cells, UNREAD, unread).value
 }
 
 /** @type {Record<string, (...args: any[]) => unknown>} */
@@ -51,7 +59,7 @@ const operations = {
     const peer = peers[id] = new Addon(topic, options, seed, (heads, bodies) => {
       const unread = Atomics.add(cells, UNREAD, costOf(heads, bodies))
       events.postMessage([id, heads, bodies, peer.isOver], bodies.map(body => /** @type {ArrayBuffer} */ (body.buffer)))
-      if (unread > MAX_UNREAD) return roomForEvents()
+      if (unread > MAX_UNREAD_BYTES) return waitForReader()
     }, hasGate)
   },
   call: (id, number, call, body) => peers[id].call(number, call, body),
@@ -59,8 +67,8 @@ const operations = {
   nicknameOf: address => Peer.nicknameOf(address),
   newKey: () => Peer.newKey(),
   startExit (id) {
-    exits[id] = Promise.race([peers[id].finishSends(), sleep(FINISH, false)]).then(async isFlushed => {
-      await Promise.race([peers[id].sayGoodbye(), sleep(GOODBYE)])
+    exits[id] = Promise.race([peers[id].finishSends(), sleep(EXIT_FLUSH_TIMEOUT_MS, false)]).then(async isFlushed => {
+      await Promise.race([peers[id].sayGoodbye(), sleep(EXIT_GOODBYE_TIMEOUT_MS)])
       return isFlushed
     })
   },

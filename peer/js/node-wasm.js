@@ -3,16 +3,19 @@
 // during `process.exit()`, when the program's event loop no longer runs.
 import { MessageChannel, Worker, receiveMessageOnPort } from 'node:worker_threads'
 import { failure } from './errors.js'
-import { CELLS, HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-thread-channel.js'
+import { CELL_COUNT, HAS_ENDED, REPLIES, REQUESTS, UNREAD, costOf, post, receive } from './node-thread-channel.js'
 
-/** Seconds after which a thread that does not reply counts as dead. They are counted one by one, so a suspended laptop uses up only one. */
-const PATIENCE = 60
+/**
+ * A worker that does not reply within this time counts as dead. The seconds are counted one by one, so suspending a laptop uses up only one
+ * of them.
+ */
+const REPLY_TIMEOUT_SECONDS = 60
 
 /** @type {Map<number, import('./wasm-addon.js').BatchListener>} */
 const listeners = new Map()
 let lastId = 0
 
-const cells = new Int32Array(new SharedArrayBuffer(4 * CELLS))
+const cells = new Int32Array(new SharedArrayBuffer(4 * CELL_COUNT))
 const [calls, events] = [new MessageChannel(), new MessageChannel()]
 
 new Worker(require.resolve('./node-thread.cjs'), {
@@ -37,9 +40,9 @@ function deliver ([id, heads, bodies, isLast]) {
  * @param {[name: string, ...args: unknown[]]} request
  * @param {ArrayBuffer[]} [moved]
  */
-function ask (request, moved) {
+function callWorker (request, moved) {
   post(calls.port1, cells, REQUESTS, request, moved)
-  for (let waited = 0; waited < PATIENCE && !Atomics.load(cells, HAS_ENDED); waited++) {
+  for (let waited = 0; waited < REPLY_TIMEOUT_SECONDS && !Atomics.load(cells, HAS_ENDED); waited++) {
     const reply = receive(calls.port1, cells, REPLIES, 1000)
     if (reply?.error) throw failure(reply.error.code ?? 'unsupported', reply.error.message)
     if (reply) return reply.result
@@ -63,33 +66,33 @@ export class Peer {
    * @param {boolean} hasGate
    */
   constructor (topic, options, seed, listener, hasGate) {
-    ask(['join', this.#id, topic, options, seed, hasGate])
+    callWorker(['join', this.#id, topic, options, seed, hasGate])
     listeners.set(this.#id, listener)
     unused.register(this, this.#id)
   }
 
   /** @param {number} number @param {string} call @param {string | Uint8Array} [body] */
   call (number, call, body) {
-    if (typeof body !== 'object') return ask(['call', this.#id, number, call, body])
+    if (typeof body !== 'object') return callWorker(['call', this.#id, number, call, body])
     // Posting a view would copy all of its buffer.
     const copy = new Uint8Array(body)
-    return ask(['call', this.#id, number, call, copy], [copy.buffer])
+    return callWorker(['call', this.#id, number, call, copy], [copy.buffer])
   }
 
   /** @param {string} address @param {boolean} isAllowed */
-  allowed (address, isAllowed) { ask(['allowed', this.#id, address, isAllowed]) }
+  allowed (address, isAllowed) { callWorker(['allowed', this.#id, address, isAllowed]) }
 
   /** @param {string} address */
-  static nicknameOf (address) { return ask(['nicknameOf', address]) }
+  static nicknameOf (address) { return callWorker(['nicknameOf', address]) }
 
-  static newKey () { return ask(['newKey']) }
+  static newKey () { return callWorker(['newKey']) }
 
   startExit () {
-    if (!Atomics.load(cells, HAS_ENDED)) ask(['startExit', this.#id])
+    if (!Atomics.load(cells, HAS_ENDED)) callWorker(['startExit', this.#id])
   }
 
   finishExit () {
-    const isFlushed = !Atomics.load(cells, HAS_ENDED) && ask(['finishExit', this.#id])
+    const isFlushed = !Atomics.load(cells, HAS_ENDED) && callWorker(['finishExit', this.#id])
     for (let batch; (batch = receiveMessageOnPort(events.port1));) deliver(batch.message)
     return { isFlushed, heads: '[]' }
   }

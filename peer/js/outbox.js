@@ -1,5 +1,7 @@
-// The messages that `send` has accepted, until their promises settle. Broadcasts go to the mesh in the order of the calls, and so
-// do the messages for one address, also behind a Blob that is still being read. Each channel has such orders of its own.
+// Tracks outgoing messages from the call of `send` until their promises settle. It limits their memory, and keeps them in order.
+//
+// Messages are ordered within a lane. Plain messages and each channel have one lane for broadcasts, and one for each receiver. A Blob has
+// to be read asynchronously, so later messages of its lane wait for it before they are passed to the mesh.
 import { readBlob } from './checks.js'
 import { failure } from './errors.js'
 import { warnOnce } from './warnings.js'
@@ -7,26 +9,32 @@ import { warnOnce } from './warnings.js'
 /** @typedef {string | Uint8Array} Content */
 /** @typedef {import('./batch.js').Peer} Peer */
 /**
- * @typedef {object} Way
+ * Describes how to send one kind of message, which is either a plain message or a value of a channel.
+ * @typedef {object} Sender
  * @property {string} lane messages with the same lane and receiver keep their order
- * @property {(peer: Peer, data: Content, to?: string) => Promise<unknown>} start hands one to the mesh
+ * @property {(peer: Peer, data: Content, to?: string) => Promise<unknown>} start passes one message to the mesh
  */
 
-/** Largest message in bytes. */
-const MOST = 2 ** 24
+const MAX_MESSAGE_BYTES = 2 ** 24
 
-/** Most bytes that a peer sends at once. A message counts once for each copy. Short ones are always accepted. */
-const UNDER_WAY = 8 * MOST
-const SHORT = 2 ** 16
+/** The limit for all messages in flight. A message counts once for each copy. Above the limit, `send` rejects with `busy`. */
+const MAX_IN_FLIGHT_BYTES = 8 * MAX_MESSAGE_BYTES
 
-/** Neighbours fetch a longer broadcast after its promise has resolved. Text counts three bytes for each unit of UTF-16. */
-const IN_ONE_PIECE = 2 ** 14
+/** A message whose copies add up to at most this size is accepted even above that limit. */
+const ALWAYS_ACCEPTED_BYTES = 2 ** 16
 
 /**
- * Receivers of one message that are sent to at once. A peer keeps a copy for each, in memory that never gets smaller.
+ * A larger broadcast is not finished when its promise resolves, because neighbours fetch it afterwards. Text is counted as three bytes for
+ * each UTF-16 code unit, which is the most that it can take in UTF-8.
+ */
+const MAX_INLINE_BROADCAST_BYTES = 2 ** 14
+
+/**
+ * Returns the number of receivers to which a message of this size is sent concurrently. The peer holds a copy for each receiver, in memory
+ * that never shrinks again.
  * @param {number} size
  */
-const atOnce = size => Math.max(1, Math.min(128, Math.floor(4 * MOST / (size || 1))))
+const maxConcurrentReceivers = size => Math.max(1, Math.min(128, Math.floor(4 * MAX_MESSAGE_BYTES / (size || 1))))
 
 /** @param {Content | Blob} data @returns {data is Content} */
 const isContent = data => typeof data === 'string' || ArrayBuffer.isView(data)
@@ -38,66 +46,67 @@ const sizeOf = data => isContent(data) ? data.length : data.size
 const read = data => isContent(data) ? data : readBlob(data).then(buffer => new Uint8Array(buffer))
 
 /**
- * The caller may change its bytes before they are sent.
+ * Copies bytes that have to wait, because the caller may change them before they are sent. Other data is returned as it is.
  * @template {Content | Promise<Content>} T
  * @param {T} data
  */
-const kept = data => ArrayBuffer.isView(data) ? data.slice() : data
+const copyIfBytes = data => ArrayBuffer.isView(data) ? data.slice() : data
 
 export class Outbox {
   #peer
   #bytes = 0
   /** @type {Set<Promise<unknown>>} */
   #sends = new Set()
-  /** Settles when the last message of a lane is with the mesh. @type {Map<string, Promise<unknown>>} */
+  /** For each lane, a promise that settles when its last message has been passed to the mesh. @type {Map<string, Promise<unknown>>} */
   #lanes = new Map()
-  /** Messages that are not with the mesh yet. */
+  /** The number of messages that have not been passed to the mesh yet. */
   waiting = 0
-  /** Large broadcasts that no neighbour has in whole yet. */
+  /** The number of large broadcasts that no neighbour has completely received yet. */
   uploads = 0
 
-  /** @param {() => Peer} peer a page that comes back has a new one */
+  /** @param {() => Peer} peer returns the current peer, which changes when a tab returns from the back-forward cache */
   constructor (peer) {
     this.#peer = peer
   }
 
-  /** Messages whose promises have not settled. */
+  /** The number of messages whose promises have not settled. */
   get size () { return this.#sends.size }
 
   /** Resolves when the promises of all messages so far have settled. */
   settled () { return Promise.allSettled(this.#sends) }
 
-  /** @param {Way} way @param {Content | Blob} data */
-  broadcast (way, data) {
-    const sent = this.#accept(sizeOf(data), 1, () => this.#inTurn(way, undefined, read(data)))
-    if (sizeOf(data) * (typeof data === 'string' ? 3 : 1) <= IN_ONE_PIECE) return sent
+  /** @param {Sender} sender @param {Content | Blob} data */
+  broadcast (sender, data) {
+    const sent = this.#accept(sizeOf(data), 1, () => this.#sendInOrder(sender, undefined, read(data)))
+    if (sizeOf(data) * (typeof data === 'string' ? 3 : 1) <= MAX_INLINE_BROADCAST_BYTES) return sent
     return sent.then(id => {
-      this.#upload()
+      this.#trackUpload()
       return id
     })
   }
 
-  /** @param {Way} way @param {string} address @param {Content | Blob} data */
-  direct (way, address, data) {
-    return this.#accept(sizeOf(data), 1, () => this.#inTurn(way, address, read(data)))
+  /** @param {Sender} sender @param {string} address @param {Content | Blob} data */
+  direct (sender, address, data) {
+    return this.#accept(sizeOf(data), 1, () => this.#sendInOrder(sender, address, read(data)))
   }
 
-  /** @param {Way} way @param {string[]} addresses @param {Content | Blob} data */
-  directToAll (way, addresses, data) {
-    const most = atOnce(sizeOf(data))
-    return this.#accept(sizeOf(data), Math.min(addresses.length, most), () => {
-      const content = addresses.length > most ? kept(read(data)) : read(data)
+  /** @param {Sender} sender @param {string[]} addresses @param {Content | Blob} data */
+  directToAll (sender, addresses, data) {
+    const concurrency = maxConcurrentReceivers(sizeOf(data))
+    return this.#accept(sizeOf(data), Math.min(addresses.length, concurrency), () => {
+      const content = addresses.length > concurrency ? copyIfBytes(read(data)) : read(data)
       /** @type {Promise<unknown>[]} */
       const receipts = []
       for (const [at, address] of addresses.entries()) {
-        receipts.push(this.#inTurn(way, address, at < most ? content : receipts[at - most].then(() => content)))
+        receipts.push(this.#sendInOrder(sender, address, at < concurrency ? content : receipts[at - concurrency].then(() => content)))
       }
       return Promise.all(receipts)
     })
   }
 
   /**
-   * Many large messages in a row would use up the memory before the first one is sent.
+   * Checks the size limits, starts a message, and counts its bytes until it settles. Without the limit, many large messages in a row would
+   * exhaust the memory before the first one is sent.
    * @template T
    * @param {number} size
    * @param {number} copies
@@ -105,8 +114,10 @@ export class Outbox {
    */
   async #accept (size, copies, start) {
     const bytes = size * copies
-    if (size > MOST) throw failure('too_long', 'message is larger than 16 MiB')
-    if (bytes > SHORT && this.#bytes + bytes > UNDER_WAY) throw failure('busy', 'too many messages are waiting to be sent')
+    if (size > MAX_MESSAGE_BYTES) throw failure('too_long', 'message is larger than 16 MiB')
+    if (bytes > ALWAYS_ACCEPTED_BYTES && this.#bytes + bytes > MAX_IN_FLIGHT_BYTES) {
+      throw failure('busy', 'too many messages are waiting to be sent')
+    }
     const sent = start()
     this.#bytes += bytes
     this.#sends.add(sent)
@@ -119,20 +130,20 @@ export class Outbox {
   }
 
   /**
-   * Starts at once, unless this message or an earlier one of its lane is not ready.
-   * @param {Way} way
+   * Passes a message to the mesh at once, unless it or an earlier message of its lane is not ready yet.
+   * @param {Sender} sender
    * @param {string | undefined} to
    * @param {Content | Promise<Content>} data
    * @returns {Promise<unknown>}
    */
-  #inTurn (way, to, data) {
-    const lane = `${to} ${way.lane}`
-    const start = (/** @type {Content} */ data) => way.start(this.#peer(), data, to)
+  #sendInOrder (sender, to, data) {
+    const lane = `${to} ${sender.lane}`
+    const start = (/** @type {Content} */ data) => sender.start(this.#peer(), data, to)
     const before = this.#lanes.get(lane)
     if (!before && (typeof data === 'string' || ArrayBuffer.isView(data))) return start(data)
     this.waiting++
-    // In an array, because the next message does not wait for the result.
-    const started = Promise.all([kept(data), before]).then(([data]) => [start(data)])
+    // The result is wrapped in an array, so that the next message waits only until this one has started, and not for its receipt.
+    const started = Promise.all([copyIfBytes(data), before]).then(([data]) => [start(data)])
     const turn = Promise.allSettled([before, started]).then(() => {
       this.waiting--
       if (this.#lanes.get(lane) === turn) this.#lanes.delete(lane)
@@ -141,8 +152,8 @@ export class Outbox {
     return started.then(([sent]) => sent)
   }
 
-  /** Follows a large broadcast to its end. That also keeps a Node process running. */
-  #upload () {
+  /** Waits until a neighbour has a large broadcast, and warns if that fails. The pending call also keeps a Node process running. */
+  #trackUpload () {
     this.uploads++
     this.#peer().call('flushSilently')
       .catch((/** @type {Error} */ error) => warnOnce(`a large broadcast may be lost: ${error.message}`))

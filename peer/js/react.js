@@ -1,5 +1,5 @@
-// Hooks for React. A peer is made in an effect once the WebAssembly is there. Until then, and on a server,
-// components see `null`, which every hook takes.
+// Hooks for React. `usePeer` creates its peer in an effect, once the WebAssembly has loaded. Until then, and on a server, it returns
+// `null`, which all other hooks accept.
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
 
 /** @typedef {import('easypeers').Easypeers} Easypeers */
@@ -8,18 +8,18 @@ import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore
 /** @typedef {Easypeers | null | undefined} MaybePeer */
 
 /** @type {import('easypeers').Member[]} */
-const NOBODY = []
+const NO_MEMBERS = []
 /** @type {import('easypeers/react').Persistence} */
 const UNLOADED = { loaded: false, saved: false, error: null }
 /** @type {Record<string, unknown>} */
 const NO_VALUES = {}
 /** @type {import('easypeers').Status} */
-const STARTING = { state: 'connecting', code: 'connecting', reason: 'there is no peer yet', links: 0, trackers: 0 }
+const STATUS_WITHOUT_PEER = { state: 'connecting', code: 'connecting', reason: 'there is no peer yet', links: 0, trackers: 0 }
 const ignore = () => {}
 
-/** Milliseconds before a failed login is repeated. The delay doubles from the first value to the second. */
-const FIRST_LOGIN_DELAY = 1000
-const MAX_LOGIN_DELAY = 15_000
+/** The delay before a failed login is repeated. It doubles from the first value up to the second. */
+const FIRST_LOGIN_RETRY_MS = 1000
+const MAX_LOGIN_RETRY_MS = 15_000
 
 // ---------------------------------------------------------------- the package, which is imported without holding up the first paint
 
@@ -33,16 +33,17 @@ let retry = ignore
 const waitingForPackage = new Set()
 
 /**
- * The failure goes to the components, unless a listener of the application takes it, before or after this one.
+ * Passes a failed download to the waiting components, unless a listener of the application calls `preventDefault`, before or after this
+ * listener.
  * @param {import('easypeers').LoadErrorEvent & Event} event
  */
 function onLoadError (event) {
-  let isTaken = event.defaultPrevented
+  let isHandled = event.defaultPrevented
   event.preventDefault()
-  event.preventDefault = () => { isTaken = true }
+  event.preventDefault = () => { isHandled = true }
   retry = event.retry
   queueMicrotask(() => {
-    if (isTaken) return
+    if (isHandled) return
     for (const fail of waitingForPackage) fail(event.error)
     waitingForPackage.clear()
   })
@@ -57,7 +58,7 @@ async function importPackage () {
   Peer = module.default
 }
 
-/** Each call after a failure tries again. @returns {Promise<void>} */
+/** Imports the package. After a failure, each call tries again. @returns {Promise<void>} */
 function load () {
   globalThis.addEventListener?.('easypeers:loaderror', onLoadError)
   retry()
@@ -79,13 +80,14 @@ if (typeof RTCPeerConnection === 'function') load().catch(ignore)
 
 // ---------------------------------------------------------------- the peer
 
-// Calls that wait for a peer cannot know its topic. So each topic that is given up before it had a peer advances this clock, first in
-// the render and then in its effect, and a peer takes no calls from before its own topic.
+// A call that waits for a peer does not know the topic that it was meant for, and must not reach the peer of a later topic. So this logical
+// clock advances whenever a topic is abandoned before it had a peer, first in the render and then in its effect. A peer drops the waiting
+// calls that are older than its own topic.
 const clock = { rendered: 0, committed: 0 }
-/** @type {WeakMap<Easypeers, number>} */
-const firstMoments = new WeakMap()
+/** For each peer, the value of the clock when its topic was requested. @type {WeakMap<Easypeers, number>} */
+const topicRequestedAt = new WeakMap()
 
-/** What an effect or a callback sees of the last render. @template T @param {T} value */
+/** Returns a ref through which effects and callbacks see the value of the latest render. @template T @param {T} value */
 function useLatest (value) {
   const latest = useRef(value)
   useEffect(() => { latest.current = value })
@@ -101,7 +103,7 @@ function useLatest (value) {
  * @param {{ current: Options }} latest
  */
 async function logIn (attempt, held, latest) {
-  for (let delay = FIRST_LOGIN_DELAY; !held.isClosed; delay = Math.min(2 * delay, MAX_LOGIN_DELAY)) {
+  for (let delay = FIRST_LOGIN_RETRY_MS; !held.isClosed; delay = Math.min(2 * delay, MAX_LOGIN_RETRY_MS)) {
     try {
       return await attempt()
     } catch (/** @type {any} */ error) {
@@ -151,7 +153,7 @@ export function usePeer (topic, options = {}) {
       const take = (/** @type {Easypeers | undefined} */ peer) => {
         if (!peer || started.isClosed) return peer?.close()
         started.peer = peer
-        firstMoments.set(peer, since)
+        topicRequestedAt.set(peer, since)
         if (held.current === started) setMade(started)
       }
       const given = withLatestFunctions(options, latest)
@@ -163,7 +165,7 @@ export function usePeer (topic, options = {}) {
     const mine = held.current
     clearTimeout(mine.timer)
     if (mine.peer) setMade(mine)
-    // StrictMode and hot reload run the effect again at once. The peer outlasts that, so the others see no leave.
+    // StrictMode and hot reload run the effect again at once. The timer lets the peer survive that, so other members do not see it leave.
     return () => {
       mine.timer = setTimeout(() => {
         if (held.current === mine) held.current = null
@@ -189,7 +191,7 @@ export function usePeer (topic, options = {}) {
 }
 
 /**
- * Functions are new in each render, so the peer gets some that call the latest ones.
+ * Replaces the callbacks in the options with wrappers that call the latest ones, because each render creates new functions.
  * @param {Options} options
  * @param {{ current: Options }} latest
  * @returns {Options}
@@ -209,7 +211,7 @@ function withLatestFunctions ({ onLoginError, ...options }, latest) {
 }
 
 /**
- * A value that is read again only after an event, and keeps its identity while its JSON is the same.
+ * Subscribes to an external value. The value is read again only after an event, and keeps its identity while its JSON is the same.
  * @template T
  * @param {() => { read: () => T, listen: (changed: () => void) => () => void } | undefined} open
  * @param {T} empty the value without a peer, and on a server
@@ -221,7 +223,7 @@ function useValue (open, empty, dependencies) {
     let [value, isStale] = [empty, true]
     return {
       subscribe (/** @type {() => void} */ notify) {
-        // It may have changed since the render.
+        // The value may have changed since the render.
         isStale = true
         const stop = source?.listen(() => {
           isStale = true
@@ -250,7 +252,7 @@ const listenTo = (peer, events) => (/** @type {() => void} */ changed) => {
 /** @param {MaybePeer} peer */
 export function useMembers (peer) {
   const open = () => peer ? { read: () => peer.members(), listen: listenTo(peer, ['join', 'update', 'leave', 'lagged']) } : undefined
-  return useValue(open, NOBODY, [peer])
+  return useValue(open, NO_MEMBERS, [peer])
 }
 
 /** @param {MaybePeer} peer */
@@ -260,7 +262,7 @@ export function useHost (peer) {
 
 /** @param {MaybePeer} peer */
 export function useStatus (peer) {
-  return useValue(() => peer ? { read: () => peer.status(), listen: listenTo(peer, ['state', 'lagged']) } : undefined, STARTING, [peer])
+  return useValue(() => peer ? { read: () => peer.status(), listen: listenTo(peer, ['state', 'lagged']) } : undefined, STATUS_WITHOUT_PEER, [peer])
 }
 
 // ---------------------------------------------------------------- writing
@@ -268,10 +270,10 @@ export function useStatus (peer) {
 /** @typedef {{ work: (peer: Easypeers, isUnmounted: boolean) => void, drop: () => void, moment: number }} Call */
 
 /**
- * A function that runs work with the peer: at once, or as soon as there is one.
+ * Returns a function that runs work with the peer, either at once or as soon as there is a peer.
  *
- * It changes only when a topic is given up. In that commit, cleanups have the old function and reach the old peer, and effects
- * have the new one and wait for the next peer. Later, both reach the peer of the time.
+ * The function changes only when a topic is abandoned. In that commit, cleanups have the old function and reach the old peer, while effects
+ * have the new function and wait for the next peer. Afterwards, both functions reach whichever peer is current.
  * @param {MaybePeer} peer
  */
 function useWithPeer (peer) {
@@ -283,7 +285,7 @@ function useWithPeer (peer) {
   useEffect(() => {
     Object.assign(now, { peer, turn, isUnmounted: false })
     for (const call of peer ? now.waiting.splice(0) : []) {
-      if (peer && call.moment >= (firstMoments.get(peer) ?? 0)) call.work(peer, false)
+      if (peer && call.moment >= (topicRequestedAt.get(peer) ?? 0)) call.work(peer, false)
       else call.drop()
     }
     return () => { now.isUnmounted = true }
@@ -311,13 +313,13 @@ export function useChannel (peer, name, onMessage) {
     return () => { channel.off('message', listener) }
   }, [peer, name, listens])
   return useCallback((/** @type {unknown} */ value, /** @type {import('easypeers').ChannelSendOptions | undefined} */ options) => {
-    // What is sent to a topic that was left may fail. Only a caller that awaits it wants to know.
-    const excuse = () => queueMicrotask(() => sent.catch(ignore))
+    // A send to a topic that has been left may fail. Only a caller that awaits it should see that, so it is no unhandled rejection.
+    const ignoreRejection = () => queueMicrotask(() => sent.catch(ignore))
     const sent = new Promise((resolve, reject) => withPeer((peer, isUnmounted) => {
-      if (isUnmounted) excuse()
+      if (isUnmounted) ignoreRejection()
       resolve(peer.channel(name).send(value, options))
     }, () => {
-      excuse()
+      ignoreRejection()
       reject(Object.assign(new Error('the topic was left before it had a peer'), { code: 'closed' }))
     }))
     return sent
@@ -327,13 +329,16 @@ export function useChannel (peer, name, onMessage) {
 /** @typedef {(now: any) => unknown} Update */
 /**
  * @typedef {object} Deferred
- * @property {Map<string, Update[]>} updates those that wait until their state is current, by key
+ * @property {Map<string, Update[]>} updates the updates that wait until the state is current, by map key
  * @property {Set<() => void>} listeners the hooks that show these updates
- * @property {boolean} isSettled no update waits
+ * @property {boolean} isSettled whether no update is waiting
  * @property {() => boolean} hasLoaded whether the state has been ready before, so that its values are worth showing
  */
 
-/** All hooks share them, which keeps their order. @type {WeakMap<State, Deferred>} */
+/**
+ * The deferred updates of each state. All hooks share them, so that the updates run in the order of their calls.
+ * @type {WeakMap<State, Deferred>}
+ */
 const deferred = new WeakMap()
 
 /** See documents.js, which is bundled with the peer. @param {any} peer @returns {import('./documents.js').Documents} */
@@ -342,7 +347,10 @@ const documentsOf = peer => peer[Symbol.for('easypeers documents')]()
 /** @param {any} state @returns {import('./health.js').Health} */
 const healthOf = state => state[Symbol.for('easypeers health')]
 
-/** A state is also `current` when its store has refused to be read, but then it only looks empty. @param {State} state */
+/**
+ * Whether updates can run. A state is also `current` when its store has refused to be read, but it then only looks empty.
+ * @param {State} state
+ */
 const isReady = state => state.current && healthOf(state).isLoaded()
 
 /** @param {Easypeers} peer @param {State} state */
@@ -378,7 +386,8 @@ function deferredOf (peer, state) {
 }
 
 /**
- * Makes an update run again only for another value. So what it has shown while it waited, such as a random id, is also what it writes.
+ * Caches the result of an update until its input changes. What the hook showed while the update waited, such as a random id, is then also
+ * what is written.
  * @param {Update} update
  * @returns {Update}
  */
@@ -438,7 +447,7 @@ function listenToValues (peer, state, listener) {
 }
 
 /**
- * An update that is made from an old value would be lost, so it waits until the state has what the room and the store have.
+ * Runs an update, or defers it until the state has the data of the room and the store. An update of an outdated value would be lost.
  * @param {Easypeers} peer
  * @param {State} state
  * @param {boolean} isKept
@@ -457,7 +466,7 @@ function updateWhenReady (peer, state, isKept, key, next) {
 }
 
 /**
- * Opens a state. Its three functions wait for a peer if there is none yet.
+ * Opens a state. The functions `set`, `delete` and `update` wait for a peer if there is none yet.
  * @param {MaybePeer} peer
  * @param {string} name
  * @param {boolean | string | undefined} keep
@@ -541,7 +550,7 @@ export function useSharedState (peer, key, initial, options = {}) {
 }
 
 /**
- * The new values, in which all that is unchanged keeps its identity, so that `memo` can skip its components.
+ * Returns the new values, but keeps the old object for each unchanged value, so that `memo` can skip its components.
  * @param {Record<string, unknown>} old
  * @param {Record<string, unknown>} now
  */
@@ -561,7 +570,7 @@ function reuse (old, now) {
 export function useSharedMap (peer, name = 'default', { keep } = {}) {
   const { state, writers, progress } = useOpenState(peer, name, keep)
 
-  // React looks at a store after each change. Counting them lets us copy the state only once for each render.
+  // React reads an external store after each change. Counting the changes lets us copy the state only once for each render.
   const changes = useValue(() => {
     let count = 0
     if (!peer || !state) return undefined
@@ -572,7 +581,7 @@ export function useSharedMap (peer, name = 'default', { keep } = {}) {
           count++
           changed()
         }
-        // It may have changed since the render.
+        // The state may have changed since the render.
         count++
         return listenToValues(peer, state, listener)
       }

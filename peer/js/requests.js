@@ -1,4 +1,4 @@
-// Requests to one member or to the host, and the handlers of this peer.
+// Sends requests to one member or to the host, and runs this peer's request handlers.
 import { abortable, throwIfAborted } from './abort.js'
 import { callable, hex, object, readBlob, text, warnOfUnknown, whole } from './checks.js'
 import { failure } from './errors.js'
@@ -7,11 +7,12 @@ import { decode, encode, jsonOf } from './values.js'
 /** @typedef {import('./batch.js').Peer} Peer */
 /** @typedef {(value: unknown, context: { from: string, canWrite: boolean, signal: AbortSignal }) => unknown} Handler */
 
-const MOST = 2 ** 24
-const LONGEST = 3_600_000
+const MAX_VALUE_BYTES = 2 ** 24
+const MAX_TIMEOUT_MS = 3_600_000
 
 /**
- * No value travels as `null`. The result is a promise only for a Blob, so other requests keep the order of their calls.
+ * Encodes a value and passes it to `send`. A missing value is sent as `null`. Only a Blob is read asynchronously, so other requests keep
+ * the order of their calls.
  * @template T
  * @param {unknown} value
  * @param {(format: import('./values.js').Format, data: string | Uint8Array) => T} send
@@ -19,12 +20,12 @@ const LONGEST = 3_600_000
 function withValue (value, send) {
   const { format, data } = encode(value ?? null)
   const isRead = typeof data === 'string' || ArrayBuffer.isView(data)
-  if ((isRead ? data.length : data.size) > MOST) throw failure('too_long', 'the value is larger than 16 MiB')
+  if ((isRead ? data.length : data.size) > MAX_VALUE_BYTES) throw failure('too_long', 'the value is larger than 16 MiB')
   return isRead ? send(format, data) : readBlob(data).then(buffer => send(format, new Uint8Array(buffer)))
 }
 
 /**
- * The `code` and `data` of what a handler threw, as JSON. Each is left out if JSON cannot carry it.
+ * Returns the `code` and `data` of a handler's error as JSON. Each is left out if JSON cannot represent it.
  * @param {any} error
  */
 function causeOf (error) {
@@ -50,13 +51,13 @@ export class Requests {
     this.#peer = peer
   }
 
-  /** A page that comes back has a new peer. */
+  /** Registers the handlers with a new peer, as when a tab has returned from the back-forward cache. */
   restart () {
     this.stop()
     for (const name of this.#handlers.keys()) this.#peer().call('handle', name)
   }
 
-  /** The peer has left, so no answer would be sent. */
+  /** Aborts the running handlers. The peer has left, so their answers would not be sent. */
   stop () {
     for (const id of this.#running.keys()) this.cancel(id)
   }
@@ -76,7 +77,7 @@ export class Requests {
   /** @param {string} address @param {string} name @param {unknown} value @param {{ timeout?: number, signal?: AbortSignal }} options */
   async request (address, name, value, options = {}) {
     warnOfUnknown(object('options', options), ['timeout', 'signal'])
-    const timeout = options.timeout === undefined ? undefined : whole('timeout', options.timeout, 1, LONGEST)
+    const timeout = options.timeout === undefined ? undefined : whole('timeout', options.timeout, 1, MAX_TIMEOUT_MS)
     const head = { to: address === 'host' ? address : hex('address', address), name: text('the name of a handler', name), timeout }
     const peer = this.#peer()
     /** @param {number} id */

@@ -27,24 +27,24 @@ export const infohashOf = async topic => toHex(await webCrypto().subtle.digest('
 
 // ---------------------------------------------------------------- the issuer's keys
 
-/** The DER of each kind of Ed25519 key, in hex. Version 2 of PKCS#8 has more fields after the seed. */
-const DER = {
+/** Matches the encoding of each kind of Ed25519 key, in hex. Version 2 of PKCS#8 has more fields after the seed. */
+const DER_PATTERNS = {
   PRIVATE: /^30(?:81)?..02010[01]300506032b657004220420(.{64})/,
   PUBLIC: /^302a300506032b6570032100(.{64})$/
 }
-const BEFORE_SEED = '302e020100300506032b657004220420'
+const PKCS8_PREFIX = '302e020100300506032b657004220420'
 
 /**
  * Returns the raw keys of one kind that a PEM text has, in hex. There is at least one.
  * @param {string} name the option, for errors
  * @param {unknown} pem
- * @param {keyof typeof DER} kind
+ * @param {keyof typeof DER_PATTERNS} kind
  */
 export function readPem (name, pem, kind) {
-  const cure = `Pass the contents of the ${kind}_FILE that "tracker keygen PRIVATE_FILE PUBLIC_FILE" writes.`
-  const refusal = (/** @type {string} */ fault) => failure('bad_key', `${name} ${fault}. ${cure}`)
+  const advice = `Pass the contents of the ${kind}_FILE that "tracker keygen PRIVATE_FILE PUBLIC_FILE" writes.`
+  const refusal = (/** @type {string} */ fault) => failure('bad_key', `${name} ${fault}. ${advice}`)
   const given = kindOf(pem) === 'Uint8Array' ? toLatin1(/** @type {Uint8Array} */ (pem)) : pem
-  if (typeof given !== 'string') throw invalid(`${name} must be PEM text or its bytes, not a value of type ${kindOf(pem)}. ${cure}`)
+  if (typeof given !== 'string') throw invalid(`${name} must be PEM text or its bytes, not a value of type ${kindOf(pem)}. ${advice}`)
 
   // PowerShell writes UTF-16, and environment variables often spell a line break as "\n".
   const text = given.replaceAll('\0', '').replace(/\\+[nr]/g, '\n').replace(/[^ -~\r\n]/g, ' ').replace(/^ *#.*/gm, '')
@@ -55,7 +55,7 @@ export function readPem (name, pem, kind) {
   if (fitting.length === 0) throw refusal(`begins with "BEGIN ${blocks[0][1]}" instead of "BEGIN ${kind} KEY"`)
   return fitting.map(([, , body]) => {
     const digits = body.replace(/[\s=]/g, '')
-    const found = /^[a-z\d+/]*$/i.test(digits) && digits.length % 4 !== 1 && DER[kind].exec(base64ToHex(digits))
+    const found = /^[a-z\d+/]*$/i.test(digits) && digits.length % 4 !== 1 && DER_PATTERNS[kind].exec(base64ToHex(digits))
     if (!found) throw refusal('is not an Ed25519 key, or is damaged')
     return found[1]
   })
@@ -64,7 +64,7 @@ export function readPem (name, pem, kind) {
 /** @param {string} seed in hex, as is the public key that this returns */
 export async function keyPair (seed) {
   const { subtle } = webCrypto()
-  const privateKey = await subtle.importKey('pkcs8', fromHex(BEFORE_SEED + seed), 'Ed25519', true, ['sign'])
+  const privateKey = await subtle.importKey('pkcs8', fromHex(PKCS8_PREFIX + seed), 'Ed25519', true, ['sign'])
   const { x = '' } = await subtle.exportKey('jwk', privateKey)
   return { privateKey, publicKey: base64ToHex(x) }
 }
@@ -77,7 +77,7 @@ export async function signJwt (privateKey, claims) {
 
 // ---------------------------------------------------------------- a room's keys
 
-const [EDIT, VIEW] = ['edit1-', 'view1-']
+const [EDIT_PREFIX, VIEW_PREFIX] = ['edit1-', 'view1-']
 
 /** @param {string} salt @param {string} secret in hex, as is the result @param {string} label @param {number} length in bytes */
 async function hkdf (salt, secret, label, length) {
@@ -89,7 +89,7 @@ async function hkdf (salt, secret, label, length) {
 /** @param {string} prefix @param {string} digits */
 const keyText = async (prefix, digits) => prefix + digits + await hkdf(prefix, digits, 'check of a key', 4)
 
-export const newEditKey = () => keyText(EDIT, toHex(webCrypto().getRandomValues(new Uint8Array(32))))
+export const newEditKey = () => keyText(EDIT_PREFIX, toHex(webCrypto().getRandomValues(new Uint8Array(32))))
 
 /**
  * Returns the edit key for a writer, and the view key for anybody else.
@@ -98,13 +98,13 @@ export const newEditKey = () => keyText(EDIT, toHex(webCrypto().getRandomValues(
  */
 export async function keyFor (given, canWrite) {
   const key = given.trim().toLowerCase()
-  const [prefix, digits] = [key.slice(0, EDIT.length), key.slice(EDIT.length, -8)]
+  const [prefix, digits] = [key.slice(0, EDIT_PREFIX.length), key.slice(EDIT_PREFIX.length, -8)]
   if (!/^(edit1-[\da-f]{72}|view1-[\da-f]{104})$/.test(key) || key !== await keyText(prefix, digits)) {
-    const fault = [EDIT, VIEW].includes(prefix) ? 'is cut short or changed' : `must start with "${EDIT}" or "${VIEW}"`
+    const fault = [EDIT_PREFIX, VIEW_PREFIX].includes(prefix) ? 'is cut short or changed' : `must start with "${EDIT_PREFIX}" or "${VIEW_PREFIX}"`
     throw failure('bad_key', `key ${fault}. Pass the room's whole key, as Issuer.newKey() has returned it.`)
   }
-  if (canWrite && prefix === VIEW) throw failure('bad_key', "key is a view key, but canWrite is true. Pass the room's edit key.")
-  if (canWrite || prefix === VIEW) return key
+  if (canWrite && prefix === VIEW_PREFIX) throw failure('bad_key', "key is a view key, but canWrite is true. Pass the room's edit key.")
+  if (canWrite || prefix === VIEW_PREFIX) return key
   const { publicKey } = await keyPair(await hkdf('', digits, 'edit key ed25519', 32))
-  return keyText(VIEW, publicKey + await hkdf('', digits, 'edit key secret', 16))
+  return keyText(VIEW_PREFIX, publicKey + await hkdf('', digits, 'edit key secret', 16))
 }

@@ -7,20 +7,20 @@ import { InFlightLimit } from './server-limit.js'
 import { distance } from './warnings.js'
 
 // Peers refuse a pass that is above one of these three limits.
-const MAX_TTL = 3600
+const MAX_TTL_SECONDS = 3600
 const MAX_USER_BYTES = 512
 const MAX_PUBLIC_KEYS = 8
 
-/** Milliseconds that the tracker has to accept a removal. */
-const TIMEOUT = 10_000
-/** The tracker refuses a removal whose time is more milliseconds off than this. */
-const MAX_SKEW = 60_000
-const REFUSALS = ['bad_removal', 'too_many_removals', 'unavailable']
+/** How long the tracker may take to accept a removal. */
+const REMOVAL_TIMEOUT_MS = 10_000
+/** The tracker refuses a removal whose time differs from its own clock by more than this. */
+const MAX_CLOCK_SKEW_MS = 60_000
+const REFUSAL_CODES = ['bad_removal', 'too_many_removals', 'unavailable']
 
 /** @type {Record<symbol, any>} */
 const shared = globalThis
 
-/** The latest pass or removal of this process, in which a bundler may have put several copies of this module. */
+/** The time of this process's latest pass or removal. It is global, because a bundler may have included several copies of this module. */
 const latest = shared[Symbol.for('easypeers issuer clock')] ??= { time: 0, isRemoval: false }
 
 /**
@@ -28,10 +28,10 @@ const latest = shared[Symbol.for('easypeers issuer clock')] ??= { time: 0, isRem
  * same millisecond gets the next one. Time never goes back here, unless the clock was too far off for the tracker anyway.
  * @param {'pass' | 'removal'} kind
  */
-function stamp (kind) {
+function nextTimestamp (kind) {
   const now = Date.now()
   const earliest = latest.time + Number(latest.isRemoval && kind === 'pass')
-  const time = earliest - now < MAX_SKEW ? Math.max(now, earliest) : now
+  const time = earliest - now < MAX_CLOCK_SKEW_MS ? Math.max(now, earliest) : now
   Object.assign(latest, { time, isRemoval: kind === 'removal' })
   return time
 }
@@ -84,7 +84,10 @@ function suggestsRoom (name) {
   return /topic|room|channel|swarm|info_?hash|^identifier$/i.test(name) || distance(name.toLowerCase(), 'topic') <= 2
 }
 
-/** Peers find the store in the same way, as a relative link. That also drops a token in the query. @param {unknown} tracker */
+/**
+ * Resolves the URL for removals relative to the tracker's URL, as peers do for the store. That also drops a token in the query.
+ * @param {unknown} tracker
+ */
 function removalsUrl (tracker) {
   checkText('tracker', tracker)
   const base = tracker.trim().replace(/^ws/i, 'http')
@@ -100,7 +103,7 @@ function removalsUrl (tracker) {
 async function post (url, body) {
   const inMemory = shared[Symbol.for('easypeers test removals')]?.(url, body)
   if (inMemory) return inMemory
-  const signal = AbortSignal.timeout(TIMEOUT)
+  const signal = AbortSignal.timeout(REMOVAL_TIMEOUT_MS)
   let status, text
   try {
     // Most redirects would turn the request into a GET.
@@ -108,7 +111,7 @@ async function post (url, body) {
     status = response.status
     text = await response.text()
   } catch (cause) {
-    const [code, fault] = signal.aborted ? ['timeout', `did not answer within ${TIMEOUT / 1000} s`] : ['unreachable', 'cannot be reached']
+    const [code, fault] = signal.aborted ? ['timeout', `did not answer within ${REMOVAL_TIMEOUT_MS / 1000} s`] : ['unreachable', 'cannot be reached']
     throw failure(code, `${url} ${fault}, so the user may still have access. Check that the tracker runs there, and call remove again.`, { cause })
   }
   try {
@@ -120,7 +123,7 @@ async function post (url, body) {
 
 /** @param {string} url @param {number} status @param {any} answer */
 function notRemoved (url, status, answer) {
-  if (REFUSALS.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`)
+  if (REFUSAL_CODES.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`)
   const fault = `${url} answered with status ${status} and did not confirm the removal`
   if (status === 408 || status === 429 || status >= 500) return failure('unavailable', `${fault}. Check the tracker and its proxy, and call remove again.`)
   return failure('no_removals', `${fault}. Check the option "tracker", upgrade the tracker if it is older than this package, and let a proxy forward that path.`)
@@ -132,7 +135,7 @@ export class Issuer {
   #url
   /** @type {Awaited<ReturnType<typeof keyPair>> | undefined} */
   #keyPair
-  #limit = new InFlightLimit(1.5 * TIMEOUT)
+  #limit = new InFlightLimit(1.5 * REMOVAL_TIMEOUT_MS)
 
   /** @param {import('easypeers/server').IssuerOptions} options */
   constructor (options) {
@@ -148,21 +151,25 @@ export class Issuer {
 
   static newKey () { return newEditKey() }
 
-  /** Only the result is kept, because a request in Cloudflare Workers must not wait for the promise of another. */
+  /**
+   * Returns the key pair. It caches the result rather than the promise, because a request in Cloudflare Workers must not wait for the
+   * promise of another request.
+   */
   async #keys () { return this.#keyPair ??= await keyPair(this.#seed) }
 
   /** @param {import('easypeers/server').PassOptions} options */
   async pass (options) {
-    const { topic, address, key, canWrite: write = false, ttl = MAX_TTL } = checkOptions(options, ['topic', 'address', 'key', 'user', 'canWrite', 'ttl'])
+    const { topic, address, key, canWrite: write = false, ttl = MAX_TTL_SECONDS } =
+      checkOptions(options, ['topic', 'address', 'key', 'user', 'canWrite', 'ttl'])
     for (const [name, value] of Object.entries({ topic, address, key })) checkText(name, value)
     if (!/^[\da-f]{40}$/i.test(address)) throw invalid('address must be 40 hex digits. Use the one that the peer gives to its function "pass".')
     if (typeof write !== 'boolean') throw wrongType('canWrite', 'true or false', write)
     if (typeof ttl !== 'number') throw wrongType('ttl', 'a number of seconds', ttl)
-    if (!(ttl >= 1 && ttl <= MAX_TTL)) throw invalid(`ttl must be from 1 to ${MAX_TTL} seconds, not ${ttl}`, RangeError)
+    if (!(ttl >= 1 && ttl <= MAX_TTL_SECONDS)) throw invalid(`ttl must be from 1 to ${MAX_TTL_SECONDS} seconds, not ${ttl}`, RangeError)
     const user = checkUser(options.user)
 
     // Nothing is awaited before this, so a later call of `remove` also voids a pass that is still being signed.
-    const now = stamp('pass')
+    const now = nextTimestamp('pass')
     const times = { iat: now / 1000, exp: Math.round(now + 1000 * ttl) / 1000 }
     const [{ privateKey, publicKey }, infohash, roomKey] = await Promise.all([this.#keys(), infohashOf(topic), keyFor(key, write)])
     return JSON.stringify({
@@ -190,9 +197,13 @@ export class Issuer {
     await (new URL(this.#url).hostname.endsWith('.easypeers.invalid') ? work() : this.#limit.run(work))
   }
 
-  /** A removal gets its time only here, because the tracker refuses an old one. @param {string | undefined} topic @param {string} userId */
+  /**
+   * Signs and posts a removal. It gets its time only now, after any wait for a slot, because the tracker refuses an old removal.
+   * @param {string | undefined} topic
+   * @param {string} userId
+   */
   async #removeNow (topic, userId) {
-    const iat = stamp('removal') / 1000
+    const iat = nextTimestamp('removal') / 1000
     const infohash = topic === undefined ? undefined : await infohashOf(topic)
     const { privateKey } = await this.#keys()
     const { status, answer } = await post(this.#url, await signJwt(privateKey, { aud: 'easypeers-removal', iat, sub: userId, infohash }))

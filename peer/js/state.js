@@ -1,5 +1,5 @@
-// A map that all members share. Its data is in Rust. This side asks what has changed, so it misses nothing however slowly it reads.
-// It is a plain object, so it works behind a Proxy.
+// A map that all members share. Its data is in Rust. This module asks Rust what has changed since the last version that it saw, so it
+// misses nothing however slowly it reads. The state is a plain object without private fields, so it works behind a Proxy.
 import { callable, text } from './checks.js'
 import { failure, invalid } from './errors.js'
 import { HEALTH, createHealth } from './health.js'
@@ -14,7 +14,7 @@ import { warnOnce } from './warnings.js'
 const parsed = json => json === null ? undefined : JSON.parse(json)
 
 /**
- * The state that a program gets, and what its peer calls.
+ * Returns the state object for the application, and the functions with which api.js drives it.
  * @param {string} name
  * @param {() => Peer} peer
  * @param {() => void} onOpen
@@ -25,12 +25,15 @@ export function openState (name, peer, onOpen) {
   const unreported = []
   let version = 0
   let wasCurrent = false
-  /** The program has read `current` as false, and may wait for the event even if the peer is quicker than its next news. */
+  /**
+   * The application has read `current` as false, and may now be waiting for the event. So the event must fire even if the state is current
+   * again before the next notification from Rust.
+   */
   let wasReadAsStale = false
   let hasWritten = false
   /** @type {Promise<void> | undefined} */
   let loaded
-  /** @type {import('./kept-document.js').Kept | undefined} */
+  /** @type {import('./kept-document.js').KeptDocument | undefined} */
   let kept
   // After these two refusals there is no stored copy to wait for.
   /** @type {import('./health.js').Health} */
@@ -39,8 +42,8 @@ export function openState (name, peer, onOpen) {
   /** @param {'open' | 'get' | 'write' | 'read' | { update: string } | 'changes' | 'status' | 'loaded' | 'save' | 'merge'} verb @param {string} key @param {number} after @param {string | Uint8Array} [body] */
   const call = (verb, key = '', after = 0, body) => peer().call('state', [verb, name, key, after], body)
 
-  /** Reports what has changed. What a listener writes is reported after the changes before it. */
-  function look () {
+  /** Emits `change` for each new change. If a listener writes, that write is reported after the earlier changes. */
+  function emitChanges () {
     const isReporting = unreported.length > 0
     const changes = call('changes', '', version)
     version = changes.shift()
@@ -50,9 +53,12 @@ export function openState (name, peer, onOpen) {
     unreported.length = 0
   }
 
-  /** The peer has news. Resolves when the program has had its turn, if the state is loaded. */
+  /**
+   * Emits the events for a notification from Rust. If the state is loaded, the result resolves once the code that awaits `loaded` has had
+   * its turn.
+   */
   function follow () {
-    look()
+    emitChanges()
     const [current, isLoaded] = call('status')
     const isAwaited = current && wasReadAsStale
     wasReadAsStale = false
@@ -65,7 +71,7 @@ export function openState (name, peer, onOpen) {
     if (!call(verb, text('a key', key), 0, json)) throw failure('closed', 'the peer is closed')
     hasWritten = true
     kept?.changed()
-    look()
+    emitChanges()
   }
 
   /** @param {string} key @param {(value: any) => any} change */
@@ -121,7 +127,7 @@ export function openState (name, peer, onOpen) {
   }
   Object.assign(state, { addListener: state.on, removeListener: state.off })
   Object.defineProperty(state, HEALTH, { get: () => health })
-  // Made when it is read, because it rejects if the peer is closed first.
+  // The promise is created only when it is read, because it would be an unhandled rejection if the peer were closed first.
   Object.defineProperty(state, 'loaded', { get: () => loaded ??= load() })
   Object.defineProperty(state, 'current', { get: isCurrent })
   Object.defineProperty(state, 'saved', { get: () => kept?.isSaved ?? false })
@@ -139,7 +145,7 @@ export function openState (name, peer, onOpen) {
       throw error
     })
     await call('loaded')
-    look()
+    emitChanges()
   }
 
   /** @param {import('./documents.js').Documents} documents @param {unknown} option */
@@ -159,10 +165,10 @@ export function openState (name, peer, onOpen) {
     if (hasWritten) kept?.changed()
   }
 
-  /** The peer has joined anew, and has to load again. */
+  /** Resets `loaded`, because the peer has joined again and has to load the state again. */
   const reload = () => { loaded = undefined }
 
-  /** A page that comes back has a new peer, which takes over what the old one had. @param {Peer} old */
+  /** Copies the state from the old peer to the new one, when a tab has returned from the back-forward cache. @param {Peer} old */
   async function takeOver (old) {
     reload()
     version = 0
@@ -172,7 +178,7 @@ export function openState (name, peer, onOpen) {
   }
 
   call('open')
-  // Listeners that are added at once hear of the keys that are there already.
+  // Listeners that are added right after this call get `change` for the keys that already exist.
   queueMicrotask(onOpen)
   return { state, keep, follow, reload, takeOver, serial: () => call('status')[2] }
 }

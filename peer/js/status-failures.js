@@ -1,30 +1,36 @@
-// Turns a status that needs the developer's attention into one error. The peer keeps trying, so the same status
-// comes again and again. Each code is reported once, and again only after the peer has been well.
+// Turns a status that needs the developer's attention into one error. The peer keeps trying, so the same status recurs. Each code is
+// reported once, and again only after the peer has recovered.
 import { failure } from './errors.js'
 
 /** @typedef {import('easypeers').Status} Status */
 
-/** Milliseconds for which a status must last if it may pass by itself, as it does when a tracker restarts. */
-const PATIENCE = 5000
+/** How long a status must last before it is reported, if it may pass by itself, as it does when a tracker restarts. */
+const GRACE_PERIOD_MS = 5000
 
-/** For each code: how long it must last, and the cure if the reason does not name it. @type {Record<string, [number, string?]>} */
+/**
+ * For each code, the milliseconds for which it must last, and advice unless the status's reason includes some.
+ * @type {Record<string, [number, string?]>}
+ */
 const FAILURES = {
   password_mismatch: [0, 'Check that all members use the same password or key.'],
   tracker_refused: [0, 'Check the option "token" or "pass", and the access settings of the tracker.'],
   token_failed: [0],
   removed: [0, 'The peer returns if your backend issues a new pass.'],
-  pass_failed: [PATIENCE],
-  no_tracker: [PATIENCE, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
-  identity_in_use: [PATIENCE],
-  wrong_clock: [PATIENCE],
-  no_network: [PATIENCE],
-  link_failed: [PATIENCE, "Open the tracker's /check on both devices."]
+  pass_failed: [GRACE_PERIOD_MS],
+  no_tracker: [GRACE_PERIOD_MS, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
+  identity_in_use: [GRACE_PERIOD_MS],
+  wrong_clock: [GRACE_PERIOD_MS],
+  no_network: [GRACE_PERIOD_MS],
+  link_failed: [GRACE_PERIOD_MS, "Open the tracker's /check on both devices."]
 }
 
-/** Reasons that name their own cure: a server has answered, or the peer has only an identifier. @type {Record<string, RegExp>} */
-const HAS_CURE = { no_tracker: /certificate|TLS|header|has moved/, password_mismatch: /identifier/ }
+/**
+ * Matches the reasons that include their own advice: a server has answered, or the peer has only an identifier.
+ * @type {Record<string, RegExp>}
+ */
+const HAS_OWN_ADVICE = { no_tracker: /certificate|TLS|header|has moved/, password_mismatch: /identifier/ }
 
-const WELL = ['connected', 'alone', 'few_links']
+const HEALTHY_CODES = ['connected', 'alone', 'few_links']
 
 export class Failures {
   #report
@@ -34,7 +40,7 @@ export class Failures {
   #status
   /** @type {any} */
   #timer
-  /** What the option `token` or `pass` threw last. @type {unknown} */
+  /** The last error that the function `token` or `pass` has thrown. @type {unknown} */
   tokenError
 
   /** @param {(error: Error & { code: string }) => void} report */
@@ -42,31 +48,31 @@ export class Failures {
     this.#report = report
   }
 
-  /** @param {Status} [status] none while the peer is not meant to be connected */
+  /** @param {Status} [status] omitted while the peer is not meant to be connected */
   note (status) {
     const isNew = status?.code !== this.#status?.code
     this.#status = status
     if (!isNew) return
     clearTimeout(this.#timer)
     if (!status) return
-    if (WELL.includes(status.code)) this.#reported.clear()
+    if (HEALTHY_CODES.includes(status.code)) this.#reported.clear()
     if (!FAILURES[status.code]) return
-    const [patience] = FAILURES[status.code]
-    if (patience === 0) return this.#tell()
-    this.#timer = setTimeout(() => this.#tell(), patience)
+    const [delayMs] = FAILURES[status.code]
+    if (delayMs === 0) return this.#reportOnce()
+    this.#timer = setTimeout(() => this.#reportOnce(), delayMs)
     this.#timer.unref?.()
   }
 
-  /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why at once. */
+  /** A peer that cannot link to the other members becomes the host of a room that looks empty, so the cause is reported at once. */
   onHost () {
-    if (this.#status?.code === 'link_failed' || this.#status?.code === 'no_network') this.#tell()
+    if (this.#status?.code === 'link_failed' || this.#status?.code === 'no_network') this.#reportOnce()
   }
 
-  #tell () {
+  #reportOnce () {
     if (!this.#status || this.#reported.has(this.#status.code)) return
     const { code, reason } = this.#status
-    const cure = !HAS_CURE[code]?.test(reason) && FAILURES[code][1]
+    const advice = !HAS_OWN_ADVICE[code]?.test(reason) && FAILURES[code][1]
     this.#reported.add(code)
-    this.#report(failure(code, cure ? `${reason}. ${cure}` : `${reason}.`, code === 'token_failed' || code === 'pass_failed' ? { cause: this.tokenError } : {}))
+    this.#report(failure(code, advice ? `${reason}. ${advice}` : `${reason}.`, code === 'token_failed' || code === 'pass_failed' ? { cause: this.tokenError } : {}))
   }
 }

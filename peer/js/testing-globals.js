@@ -9,7 +9,7 @@ import { REMOVED, userOf } from './testing-users.js'
 
 export { TextDecoder, TextEncoder } from 'node:util'
 
-/** A copy, because fake timers also patch the module. */
+/** A copy of Node's timer functions, because fake timers also patch that module. */
 export const timers = { ...nodeTimers }
 const now = nodePerformance.now.bind(nodePerformance)
 
@@ -18,13 +18,13 @@ export const Date = { now: () => Math.floor(nodePerformance.timeOrigin + now()) 
 export const document = undefined
 export const clearTimeout = timers.clearTimeout
 
-/** An open peer keeps the process running by itself. @param {() => void} callback @param {number} delay */
+/** These timers do not keep the process running, because an open peer does that by itself. @param {() => void} callback @param {number} delay */
 export const setTimeout = (callback, delay) => timers.setTimeout(callback, delay).unref()
 
 /** @param {() => void} callback */
 export const queueMicrotask = callback => void Promise.resolve().then(callback)
 
-/** The WebAssembly posts to itself to let others have a turn. A real port would keep the process running. */
+/** The WebAssembly posts messages to itself to yield to the event loop. A real port would keep the process running. */
 export class MessageChannel {
   port1 = { onmessage () {} }
   port2 = { postMessage: () => timers.setImmediate(() => this.port1.onmessage()) }
@@ -65,7 +65,7 @@ export class WebSocket {
     })
   }
 
-  /** Bytes are a view of the WebAssembly's memory, so they are copied. @param {string | Uint8Array} data */
+  /** Binary data is a view of the WebAssembly's memory, so it is copied. @param {string | Uint8Array} data */
   send (data) {
     if (!this.#isClosed) this.#session?.onMessage(typeof data === 'string' ? data : data.slice())
   }
@@ -77,7 +77,7 @@ export class WebSocket {
     if (!this.#isClosed) timers.setImmediate(() => this.onmessage?.({ data }))
   }
 
-  /** What was delivered before still arrives. */
+  /** Closes the socket. Data that was passed to `deliver` earlier still arrives. */
   cut (reason = '') {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto'
 
 const [LOAD, APPEND, COMPACT, ERASE] = [1, 2, 3, 4]
 const [IS_WHOLE, WANTS_SNAPSHOT] = [1, 2]
-const MAX_DOCUMENT = 16 << 20
+const MAX_DOCUMENT_BYTES = 16 << 20
 
 /** @param {Entry[]} log */
 const sizeOf = log => log.reduce((sum, { record }) => sum + record.length + 64, 0)
@@ -66,7 +66,7 @@ export class Store {
     if (action === COMPACT && at < 0) return refusal(409, 'stale', 'another snapshot has replaced these records; load the document again')
     const entry = { mark: randomBytes(16), record }
     const log = { [APPEND]: [...old, entry], [COMPACT]: [entry, ...old.slice(at + 1)], [ERASE]: [] }[action] ?? old
-    if (sizeOf(log) > MAX_DOCUMENT) return refusal(413, 'document_full', 'this document is as large as a tracker allows by default')
+    if (sizeOf(log) > MAX_DOCUMENT_BYTES) return refusal(413, 'document_full', 'this document is as large as a tracker allows by default')
     this.#documents.set(id, { secret, log })
     this.#onChange(swarm, name.slice(0, 16))
     return answer(log)

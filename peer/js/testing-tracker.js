@@ -1,5 +1,6 @@
 // The tracker of a test network. It introduces the members of a swarm, joins their sockets into links, and tells them when a stored
-// document changes or a user is removed. It checks only for removals. docs/spec/protocol.md describes the messages.
+// document changes or a user is removed. Its only access check is whether a user has been removed. docs/internals/protocol.md describes the
+// messages.
 import { claimsOf, concerns, userOf, voids } from './testing-users.js'
 
 /** @typedef {{ deliver (data: string | Uint8Array): void, cut (reason?: string): void }} Socket */
@@ -8,13 +9,13 @@ import { claimsOf, concerns, userOf, voids } from './testing-users.js'
 /** @typedef {{ socket: Socket, user?: import('./testing-users.js').User, swarm?: string, id?: string, follows?: boolean }} Client */
 
 /** The name by which two peers recognise that they share a tracker. */
-const NAME = '7e577e577e577e57'
+const TRACKER_NAME = '7e577e577e577e57'
 
 /** @param {Client | undefined} client @param {object} message */
 const send = (client, message) => client?.socket.deliver(JSON.stringify(message))
 
 /** @param {Client} client @param {Removal} removal */
-function tell (client, removal) {
+function applyRemoval (client, removal) {
   if (!client.user || !concerns(removal, client.user)) return
   send(client, { action: 'removed', removals: removal.jwt })
   if (voids(removal, client.user)) client.socket.cut('your access token is no longer valid')
@@ -23,7 +24,7 @@ function tell (client, removal) {
 export class Tracker {
   /** @type {Set<Client>} */
   #clients = new Set()
-  /** The sockets of each link, by its query. @type {Map<string, Socket[]>} */
+  /** The sockets that wait for the other end of their link, by the link's infohash and name. @type {Map<string, Socket[]>} */
   #waiting = new Map()
   /** @type {Removal[]} */
   #removals = []
@@ -32,7 +33,7 @@ export class Tracker {
   remove (jwt) {
     const removal = { ...claimsOf(jwt), jwt }
     this.#removals.push(removal)
-    for (const client of this.#clients) tell(client, removal)
+    for (const client of this.#clients) applyRemoval(client, removal)
   }
 
   /** Whether a removal has voided the token in this URL. @param {URL} url */
@@ -47,7 +48,7 @@ export class Tracker {
     if (pathname === '/link') return this.#acceptLink(`${searchParams.get('info_hash')} ${searchParams.get('name')}`, socket)
     const client = { socket, user: userOf(url) }
     this.#clients.add(client)
-    for (const removal of this.#removals) tell(client, removal)
+    for (const removal of this.#removals) applyRemoval(client, removal)
     return { onMessage: text => this.#onMessage(client, JSON.parse(String(text))), onClose: () => this.#clients.delete(client) }
   }
 
@@ -80,7 +81,7 @@ export class Tracker {
       return send(client, { action, info_hash: swarm, 'failure reason': 'peer_id is in use by another connection' })
     }
     Object.assign(client, { id, swarm: stays ? swarm : undefined })
-    send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: NAME })
+    send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: TRACKER_NAME })
     if (message.follow && !client.follows) send(client, { action: 'changed', documents: '', info_hash: swarm })
     client.follows ||= message.follow
     for (const offer of offers) send(others.splice(Math.floor(Math.random() * others.length), 1)[0], { ...from, ...offer })

@@ -7,7 +7,7 @@ import { Buffer } from 'node:buffer'
 
 export const REMOVED = 'the user of this access token has been removed'
 
-/** A plain token in a test may be any text. @param {string} jwt */
+/** Returns the claims of a JWT, or an empty object, because a token in a test may be any text. @param {string} jwt */
 export function claimsOf (jwt) {
   try {
     return JSON.parse(Buffer.from(jwt.split('.')[1], 'base64url').toString()) ?? {}

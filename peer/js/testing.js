@@ -41,7 +41,7 @@ function networkAt (url) {
   throw failure('closed', 'this test network is closed. Create a new one for each test.')
 }
 
-/** These peers share the program's thread. So `allow` answers at once, and nothing can be finished when the process ends. */
+/** Test peers share the program's thread, so `allow` answers at once, and no message can be finished when the process exits. */
 class Addon extends wasmAddon(Peer, () => {}) {
   static newKey = Peer.newKey
   static nicknameOf = Peer.nicknameOf
@@ -53,7 +53,7 @@ class Addon extends wasmAddon(Peer, () => {}) {
 
 class TestPeer extends nodePeer(Addon, timers, /** @type {any} */ ({ TextDecoder })) {
   isOpen = true
-  /** Its network has been closed. */
+  /** Whether this peer's network has been closed. */
   isAbandoned = false
   /** False between `pauseTrackers` and `resumeTrackers`. */
   usesTrackers = true

@@ -1,29 +1,29 @@
-// The values of channels and requests: JSON, bytes or a Blob.
+// Encodes and decodes the values of channels and requests, which are JSON, bytes or a Blob.
 import { bytesOf, kindOf } from './checks.js'
 import { failure } from './errors.js'
 
 /** @typedef {'json' | 'bytes' | { blob: string }} Format */
 /** @typedef {{ binary: boolean, type?: string, message: string, data: Uint8Array<ArrayBuffer> }} Arrived */
 
-const PLAIN = ['Object', 'Array', 'String', 'Boolean', 'Null', 'Undefined']
+const JSON_KINDS = ['Object', 'Array', 'String', 'Boolean', 'Null', 'Undefined']
 
 /**
  * Makes a replacer that refuses what `JSON.stringify` would silently turn into something else. A field that is `undefined` is left out.
- * @param {string} cure what to do about bytes
+ * @param {string} bytesAdvice the advice for a value that contains bytes
  */
-const strict = cure => /** @this {any} @param {string} key @param {unknown} value */ function (key, value) {
+const strictReplacer = bytesAdvice => /** @this {any} @param {string} key @param {unknown} value */ function (key, value) {
   // A Buffer has a `toJSON`.
   const kind = kindOf(ArrayBuffer.isView(this[key]) ? this[key] : value)
-  if (PLAIN.includes(kind) || Number.isFinite(value)) return value
-  const advice = bytesOf(this[key]) ? `. ${cure}` : ''
+  if (JSON_KINDS.includes(kind) || Number.isFinite(value)) return value
+  const advice = bytesOf(this[key]) ? `. ${bytesAdvice}` : ''
   throw new Error(`${key === '' ? 'it' : JSON.stringify(key)} is ${kind === 'Number' ? value : `of type ${kind}`}${advice}`)
 }
 
-const inField = strict('Shared states, profiles and meta hold no bytes. Put bytes into a Yjs document, or send them as a message or file')
-const inMessage = strict('Send bytes as the value itself, and the rest as "meta"')
+const fieldReplacer = strictReplacer('Shared states, profiles and meta hold no bytes. Put bytes into a Yjs document, or send them as a message or file')
+const messageReplacer = strictReplacer('Send bytes as the value itself, and the rest as "meta"')
 
 /** @param {string} name @param {unknown} value */
-export function jsonOf (name, value, replacer = inField) {
+export function jsonOf (name, value, replacer = fieldReplacer) {
   try {
     const json = JSON.stringify(value, replacer)
     if (json === undefined) throw new Error('it is undefined')
@@ -39,12 +39,12 @@ export function jsonOf (name, value, replacer = inField) {
  */
 export function encode (value) {
   const data = bytesOf(value)
-  if (data === undefined) return { format: 'json', data: jsonOf('the value', value, inMessage) }
+  if (data === undefined) return { format: 'json', data: jsonOf('the value', value, messageReplacer) }
   return { format: ArrayBuffer.isView(data) ? 'bytes' : { blob: data.type }, data }
 }
 
 /**
- * Rust has checked the JSON.
+ * Decodes a value that has arrived. Parsing cannot fail, because Rust has already checked the JSON.
  * @param {Arrived} arrived
  */
 export function decode ({ binary, type, message, data }) {

@@ -1,4 +1,5 @@
-// Programs for Easypeers 1 ignore what `send` returns. An unhandled rejection would end their Node process.
+// Turns a failed `send` that nobody awaits into a warning. Programs for Easypeers 1 ignore what `send` returns, and an unhandled rejection
+// would end their Node process.
 import { warn } from './warnings.js'
 
 /**
@@ -6,7 +7,7 @@ import { warn } from './warnings.js'
  * @template T
  * @extends {Promise<T>}
  */
-class Watched extends Promise {
+class TrackedPromise extends Promise {
   static get [Symbol.species] () { return Promise }
 
   /** @type {Promise<T>['then']} */
@@ -27,7 +28,7 @@ const awaited = new WeakSet()
  */
 export function warnUnlessAwaited (sent) {
   /** @type {Promise<T>} */
-  const result = new Watched((resolve, reject) => sent.then(resolve, error => {
+  const result = new TrackedPromise((resolve, reject) => sent.then(resolve, error => {
     Promise.prototype.then.call(result, undefined, () => {})
     reject(error)
     // `await` calls `then` a moment after `send` has returned.

@@ -1,4 +1,4 @@
-// Words for programmers: warnings for calls that work, but probably not as they were meant, and advice for errors.
+// Messages for developers: warnings about calls that work but are probably mistakes, and advice for errors.
 
 /** @type {Set<string>} */
 const printed = new Set()
@@ -18,7 +18,7 @@ export function warnOnce (text) {
 export const counted = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'}`
 
 /**
- * Levenshtein's distance.
+ * Returns the Levenshtein distance between two strings.
  * @param {string} one
  * @param {string} other
  */
@@ -35,20 +35,21 @@ export function distance (one, other) {
 }
 
 /**
- * Says that there is no such word, and names the nearest one. If none is near, it names all.
+ * Returns the message for an unknown name. It suggests the most similar known name, or lists all of them if none is similar.
  * @param {string} kind such as `option`
  * @param {string} word
  * @param {string[]} known
  */
 export function unknown (kind, word, known) {
-  const far = (/** @type {string} */ other) => distance(word.toLowerCase(), other.toLowerCase())
-  const nearest = known.reduce((best, other) => far(other) < far(best) ? other : best)
-  const advice = far(nearest) <= Math.max(2, word.length / 3) ? `Did you mean "${nearest}"?` : `There are: ${known.join(', ')}.`
+  const distanceTo = (/** @type {string} */ other) => distance(word.toLowerCase(), other.toLowerCase())
+  const nearest = known.reduce((best, other) => distanceTo(other) < distanceTo(best) ? other : best)
+  const advice = distanceTo(nearest) <= Math.max(2, word.length / 3) ? `Did you mean "${nearest}"?` : `There are: ${known.join(', ')}.`
   return `there is no ${kind} "${word}". ${advice}`
 }
 
 /**
- * The bytes of a topic or password are hashed, so spellings that look the same do not meet.
+ * Warns about text that is not in Unicode's form NFC. A topic or password is hashed as bytes, so peers with different encodings of the same
+ * text would not meet.
  * @param {string} name
  * @param {string | undefined} text
  */

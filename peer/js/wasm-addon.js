@@ -5,18 +5,18 @@ import { failure } from './errors.js'
 /** @typedef {(heads: string, bodies: Uint8Array[]) => Promise<unknown> | void} BatchListener */
 
 /** The calls that send a message. A process that ends waits for them. */
-const SENDING = /^\{"(broadcast|direct|channelSend)"/
+const SENDING_CALL = /^\{"(broadcast|direct|channelSend)"/
 
-/** For how many milliseconds an answer of `allow` is used, and how many answers are remembered. The addon has the same limits. */
-const FRESH = 1000
-const MAX_ANSWERS = 4096
+/** How long a result of `allow` is cached, and how many results the cache holds. The addon has the same limits. */
+const ALLOW_CACHE_TTL_MS = 1000
+const MAX_ALLOW_CACHE_ENTRIES = 4096
 
 /** @param {string} name @param {unknown} value */
 const batchOf = (name, value) => JSON.stringify([[name, value, false, 0]])
 
 /**
  * @param {any} Peer the class of the WebAssembly
- * @param {(isAnswered: () => boolean) => void} waitUntil blocks until a question has its answer, or for as long as it may
+ * @param {(isAnswered: () => boolean) => void} waitUntil blocks until a question has its answer, or until a timeout
  */
 export function wasmAddon (Peer, waitUntil) {
   return class WasmAddon {
@@ -50,7 +50,8 @@ export function wasmAddon (Peer, waitUntil) {
     get isOver () { return this.#hasEnded && this.#pending === 0 }
 
     /**
-     * Returns the result as JSON. Or the result comes in a batch, under this number, and this returns whether the call sends a message.
+     * Returns the result of a synchronous call as JSON. The result of an asynchronous call arrives later, in a batch under this number. In
+     * that case the method returns whether the call sends a message.
      * @param {number} number
      * @param {string} call
      * @param {string | Uint8Array} [body]
@@ -66,20 +67,23 @@ export function wasmAddon (Peer, waitUntil) {
       this.#pending++
       const settle = (/** @type {[string, Uint8Array[]]} */ [heads, bodies]) => {
         this.#pending--
-        this.#sends.delete(told)
+        this.#sends.delete(reported)
         // The batch has one entry, whose last field is the number of its call.
         this.#listener(`${heads.slice(0, -'0]]'.length)}${number}]]`, bodies)
       }
-      const told = result.then(settle, ({ code, message }) => settle([batchOf('error', { code, message }), []]))
-      const isSending = SENDING.test(call)
-      if (isSending) this.#sends.add(told)
+      const reported = result.then(settle, ({ code, message }) => settle([batchOf('error', { code, message }), []]))
+      const isSending = SENDING_CALL.test(call)
+      if (isSending) this.#sends.add(reported)
       return isSending
     }
 
-    /** Only an address that is not known to be allowed makes the peer wait. api.js asks again before it delivers a message. */
+    /**
+     * Whether the application allows an address. The peer blocks only for an address that is not known to be allowed, because api.js asks
+     * again before it delivers a message.
+     */
     #allows = (/** @type {string} */ address) => {
       const known = this.#answers.get(address)
-      if (known && performance.now() - known.asked < FRESH) return known.isAllowed
+      if (known && performance.now() - known.asked < ALLOW_CACHE_TTL_MS) return known.isAllowed
       if (known?.isAllowed) known.asked = performance.now()
       else this.#answers.delete(address)
       this.#listener(batchOf('allow', address), [])
@@ -89,7 +93,7 @@ export function wasmAddon (Peer, waitUntil) {
 
     /** @param {string} address @param {boolean} isAllowed */
     allowed (address, isAllowed) {
-      if (this.#answers.size >= MAX_ANSWERS) this.#answers.clear()
+      if (this.#answers.size >= MAX_ALLOW_CACHE_ENTRIES) this.#answers.clear()
       this.#answers.set(address, { isAllowed, asked: performance.now() })
     }
 

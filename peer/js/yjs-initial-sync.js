@@ -1,15 +1,16 @@
-// Decides when a newcomer has the room's document: it has compared with a member that is no newcomer, or with all members.
+// Decides when a newcomer has the room's document. That is so once it has compared its document with that of a member that is not a
+// newcomer itself, or with those of all members.
 //
-// Of the newcomers that enter an empty room together, the one that came in first is done first. The others wait for it, and so
-// get what its listeners have filled the document with.
+// If several newcomers enter an empty room together, the one that joined first finishes first. The others wait for it, so they get any
+// initial content that its listeners put into the document.
 
-/** Milliseconds that a newcomer waits for an earlier one, which may be waiting for its store. */
-const PATIENCE = 15_000
+/** How long a newcomer waits for an earlier newcomer, which may itself be waiting for its store. */
+const EARLIER_NEWCOMER_TIMEOUT_MS = 15_000
 
-export class Arrival {
+export class InitialSync {
   /** Members whose documents we have. @type {Set<string>} */
   #compared = new Set()
-  /** Members that have the document open, and whether they have said that they are no newcomers. @type {Map<string, boolean>} */
+  /** Members that have the document open, and whether each has said that it is synced. @type {Map<string, boolean>} */
   #editors = new Map()
   /** @type {number | undefined} */
   #waitsSince
@@ -17,28 +18,28 @@ export class Arrival {
   /** @param {string} address @param {boolean} isSame */
   compared (address, isSame) { this.#compared[isSame ? 'add' : 'delete'](address) }
 
-  /** @param {string} address @param {boolean} [isNewcomer] unknown if it has only asked for the document, or answered */
+  /** @param {string} address @param {boolean} [isNewcomer] omitted if the member has only requested or sent the document */
   met (address, isNewcomer) {
     if (isNewcomer !== undefined || !this.#editors.has(address)) this.#editors.set(address, isNewcomer === false)
   }
 
-  get hasElder () { return [...this.#editors].some(([address, isElder]) => isElder && this.#compared.has(address)) }
+  get hasSyncedSource () { return [...this.#editors].some(([address, isSynced]) => isSynced && this.#compared.has(address)) }
 
   /** Members that may be waiting for us. */
-  get newcomers () { return [...this.#editors].filter(([, isElder]) => !isElder).map(([address]) => address) }
+  get newcomers () { return [...this.#editors].filter(([, isSynced]) => !isSynced).map(([address]) => address) }
 
   /**
-   * The members that we have yet to compare with, and those that have to be done before us.
+   * Returns the members that we have yet to compare with, and the newcomers that have to finish before us.
    * @param {string[]} members
-   * @param {string[]} earlier those that came in before us
+   * @param {string[]} earlier the members that joined before us
    */
   missing (members, earlier) {
-    if (this.hasElder) return { unasked: [], awaited: [] }
+    if (this.hasSyncedSource) return { unasked: [], awaited: [] }
     this.#waitsSince ??= performance.now()
-    const isPatient = performance.now() - this.#waitsSince < PATIENCE
+    const mayWait = performance.now() - this.#waitsSince < EARLIER_NEWCOMER_TIMEOUT_MS
     return {
       unasked: members.filter(address => !this.#compared.has(address)),
-      awaited: earlier.filter(address => isPatient && this.#editors.get(address) === false)
+      awaited: earlier.filter(address => mayWait && this.#editors.get(address) === false)
     }
   }
 }

@@ -1,15 +1,15 @@
-// A Yjs document as the tracker's store sees it. It answers the questions of peer/easypeers/src/keep.
+// Connects a Yjs document to its log of records in the tracker's store, by answering the requests of peer/easypeers/src/keep.
 //
-// An edit builds on those before it, and their authors may die before they save them. So a record has all that the log is not
-// known to have, also edits of others. Then whatever is saved can be read.
+// An edit depends on earlier edits, whose authors may crash before they save them. So each record contains everything that the log is not
+// known to have, including the edits of other members. That way, every saved edit can be applied.
 import * as Y from 'yjs'
 import { applying, merge } from './yjs-merge.js'
 
-/** @typedef {Map<number, { clock: number, len: number }[]>} Deletions Ranges of each client. */
+/** @typedef {Map<number, { clock: number, len: number }[]>} Deletions The deleted ranges of each Yjs client. */
 
 const NOTHING = new Uint8Array()
 
-/** Sorted ranges that do not overlap. @param {Deletions[]} all */
+/** Merges sets of deletions into sorted ranges that do not overlap. @param {Deletions[]} all */
 function union (...all) {
   /** @type {Deletions} */
   const result = new Map()
@@ -29,7 +29,7 @@ function union (...all) {
 /** @param {Deletions} deletions */
 const sizeOf = deletions => [...deletions.values()].flat().reduce((sum, { len }) => sum + len, 0)
 
-/** The records of a question, each behind its length. @param {Uint8Array} data */
+/** Splits the data of a request from Rust into its records, each of which is preceded by its length. @param {Uint8Array} data */
 function split (data) {
   const view = new DataView(data.buffer, data.byteOffset, data.length)
   const records = []
@@ -40,18 +40,18 @@ function split (data) {
 export class YjsLog {
   #doc
   #origin
-  /** What the log has: the clock of each client, and the deletions. @type {Map<number, number>} */
+  /** The clock of each client in the log. @type {Map<number, number>} */
   #clocks = new Map()
-  /** @type {Deletions} */
+  /** The deletions in the log. @type {Deletions} */
   #deletions = new Map()
-  /** Updates that it may lack. @type {Uint8Array[]} */
+  /** The updates that the log may lack. @type {Uint8Array[]} */
   #updates = []
-  /** Those of them that are being appended, as one. @type {Uint8Array} */
+  /** The merged update that is being appended to the log. @type {Uint8Array} */
   #sent = NOTHING
   #isMerging = false
   #isClosed = false
   #hasGained = false
-  /** Calls of `compact` that are under way. */
+  /** The number of calls of `compact` that are in progress. */
   #compactions = 0
   #kept
   #canWrite
@@ -60,8 +60,8 @@ export class YjsLog {
 
   /**
    * @param {Y.Doc} doc
-   * @param {unknown} origin of the updates of other members
-   * @param {import('./kept-document.js').Kept} kept
+   * @param {unknown} origin the origin that marks the updates of other members
+   * @param {import('./kept-document.js').KeptDocument} kept
    * @param {(error: unknown) => void} onObserverError
    * @param {boolean} canWrite
    */
@@ -83,7 +83,7 @@ export class YjsLog {
     if (canWrite && doc.store.clients.size > 0) kept.changed()
   }
 
-  /** Later edits are not saved, and only make `saved` false. */
+  /** Stops saving. Later edits only make `saved` false. */
   close () { this.#isClosed = true }
 
   forget () { this.#doc.off('update', this.#onUpdate) }
@@ -111,16 +111,20 @@ export class YjsLog {
   answer (question, data) {
     if (question === 'load' || question === 'merge') return this.#merge(split(data), question === 'load')
     if (question === 'unsaved') return this.#unsaved(data[0] === 1)
-    if (question === 'snapshot') return Y.encodeStateAsUpdate(this.#collected())
-    if (this.#sent !== NOTHING) this.#note([this.#sent])
+    if (question === 'snapshot') return Y.encodeStateAsUpdate(this.#garbageCollectedCopy())
+    if (this.#sent !== NOTHING) this.#markSaved([this.#sent])
     this.#sent = NOTHING
     return NOTHING
   }
 
-  /** Returns a byte for each record: 1 if Yjs could read it. @param {Uint8Array[]} records @param {boolean} isWhole */
+  /**
+   * Applies records to the document, and returns a byte for each record, which is 1 if Yjs could read it.
+   * @param {Uint8Array[]} records
+   * @param {boolean} isWhole
+   */
   #merge (records, isWhole) {
     const doc = this.#doc
-    // Edits that wait for others join the document with the records, although the log may lack them.
+    // The records may unblock pending edits, which then enter the document although the log may lack them.
     const hadGap = Boolean(doc.store.pendingStructs ?? doc.store.pendingDs)
     const wasEmpty = doc.store.clients.size === 0 && !hadGap
     const taken = new Uint8Array(records.length)
@@ -133,11 +137,11 @@ export class YjsLog {
             Y.applyUpdate(doc, record, this.#origin)
             taken[at] = 1
           } catch {
-            // The keeper reports it, and leaves it in the log.
+            // Rust reports the unreadable record, and leaves it in the log.
           }
         }
         // An empty document now has exactly what the log has, which saves reading the records twice.
-        if (!isWhole || !wasEmpty) return this.#note(records.filter((_, at) => taken[at]))
+        if (!isWhole || !wasEmpty) return this.#markSaved(records.filter((_, at) => taken[at]))
         const { sv, ds } = Y.snapshot(doc)
         this.#clocks = sv
         this.#deletions = ds.clients
@@ -149,8 +153,8 @@ export class YjsLog {
     return taken
   }
 
-  /** The log has these updates. @param {Uint8Array[]} updates */
-  #note (updates) {
+  /** Records that the log contains these updates. @param {Uint8Array[]} updates */
+  #markSaved (updates) {
     const deletions = [this.#deletions]
     for (const update of updates) {
       const { structs, ds } = Y.decodeUpdate(update)
@@ -165,8 +169,8 @@ export class YjsLog {
     this.#deletions = union(...deletions)
   }
 
-  /** A copy without deleted content, which an undo manager keeps in the document itself. */
-  #collected () {
+  /** Returns a garbage-collected copy of the document. An undo manager keeps deleted content in the document itself. */
+  #garbageCollectedCopy () {
     const copy = new Y.Doc({ gc: this.#doc.gc || this.#compactions > 0 })
     Y.applyUpdate(copy, Y.encodeStateAsUpdate(this.#doc))
     return copy
@@ -176,12 +180,12 @@ export class YjsLog {
   #unsaved (wasRefused) {
     let updates = this.#updates.splice(0)
     if (this.#sent !== NOTHING) updates.unshift(this.#sent)
-    if (wasRefused) updates = [Y.encodeStateAsUpdate(this.#collected(), Y.encodeStateVector(this.#clocks))]
+    if (wasRefused) updates = [Y.encodeStateAsUpdate(this.#garbageCollectedCopy(), Y.encodeStateVector(this.#clocks))]
     this.#sent = NOTHING
     if (updates.length === 0 || !this.#canWrite) return NOTHING
     const update = Y.diffUpdate(merge(updates), Y.encodeStateVector(this.#clocks))
     const { structs, ds } = Y.decodeUpdate(update)
-    // What waits behind an unreadable record came from the log.
+    // Items that are pending behind an unreadable record came from the log, so they are not new.
     const isNew = structs.some(({ id }) => id.clock < Y.getState(this.#doc.store, id.client)) ||
       sizeOf(union(this.#deletions, ds.clients)) > sizeOf(this.#deletions)
     if (!isNew) return NOTHING
@@ -189,8 +193,8 @@ export class YjsLog {
   }
 
   /**
-   * An update still has the text that a later one has deleted. Another member may have compacted the log to be rid of that text, so
-   * the items are taken from the document, which has dropped it.
+   * Rebuilds an update without its deleted content. An update still contains text that a later update has deleted. Another member may have
+   * compacted the log to get rid of that text, so the items are taken from the document, which has dropped it.
    * @param {Uint8Array} update
    */
   #withoutDeletedContent (update) {

@@ -1,8 +1,8 @@
-// Updates of Yjs: many as one, and into a document.
+// Merges Yjs updates, and applies them to a document.
 import * as Y from 'yjs'
 
 /**
- * `Y.mergeUpdates` takes time by the square of its number of updates.
+ * Merges updates in halves, because the time of `Y.mergeUpdates` is quadratic in the number of updates.
  * @param {Uint8Array[]} updates
  * @returns {Uint8Array}
  */
@@ -12,7 +12,8 @@ export function merge (updates) {
 }
 
 /**
- * Runs work that applies updates. What the document's observers throw afterwards is not the fault of those.
+ * Runs work that applies updates, in one transaction. If an observer of the document throws afterwards, the updates are not at fault, so
+ * that error goes to `onObserverError`.
  * @param {Y.Doc} doc
  * @param {unknown} origin
  * @param {(error: unknown) => void} onObserverError

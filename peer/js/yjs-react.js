@@ -19,7 +19,10 @@ const load = () => imported ??= import('easypeers/yjs').then(module => { Provide
   throw Object.assign(new Error(message, { cause }), { code: cause.code ?? 'unsupported' })
 })
 
-/** A name on a peer has one document, however many components use it. @type {WeakMap<Easypeers, Map<string, Shared>>} */
+/**
+ * The open documents of each peer, by name. All components that use a name share one document.
+ * @type {WeakMap<Easypeers, Map<string, Shared>>}
+ */
 const open = new WeakMap()
 
 /** @param {Map<string, Shared>} documents @param {string} name */
@@ -33,7 +36,7 @@ function close (documents, name) {
 }
 
 /**
- * No component uses the document any more. With unsaved changes it stays open until they are saved or the peer closes, but other
+ * Closes a document that no component uses any more. With unsaved changes it stays open until they are saved or the peer closes, but other
  * members no longer see this user in it.
  * @param {Easypeers} peer
  * @param {Map<string, Shared>} documents
@@ -102,15 +105,15 @@ export function useProvider (peer, name = 'yjs', { doc, ...options } = {}) {
   const { connected, error } = useProviderStatus(provider)
 
   // A viewer whose edits were refused has become a writer, and goes on with a new document.
-  const isSpoiled = !connected && error?.code === 'diverged' && !!peer?.canWrite && !doc
+  const needsNewDoc = !connected && error?.code === 'diverged' && !!peer?.canWrite && !doc
   useEffect(() => {
-    if (!isSpoiled || !made || !Provider) return
+    if (!needsNewDoc || !made || !Provider) return
     if (made.shared.provider === provider) {
       provider.doc.destroy()
       made.shared.provider = new Provider(made.peer, new Doc(), { ...options, connect: true, channel: name })
     }
     setMade({ ...made })
-  }, [isSpoiled, provider])
+  }, [needsNewDoc, provider])
 
   return provider
 }
@@ -155,7 +158,7 @@ export function useProviderStatus (provider) {
 
 /** @param {import('yjs').AbstractType<any> | null | undefined} type */
 export function useYjsValue (type) {
-  // React looks at a store after each change. Counting them lets us copy the content only once for each render.
+  // React reads an external store after each change. Counting the changes lets us copy the content only once for each render.
   const store = useMemo(() => {
     let count = 0
     return {
@@ -165,7 +168,7 @@ export function useYjsValue (type) {
           count++
           changed()
         }
-        // It may have changed since the render.
+        // The content may have changed since the render.
         count++
         type?.observeDeep(observer)
         return () => type?.unobserveDeep(observer)

@@ -1,18 +1,18 @@
-// Who may change a document. Without a key every member may. With one, a document takes updates only from writers, and the
-// peer has checked who they are.
+// Decides who may change a Yjs document. In a room without a key, every member may. With a key, a document accepts updates only from
+// writers, whose role the peer has verified.
 
-/** @typedef {{ canWrite: boolean, meta?: unknown }} Facts */
+/** @typedef {{ canWrite: boolean, meta?: unknown }} Context */
 
 export class Roles {
   #peer
-  /** The start of the key's public half. */
-  #key
+  /** The first digits of the room's public key. */
+  #keyPrefix
 
   /** @param {import('easypeers').Easypeers} peer */
   constructor (peer) {
     this.#peer = peer
-    this.#key = peer.viewKey?.slice(6, 38)
-    this.hasKey = !!this.#key
+    this.#keyPrefix = peer.viewKey?.slice(6, 38)
+    this.hasKey = !!this.#keyPrefix
     this.canWrite = peer.canWrite
   }
 
@@ -20,14 +20,14 @@ export class Roles {
   writers () { return this.#peer.members().filter(({ canWrite }) => canWrite).map(({ address }) => address) }
 
   /**
-   * Edits name their room. Otherwise a viewer could bring what a writer has signed in another topic.
-   * @param {number[]} hash that of the document, in a message for viewers
+   * Returns the `meta` that binds an edit to this room. Without it, a viewer could replay edits that a writer has signed in another topic.
+   * @param {number[]} hash the hash of the document, in a message for viewers
    */
-  meta (...hash) { return this.#key && [this.#peer.identifier + this.#key, ...hash] }
+  meta (...hash) { return this.#keyPrefix && [this.#peer.identifier + this.#keyPrefix, ...hash] }
 
-  /** Whether edits are a writer's, and for this room. @param {Facts} facts */
+  /** Whether edits come from a writer, and are meant for this room. @param {Context} facts */
   accepts ({ canWrite, meta }) { return !this.hasKey || (canWrite && Array.isArray(meta) && meta[0] === this.meta()?.[0]) }
 
-  /** The hash in a message that it `accepts`, if that has one. @param {Facts} facts @returns {number | undefined} */
+  /** Returns the document's hash from an accepted message, if the message has one. @param {Context} facts @returns {number | undefined} */
   hashIn ({ meta }) { return this.hasKey ? /** @type {number[]} */ (meta)[1] : undefined }
 }

@@ -1,14 +1,14 @@
 // Warns about subdocuments that are in use without a provider. Yjs leaves their content out of the parent's updates, so it is
 // neither sent nor saved.
 
-/** Milliseconds that an application has to give a subdocument a provider of its own. */
-const PATIENCE = 1000
+/** How long an application may take to give a subdocument a provider of its own. */
+const PROVIDER_GRACE_PERIOD_MS = 1000
 
 const ADVICE = 'a Yjs subdocument has no provider, so its content is neither sent nor saved. ' +
   'Give each one its own: new EasypeersProvider(provider.peer, subdoc, { channel: subdoc.guid }), with "keep" if the parent has it.'
 
 /**
- * Returns the function that checks for the last time and stops watching.
+ * Watches the subdocuments of a document. Returns the function that checks for the last time and stops watching.
  * @param {import('yjs').Doc} doc
  * @param {(subdoc: import('yjs').Doc) => boolean} hasProvider
  * @param {(message: string) => void} warn
@@ -21,7 +21,7 @@ export function watchSubdocs (doc, hasProvider, warn) {
     timer = undefined
     if ([...doc.subdocs].some(subdoc => subdoc.shouldLoad && !hasProvider(subdoc))) warn(ADVICE)
   }
-  const checkSoon = () => { timer ??= setTimeout(check, PATIENCE) }
+  const checkSoon = () => { timer ??= setTimeout(check, PROVIDER_GRACE_PERIOD_MS) }
   doc.on('subdocs', checkSoon)
   if (doc.subdocs.size > 0) checkSoon()
   return () => {

@@ -1,27 +1,27 @@
-// Paces the broadcasts and comparisons of a Yjs document.
+// Throttles the broadcasts and comparisons of a Yjs document.
 
-/** Runs `work` soon after `ask()`, but with a pause between two runs. */
-export class Paced {
+/** Runs `work` soon after `ask()`, but starts a run at most once in each interval. */
+export class Throttle {
   #isAsked = false
   #isBusy = false
   #work
-  #pause
+  #intervalMs
 
-  /** @param {number} pause @param {() => unknown} work */
-  constructor (pause, work) {
+  /** @param {number} intervalMs @param {() => unknown} work */
+  constructor (intervalMs, work) {
     this.#work = work
-    this.#pause = pause
+    this.#intervalMs = intervalMs
   }
 
   async ask () {
     this.#isAsked = true
     if (this.#isBusy) return
     this.#isBusy = true
-    // All that the caller does in this turn counts as one.
+    // All calls in the same synchronous run of code lead to one run of the work.
     await undefined
     while (this.#isAsked) {
       this.#isAsked = false
-      await Promise.all([this.#work(), new Promise(resolve => setTimeout(resolve, this.#pause))])
+      await Promise.all([this.#work(), new Promise(resolve => setTimeout(resolve, this.#intervalMs))])
     }
     this.#isBusy = false
   }

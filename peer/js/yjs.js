@@ -1,4 +1,4 @@
-// The provider of Yjs: connects a document to a topic (yjs-session.js) and to a store (yjs-log.js), and reports how far it is.
+// The provider of Yjs: connects a document to a topic (yjs-session.js) and to a store (yjs-log.js), and reports its status.
 import Easypeers from 'easypeers'
 import { Awareness } from 'y-protocols/awareness'
 import { snapshot } from 'yjs'
@@ -15,8 +15,8 @@ const DOCUMENTS = Symbol.for('easypeers documents')
 /** @param {any} peer @returns {import('./documents.js').Documents} */
 const documentsOf = peer => peer[DOCUMENTS]()
 
-/** Errors that do not pass by themselves, and keep a document from being loaded. */
-const REFUSALS = ['no_store', 'old_store', 'wrong_secret', 'bad_token', 'forbidden', 'deleted', 'too_long']
+/** The errors that do not go away by themselves, and that prevent a document from loading. */
+const REFUSAL_CODES = ['no_store', 'old_store', 'wrong_secret', 'bad_token', 'forbidden', 'deleted', 'too_long']
 
 /** The awareness of the last provider that each document has had. @type {WeakMap<import('yjs').Doc, Awareness>} */
 const lastAwareness = new WeakMap()
@@ -37,7 +37,8 @@ const failure = (code, message) => Object.assign(new Error(message), { code })
 const invalid = message => Object.assign(new TypeError(message), { code: 'invalid_argument' })
 
 /**
- * A new awareness counts its clock from zero under the document's old client id, and other members would ignore it until it has caught up.
+ * Continues the clock of the document's previous awareness. A new awareness counts from zero under the same client id, so other members
+ * would ignore it until it had passed the old clock.
  * @param {import('yjs').Doc} doc
  * @param {Awareness} awareness
  */
@@ -75,7 +76,7 @@ export class EasypeersProvider {
   #options
   #channel
   #keep
-  /** With `keep`, those of the last connection. @type {import('./kept-document.js').Kept | undefined} */
+  /** With `keep`, the stored document and its log from the last connection. @type {import('./kept-document.js').KeptDocument | undefined} */
   #kept
   /** @type {YjsLog | undefined} */
   #log
@@ -84,10 +85,11 @@ export class EasypeersProvider {
   #release = ignore
   /** The result of the last `disconnect`. */
   #closed = Promise.resolve(false)
-  /** The document was edited since then. */
+  /** Whether the document has been edited since the last `disconnect`. */
   #hasOfflineEdits = false
-  /** With a view key: where a warning goes, and whether the document has a local edit. @type {((message: string) => void) | undefined} */
+  /** Set only with a view key. It prints the warning about a viewer's edit. @type {((message: string) => void) | undefined} */
   #warnViewer
+  /** Whether the document has local edits that this peer, as a viewer, cannot send or save. */
   #hasStrayEdits = false
   /**
    * The document as it was when its writer became a viewer with unsaved edits. Another member may still save those.
@@ -117,7 +119,7 @@ export class EasypeersProvider {
     if (!this.#emit('error', failure('read_only', message))) warn(message)
   }
 
-  /** A new pass may change the peer's role, on which all of a connection depends. */
+  /** Reconnects when a new pass has changed the peer's role, because the whole session depends on that role. */
   #onPeerState = () => {
     if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return
     if (!this.peer.canWrite && this.#kept?.isSettled === false && !this.peer.saved) {
@@ -136,7 +138,7 @@ export class EasypeersProvider {
   #wasCurrent = false
   #isLoaded = false
   #health = createHealth(() => this.#isLoaded)
-  /** Why it cannot be loaded now. @type {Error & { code?: string } | undefined} */
+  /** The reason why the document cannot be loaded now. @type {Error & { code?: string } | undefined} */
   #refusal
   /** @type {{ promise: Promise<void>, resolve: () => void, reject: (error: Error) => void } | undefined} */
   #loaded
@@ -196,7 +198,7 @@ export class EasypeersProvider {
     if (this.#isLoaded) return this.#loaded?.resolve()
     if (!this.#refusal) return
     this.#loaded?.reject(this.#refusal)
-    // The store is tried again, so a later one may resolve.
+    // The store is tried again, so a later read of `loaded` gets a new promise, which may resolve.
     this.#loaded = undefined
   }
 
@@ -221,7 +223,7 @@ export class EasypeersProvider {
     if (withRefusedEdits.get(this.doc) === peer.viewKey && peer.self.user && peer.canWrite) return this.#refuseToConnect(documents)
     const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() })
     const onError = (/** @type {Error & { code?: string }} */ error, isLoss = true) => {
-      if (REFUSALS.includes(error.code ?? '')) this.#refusal = error
+      if (REFUSAL_CODES.includes(error.code ?? '')) this.#refusal = error
       this.#settleLoaded()
       this.#health.set(error)
       if (!this.#emit('error', error) && isLoss) documents.warnOnce(error.message)
@@ -252,7 +254,7 @@ export class EasypeersProvider {
     this.#hasOfflineEdits = false
     this.#refusal = undefined
     this.#health.set(null)
-    // After the constructor has returned, and its caller listens.
+    // The event waits until the constructor has returned, so that the caller can add its listeners first.
     queueMicrotask(() => { if (this.connected) this.#emit('status', { connected: true, status: 'connected' }) })
   }
 
@@ -311,7 +313,8 @@ export class EasypeersProvider {
   #showProgress (documents) {
     const [session, kept, current] = [this.#session, this.#kept, this.current]
     if (!session) return
-    // An empty document is about to be filled, which only one member of the room may do.
+    // An application fills an empty document once it is synced, and only one member of the room may do that. So for an empty document,
+    // reading the store is not enough.
     const isRead = () => !!kept?.isRead && (this.synced || current || !isEmpty(this.doc) || documents.standing().isOnItsOwn)
     const synced = kept ? isRead() : session.isSynced
     // The store alone may lack the room's last edits, so it is enough only for a member that nobody reaches.
@@ -324,7 +327,7 @@ export class EasypeersProvider {
     this.#setCurrent(this.current)
   }
 
-  /** Resolves to whether all is saved. */
+  /** Closes the stored document, and resolves to whether every change is saved. */
   #stopKeeping () {
     this.#log?.close()
     return this.#kept?.close()
@@ -355,12 +358,13 @@ export class EasypeersProvider {
     this.#refusal = failure('closed', 'the provider is destroyed')
     this.#settleLoaded()
     if (this.#ownsAwareness) this.awareness.destroy()
-    // Those for `error` hear how the handing over ends.
+    // The listeners for `error` stay, because handing over the last edits may still fail.
     for (const name of this.#listeners.keys()) if (name !== 'error') this.#listeners.delete(name)
     return closed
   }
 
-  // Unlike those of our other objects, these return nothing. Effects of React return their results, and would break on anything else.
+  // Unlike the listener methods of our other objects, these return nothing. React effects often return their result, and React accepts only
+  // a function or `undefined` there.
 
   /** @param {keyof Events} name @param {Function} listener */
   on (name, listener) { this.#add(name, listener, false) }
@@ -397,10 +401,10 @@ export class EasypeersProvider {
     return all.length > 0
   }
 
-  /** A listener or an observer of the application has thrown. @param {unknown} cause */
-  #onThrown (cause, isUnheard = false) {
+  /** Reports an error that a listener or an observer of the application has thrown. @param {unknown} cause */
+  #onThrown (cause, isFromErrorListener = false) {
     const error = Object.assign(new Error(`a listener of the document "${this.#channel}" has thrown: ${String(cause)}`, { cause }), { code: 'listener_failed' })
-    if (isUnheard || !this.#emit('error', error)) queueMicrotask(() => { throw cause })
+    if (isFromErrorListener || !this.#emit('error', error)) queueMicrotask(() => { throw cause })
   }
 
   /** @param {boolean} current */
