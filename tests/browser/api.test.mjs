@@ -1,7 +1,7 @@
 // The API of the package with a stand-in for the mesh: what no browser is needed for.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { splitName } from '../../tracker/web/src/names.js'
+import { splitName } from '../../tracker/web/src/sanitise-names.js'
 
 /** The page's own events, by name. */
 const page = {}

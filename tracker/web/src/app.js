@@ -1,7 +1,7 @@
 // The tracker's page. It uses only the package's public API.
-import { startReceiving } from './files/receive.js'
-import { codeOf } from './place.js'
-import { startRoom } from './room.js'
+import { startReceiving } from './files/receive-page.js'
+import { codeOf } from './urls.js'
+import { startRoom } from './room-page.js'
 
 const code = codeOf()
 addEventListener('hashchange', () => { if (codeOf() !== code) location.reload() })

@@ -1,6 +1,6 @@
 // What the page knows of the mesh: the member list, the links of its own peers, and the links that other pages name in their profiles.
-import { Easypeers } from './library.js'
-import { clean } from './names.js'
+import { Easypeers } from './load-library.js'
+import { clean } from './sanitise-names.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /**

@@ -1,7 +1,7 @@
 // The peers of this page: its own, and extra ones that fill the mesh. The other modules listen here for a new peer and for changes.
 import { graphOf, linksFor } from './graph.js'
-import { Easypeers } from './library.js'
-import { keyOf, topicOf, tracker } from './place.js'
+import { Easypeers } from './load-library.js'
+import { keyOf, topicOf, tracker } from './urls.js'
 import { preferences, tab } from './storage.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */

@@ -1,8 +1,8 @@
 // The topic, and the form with name, password and number of links.
 import { byId, field, onSubmit } from './dom.js'
-import { Easypeers } from './library.js'
+import { Easypeers } from './load-library.js'
 import { extras, join, key, maxPeers, me, onJoin } from './mesh.js'
-import { topicOf } from './place.js'
+import { topicOf } from './urls.js'
 import { prefer, preferences, tab } from './storage.js'
 
 function apply () {

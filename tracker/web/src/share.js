@@ -2,7 +2,7 @@
 import { encode } from 'uqr'
 import { byId, copies } from './dom.js'
 import { key as joinedKey, me, onJoin } from './mesh.js'
-import { keyOf, linkOf, topicOf } from './place.js'
+import { keyOf, linkOf, topicOf } from './urls.js'
 import { tab } from './storage.js'
 
 /** Pixels for each module of the code. */

@@ -1,9 +1,9 @@
 // The line on top: a light, and what is true now. Except for what the page adds, these are the words of the terminal program.
-import { demoPeers } from './demo.js'
+import { demoPeers } from './demo-peers.js'
 import { byId, plural, setText } from './dom.js'
-import { againButton } from './library.js'
+import { againButton } from './load-library.js'
 import { graph, isPaused, me, onChange, refresh } from './mesh.js'
-import { query } from './place.js'
+import { query } from './urls.js'
 
 /** What the tracker said, if it refuses this page. */
 let refusal = ''

@@ -1,14 +1,14 @@
 // The chat. It uses plain messages, which terminals and pages of every release read. Each message is shown once, however often it
 // arrives. What is said in a topic without a password or key is kept in this browser.
 import { byId, field, messageOf, onSubmit, plural } from '../dom.js'
-import { Easypeers } from '../library.js'
+import { Easypeers } from '../load-library.js'
 import { graph, labelOf, me, onJoin } from '../mesh.js'
-import { clean, splitName } from '../names.js'
+import { clean, splitName } from '../sanitise-names.js'
 import { flag, showView } from '../panel.js'
 import { tab } from '../storage.js'
-import { offerEarlier } from './earlier.js'
-import { createList } from './list.js'
-import { readable } from './readable.js'
+import { offerEarlier } from './legacy-history.js'
+import { createList } from './message-list.js'
+import { readable } from './decode-text.js'
 import { Conversation, keyOf, prepend, read } from './store.js'
 
 /** Characters that are kept of a text. A message may have 16 MiB. */
@@ -109,7 +109,7 @@ export function startChat (map) {
     if (name && list.name(member.address, name)) talk.storeSoon()
   }
 
-  /** Takes over messages of the page's first version. @param {string} topic @param {import('./earlier.js').Entry[]} earlier */
+  /** Takes over messages of the page's first version. @param {string} topic @param {import('./legacy-history.js').Entry[]} earlier */
   function restore (topic, earlier) {
     talk.store()
     const entries = earlier.map((entry, at) => ({ ...entry, id: `earlier ${entry.time} ${at}`, from: entry.from ?? me.address, name: clean(entry.name ?? '') }))

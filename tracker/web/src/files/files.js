@@ -1,8 +1,8 @@
 // The view "Files": send a file to one member, by the form or by dropping it on the map, and accept or decline those of others.
 import { button, byId, element, field, messageOf, onSubmit, setText } from '../dom.js'
 import { graph, labelOf, me, onChange, onJoin } from '../mesh.js'
-import { cleanFileName } from '../names.js'
-import { news } from '../news.js'
+import { cleanFileName } from '../sanitise-names.js'
+import { news } from '../toast.js'
 import { flag, showView } from '../panel.js'
 import { askPlace, download, isAbort, sizeOf } from './saving.js'
 

@@ -1,7 +1,7 @@
 // Keeps a textarea and the topic's Yjs text the same. The caret stays at its place in the text, and undo takes back own edits only.
 import { EasypeersProvider } from 'easypeers/yjs'
 import * as Y from 'yjs'
-import { difference } from './difference.js'
+import { difference } from './text-diff.js'
 
 /** @typedef {{ others: number, isSaved: boolean, trouble?: Error & { code?: string } }} State `trouble` is the store's. */
 

@@ -1,10 +1,10 @@
 // The view "Notes". Yjs is large, so the editor is a bundle of its own, which loads when the view is first opened.
 import { byId, copies, messageOf, plural, setText } from '../dom.js'
-import { Easypeers } from '../library.js'
+import { Easypeers } from '../load-library.js'
 import { me, onJoin } from '../mesh.js'
 import { flag, onView, showView, view } from '../panel.js'
-import { linkOf, topicOf } from '../place.js'
-import { hasStore } from '../server.js'
+import { linkOf, topicOf } from '../urls.js'
+import { hasStore } from '../tracker-stats.js'
 
 /** @param {boolean} keep @param {import('./editor.js').State} state */
 function wordsFor (keep, { others, isSaved, trouble }) {

@@ -1,7 +1,7 @@
 // Ways to break the mesh. Each says what it broke, and then how the mesh healed.
 import { byId, plural } from './dom.js'
 import { addExtra, everyPeer, extras, graph, isPaused, labelOf, me, onChange, onJoin, refresh, removeExtras, setPaused } from './mesh.js'
-import { news } from './news.js'
+import { news } from './toast.js'
 
 /** @typedef {import('./graph.js').Link} Link */
 

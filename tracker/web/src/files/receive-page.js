@@ -2,14 +2,14 @@
 // after a click. Several files become one ZIP archive, which is written as they arrive and keeps their folders, times and executable bits.
 import { makeZip } from 'client-zip'
 import { byId, copies, element, messageOf, plural } from '../dom.js'
-import { Easypeers, againButton, loadLibrary } from '../library.js'
-import { cleanFileName } from '../names.js'
-import { tracker } from '../place.js'
+import { Easypeers, againButton, loadLibrary } from '../load-library.js'
+import { cleanFileName } from '../sanitise-names.js'
+import { tracker } from '../urls.js'
 import { askPlace, blobPlace, download, gathered, isAbort, sizeOf } from './saving.js'
-import { Source } from './source.js'
+import { Source } from './sender-client.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
-/** @typedef {import('./source.js').Listing} Listing */
+/** @typedef {import('./sender-client.js').Listing} Listing */
 
 /** Milliseconds to look for the sender, and until a tracker that counts nobody else is believed. */
 const SEARCH = 30_000
@@ -74,7 +74,7 @@ function showText (text) {
  */
 async function * entries (source, listing, missed) {
   const { files, folders, details } = listing
-  /** @param {string} name @param {import('./source.js').Stamp | undefined} stamp @param {boolean} isFolder */
+  /** @param {string} name @param {import('./sender-client.js').Stamp | undefined} stamp @param {boolean} isFolder */
   const about = (name, stamp, isFolder) => ({
     // Windows would take `a:` for a drive.
     name: name.replace(/^([a-z]):/i, '$1%3A'),

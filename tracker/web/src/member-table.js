@@ -1,7 +1,7 @@
 // The map's twin: every member as a row, with the same actions, for keyboards and screen readers.
 import { button, byId, element, setText } from './dom.js'
 import { graph, me, onChange, refresh } from './mesh.js'
-import { cut } from './verbs.js'
+import { cut } from './mesh-controls.js'
 
 /** @param {(address: string) => void} write */
 export function startTable (write) {

@@ -1,6 +1,6 @@
 // The messages on the screen: a bounded list, in the order of their times. Text of others is text, never markup.
 import { button, byId, element, plural } from '../dom.js'
-import { Easypeers } from '../library.js'
+import { Easypeers } from '../load-library.js'
 import { me } from '../mesh.js'
 import { ON_SCREEN } from './store.js'
 

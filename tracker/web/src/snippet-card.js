@@ -2,8 +2,8 @@
 import { byId, copies, element, tabs } from './dom.js'
 import { onJoin } from './mesh.js'
 import { onView, view } from './panel.js'
-import { home, keyOf, topicOf, tracker } from './place.js'
-import { hasStore } from './server.js'
+import { home, keyOf, topicOf, tracker } from './urls.js'
+import { hasStore } from './tracker-stats.js'
 import { snippets } from './snippets.js'
 import { tab } from './storage.js'
 
