@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
-import { HEIGHT, overlap, placeLabels } from '../../tracker/web/src/map/labels.js'
+import { LABEL_HEIGHT_PX, overlap, placeLabels } from '../../tracker/web/src/map/labels.js'
 import { difference } from '../../tracker/web/src/notes/text-diff.js'
 import { inventCrowd } from './crowd.mjs'
 import { Lab, hex20, standIn, until } from './harness.mjs'
@@ -143,7 +143,7 @@ test('no label covers another, a node or the edge', () => {
     assert.ok(boxes.length >= 7, `${boxes.length} of 13 labels have a place`)
     const nodes = dots.map(({ x, y }) => ({ x: x - 7, y: y - 7, width: 14, height: 14 }))
     for (const box of boxes) {
-      assert.ok(box.x >= 0 && box.x + box.width <= bounds.width && box.y >= 0 && box.y + HEIGHT <= bounds.height)
+      assert.ok(box.x >= 0 && box.x + box.width <= bounds.width && box.y >= 0 && box.y + LABEL_HEIGHT_PX <= bounds.height)
       assert.ok(![...boxes, ...nodes].some(other => other !== box && overlap(box, other)), `round ${round}`)
     }
   }

@@ -1,4 +1,4 @@
-// The tracker's page. It uses only the package's public API.
+// The entry point of the tracker's demo page, which uses only the package's public API.
 import { startReceiving } from './files/receive-page.js'
 import { codeOf } from './urls.js'
 import { startRoom } from './room-page.js'

@@ -1,4 +1,4 @@
-// Small helpers for the document and for words.
+// Small helpers for the DOM and for formatting text.
 
 export const byId = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id))
 export const field = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (byId(id))
@@ -36,7 +36,7 @@ export function onSubmit (id, act) {
   })
 }
 
-/** The same as the narrow layout in page.css. */
+/** Matches when page.css uses its narrow layout. */
 export const phone = matchMedia('(max-width: 46rem)')
 
 /** @param {number} count @param {string} noun */
@@ -44,7 +44,10 @@ export const plural = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'
 
 export const messageOf = (/** @type {unknown} */ error) => error instanceof Error ? error.message : String(error)
 
-/** The clipboard API needs a secure context, which http://192.168.1.2 is not. @param {string} text */
+/**
+ * Copies text to the clipboard. It has a fallback, because the clipboard API needs a secure context, which http://192.168.1.2 is not.
+ * @param {string} text
+ */
 async function copy (text) {
   if (navigator.clipboard) return navigator.clipboard.writeText(text)
   const focused = /** @type {HTMLElement} */ (document.activeElement)
@@ -58,7 +61,7 @@ async function copy (text) {
 }
 
 /** Makes a button copy a text, and say so in its `span`. @param {HTMLElement} control @param {() => string} text */
-export function copies (control, text) {
+export function makeCopyButton (control, text) {
   const [words] = control.getElementsByTagName('span')
   const label = words.textContent
   words.ariaLive = 'polite'

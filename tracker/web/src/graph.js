@@ -1,41 +1,42 @@
-// What the page knows of the mesh: the member list, the links of its own peers, and the links that other pages name in their profiles.
+// Builds the graph of the mesh from the member list, the links of this tab's peers, and the links that other tabs publish in their profiles.
 import { Easypeers } from './load-library.js'
 import { clean } from './sanitise-names.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /**
  * @typedef {object} Node
- * @property {string} id its address
- * @property {string} label its name, and a part of its address if another has the same name
+ * @property {string} id the peer address
+ * @property {string} label the member's name, followed by the start of its address if another member has the same name
  * @property {string} colour
  * @property {'browser' | 'native' | 'unknown'} kind
  * @property {boolean} isMe
- * @property {boolean} isLocal it runs in this page
- * @property {boolean} isPerson it is the peer of a visitor of this page
- * @property {boolean} isExtra a page started it to fill the mesh
- * @property {number} links as far as they are known
+ * @property {boolean} isLocal whether the peer runs in this tab
+ * @property {boolean} isPerson whether it is the main peer of a visitor of the demo page
+ * @property {boolean} isExtra whether a tab has started the peer only to fill the mesh
+ * @property {number} links the number of its known links
  * @property {number | undefined} hops
  */
 /**
- * `a < b`. `up` is its age in ms, or Infinity if that is unknown. `isFallback` means that it is known to go through the tracker.
+ * A link between the addresses `a` and `b`, where `a < b`. `up` is its age in milliseconds, or Infinity if that is unknown. `isFallback`
+ * means that the link is known to go through the tracker.
  * @typedef {{ a: string, b: string, up: number, isFallback: boolean }} Link
  */
 /**
  * @typedef {object} Graph
  * @property {Map<string, Node>} nodes this page's own peer first
  * @property {Link[]} links
- * @property {Map<string, string[]>} paths the shortest known way from here to each node
+ * @property {Map<string, string[]>} paths the shortest known path from here to each node
  */
 
-/** Hex digits of an address that name it in a profile. 64 links fit into a profile's 1 KiB. */
-const PREFIX = 8
-const prefixOf = (/** @type {string} */ address) => address.slice(0, PREFIX)
+/** A profile lists each neighbour by this many hex digits of its address, so that 64 links fit into the profile's 1 KiB. */
+const ADDRESS_PREFIX_DIGITS = 8
+const prefixOf = (/** @type {string} */ address) => address.slice(0, ADDRESS_PREFIX_DIGITS)
 
-/** A peer's links, as its profile names them. @param {Peer} peer */
+/** Returns a peer's links in the form in which its profile lists them. @param {Peer} peer */
 export const linksFor = peer => peer.peers().map(({ address }) => prefixOf(address)).sort().join(' ')
 
 /**
- * @param {Peer[]} peers those of this page, its own first
+ * @param {Peer[]} peers the peers of this tab, with the visitor's own first
  * @param {Set<string>} removed peers that this page has ended, whose neighbours may not know yet
  * @returns {Graph}
  */
@@ -51,7 +52,7 @@ export function graphOf (peers, removed) {
     links.set(a + b, { a, b, up, isFallback })
   }
 
-  // Neighbours count even if they are not on the list. Peers of the first release never are.
+  // Neighbours are included even if they are not on the member list. Peers of Easypeers 1 are never on it.
   /** @type {Map<string, Node['kind']>} */
   const kinds = new Map(peers.map(({ address }) => [address, 'browser']))
   for (const peer of peers) {
@@ -61,7 +62,7 @@ export function graphOf (peers, removed) {
     }
   }
   const addresses = [...new Set([...kinds.keys(), ...members.keys()])]
-  for (const [one, other] of reported(members, addresses)) if (!local.has(one) && !local.has(other)) link(one, other, Infinity)
+  for (const [one, other] of publishedLinks(members, addresses)) if (!local.has(one) && !local.has(other)) link(one, other, Infinity)
 
   /** @type {Map<string, string[]>} */
   const neighbours = new Map(addresses.map(address => [address, []]))
@@ -91,15 +92,15 @@ export function graphOf (peers, removed) {
       hops: path && path.length - 1
     }
   })
-  tellApart(nodes)
+  disambiguateLabels(nodes)
   return { nodes: new Map(nodes.map(node => [node.id, node])), links: [...links.values()], paths }
 }
 
 /**
- * The links that profiles name. If both ends name their links, both must name this one.
+ * Yields the links that the members' profiles list. If both ends publish their links, a link counts only if both list it.
  * @param {Map<string, import('easypeers').Member>} members @param {string[]} addresses
  */
-function * reported (members, addresses) {
+function * publishedLinks (members, addresses) {
   const byPrefix = new Map(addresses.map(address => [prefixOf(address), address]))
   const namedBy = (/** @type {string} */ address) => {
     const links = members.get(address)?.profile.links
@@ -113,8 +114,8 @@ function * reported (members, addresses) {
   }
 }
 
-/** @param {Node[]} nodes */
-function tellApart (nodes) {
+/** Appends the start of the address to each label that is not unique. @param {Node[]} nodes */
+function disambiguateLabels (nodes) {
   const counts = new Map()
   for (const { label } of nodes) counts.set(label, (counts.get(label) ?? 0) + 1)
   for (const node of nodes) if (!node.isMe && counts.get(node.label) > 1) node.label += ` ${node.id.slice(0, 4)}`

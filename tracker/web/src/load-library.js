@@ -1,4 +1,4 @@
-// The package, which loads after the page can be read.
+// Imports the package `easypeers` dynamically, so that visitors can read the page while it downloads.
 import { element } from './dom.js'
 
 /** @type {typeof import('easypeers').Easypeers} */
@@ -21,4 +21,4 @@ export async function loadLibrary (onFailure) {
 }
 
 /** @param {() => void} onclick */
-export const againButton = onclick => element('button', { type: 'button', className: 'plain', onclick }, 'Try again')
+export const retryButton = onclick => element('button', { type: 'button', className: 'plain', onclick }, 'Try again')

@@ -1,10 +1,10 @@
-// The map's twin: every member as a row, with the same actions, for keyboards and screen readers.
+// An accessible alternative to the map, for keyboards and screen readers. It has a row for each member, with the same actions.
 import { button, byId, element, setText } from './dom.js'
 import { graph, me, onChange, refresh } from './mesh.js'
 import { cut } from './mesh-controls.js'
 
 /** @param {(address: string) => void} write */
-export function startTable (write) {
+export function startMemberTable (write) {
   /** @type {Map<string, HTMLTableRowElement>} */
   const rows = new Map()
 

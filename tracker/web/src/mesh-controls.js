@@ -1,46 +1,54 @@
-// Ways to break the mesh. Each says what it broke, and then how the mesh healed.
+// The controls that cut links, add and remove peers, and pause the tracker. Each reports what it broke, and then how the mesh healed.
 import { byId, plural } from './dom.js'
 import { addExtra, everyPeer, extras, graph, isPaused, labelOf, me, onChange, onJoin, refresh, removeExtras, setPaused } from './mesh.js'
-import { news } from './toast.js'
+import { showToast } from './toast.js'
 
 /** @typedef {import('./graph.js').Link} Link */
 
-const ADDED = 4
-const MOST_EXTRAS = 24
-/** A peer that found no new link in this time does without. */
-const SEARCH = 15_000
-/** What has not healed in this time is no longer reported. */
-const HEALED = 60_000
-/** How long a link that was chosen on the map can still be kept. */
-const REGRET = 5000
+const PEERS_ADDED_PER_CLICK = 4
+const MAX_EXTRA_PEERS = 24
+/** After this time, we assume that a peer has stopped looking for a new link. */
+const LINK_SEARCH_MS = 15_000
+/** If the mesh has not healed within this time, its healing is no longer reported. */
+const HEALING_REPORT_TIMEOUT_MS = 60_000
+/** How long the user can undo a click on the map before the link is cut. */
+const UNDO_WINDOW_MS = 5000
 
-/** What was broken last, until it has healed. @type {{ words: string, healed: (took: number) => string } | null} */
+/** The last fault that the user has caused, until the mesh has healed. @type {{ words: string, healed: (took: number) => string } | null} */
 let broken = null
 let brokenAt = -Infinity
 /** Links that are about to be cut, as `a + b`. @type {Set<string>} */
-export const ending = new Set()
+export const linksToCut = new Set()
 
-/** Whether links that end or begin now are most likely the result of a verb. */
-export const isHealing = () => performance.now() - brokenAt < SEARCH
+/** Whether links that end or begin now are most likely the result of one of these controls. */
+export const isHealing = () => performance.now() - brokenAt < LINK_SEARCH_MS
 
-/** @param {string} words @param {(took: number) => string} healed says how it has healed, or '' until it has */
+/**
+ * Announces a fault, and watches the mesh heal.
+ * @param {string} words
+ * @param {(took: number) => string} healed describes how the mesh has healed, or returns '' until it has
+ */
 function watch (words, healed) {
   broken = { words, healed }
   brokenAt = performance.now()
-  news(words, { time: HEALED })
+  showToast(words, { time: HEALING_REPORT_TIMEOUT_MS })
   refresh()
 }
 
-function tellHealing () {
+function reportHealing () {
   if (!broken) return
   const took = performance.now() - brokenAt
   const how = broken.healed(took)
-  if (how) news(`${broken.words} ${how}`)
-  if (how || took > HEALED) broken = null
+  if (how) showToast(`${broken.words} ${how}`)
+  if (how || took > HEALING_REPORT_TIMEOUT_MS) broken = null
 }
 
-/** The tracker had no part in a link if one of its ends does not use it. @param {number} took @param {Link[]} links */
-function after (took, links) {
+/**
+ * Describes how long the healing took. A link was found through the mesh if one of its ends does not use the tracker.
+ * @param {number} took
+ * @param {Link[]} links
+ */
+function describeDuration (took, links) {
   const quiet = new Set(extras.filter(({ isQuiet }) => isQuiet).map(({ peer }) => peer.address))
   const byMesh = isPaused || links.every(({ a, b }) => quiet.has(a) || quiet.has(b))
   return `after ${(took / 1000).toFixed(1)} s${byMesh ? ', found through the mesh' : ''}.`
@@ -55,32 +63,34 @@ export async function cut (one, another) {
   watch(words, took => {
     const link = graph.links.find(({ a, b, up }) => (a === peer.address || b === peer.address) && up < took)
     // If all others have enough links, nobody looks for this peer.
-    const isEnough = peer.wireCount >= peer.maxPeers || (peer.wireCount > 1 && took > SEARCH)
+    const isEnough = peer.wireCount >= peer.maxPeers || (peer.wireCount > 1 && took > LINK_SEARCH_MS)
     if (!link) return isEnough ? `${plural(peer.wireCount, 'link')} left, which is enough.` : ''
     const found = link.a === peer.address ? link.b : link.a
     const from = peer === me ? '' : ` from ${labelOf(peer.address)}`
-    return `${found === other ? 'Linked again' : `New link${from} to ${labelOf(found)}`} ${after(took, [link])}`
+    return `${found === other ? 'Linked again' : `New link${from} to ${labelOf(found)}`} ${describeDuration(took, [link])}`
   })
 }
 
 /**
- * A click on the map may have been a mistake, and no peer can ask for a certain link. So the link stays for a while.
+ * Cuts a link after a delay, during which the user can undo it. The click may have been a mistake, and a peer cannot restore a particular link.
  * @param {string} a @param {string} b
  */
 export function cutSoon (a, b) {
   const end = (/** @type {string} */ words) => {
     clearTimeout(timer)
-    ending.delete(a + b)
-    news(words)
+    linksToCut.delete(a + b)
+    showToast(words)
     refresh()
   }
   const timer = setTimeout(() => {
     end('')
     cut(a, b)
-  }, REGRET)
+  }, UNDO_WINDOW_MS)
   const ends = [a, b].filter(address => address !== me.address).map(labelOf)
-  news(`The link ${ends.length > 1 ? 'between' : 'to'} ${ends.join(' and ')} will be cut in ${REGRET / 1000} s.`, { undo: () => end('The link stays.') })
-  ending.add(a + b)
+  showToast(`The link ${ends.length > 1 ? 'between' : 'to'} ${ends.join(' and ')} will be cut in ${UNDO_WINDOW_MS / 1000} s.`, {
+    undo: () => end('The link stays.')
+  })
+  linksToCut.add(a + b)
   refresh()
 }
 
@@ -95,9 +105,9 @@ function removeHalf () {
   watch(`${plural(gone.length, 'peer')} removed.`, took => {
     const found = graph.links.filter(({ up }) => up < took)
     const linksOf = (/** @type {import('./mesh.js').Peer} */ { address }) => graph.paths.has(address) ? graph.nodes.get(address)?.links ?? 0 : -1
-    // With two links each, no peer hangs on a single one.
+    // With two links each, no peer depends on a single link.
     const isWhole = everyPeer().every(peer => linksOf(peer) >= Math.min(2, extras.length))
-    if (isWhole && found.length) return `${plural(found.length, 'new link')} ${after(took, found)}`
+    if (isWhole && found.length) return `${plural(found.length, 'new link')} ${describeDuration(took, found)}`
     return everyPeer().every(peer => linksOf(peer) >= Math.min(peer.maxPeers, graph.nodes.size - 1)) ? 'No new link is needed.' : ''
   })
 }
@@ -105,20 +115,20 @@ function removeHalf () {
 function pause () {
   setPaused(!isPaused)
   byId('pause').ariaPressed = `${isPaused}`
-  news(isPaused ? 'Cut a link now. Peers find new ones through their neighbours.' : 'This page uses the tracker again.')
+  showToast(isPaused ? 'Cut a link now. Peers find new ones through their neighbours.' : 'This page uses the tracker again.')
 }
 
 function add () {
-  const count = Math.min(ADDED, MOST_EXTRAS - extras.length)
+  const count = Math.min(PEERS_ADDED_PER_CLICK, MAX_EXTRA_PEERS - extras.length)
   for (let at = 0; at < count; at++) addExtra(false)
-  news(count > 0 ? `${plural(count, 'peer')} started in this page.` : `This page runs at most ${MOST_EXTRAS} peers.`)
+  showToast(count > 0 ? `${plural(count, 'peer')} started in this page.` : `This page runs at most ${MAX_EXTRA_PEERS} peers.`)
 }
 
-export function startVerbs () {
+export function startMeshControls () {
   for (const [id, act] of Object.entries({ cut: cutAny, half: removeHalf, pause, add })) byId(id).addEventListener('click', act)
   onJoin(() => { broken = null })
   onChange(() => {
-    tellHealing()
+    reportHealing()
     const able = { cut: me.wireCount > 0, half: extras.length > 0, pause: true, add: true }
     for (const [id, isAble] of Object.entries(able)) byId(id).toggleAttribute('disabled', !isAble)
   })

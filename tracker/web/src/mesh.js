@@ -1,4 +1,5 @@
-// The peers of this page: its own, and extra ones that fill the mesh. The other modules listen here for a new peer and for changes.
+// Runs the peers of this tab: the visitor's own, and extra ones that fill the mesh. Other modules subscribe here to learn of a new own peer
+// and of changes to the mesh.
 import { graphOf, linksFor } from './graph.js'
 import { Easypeers } from './load-library.js'
 import { keyOf, topicOf, tracker } from './urls.js'
@@ -6,16 +7,16 @@ import { preferences, tab } from './storage.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /** @typedef {import('./graph.js').Graph} Graph */
-/** @typedef {{ peer: Peer, isDemo: boolean, isQuiet: boolean }} Extra A quiet one does not use the tracker. */
+/** @typedef {{ peer: Peer, isDemo: boolean, isQuiet: boolean }} Extra `isQuiet` means that the peer has paused its use of the tracker. */
 
-/** How far back neighbours replay messages, in milliseconds. */
-const HISTORY = 5 * 60_000
-/** A peer that cannot say goodbye in this time is left behind. */
-const GOODBYE = 2000
-/** Events within this time make one change. */
-const GATHER = 30
-/** Every member gets each new profile. So the pause between two is this long for each member, and 1 s at least. */
-const REPORT_PAUSE = 100
+/** How far back neighbours replay messages. */
+const HISTORY_MS = 5 * 60_000
+/** How long a new peer waits for the previous one to close. */
+const CLOSE_TIMEOUT_MS = 2000
+/** Events within this time are combined into one update of the graph. */
+const REFRESH_DELAY_MS = 30
+/** Every member receives each new profile, so the interval between two reports grows with the room. It is at least 1 s. */
+const REPORT_INTERVAL_PER_MEMBER_MS = 100
 
 /** This page's own peer, once it has joined. @type {Peer} */
 export let me
@@ -33,12 +34,16 @@ const joinListeners = []
 const changeListeners = []
 /** @type {Set<string>} */
 const removed = new Set()
-/** The links in each peer's profile. @type {WeakMap<Peer, string>} */
+/** The links that each peer has last published in its profile. @type {WeakMap<Peer, string>} */
 const reports = new WeakMap()
 let reportedAt = 0
 let joins = 0
-let isDue = false
-/** Extra peers take no room on a relay. A visitor who needs one links to them through its own. @type {import('easypeers').IceServer[]} */
+let isRefreshScheduled = false
+/**
+ * Extra peers get only the STUN servers, so they use no allocations on a TURN server. A remote visitor who needs a relay reaches them
+ * through that visitor's own allocation.
+ * @type {import('easypeers').IceServer[]}
+ */
 let stunServers = []
 
 /** Calls the listener with each new own peer, that is, after each change of topic, key or password. @param {(peer: Peer) => void} listener */
@@ -48,28 +53,28 @@ export const onChange = listener => { changeListeners.push(listener) }
 
 export const everyPeer = () => [me, ...extras.map(({ peer }) => peer)]
 /** The peers of the topic that do not run in this page. */
-export const strangers = () => [...graph.nodes.values()].filter(({ isLocal }) => !isLocal)
+export const remoteMembers = () => [...graph.nodes.values()].filter(({ isLocal }) => !isLocal)
 export const labelOf = (/** @type {string} */ address) => graph.nodes.get(address)?.label ?? Easypeers.nicknameOf(address).name
 
 export function refresh () {
-  if (isDue || !me) return
-  isDue = true
+  if (isRefreshScheduled || !me) return
+  isRefreshScheduled = true
   setTimeout(() => {
-    isDue = false
+    isRefreshScheduled = false
     graph = graphOf(everyPeer(), removed)
     for (const listener of changeListeners) listener()
-  }, GATHER)
+  }, REFRESH_DELAY_MS)
 }
 
-/** Names the links of this page's peers in their profiles, for the maps of other visitors. */
+/** Publishes the links of this tab's peers in their profiles, for the maps of other visitors. */
 function report () {
-  if (performance.now() - reportedAt < REPORT_PAUSE * graph.nodes.size || !strangers().some(({ isPerson }) => isPerson)) return
+  if (performance.now() - reportedAt < REPORT_INTERVAL_PER_MEMBER_MS * graph.nodes.size || !remoteMembers().some(({ isPerson }) => isPerson)) return
   for (const peer of everyPeer()) {
     const links = linksFor(peer)
     if (reports.get(peer) === links) continue
     reports.set(peer, links)
     reportedAt = performance.now()
-    // It fails only if the peer is closed.
+    // The call fails only if the peer is closed.
     peer.setProfile({ links }).catch(() => {})
   }
 }
@@ -96,14 +101,14 @@ function start (options) {
 /** Joins the topic in the page's address, with its key or this tab's password. */
 export async function join () {
   const attempt = ++joins
-  // The tracker refuses a peer that it still has.
-  await Promise.race([me?.close(), new Promise(resolve => setTimeout(resolve, GOODBYE))])
+  // The old peer has to leave first, because the tracker refuses a second peer with the same identity.
+  await Promise.race([me?.close(), new Promise(resolve => setTimeout(resolve, CLOSE_TIMEOUT_MS))])
   if (attempt !== joins) return
   me?.removeAllListeners()
   removeExtras(extras)
   key = keyOf()
   if (topicOf() !== tab.topic || key) Object.assign(tab, { topic: topicOf(), password: '' })
-  me = start({ identity: Uint8Array.from(tab.seed), history: HISTORY, name: preferences.name || undefined, profile: { page: 'person' } })
+  me = start({ identity: Uint8Array.from(tab.seed), history: HISTORY_MS, name: preferences.name || undefined, profile: { page: 'person' } })
   me.on('state', refresh).on('join', refresh).on('update', refresh).on('leave', refresh)
   me.iceServers().then(servers => {
     stunServers = servers.flatMap(({ urls }) => urls).filter(url => url.startsWith('stun')).map(urls => ({ urls }))
@@ -115,7 +120,7 @@ export async function join () {
 /** @param {boolean} isDemo @param {import('easypeers').Options} [options] */
 export function addExtra (isDemo, options) {
   const peer = start({ profile: { page: 'extra' }, iceServers: stunServers, ...options })
-  // So that a visitor who is alone can try sending a file. Nothing is kept of it.
+  // Extra peers accept and discard the visitor's files, so that a visitor who is alone can try sending one.
   peer.on('file', offer => offer.from === me.address ? offer.accept(new WritableStream()).catch(() => {}) : offer.reject())
   extras = [...extras, { peer, isDemo, isQuiet: false }]
   return peer

@@ -1,4 +1,4 @@
-// What floats on the map: the panel with its three views, which is a sheet on a phone, and the cards that buttons open.
+// Controls the elements on top of the map: the panel with its three views, which is a sheet on a phone, and the cards that buttons open.
 import { byId, phone, tabs } from './dom.js'
 
 /** @typedef {'chat' | 'notes' | 'files'} View */
@@ -12,7 +12,7 @@ const listeners = []
 export const onView = listener => { listeners.push(listener) }
 export const showView = (/** @type {View} */ name) => byId(`${name}-tab`).click()
 
-/** Marks the tab of a view that has news and is out of sight. @param {View} name */
+/** Marks the tab of a view that has new content and is not visible. @param {View} name */
 export function flag (name) {
   if (!byId(name).offsetParent) byId(`${name}-tab`).classList.add('flagged')
 }
@@ -22,7 +22,7 @@ const setSheet = isOpen => document.body.classList.toggle('sheet', isOpen)
 
 function startCards () {
   const cards = [...document.getElementsByTagName('details')]
-  // The table stays while you work with the map, unless it covers the map.
+  // The table of members stays open while you work with the map, unless it covers the map.
   const closeOutside = (/** @type {Event} */ { target }) => {
     for (const card of cards) if (!card.contains(/** @type {Node} */ (target)) && (card.id !== 'twin' || phone.matches)) card.open = false
   }

@@ -1,37 +1,38 @@
-// The pointers of other visitors on the map. Each map has a layout of its own, so a pointer on a member is shown on that member.
+// Shares the visitors' pointers on the map. Each map has its own layout, so a pointer over a member is shown over that member.
 import { byId, element, setText } from './dom.js'
-import { graph, me, onChange, onJoin, strangers } from './mesh.js'
+import { graph, me, onChange, onJoin, remoteMembers } from './mesh.js'
 
 /** @typedef {{ x: number, y: number, on?: string } | null} Spot `x` and `y` are fractions of the stage. `null` is off the map. */
 
-/** The nearest visitors that see this pointer. */
-const MOST = 32
-/** Milliseconds between two positions: at least, and for each receiver. */
-const PAUSE = { least: 60, each: 25 }
+/** Only this many visitors see this pointer. The nearest ones are chosen. */
+const MAX_RECEIVERS = 32
+/** The interval between two positions grows with the number of receivers, and has a minimum. */
+const MIN_SEND_INTERVAL_MS = 60
+const SEND_INTERVAL_PER_RECEIVER_MS = 25
 /** A pointer that rests for this long is hidden. */
-const REST = 15_000
+const IDLE_TIMEOUT_MS = 15_000
 
-/** Positions go to each visitor alone. As broadcasts they would push the chat out of the history that newcomers get. */
+/** Positions are sent as direct messages, because broadcasts would push the chat out of the history that newcomers get. */
 function createSender () {
   /** @type {Spot} */
   let newest = null
-  let isPausing = false
+  let isSending = false
 
-  async function follow () {
-    isPausing = true
+  async function sendUntilCurrent () {
+    isSending = true
     for (let sent; sent !== newest;) {
       sent = newest
-      const people = strangers().filter(({ isPerson }) => isPerson).sort((a, b) => (a.hops ?? 99) - (b.hops ?? 99)).slice(0, MOST)
+      const people = remoteMembers().filter(({ isPerson }) => isPerson).sort((a, b) => (a.hops ?? 99) - (b.hops ?? 99)).slice(0, MAX_RECEIVERS)
       // With `latest`, no position waits for one that was lost, and the last one arrives.
       for (const { id } of people) me.channel('pointer').send(sent, { to: id, latest: true }).catch(() => {})
-      await new Promise(resolve => setTimeout(resolve, Math.max(PAUSE.least, PAUSE.each * people.length)))
+      await new Promise(resolve => setTimeout(resolve, Math.max(MIN_SEND_INTERVAL_MS, SEND_INTERVAL_PER_RECEIVER_MS * people.length)))
     }
-    isPausing = false
+    isSending = false
   }
 
   return (/** @type {Spot} */ spot) => {
     newest = spot
-    if (!isPausing) follow()
+    if (!isSending) sendUntilCurrent()
   }
 }
 
@@ -46,7 +47,7 @@ export function startPointers (map) {
     pointers.delete(address)
   }
 
-  /** Any member can send anything. @param {any} spot @param {string} from */
+  /** Shows a member's pointer. The position is validated, because any member can send anything. @param {any} spot @param {string} from */
   function show (spot, from) {
     const node = graph.nodes.get(from)
     if (!node || ![spot?.x, spot?.y].every(Number.isFinite)) return hide(from)
@@ -69,6 +70,6 @@ export function startPointers (map) {
   byId('map').addEventListener('pointerleave', () => send(null))
   onJoin(peer => peer.channel('pointer').on('message', (spot, { from }) => show(spot, from)))
   onChange(() => {
-    for (const [address, { at }] of pointers) if (!graph.nodes.has(address) || performance.now() - at > REST) hide(address)
+    for (const [address, { at }] of pointers) if (!graph.nodes.has(address) || performance.now() - at > IDLE_TIMEOUT_MS) hide(address)
   })
 }

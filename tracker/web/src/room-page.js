@@ -1,4 +1,4 @@
-// The page for a topic. It starts each part, loads the package, and joins.
+// The demo page for a room. It starts each part of the page, loads the package, and joins the room.
 import { startChat } from './chat/chat.js'
 import { startDemo } from './demo-peers.js'
 import { byId, messageOf } from './dom.js'
@@ -6,22 +6,22 @@ import { startFiles } from './files/files.js'
 import { loadLibrary } from './load-library.js'
 import { createMap } from './map/map.js'
 import { graph, join, key, onChange, onJoin } from './mesh.js'
-import { news } from './toast.js'
+import { showToast } from './toast.js'
 import { startNotes } from './notes/notes.js'
 import { startPanel } from './panel.js'
 import { codeOf, keyOf, topicOf } from './urls.js'
 import { startPointers } from './pointers.js'
-import { startServer } from './tracker-stats.js'
+import { startTrackerStats } from './tracker-stats.js'
 import { startSettings } from './settings.js'
 import { startShare } from './share.js'
 import { fail, offerRetry, startStatus } from './status.js'
 import { tab } from './storage.js'
-import { startTable } from './member-table.js'
-import { startUse } from './snippet-card.js'
-import { cutSoon, ending, isHealing, startVerbs } from './mesh-controls.js'
+import { startMemberTable } from './member-table.js'
+import { startSnippetCard } from './snippet-card.js'
+import { cutSoon, linksToCut, isHealing, startMeshControls } from './mesh-controls.js'
 
-/** The map shows the nearest members. The table has all. */
-const MOST_ON_MAP = 300
+/** The map shows only this many members, the nearest first. The table lists all of them. */
+const MAX_MAP_NODES = 300
 
 export async function startRoom () {
   const map = createMap(
@@ -33,23 +33,23 @@ export async function startRoom () {
   startNotes()
   startFiles(map)
   startPointers(map)
-  startTable(writeTo)
-  startVerbs()
+  startMemberTable(writeTo)
+  startMeshControls()
   startDemo()
   startStatus()
   startSettings()
   startShare()
-  startUse()
-  startServer()
+  startSnippetCard()
+  startTrackerStats()
 
   onChange(() => {
-    const nodes = [...graph.nodes.values()].sort((a, b) => (a.hops ?? 99) - (b.hops ?? 99)).slice(0, MOST_ON_MAP)
+    const nodes = [...graph.nodes.values()].sort((a, b) => (a.hops ?? 99) - (b.hops ?? 99)).slice(0, MAX_MAP_NODES)
     const shown = new Set(nodes.map(({ id }) => id))
     const links = graph.links.filter(({ a, b }) => shown.has(a) && shown.has(b))
-    map.show(nodes, links.map(({ a, b, isFallback }) => ({ a, b, isFallback, isEnding: ending.has(a + b) })), isHealing())
+    map.show(nodes, links.map(({ a, b, isFallback }) => ({ a, b, isFallback, isEnding: linksToCut.has(a + b) })), isHealing())
   })
   onJoin(peer => {
-    peer.on('lagged', lost => news(`${lost} messages were lost, because this page or a neighbour is too slow.`))
+    peer.on('lagged', lost => showToast(`${lost} messages were lost, because this page or a neighbour is too slow.`))
     Object.assign(globalThis, { easypeers: peer })
   })
 

@@ -1,4 +1,4 @@
-// The topic, and the form with name, password and number of links.
+// The forms for the topic, and for the name, the password and the number of links.
 import { byId, field, onSubmit } from './dom.js'
 import { Easypeers } from './load-library.js'
 import { extras, join, key, maxPeers, me, onJoin } from './mesh.js'
@@ -13,7 +13,7 @@ function apply () {
     return join()
   }
   for (const peer of [me, ...extras.filter(({ isDemo }) => !isDemo).map(({ peer }) => peer)]) peer.maxPeers = maxPeers()
-  // It fails only if the peer is closed, and the next one starts with this name.
+  // The call fails only if the peer is closed, and the next peer starts with this name.
   me.setProfile({ name: preferences.name || Easypeers.nicknameOf(me.address).name }).catch(() => {})
 }
 

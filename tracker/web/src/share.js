@@ -1,26 +1,26 @@
-// The link to this topic, to copy and as a QR code, and what it allows.
+// Shows the room's share link as text and as a QR code, and explains what the link allows.
 import { encode } from 'uqr'
-import { byId, copies } from './dom.js'
+import { byId, makeCopyButton } from './dom.js'
 import { key as joinedKey, me, onJoin } from './mesh.js'
 import { keyOf, linkOf, topicOf } from './urls.js'
 import { tab } from './storage.js'
 
-/** Pixels for each module of the code. */
-const MODULE = 6
+/** The size of one module, which is one square of the QR code. */
+const QR_MODULE_PX = 6
 /** The most bytes that a code holds with error correction M. */
-const LONGEST = 2331
+const MAX_QR_BYTES = 2331
 
-/** Dark on light in every colour scheme, with the quiet zone that readers need. @param {string} text */
+/** Draws the QR code dark on light in every colour scheme, with the quiet zone that scanners need. @param {string} text */
 function drawCode (text) {
   const canvas = /** @type {HTMLCanvasElement} */ (byId('qr'))
   const context = canvas.getContext('2d')
-  canvas.hidden = text.length > LONGEST
+  canvas.hidden = text.length > MAX_QR_BYTES
   if (canvas.hidden || !context) return
   const { data, size } = encode(text, { ecc: 'M', border: 4 })
-  canvas.width = canvas.height = size * MODULE
+  canvas.width = canvas.height = size * QR_MODULE_PX
   data.forEach((row, y) => row.forEach((isDark, x) => {
     context.fillStyle = isDark ? '#000' : '#fff'
-    context.fillRect(x * MODULE, y * MODULE, MODULE, MODULE)
+    context.fillRect(x * QR_MODULE_PX, y * QR_MODULE_PX, QR_MODULE_PX, QR_MODULE_PX)
   }))
 }
 
@@ -44,8 +44,8 @@ export function startShare () {
     byId('link').textContent = link()
     drawCode(link())
   }
-  copies(byId('share'), link)
-  // An edit key cannot be revoked, so the card opens with its warning and offers the link to view.
+  makeCopyButton(byId('share'), link)
+  // An edit key cannot be revoked, so the card opens with its warning and offers the read-only link.
   byId('share').addEventListener('click', () => { card.open ||= rights() === 'edit' })
   byId('here').hidden = !/^(localhost|127\.|\[::1\])/.test(location.hostname)
   choice.addEventListener('change', show)

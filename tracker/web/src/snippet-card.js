@@ -1,5 +1,5 @@
-// "Use it": the code for the view that is in front.
-import { byId, copies, element, tabs } from './dom.js'
+// The card "Use it", which shows example code for the panel's current view.
+import { byId, makeCopyButton, element, tabs } from './dom.js'
 import { onJoin } from './mesh.js'
 import { onView, view } from './panel.js'
 import { home, keyOf, topicOf, tracker } from './urls.js'
@@ -15,7 +15,7 @@ const TOKENS = /((?<!\S)(?:\/\/|#) .*|'[^'\n]*'|"(?:[^"\\\n]|\\.)*"|\b(?:async|a
 const coloured = code => code.split(TOKENS).map((part, at) =>
   at % 2 ? element('span', { className: /^[/#]/.test(part) ? 'comment' : /^['"]/.test(part) ? 'string' : 'keyword' }, part) : part)
 
-export function startUse () {
+export function startSnippetCard () {
   let chosen = ''
   let isKept = false
   const all = () => snippets[view]({ tracker, home, topic: topicOf(), secret: keyOf() ? 'key' : tab.password && 'password', hasStore: isKept })
@@ -34,7 +34,7 @@ export function startUse () {
     chosen = textContent
     showCode()
   })
-  copies(byId('copy-snippet'), () => all()[chosen])
+  makeCopyButton(byId('copy-snippet'), () => all()[chosen])
   byId('ws-url').textContent = tracker
   onView(async () => {
     show()

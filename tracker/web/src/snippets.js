@@ -1,28 +1,31 @@
-// Code to copy, with this tracker and topic filled in. The password or key is for the reader to fill in.
-
-/** @typedef {{ tracker: string, home: string, topic: string, secret: string, hasStore: boolean }} Place `home` ends with a slash. `secret` names an option, or is empty. */
-
-/** A word for a shell. @param {string} text */
-const word = text => /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+// Example code to copy, with this tracker and topic filled in. A password or key is left for the reader to fill in.
 
 /**
- * The line that joins the topic. A script knows which tracker it came from, but no access token.
- * @param {Place} place
+ * `home` ends with a slash. `secret` names an option, or is empty.
+ * @typedef {{ tracker: string, home: string, topic: string, secret: string, hasStore: boolean }} Context
  */
-function joining ({ tracker, topic, secret }, knowsTracker = !tracker.includes('?')) {
+
+/** Quotes text as one argument for a shell. @param {string} text */
+const shellQuote = text => /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+
+/**
+ * Returns the line that joins the topic. A script knows the tracker that served it, but not the access token.
+ * @param {Context} context
+ */
+function joinLine ({ tracker, topic, secret }, knowsTracker = !tracker.includes('?')) {
   const options = [!knowsTracker && `trackers: '${tracker}'`, secret && `${secret}: '${secret.toUpperCase()}'`].filter(Boolean).join(', ')
   return `const peer = new Easypeers(${JSON.stringify(topic).replaceAll('<', '\\u003c')}${options && `, { ${options} }`})`
 }
 
-/** @param {Place} place */
-function chat (place) {
-  const { tracker, home, topic, secret } = place
+/** @param {Context} context */
+function chat (context) {
+  const { tracker, home, topic, secret } = context
   const password = secret && `EASYPEERS_${secret}=${secret} `.toUpperCase()
   return {
     'Script tag': `<script type="module">
   import Easypeers from '${home}easypeers.mjs'
 
-  ${joining(place)}
+  ${joinLine(context)}
   // Your own data goes on channels, as JSON. Open this in two tabs.
   const moves = peer.channel('moves')
   moves.on('message', (move, { from }) => console.log(from, move))
@@ -34,7 +37,7 @@ function chat (place) {
 </script>`,
     'ES module': `import Easypeers from '${home}easypeers.mjs'
 
-${joining(place)}
+${joinLine(context)}
 
 // Your own data goes on channels. With "to", only that member can read it.
 const cards = peer.channel('cards')
@@ -59,14 +62,14 @@ while let Some(event) = events.next().await {
         println!("{}: {:?}", message.from, message.data.as_text());
     }
 }`,
-    Terminal: `${password}cargo run -p peer -- ${word(topic)} --tracker ${word(tracker)}`,
+    Terminal: `${password}cargo run -p peer -- ${shellQuote(topic)} --tracker ${shellQuote(tracker)}`,
     Docker: `docker build -f deploy/Dockerfile --target peer -t easypeers-peer .
-docker run --rm -it --network host ${password && `-e ${password}`}easypeers-peer ${word(topic)} --tracker ${word(tracker)}`,
-    'Other libraries': otherLibraries(place)
+docker run --rm -it --network host ${password && `-e ${password}`}easypeers-peer ${shellQuote(topic)} --tracker ${shellQuote(tracker)}`,
+    'Other libraries': otherLibraries(context)
   }
 }
 
-/** The line that points each library at this tracker. docs/clients.md has more. @param {Place} place */
+/** Returns the lines that point each library at this tracker. docs/clients.md has more. @param {Context} context */
 function otherLibraries ({ tracker, topic }) {
   const { protocol, host, hostname, port, pathname, search, searchParams } = new URL(tracker)
   const path = pathname.replace(/\/?$/, '/')
@@ -82,26 +85,26 @@ new Peer({ host: '${hostname}', port: ${port || (secure ? 443 : 80)}, path: '${p
 joinRoom({ appId: 'my-app', relayConfig: { urls: ['${tracker}'] } }, ${JSON.stringify(topic)})`
 }
 
-/** @param {Place} place */
-const notes = place => ({
+/** @param {Context} context */
+const notes = context => ({
   'Node or a bundler': `import Easypeers from 'easypeers'
 import { EasypeersProvider } from 'easypeers/yjs'
 import * as Y from 'yjs'
 
-${joining(place, false)}
+${joinLine(context, false)}
 const doc = new Y.Doc()
-new EasypeersProvider(peer, doc, { channel: 'notes'${place.hasStore ? ', keep: true' : ''} })
+new EasypeersProvider(peer, doc, { channel: 'notes'${context.hasStore ? ', keep: true' : ''} })
 
 const notes = doc.getText('notes')
 notes.observe(() => console.log(notes.toString()))
 notes.insert(0, 'Hello from my own code. ')`
 })
 
-/** @param {Place} place */
-const files = place => ({
-  'ES module': `import Easypeers from '${place.home}easypeers.mjs'
+/** @param {Context} context */
+const files = context => ({
+  'ES module': `import Easypeers from '${context.home}easypeers.mjs'
 
-${joining(place)}
+${joinLine(context)}
 peer.on('file', async offer => console.log(offer.name, await offer.accept()))
 peer.on('join', async ({ address }) => {
   const transfer = peer.sendFile(address, new File(['hello'], 'hello.txt'))
@@ -109,8 +112,8 @@ peer.on('join', async ({ address }) => {
   await transfer.done
 })`,
   Terminal: `# Prints a code for "peer receive", and a link for a browser.
-cargo run -p peer -- send FILE --tracker ${word(place.tracker)}`
+cargo run -p peer -- send FILE --tracker ${shellQuote(context.tracker)}`
 })
 
-/** For each view of the panel, the code by its title. @type {Record<import('./panel.js').View, (place: Place) => Record<string, string>>} */
+/** For each view of the panel, the code by its title. @type {Record<import('./panel.js').View, (context: Context) => Record<string, string>>} */
 export const snippets = { chat, notes, files }

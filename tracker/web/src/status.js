@@ -1,11 +1,11 @@
-// The line on top: a light, and what is true now. Except for what the page adds, these are the words of the terminal program.
+// The status line at the top of the page, with a coloured light and a sentence. It mostly uses the same words as the terminal program.
 import { demoPeers } from './demo-peers.js'
 import { byId, plural, setText } from './dom.js'
-import { againButton } from './load-library.js'
+import { retryButton } from './load-library.js'
 import { graph, isPaused, me, onChange, refresh } from './mesh.js'
 import { query } from './urls.js'
 
-/** What the tracker said, if it refuses this page. */
+/** The tracker's explanation, if it refuses this page. */
 let refusal = ''
 
 function whilePaused () {
@@ -42,18 +42,21 @@ function show (light, words) {
   setText(byId('sentence'), words)
 }
 
-/** Browsers do not say why a WebSocket is refused, but this route refuses for the same reasons. */
+/**
+ * Asks the tracker why it refuses this page. Browsers do not say why a WebSocket was refused, but `ice.json` is refused for the same
+ * reasons.
+ */
 async function askRefusal () {
   if (isPaused || me?.status().trackers !== 0) return ''
   const answer = await fetch(`ice.json${query}`, { cache: 'no-store' })
   return answer.ok ? '' : (await answer.text()).trim().replace(/\.$/, '')
 }
 
-async function keepAsking () {
+async function pollRefusal () {
   const before = refusal
   if (!document.hidden) refusal = await askRefusal().catch(() => '')
   if (refusal !== before) refresh()
-  setTimeout(keepAsking, 2000)
+  setTimeout(pollRefusal, 2000)
 }
 
 export function startStatus () {
@@ -61,14 +64,14 @@ export function startStatus () {
     const [light, words] = sentence()
     show(light, words)
   })
-  keepAsking()
+  pollRefusal()
 }
 
 /** @param {() => void} retry */
 export function offerRetry (retry) {
   show('bad', 'This page is no peer yet.')
   byId('notice').hidden = false
-  byId('notice').replaceChildren('This page could not download its peer. ', againButton(() => {
+  byId('notice').replaceChildren('This page could not download its peer. ', retryButton(() => {
     byId('notice').hidden = true
     show('', 'Starting the peer of this page.')
     retry()

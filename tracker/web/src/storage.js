@@ -1,4 +1,4 @@
-// What survives a reload. docs/compatibility.md lists the keys. Storage may be full or forbidden, and the page works without it.
+// Stores what has to survive a reload. docs/compatibility.md lists the keys. Storage may be full or forbidden, and the page works without it.
 
 /** @param {'localStorage' | 'sessionStorage'} area @param {string} key @returns {any} */
 export function load (area, key) {
@@ -10,7 +10,7 @@ export function load (area, key) {
 }
 
 /**
- * Returns whether it is stored. `undefined` removes the key.
+ * Stores a value, and returns whether that has worked. `undefined` removes the key.
  * @param {'localStorage' | 'sessionStorage'} area @param {string} key @param {unknown} value
  */
 export function save (area, key, value) {
@@ -32,13 +32,13 @@ export function prefer (changes) {
 }
 
 /**
- * This tab's identity and password. They are stored only while no page uses them, because a duplicate of the tab must not take
- * the same identity.
+ * This tab's identity and password. They are in storage only between leaving the page and loading it again, because a duplicate of the tab
+ * must not take the same identity.
  * @type {{ seed: number[], topic: string, password: string }}
  */
 export const tab = { seed: [...crypto.getRandomValues(new Uint8Array(32))], topic: '', password: '', ...load('sessionStorage', 'easypeers tab') }
 
-const takeTab = () => save('sessionStorage', 'easypeers tab', undefined)
-takeTab()
-addEventListener('pageshow', takeTab)
+const clearStoredTab = () => save('sessionStorage', 'easypeers tab', undefined)
+clearStoredTab()
+addEventListener('pageshow', clearStoredTab)
 addEventListener('pagehide', () => save('sessionStorage', 'easypeers tab', tab))

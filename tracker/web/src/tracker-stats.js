@@ -1,7 +1,7 @@
-// The tracker's counts, for as long as "Use it" is open.
+// Polls and shows the tracker's statistics while the card "Use it" is open.
 import { byId } from './dom.js'
 
-const EVERY = 2000
+const POLL_INTERVAL_MS = 2000
 
 export const hasStore = () => fetch('stats.json').then(response => response.json()).then(({ store }) => store === true, () => false)
 
@@ -12,26 +12,26 @@ function uptime (seconds) {
   return seconds < 172800 ? `${Math.floor(seconds / 3600)} hours` : `${Math.floor(seconds / 86400)} days`
 }
 
-export function startServer () {
+export function startTrackerStats () {
   const box = byId('use')
-  let answered = ''
-  let isAsking = false
+  let lastAnswerTime = ''
+  let isPolling = false
 
-  async function ask () {
-    if (isAsking || document.hidden || !box.hasAttribute('open')) return
-    isAsking = true
+  async function poll () {
+    if (isPolling || document.hidden || !box.hasAttribute('open')) return
+    isPolling = true
     try {
       const stats = await (await fetch('stats.json', { cache: 'no-store' })).json()
       for (const id of ['connections', 'swarms', 'peers']) byId(id).textContent = stats[id] ?? '–'
       if (!stats.version) byId('uptime').textContent = 'This server keeps its counts private.'
       else byId('uptime').textContent = stats.draining ? 'The server is shutting down.' : `Version ${stats.version}, up for ${uptime(stats.uptime_seconds)}.`
-      answered = new Date().toLocaleTimeString()
+      lastAnswerTime = new Date().toLocaleTimeString()
     } catch {
-      byId('uptime').textContent = `The server does not answer.${answered && ` These numbers are from ${answered}.`}`
+      byId('uptime').textContent = `The server does not answer.${lastAnswerTime && ` These numbers are from ${lastAnswerTime}.`}`
     }
-    isAsking = false
+    isPolling = false
   }
 
-  box.addEventListener('toggle', ask)
-  setInterval(ask, EVERY)
+  box.addEventListener('toggle', poll)
+  setInterval(poll, POLL_INTERVAL_MS)
 }

@@ -1,6 +1,6 @@
-// Where the page is: its own address, the tracker's, and the topic and its key in the fragment.
+// Derives the URLs of the page and the tracker from the location, and reads the topic and its key from the fragment.
 
-/** `/`, unless a proxy serves the tracker below a path of its site. */
+/** The folder is `/`, unless a proxy serves the tracker below a path of its site. */
 const folder = new URL('.', location.href).pathname
 /** A tracker that wants access tokens serves pages that were opened as `/?token=TOKEN`. */
 const token = new URLSearchParams(location.search).get('token')
@@ -10,20 +10,20 @@ export const home = location.origin + folder
 export const query = token ? `?token=${encodeURIComponent(token).replaceAll("'", '%27')}` : ''
 export const tracker = location.origin.replace(/^http/, 'ws') + (folder === '/' && !query ? '' : folder) + query
 
-/** The code in a link of `peer send`, if this is one. In the link of a topic, `=` is escaped. */
+/** Returns the code if this is a share link from `peer send`. A topic cannot be mistaken for one, because its `=` is escaped. */
 export const codeOf = () => /^#receive=(.*)/.exec(location.hash)?.[1]
 
-// The second form is a link that was cut short in the first letters of its key. The peer refuses such a key, and the page says so.
-const KEY = /&key=((?:edit|view).*|e|ed|edi|v|vi|vie|)$/
+// The later alternatives match a link that was cut short in the first letters of its key. The peer refuses such a key, and the page says so.
+const KEY_PARAMETER = /&key=((?:edit|view).*|e|ed|edi|v|vi|vie|)$/
 /** Messengers escape `&key=` for URLs or for HTML, and some do it twice. */
-const ESCAPED = /(?:&|%(?:25)*26)(?:amp(?:;|%(?:25)*3B))*key(?:=|%(?:25)*3D)(?=(?:edit|view)\d+-)/i
+const ESCAPED_KEY_PARAMETER = /(?:&|%(?:25)*26)(?:amp(?:;|%(?:25)*3B))*key(?:=|%(?:25)*3D)(?=(?:edit|view)\d+-)/i
 
-const fragment = () => location.hash.slice(1).replace(ESCAPED, '&key=')
-export const keyOf = () => KEY.exec(fragment())?.[1]
+const fragment = () => location.hash.slice(1).replace(ESCAPED_KEY_PARAMETER, '&key=')
+export const keyOf = () => KEY_PARAMETER.exec(fragment())?.[1]
 
 export function topicOf () {
   try {
-    return decodeURIComponent(fragment().replace(KEY, '')) || 'demo'
+    return decodeURIComponent(fragment().replace(KEY_PARAMETER, '')) || 'demo'
   } catch {
     return 'demo'
   }

@@ -6,15 +6,17 @@ import { graph, labelOf, me, onJoin } from '../mesh.js'
 import { clean, splitName } from '../sanitise-names.js'
 import { flag, showView } from '../panel.js'
 import { tab } from '../storage.js'
-import { offerEarlier } from './legacy-history.js'
+import { offerLegacyHistory } from './legacy-history.js'
 import { createList } from './message-list.js'
 import { readable } from './decode-text.js'
 import { Conversation, keyOf, prepend, read } from './store.js'
 
-/** Characters that are kept of a text. A message may have 16 MiB. */
-const LONGEST = 4000
+/** Longer texts are truncated, because a message may have up to 16 MiB. */
+const MAX_TEXT_CHARS = 4000
 
-const shortened = (/** @type {string} */ text) => text.length <= LONGEST ? { text } : { text: `${text.slice(0, LONGEST)}…`, cut: text.length - LONGEST }
+const shortened = (/** @type {string} */ text) => text.length <= MAX_TEXT_CHARS
+  ? { text }
+  : { text: `${text.slice(0, MAX_TEXT_CHARS)}…`, cut: text.length - MAX_TEXT_CHARS }
 
 /** The name that a member gave itself, or ''. @param {import('easypeers').Member | undefined} member */
 const chosenName = member => member && member.name !== Easypeers.nicknameOf(member.address).name ? clean(member.name) : ''
@@ -46,7 +48,7 @@ export function startChat (map) {
   const list = createList()
   const countUnread = createUnread()
   const input = field('text')
-  let talk = new Conversation(null)
+  let conversation = new Conversation(null)
   /** @type {string | null} */
   let target = null
   /** @type {Map<string, string>} */
@@ -54,7 +56,7 @@ export function startChat (map) {
   let joinedAt = 0
 
   /** @param {string | null} address */
-  function aim (address) {
+  function setRecipient (address) {
     target = address
     byId('to').textContent = address ? `Only to ${labelOf(address)}` : 'To everybody'
     input.placeholder = address ? `Only ${labelOf(address)} can read this` : 'Say something'
@@ -65,14 +67,14 @@ export function startChat (map) {
 
   /** @param {import('easypeers').Message} message */
   function receive ({ id, from, message, data, binary, time, hops, direct, verified }) {
-    if (talk.knows(id)) return
+    if (conversation.knows(id)) return
     const [name, text] = binary ? ['', readable(data) ?? plural(data.length, 'byte')] : splitName(message)
-    // By the author's clock, which may be wrong.
+    // The latency depends on the author's clock, which may be wrong.
     const ms = Date.now() - time
     const timing = time < joinedAt - 500 ? { time, late: true } : { time: Date.now(), ...ms >= 0 && ms < 60_000 && { ms } }
     const entry = { id, from, name: name || names.get(from), hops, direct, verified, ...shortened(text), ...timing }
     list.add(entry)
-    talk.keep(entry)
+    conversation.keep(entry)
     countUnread()
     flag('chat')
     if (!timing.late) map.flow([[...graph.paths.get(from) ?? [from]].reverse()])
@@ -82,22 +84,22 @@ export function startChat (map) {
     const text = input.value.trim()
     if (!text || !me) return
     input.value = ''
-    const [to, said, time] = [target, talk, Date.now()]
-    // Nobody replays a direct message, so any id will do for it.
+    const [to, sentIn, time] = [target, conversation, Date.now()]
+    // A direct message is never replayed, so a made-up id is enough. A broadcast gets its real id below.
     const entry = { id: `${me.address} ${time}`, mine: true, from: me.address, time, direct: Boolean(to), ...shortened(text), ...to && { to, toName: labelOf(to) } }
-    const tell = list.addOwn(entry)
-    tell('on its way')
+    const showOutcome = list.addOwn(entry)
+    showOutcome('on its way')
     map.flow(to ? [graph.paths.get(to) ?? [me.address]] : [...graph.paths.values()])
     try {
       if (to) {
-        tell(outcome(await me.send(to, text)))
+        showOutcome(outcome(await me.send(to, text)))
       } else {
         entry.id = await me.send(text)
-        tell('✓ sent')
+        showOutcome('✓ sent')
       }
-      said.keep(entry)
+      sentIn.keep(entry)
     } catch (error) {
-      tell(`✗ not sent: ${messageOf(error)}`)
+      showOutcome(`✗ not sent: ${messageOf(error)}`)
     }
   }
 
@@ -106,12 +108,12 @@ export function startChat (map) {
     const name = chosenName(member)
     if (name === names.get(member.address)) return
     names.set(member.address, name)
-    if (name && list.name(member.address, name)) talk.storeSoon()
+    if (name && list.name(member.address, name)) conversation.storeSoon()
   }
 
-  /** Takes over messages of the page's first version. @param {string} topic @param {import('./legacy-history.js').Entry[]} earlier */
+  /** Imports the messages of the page's first version. @param {string} topic @param {import('./legacy-history.js').Entry[]} earlier */
   function restore (topic, earlier) {
-    talk.store()
+    conversation.store()
     const entries = earlier.map((entry, at) => ({ ...entry, id: `earlier ${entry.time} ${at}`, from: entry.from ?? me.address, name: clean(entry.name ?? '') }))
     if (!prepend(topic, entries)) return false
     if (topic === tab.topic) entries.forEach(list.add)
@@ -119,37 +121,37 @@ export function startChat (map) {
   }
 
   onJoin(peer => {
-    if (!joinedAt) offerEarlier(byId('earlier'), restore, () => input.focus())
+    if (!joinedAt) offerLegacyHistory(byId('earlier'), restore, () => input.focus())
     if (!byId('earlier').hidden) flag('chat')
     joinedAt = Date.now()
-    talk.store()
-    talk = new Conversation(tab.password || me.viewKey ? null : tab.topic)
+    conversation.store()
+    conversation = new Conversation(tab.password || me.viewKey ? null : tab.topic)
     names.clear()
-    list.reset(talk.messages)
-    aim(null)
+    list.reset(conversation.messages)
+    setRecipient(null)
     peer.on('message', receive).on('join', learnName).on('update', learnName).on('leave', ({ address }) => names.delete(address))
   })
   onSubmit('compose', send)
   byId('everybody').addEventListener('click', () => {
-    aim(null)
+    setRecipient(null)
     input.focus()
   })
   byId('clear').addEventListener('click', () => {
-    talk.clear()
+    conversation.clear()
     list.reset([])
     input.focus()
   })
-  addEventListener('keydown', ({ key }) => { if (key === 'Escape' && target) aim(null) })
-  addEventListener('pagehide', () => talk.store())
+  addEventListener('keydown', ({ key }) => { if (key === 'Escape' && target) setRecipient(null) })
+  addEventListener('pagehide', () => conversation.store())
   addEventListener('storage', ({ key }) => {
-    if (talk.topic === null || key !== keyOf(talk.topic) || read(talk.topic).messages.length) return
-    // Another tab has cleared it.
-    talk.messages = []
+    if (conversation.topic === null || key !== keyOf(conversation.topic) || read(conversation.topic).messages.length) return
+    // Another tab has cleared the conversation.
+    conversation.messages = []
     list.reset([])
   })
 
   return (/** @type {string | null} */ address) => {
-    aim(address)
+    setRecipient(address)
     if (!address) return
     showView('chat')
     input.focus()

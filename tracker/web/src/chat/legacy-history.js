@@ -1,7 +1,7 @@
-// Conversations that the first version of the page stored. It also stored what was said behind a password, so they are
-// neither shown nor deleted until the user has chosen.
+// Offers to restore or delete the conversations that the first version of the page stored. That version also stored the messages of rooms
+// with a password, so they are neither shown nor deleted until the user has chosen.
 
-const PREFIX = 'easypeers history '
+const STORAGE_KEY_PREFIX = 'easypeers history '
 
 /**
  * A stored message. It has no id, and no author if it was written in this browser.
@@ -12,9 +12,9 @@ const PREFIX = 'easypeers history '
 function stored () {
   const topics = new Map()
   try {
-    for (const key of Object.keys(localStorage).filter(key => key.startsWith(PREFIX)).sort()) {
+    for (const key of Object.keys(localStorage).filter(key => key.startsWith(STORAGE_KEY_PREFIX)).sort()) {
       const entries = parse(localStorage.getItem(key) ?? '')
-      if (entries.length) topics.set(key.slice(PREFIX.length), entries)
+      if (entries.length) topics.set(key.slice(STORAGE_KEY_PREFIX.length), entries)
     }
   } catch {
     // Storage is forbidden, so nothing was stored.
@@ -38,9 +38,9 @@ function parse (text) {
  * Offers to restore or delete these conversations, for as long as there are any.
  * @param {HTMLElement} box has a paragraph, and the buttons to restore and to delete
  * @param {(topic: string, entries: Entry[]) => boolean} restore stores them in today's form, and says whether it could
- * @param {() => void} done is called when the offer is gone, and with it the focus
+ * @param {() => void} done is called when the offer has been hidden, so that the caller can move the focus
  */
-export function offerEarlier (box, restore, done) {
+export function offerLegacyHistory (box, restore, done) {
   const [words] = box.getElementsByTagName('p')
   const [restoreButton, deleteButton] = box.getElementsByTagName('button')
 
@@ -54,9 +54,9 @@ export function offerEarlier (box, restore, done) {
     box.hidden = count === 0
   }
 
-  /** @param {(topic: string, entries: Entry[]) => boolean} mayGo */
-  function settle (mayGo) {
-    for (const [topic, entries] of stored()) if (mayGo(topic, entries)) localStorage.removeItem(PREFIX + topic)
+  /** @param {(topic: string, entries: Entry[]) => boolean} mayDelete */
+  function settle (mayDelete) {
+    for (const [topic, entries] of stored()) if (mayDelete(topic, entries)) localStorage.removeItem(STORAGE_KEY_PREFIX + topic)
     show()
     if (box.hidden) done()
     else words.append(' They could not be restored, because this browser’s storage is full. Clear a chat and try again.')
@@ -65,6 +65,6 @@ export function offerEarlier (box, restore, done) {
   restoreButton.addEventListener('click', () => settle(restore))
   deleteButton.addEventListener('click', () => settle(() => true))
   // The user has chosen in another tab.
-  addEventListener('storage', ({ key }) => { if (key?.startsWith(PREFIX)) show() })
+  addEventListener('storage', ({ key }) => { if (key?.startsWith(STORAGE_KEY_PREFIX)) show() })
   show()
 }

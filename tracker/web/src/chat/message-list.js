@@ -1,13 +1,13 @@
-// The messages on the screen: a bounded list, in the order of their times. Text of others is text, never markup.
+// Shows the chat's messages in a bounded list, sorted by time. What others have written is inserted as text, never as markup.
 import { button, byId, element, plural } from '../dom.js'
 import { Easypeers } from '../load-library.js'
 import { me } from '../mesh.js'
-import { ON_SCREEN } from './store.js'
+import { MAX_SHOWN_MESSAGES } from './store.js'
 
 /** @typedef {import('./store.js').Entry} Entry */
 
-/** Characters that show before "more" is pressed. */
-const FOLDED = 600
+/** The number of characters that are shown until the user presses "more". */
+const PREVIEW_CHARS = 600
 
 /** @param {Entry} entry */
 function headOf (entry) {
@@ -16,7 +16,7 @@ function headOf (entry) {
   const who = element('b', { className: 'person', title: entry.from }, isMine ? 'You' : entry.name || nickname.name)
   who.style.setProperty('--person', nickname.colour)
   const facts = [
-    // It tells people with the same name apart, and this tab from others of the same person.
+    // The nickname distinguishes people with the same name, and this tab from the same person's other tabs.
     (isMine ? entry.from !== me.address : entry.name) && nickname.name,
     entry.direct && (isMine ? `only to ${entry.toName || Easypeers.nicknameOf(entry.to ?? entry.from).name}` : 'only to you'),
     entry.hops && plural(entry.hops, 'hop'),
@@ -30,9 +30,9 @@ function headOf (entry) {
 
 /** @param {Entry} entry */
 function textOf ({ text, cut }) {
-  const box = element('p', { className: 'text', dir: 'auto' }, text.slice(0, FOLDED))
+  const box = element('p', { className: 'text', dir: 'auto' }, text.slice(0, PREVIEW_CHARS))
   const unfold = () => { box.textContent = cut ? `${text} (${cut} more characters are not shown)` : text }
-  if (text.length > FOLDED) box.append('… ', button('more', unfold, 'plain'))
+  if (text.length > PREVIEW_CHARS) box.append('… ', button('more', unfold, 'plain'))
   return box
 }
 
@@ -41,12 +41,12 @@ export function createList () {
   /** @type {WeakMap<Element, Entry>} */
   const entries = new WeakMap()
   let isAtEnd = true
-  let settling = 0
+  let liveRegionTimer = 0
 
-  const follow = () => { if (isAtEnd) list.scrollTop = list.scrollHeight }
+  const keepAtEnd = () => { if (isAtEnd) list.scrollTop = list.scrollHeight }
   list.addEventListener('scroll', () => { isAtEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 60 })
   // The box changes its size for a phone's keyboard, for example.
-  new ResizeObserver(follow).observe(list)
+  new ResizeObserver(keepAtEnd).observe(list)
 
   /** @param {Entry} entry */
   function add (entry) {
@@ -55,38 +55,42 @@ export function createList () {
     let before = list.lastElementChild
     while (before && (entries.get(before)?.time ?? 0) > entry.time) before = before.previousElementSibling
     list.insertBefore(item, before ? before.nextSibling : list.firstChild)
-    while (list.children.length > ON_SCREEN) list.firstElementChild?.remove()
+    while (list.children.length > MAX_SHOWN_MESSAGES) list.firstElementChild?.remove()
     byId('empty').hidden = true
     byId('clear').hidden = false
-    follow()
+    keepAtEnd()
     return item
   }
 
   return {
     add,
 
-    /** Adds a message that is being sent. Returns a function that says what became of it. @param {Entry} entry */
+    /** Adds a message that is being sent. Returns a function that shows the outcome. @param {Entry} entry */
     addOwn (entry) {
       isAtEnd = true
       const tick = add(entry).appendChild(element('p', { className: 'tick' }))
       return (/** @type {string} */ words) => {
         tick.textContent = words
-        follow()
+        keepAtEnd()
       }
     },
 
     /** Shows these messages in place of all others. A screen reader does not read them out. @param {Entry[]} messages */
     reset (messages) {
       list.ariaLive = 'off'
-      clearTimeout(settling)
-      settling = window.setTimeout(() => { list.ariaLive = 'polite' }, 2000)
+      clearTimeout(liveRegionTimer)
+      liveRegionTimer = window.setTimeout(() => { list.ariaLive = 'polite' }, 2000)
       list.replaceChildren()
       byId('empty').hidden = false
       isAtEnd = byId('clear').hidden = true
       messages.forEach(add)
     },
 
-    /** Gives an author's messages that have no name this one. Returns whether there were any. @param {string} from @param {string} name */
+    /**
+     * Sets the name on those messages of an author that have none yet. Returns whether there were any.
+     * @param {string} from
+     * @param {string} name
+     */
     name (from, name) {
       let isChanged = false
       for (const item of list.children) {

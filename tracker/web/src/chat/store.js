@@ -1,4 +1,4 @@
-// What this browser keeps of a topic's conversation: the latest messages, and the ids of these and of earlier ones.
+// Stores a room's conversation in this browser: the latest messages, and the ids of these and earlier messages.
 import { load, save } from '../storage.js'
 
 /**
@@ -10,19 +10,19 @@ import { load, save } from '../storage.js'
  * @property {string} [name] what the author calls itself
  * @property {number} [cut] characters that are missing from `text`
  * @property {number} [hops]
- * @property {number} [ms] how long it travelled
+ * @property {number} [ms] its latency
  * @property {boolean} [direct]
  * @property {boolean} [verified]
- * @property {boolean} [late] it is from before this page joined
- * @property {boolean} [mine] it was written in this browser
+ * @property {boolean} [late] whether it is from before this page joined
+ * @property {boolean} [mine] whether it was written in this browser
  * @property {string} [to]
  * @property {string} [toName]
  */
 
-export const ON_SCREEN = 200
-const KEPT = 100
-/** Ids of messages that are not shown again. Enough for what neighbours replay. */
-const KNOWN = 1000
+export const MAX_SHOWN_MESSAGES = 200
+const MAX_STORED_MESSAGES = 100
+/** The number of ids that are remembered, so that their messages are not shown twice. It covers what neighbours replay. */
+const MAX_KNOWN_IDS = 1000
 
 export const keyOf = (/** @type {string} */ topic) => `easypeers messages ${topic}`
 const byTime = (/** @type {Entry[]} */ entries) => entries.sort((a, b) => a.time - b.time)
@@ -31,14 +31,17 @@ const byTime = (/** @type {Entry[]} */ entries) => entries.sort((a, b) => a.time
 export function read (topic) {
   try {
     const { messages, known } = load('localStorage', keyOf(topic))
-    return { messages: messages.filter((/** @type {Entry} */ entry) => typeof entry.text === 'string').slice(-ON_SCREEN), known: known.slice(-KNOWN) }
+    return {
+      messages: messages.filter((/** @type {Entry} */ entry) => typeof entry.text === 'string').slice(-MAX_SHOWN_MESSAGES),
+      known: known.slice(-MAX_KNOWN_IDS)
+    }
   } catch {
     return { messages: [], known: [] }
   }
 }
 
 /** @param {string} topic @param {Entry[]} messages @param {string[]} known */
-const write = (topic, messages, known) => save('localStorage', keyOf(topic), { messages, known: [...new Set(known)].slice(-KNOWN) })
+const write = (topic, messages, known) => save('localStorage', keyOf(topic), { messages, known: [...new Set(known)].slice(-MAX_KNOWN_IDS) })
 
 /** Adds older messages to what is stored. Returns whether it could. @param {string} topic @param {Entry[]} entries */
 export function prepend (topic, entries) {
@@ -66,8 +69,8 @@ export class Conversation {
   /** @param {Entry} entry */
   keep (entry) {
     this.#known.add(entry.id)
-    if (this.#known.size > KNOWN) this.#known.delete(this.#known.values().next().value ?? '')
-    this.messages = [...this.messages, entry].slice(-KEPT)
+    if (this.#known.size > MAX_KNOWN_IDS) this.#known.delete(this.#known.values().next().value ?? '')
+    this.messages = [...this.messages, entry].slice(-MAX_STORED_MESSAGES)
     this.storeSoon()
   }
 
@@ -84,10 +87,10 @@ export class Conversation {
     const stored = read(this.topic)
     const all = new Map()
     for (const entry of [...stored.messages, ...this.messages]) all.set(entry.id, { ...all.get(entry.id), ...entry })
-    write(this.topic, byTime([...all.values()]).slice(-KEPT), [...stored.known, ...this.#known])
+    write(this.topic, byTime([...all.values()]).slice(-MAX_STORED_MESSAGES), [...stored.known, ...this.#known])
   }
 
-  /** The ids stay, because neighbours may replay these messages. */
+  /** Deletes the messages. Their ids stay, because neighbours may replay these messages. */
   clear () {
     this.messages = []
     if (this.topic !== null) write(this.topic, [], [...read(this.topic).known, ...this.#known])

@@ -2,12 +2,12 @@
 import { button, byId, element, field, messageOf, onSubmit, setText } from '../dom.js'
 import { graph, labelOf, me, onChange, onJoin } from '../mesh.js'
 import { cleanFileName } from '../sanitise-names.js'
-import { news } from '../toast.js'
+import { showToast } from '../toast.js'
 import { flag, showView } from '../panel.js'
-import { askPlace, download, isAbort, sizeOf } from './saving.js'
+import { askForSaveFile, download, isAbort, sizeOf } from './saving.js'
 
-/** Finished transfers that stay in the list. */
-const KEPT = 100
+/** The number of finished transfers that stay in the list. */
+const MAX_FINISHED_TRANSFERS = 100
 
 /** Adds a file to the list. @param {{ name: string, size: number }} file */
 function addRow ({ name, size }) {
@@ -17,7 +17,7 @@ function addRow ({ name, size }) {
   const bar = element('progress', { max: size || 1, value: 0, ariaLabel: title, hidden: true })
   const item = element('li', { className: 'file' }, element('b', { title }, title), words, actions, bar)
   const list = byId('transfers')
-  for (const old of [...list.getElementsByClassName('over')].slice(0, -KEPT)) old.remove()
+  for (const old of [...list.getElementsByClassName('over')].slice(0, -MAX_FINISHED_TRANSFERS)) old.remove()
   list.append(item)
   list.scrollTop = list.scrollHeight
   byId('no-files').hidden = true
@@ -57,7 +57,7 @@ export function startFiles (map) {
    * @param {{ on: (name: 'progress', listener: (progress: { bytes: number }) => void) => unknown, done: Promise<unknown> }} transfer
    * @param {HTMLProgressElement} bar @param {string} other @param {boolean} isMine
    */
-  async function follow (transfer, bar, other, isMine) {
+  async function trackProgress (transfer, bar, other, isMine) {
     let isOver = false
     transfer.on('progress', ({ bytes }) => {
       if (isOver) return
@@ -82,7 +82,7 @@ export function startFiles (map) {
       const cancel = button('Cancel', () => transfer.cancel())
       say(`waiting for ${who} to accept`, cancel)
       transfer.on('progress', () => { if (bar.hidden) say(`sending to ${who}`, cancel) })
-      await follow(transfer, bar, to, true)
+      await trackProgress(transfer, bar, to, true)
       end(`✓ delivered to ${who}${isExtra ? ', which runs in this page and keeps nothing' : ''}`)
     } catch (error) {
       end(`✗ not sent to ${who}: ${messageOf(error)}`)
@@ -96,18 +96,18 @@ export function startFiles (map) {
     const failed = (/** @type {unknown} */ error) => end(`✗ not received from ${who}: ${messageOf(error)}`)
 
     async function accept () {
-      const place = await askPlace(offer)
+      const sink = await askForSaveFile(offer)
       say(`receiving from ${who}`, button('Cancel', () => offer.cancel()))
-      if (place) return offer.accept(place).then(() => end(`✓ saved, from ${who}`))
+      if (sink) return offer.accept(sink).then(() => end(`✓ saved, from ${who}`))
       const blob = await offer.accept()
       download(blob, offer.name)
       end(`✓ received from ${who}`, button('Save again', () => download(blob, offer.name)))
     }
 
     say(`from ${who}`, button('Accept', () => accept().catch(error => isAbort(error) || failed(error)), 'primary'), button('Decline', () => offer.reject()))
-    follow(offer, bar, offer.from, false).catch(failed)
+    trackProgress(offer, bar, offer.from, false).catch(failed)
     flag('files')
-    if (!byId('files').offsetParent) news(`${who} offers you a file. See Files.`)
+    if (!byId('files').offsetParent) showToast(`${who} offers you a file. See Files.`)
   }
 
   /** @param {string} to @param {FileList | null | undefined} files */
@@ -116,7 +116,10 @@ export function startFiles (map) {
     for (const file of files ?? []) send(to, file)
   }
 
-  /** The member under a dragged file, or on the panel the one that is chosen. @param {DragEvent} event */
+  /**
+   * Returns the receiver of a dragged file: the member under it on the map, or the selected member if it is over the panel.
+   * @param {DragEvent} event
+   */
   function targetOf ({ target, clientX, clientY }) {
     const address = target === byId('map') ? map.nodeAt(clientX, clientY) : byId('files').contains(/** @type {Node} */ (target)) && receiver.value
     return address && address !== me.address ? address : undefined
@@ -124,7 +127,7 @@ export function startFiles (map) {
 
   addEventListener('dragover', event => {
     if (!event.dataTransfer?.types.includes('Files')) return
-    // Otherwise a file that misses its member would replace the page.
+    // Otherwise a file that is dropped beside a member would replace the page.
     event.preventDefault()
     map.point(targetOf(event))
   })
@@ -134,12 +137,12 @@ export function startFiles (map) {
     const to = targetOf(event)
     map.point(undefined)
     if (to) sendAll(to, event.dataTransfer.files)
-    else news('Drop the file on a member, or choose one under Files.')
+    else showToast('Drop the file on a member, or choose one under Files.')
   })
   onSubmit('file-form', () => field('file').click())
   field('file').addEventListener('change', () => {
     if (receiver.value) sendAll(receiver.value, field('file').files)
-    else news('Choose a member first.')
+    else showToast('Choose a member first.')
     field('file').value = ''
   })
 

@@ -1,50 +1,53 @@
 // The page for a link of `peer send`. It meets the sender in a topic of their own, and shows a text, or lists the files and saves them
 // after a click. Several files become one ZIP archive, which is written as they arrive and keeps their folders, times and executable bits.
 import { makeZip } from 'client-zip'
-import { byId, copies, element, messageOf, plural } from '../dom.js'
-import { Easypeers, againButton, loadLibrary } from '../load-library.js'
+import { byId, makeCopyButton, element, messageOf, plural } from '../dom.js'
+import { Easypeers, retryButton, loadLibrary } from '../load-library.js'
 import { cleanFileName } from '../sanitise-names.js'
 import { tracker } from '../urls.js'
-import { askPlace, blobPlace, download, gathered, isAbort, sizeOf } from './saving.js'
-import { Source } from './sender-client.js'
+import { askForSaveFile, createBlobSink, download, coalesceChunks, isAbort, sizeOf } from './saving.js'
+import { SenderClient } from './sender-client.js'
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /** @typedef {import('./sender-client.js').Listing} Listing */
 
-/** Milliseconds to look for the sender, and until a tracker that counts nobody else is believed. */
-const SEARCH = 30_000
-const ALONE = 2000
-const LISTED = 200
+/** How long the page looks for the sender. */
+const SENDER_SEARCH_TIMEOUT_MS = 30_000
+/** How long after the tracker's first answer the page believes it that nobody else is in the room. */
+const EMPTY_ROOM_GRACE_MS = 2000
+const MAX_LISTED_FILES = 200
 /** Above this many bytes, an archive goes straight to the disk if the browser can do that. */
-const LARGE_ARCHIVE = 20e6
+const MAX_BLOB_ARCHIVE_BYTES = 20e6
 
-const DEAD = 'Nobody offers anything under this link. It works once, and only while the sender waits. Ask for a new one.'
+const EXPIRED_MESSAGE = 'Nobody offers anything under this link. It works once, and only while the sender waits. Ask for a new one.'
 
 /** @param {string} words */
-function tell (words, className = '') {
+function showState (words, className = '') {
   const state = byId('receive-state')
   if (state.textContent !== words) Object.assign(state, { textContent: words, className })
 }
 
 /**
- * Resolves to the sender's address. It says early that the link is dead, and keeps looking, since the nodes of a cluster learn of each
- * other's members late.
+ * Resolves to the sender's address. If the room looks empty, the page soon says that the link has expired. It keeps looking all the same,
+ * because the nodes of a cluster learn of each other's members with a delay.
  * @param {Peer} peer @returns {Promise<string>}
  */
 function findSender (peer) {
   let [poll, deadline, answered] = [0, 0, Infinity]
-  const isDead = () => performance.now() - answered >= ALONE && peer.stats().members === peer.members().length + 1
+  const isDead = () => performance.now() - answered >= EMPTY_ROOM_GRACE_MS && peer.stats().members === peer.members().length + 1
   return new Promise((resolve, reject) => {
-    const look = () => {
+    const check = () => {
       const sender = peer.members().find(({ profile }) => profile.send === 1)
       if (peer.stats().members !== null) answered = Math.min(answered, performance.now())
       if (sender) resolve(sender.address)
       else if (peer.status().reason.includes('the last link was refused')) reject(new Error('The words of this code are wrong. Ask the sender for the link again.'))
-      else if (isDead()) tell(DEAD, 'bad')
+      else if (isDead()) showState(EXPIRED_MESSAGE, 'bad')
     }
-    peer.on('join', look).on('state', look)
-    poll = window.setInterval(look, 100)
-    deadline = window.setTimeout(() => reject(new Error(isDead() ? DEAD : `No sender was found: ${peer.status().reason}. The offer may have ended.`)), SEARCH)
+    peer.on('join', check).on('state', check)
+    poll = window.setInterval(check, 100)
+    deadline = window.setTimeout(() => reject(
+      new Error(isDead() ? EXPIRED_MESSAGE : `No sender was found: ${peer.status().reason}. The offer may have ended.`)
+    ), SENDER_SEARCH_TIMEOUT_MS)
   }).finally(() => {
     peer.off('join').off('state')
     clearInterval(poll)
@@ -54,8 +57,9 @@ function findSender (peer) {
 
 /** @param {Listing['files']} files */
 function showFiles (files) {
-  const rows = files.slice(0, LISTED).map(({ name, size }) => element('li', {}, element('span', {}, cleanFileName(name)), element('small', {}, sizeOf(size))))
-  if (files.length > LISTED) rows.push(element('li', {}, `and ${files.length - LISTED} more`))
+  const rows = files.slice(0, MAX_LISTED_FILES)
+    .map(({ name, size }) => element('li', {}, element('span', {}, cleanFileName(name)), element('small', {}, sizeOf(size))))
+  if (files.length > MAX_LISTED_FILES) rows.push(element('li', {}, `and ${files.length - MAX_LISTED_FILES} more`))
   byId('receive-list').replaceChildren(...rows)
   byId('receive-list').hidden = rows.length === 0
 }
@@ -64,13 +68,13 @@ function showFiles (files) {
 function showText (text) {
   byId('receive-title').textContent = 'A text for you'
   Object.assign(byId('receive-text'), { textContent: text, hidden: false })
-  copies(Object.assign(byId('receive-copy'), { hidden: false }), () => text)
-  tell('It is gone when you close this page.')
+  makeCopyButton(Object.assign(byId('receive-copy'), { hidden: false }), () => text)
+  showState('It is gone when you close this page.')
 }
 
 /**
  * The entries of the archive. `missed` gets the files that the sender cannot read any more.
- * @param {Source} source @param {Listing} listing @param {Listing['files']} missed
+ * @param {SenderClient} source @param {Listing} listing @param {Listing['files']} missed
  */
 async function * entries (source, listing, missed) {
   const { files, folders, details } = listing
@@ -89,7 +93,7 @@ async function * entries (source, listing, missed) {
   }
 }
 
-/** @param {Peer} peer @param {Source} source @param {Listing} listing */
+/** @param {Peer} peer @param {SenderClient} source @param {Listing} listing */
 function offerSaving (peer, source, listing) {
   const { files, folders, details } = listing
   const isArchive = files.length !== 1 || folders.length > 0
@@ -97,31 +101,31 @@ function offerSaving (peer, source, listing) {
   const name = isArchive ? `${tops.size === 1 ? [...tops][0] : 'files'}.zip` : files[0].name
   const size = details?.stream ? Infinity : files.reduce((sum, { size }) => sum + size, 0)
   const [button, bar] = [byId('receive-save'), /** @type {HTMLProgressElement} */ (byId('receive-progress'))]
-  let large = isArchive ? LARGE_ARCHIVE : undefined
+  let large = isArchive ? MAX_BLOB_ARCHIVE_BYTES : undefined
 
-  /** Resolves to the files that are missing. @param {WritableStream} place */
-  async function write (place) {
+  /** Receives everything into `sink`, and resolves to the files that the sender could not read. @param {WritableStream} sink */
+  async function write (sink) {
     /** @type {Listing['files']} */
     const missed = []
     let bytes = 0
     source.onProgress = more => {
       bytes += more
-      if (details?.stream) tell(`Receiving. Keep this page open. ${sizeOf(Number(bytes.toPrecision(1)))} so far.`)
+      if (details?.stream) showState(`Receiving. Keep this page open. ${sizeOf(Number(bytes.toPrecision(1)))} so far.`)
       else bar.value = bytes
     }
     Object.assign(bar, { max: details?.stream ? 1 : size || 1, value: 0, hidden: false })
     if (details?.stream) bar.removeAttribute('value')
     await source.start()
-    if (isArchive) await makeZip(entries(source, listing, missed)).pipeThrough(gathered()).pipeTo(place)
-    else await source.writeOnly(listing, place)
+    if (isArchive) await makeZip(entries(source, listing, missed)).pipeThrough(coalesceChunks()).pipeTo(sink)
+    else await source.writeOnly(listing, sink)
     bar.value = bar.max
     return missed
   }
 
   async function save () {
-    const [file, memory] = [await askPlace({ name, size }, large), blobPlace()]
+    const [file, memory] = [await askForSaveFile({ name, size }, large), createBlobSink()]
     button.hidden = true
-    tell('Receiving. Keep this page open.')
+    showState('Receiving. Keep this page open.')
     const missed = await write(file ?? memory).catch(async error => {
       if (file && !file.locked) file.abort().catch(() => {})
       await source.stop(error)
@@ -133,20 +137,20 @@ function offerSaving (peer, source, listing) {
     }
     if (missed.length > 0) {
       showFiles(missed)
-      tell(`${cleanFileName(name)} lacks ${plural(missed.length, 'file')}, which changed or vanished at the sender:`, 'bad')
-    } else tell(`✓ Received ${cleanFileName(name)}.`, 'good')
+      showState(`${cleanFileName(name)} lacks ${plural(missed.length, 'file')}, which changed or vanished at the sender:`, 'bad')
+    } else showState(`✓ Received ${cleanFileName(name)}.`, 'good')
     await source.done(missed.length)
     peer.close()
   }
 
   const omitted = details?.omitted ? ` The sender left out ${Number(details.omitted)} more, which it cannot send.` : ''
   showFiles(details?.stream ? [] : files)
-  tell(details?.stream ? 'A stream of unknown size.' : `${plural(files.length, 'file')}, ${sizeOf(size)}.${omitted}`)
+  showState(details?.stream ? 'A stream of unknown size.' : `${plural(files.length, 'file')}, ${sizeOf(size)}.${omitted}`)
   button.textContent = isArchive ? 'Save as a ZIP archive' : 'Save'
   button.hidden = false
   button.onclick = () => save().catch(error => {
     if (isAbort(error)) return
-    tell(`Not received: ${messageOf(error)}.`, 'bad')
+    showState(`Not received: ${messageOf(error)}.`, 'bad')
     // The disk may have the room that the browser lacks.
     if (messageOf(error).includes('no room')) large = 0
     bar.hidden = true
@@ -158,20 +162,20 @@ function offerSaving (peer, source, listing) {
 export async function startReceiving (code) {
   document.body.classList.add('receiving')
   const [, number, password] = /^(\d{4})-([a-z]+-[a-z]+-[a-z]+)$/.exec(code.toLowerCase().replace(/(%20|[ +-])+/g, '-')) ?? []
-  if (!number) return tell(`"${code.slice(0, 80)}" is not a code. A code looks like 4821-otter-lemon-harbor. Ask the sender for the link again.`, 'bad')
+  if (!number) return showState(`"${code.slice(0, 80)}" is not a code. A code looks like 4821-otter-lemon-harbor. Ask the sender for the link again.`, 'bad')
   /** @type {Peer | undefined} */
   let peer
   try {
     await loadLibrary(retry => {
-      tell('This page could not download its peer. ', 'bad')
-      byId('receive-state').append(againButton(() => {
-        tell('Looking for the sender.')
+      showState('This page could not download its peer. ', 'bad')
+      byId('receive-state').append(retryButton(() => {
+        showState('Looking for the sender.')
         retry()
       }))
     })
     peer = new Easypeers(`easypeers-send-${number}`, { tracker, password })
-    const source = new Source(peer, await findSender(peer), words => {
-      tell(`Not received: ${words}.`, 'bad')
+    const source = new SenderClient(peer, await findSender(peer), words => {
+      showState(`Not received: ${words}.`, 'bad')
       byId('receive-save').hidden = true
     })
     const listing = await source.list()
@@ -181,8 +185,8 @@ export async function startReceiving (code) {
     await source.done(0)
     peer.close()
   } catch (error) {
-    // With wrong words, each further link would count as a guess, and three end the offer.
+    // If the code's words are wrong, each further link would count as a guess, and three guesses end the offer.
     peer?.close()
-    tell(messageOf(error), 'bad')
+    showState(messageOf(error), 'bad')
   }
 }

@@ -1,11 +1,11 @@
-// How a received file gets onto the disk.
+// Saves a received file, either by streaming it to the disk or as the download of a Blob.
 import { element } from '../dom.js'
 
 /** Above this many bytes, a file goes straight to the disk if the browser can do that. */
-const LARGE = 500e6
+const MAX_BLOB_BYTES = 500e6
 
-/** Bytes that are gathered for one write. Each write is a call to another process. */
-const WRITE = 1 << 20
+/** Small chunks are joined up to this size, because each write is a call to another process. */
+const WRITE_BUFFER_BYTES = 1 << 20
 
 /** @param {number} bytes */
 export function sizeOf (bytes) {
@@ -18,21 +18,21 @@ const lastPart = (/** @type {string} */ name) => name.slice(name.lastIndexOf('/'
 /**
  * Asks where a large file goes. Resolves to nothing if it should be received as a Blob. Call it in the handler of a click.
  * @param {{ name: string, size: number }} file @param {number} [large] bytes above which it asks
- * @returns {Promise<WritableStream | undefined>} rejects with an `AbortError` if the user chose no place
+ * @returns {Promise<WritableStream | undefined>} rejects with an `AbortError` if the user cancels
  */
-export async function askPlace ({ name, size }, large = LARGE) {
+export async function askForSaveFile ({ name, size }, large = MAX_BLOB_BYTES) {
   const { showSaveFilePicker } = /** @type {any} */ (window)
   if (size > large && showSaveFilePicker) return (await showSaveFilePicker({ suggestedName: lastPart(name) })).createWritable()
 }
 
-/** Joins small pieces. @returns {TransformStream<Uint8Array, Uint8Array>} */
-export function gathered () {
-  let [buffer, length] = [new Uint8Array(WRITE), 0]
+/** Returns a stream that joins small chunks into larger ones. @returns {TransformStream<Uint8Array, Uint8Array>} */
+export function coalesceChunks () {
+  let [buffer, length] = [new Uint8Array(WRITE_BUFFER_BYTES), 0]
   return new TransformStream({
     transform (piece, out) {
       if (length + piece.length > buffer.length) {
         if (length > 0) out.enqueue(buffer.subarray(0, length))
-        ;[buffer, length] = [new Uint8Array(Math.max(WRITE, piece.length)), 0]
+        ;[buffer, length] = [new Uint8Array(Math.max(WRITE_BUFFER_BYTES, piece.length)), 0]
       }
       buffer.set(piece, length)
       length += piece.length
@@ -41,11 +41,11 @@ export function gathered () {
   })
 }
 
-/** A place that keeps what is written as a Blob. `blob` has it once the place is closed. */
-export function blobPlace () {
+/** Returns a stream that collects its data in a Blob. Its method `blob` returns that Blob once the stream is closed. */
+export function createBlobSink () {
   /** @type {Blob[]} */
   let parts = []
-  /** When Chromium's storage for Blobs is full, it still makes one. Only reading it fails. @param {BlobPart[]} pieces */
+  /** When Chromium's storage for Blobs is full, it still creates a Blob, and only reading it fails. @param {BlobPart[]} pieces */
   async function store (pieces) {
     const blob = new Blob(pieces)
     await blob.slice(-1).arrayBuffer().catch(() => {
@@ -54,12 +54,12 @@ export function blobPlace () {
     })
     return blob
   }
-  const place = new WritableStream({
+  const sink = new WritableStream({
     write: async piece => { parts.push(await store([piece])) },
     close: async () => { parts = [await store(parts)] },
     abort: () => { parts = [] }
   })
-  return Object.assign(place, { blob: () => parts[0] })
+  return Object.assign(sink, { blob: () => parts[0] })
 }
 
 export const isAbort = (/** @type {unknown} */ error) => error instanceof DOMException && error.name === 'AbortError'

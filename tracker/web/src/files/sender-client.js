@@ -1,5 +1,5 @@
-// The sender of `peer send`, as the page sees it: its list goes in, and its files come out in order, a few megabytes ahead of the reader
-// at most. docs/spec/peer-protocol.md has the requests.
+// The client for the protocol of `peer send`. It requests the sender's list of files, and yields the files in order, at most a few
+// megabytes ahead of the reader. docs/peer-protocol.md describes the requests.
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /** @typedef {import('easypeers').FileOffer} FileOffer */
@@ -9,21 +9,21 @@
 /** @typedef {{ files: Entry[], folders: string[], details?: Details }} Listing a sender of the first version has no details */
 /** @typedef {{ index: number, content?: Uint8Array<ArrayBuffer> | ReadableStream<Uint8Array> }} Fetched no content if the sender cannot read it */
 
-/** Milliseconds for an answer or an offer, and of silence after which the sender is gone. */
-const ANSWER = 30_000
-const SILENCE = 60_000
-/** Transfers that run at once. */
-const AT_ONCE = 8
-/** The largest pack or part, in bytes. A file up to that is fetched ahead too. */
-const LARGEST = 1 << 20
-/** The largest file in a pack, and the files in one. */
-const SMALL = 128 << 10
-const PACKED = 500
+/** How long the sender may take to answer a request. An offer may take twice as long. */
+const REQUEST_TIMEOUT_MS = 30_000
+/** A sender that has left the room counts as gone if it is not back within this time. */
+const SENDER_GONE_TIMEOUT_MS = 60_000
+const MAX_CONCURRENT_TRANSFERS = 8
+/** The largest pack of small files, or part of a stream. A single file of up to this size is also fetched ahead of the reader. */
+const MAX_PART_BYTES = 1 << 20
+/** Files of up to this size are fetched together, in packs. */
+const MAX_PACKED_FILE_BYTES = 128 << 10
+const MAX_FILES_PER_PACK = 500
 
 const ignore = () => {}
 const codeOf = (/** @type {unknown} */ error) => Object(error).code
 
-/** No name may lead out of the folder into which the archive is unpacked. @param {any} list @returns {Listing} */
+/** Validates the sender's list. No name may lead out of the folder into which the archive is unpacked. @param {any} list @returns {Listing} */
 function checked (list) {
   const isName = (/** @type {unknown} */ name) => typeof name === 'string' && name.split(/[/\\]/).every(part => part && part !== '..')
   const isFile = (/** @type {any} */ file) => isName(file?.name) && Number.isSafeInteger(file.size) && file.size >= 0
@@ -31,14 +31,14 @@ function checked (list) {
   throw new Error('The sender\'s list of files is not valid.')
 }
 
-/** Divides the files, in their order, into packs and single ones. @param {Listing} listing */
+/** Divides the files, in their order, into packs and single files. @param {Listing} listing */
 function * batches ({ files, details }) {
   /** @type {number[]} */
   let pack = []
   let bytes = 0
   for (const [index, { size }] of files.entries()) {
-    const isSmall = details?.files?.length && size <= SMALL
-    if (pack.length > 0 && (!isSmall || pack.length === PACKED || bytes + 1 + size > LARGEST)) {
+    const isSmall = details?.files?.length && size <= MAX_PACKED_FILE_BYTES
+    if (pack.length > 0 && (!isSmall || pack.length === MAX_FILES_PER_PACK || bytes + 1 + size > MAX_PART_BYTES)) {
       yield pack
       ;[pack, bytes] = [[], 0]
     }
@@ -51,7 +51,7 @@ function * batches ({ files, details }) {
 }
 
 /**
- * The results of these jobs in order, with some running ahead.
+ * Yields the results of the jobs in order, while later jobs already run.
  * @template T @param {Iterable<() => Promise<T>>} jobs @returns {AsyncGenerator<T>}
  */
 async function * inOrder (jobs) {
@@ -59,23 +59,23 @@ async function * inOrder (jobs) {
   for (const job of jobs) {
     const result = job()
     result.catch(ignore)
-    if (running.push(result) === AT_ONCE) yield await /** @type {Promise<T>} */ (running.shift())
+    if (running.push(result) === MAX_CONCURRENT_TRANSFERS) yield await /** @type {Promise<T>} */ (running.shift())
   }
   for (const result of running) yield await result
 }
 
-export class Source {
+export class SenderClient {
   #peer
   #sender
   /** @type {Map<string, (offer: FileOffer) => void>} */
   #wanted = new Map()
-  /** Parts of a stream for which there is no room yet. @type {Map<string, FileOffer> | undefined} */
-  #early
-  /** Ends the transfers of one attempt, and the waiting for them. */
+  /** The parts of a stream that were offered before the reader was ready for them. @type {Map<string, FileOffer> | undefined} */
+  #earlyParts
+  /** Aborts the transfers of the current attempt, and the waits for their offers. */
   #attempt = new AbortController()
   /** Called with the bytes that have arrived since its last call. @type {(bytes: number) => void} */
   onProgress = ignore
-  /** The offer has ended. */
+  /** Whether the sender's offer has ended. */
   isGone = false
 
   /** @param {Peer} peer @param {string} sender @param {(words: string) => void} onGone not called after `done` */
@@ -84,9 +84,9 @@ export class Source {
     this.#sender = sender
     peer.on('file', offer => {
       const take = this.#wanted.get(offer.name)
-      if (offer.from !== sender || !(take || this.#early)) offer.reject()
+      if (offer.from !== sender || !(take || this.#earlyParts)) offer.reject()
       else if (take) take(offer)
-      else this.#early?.set(offer.name, offer)
+      else this.#earlyParts?.set(offer.name, offer)
     })
     const end = (/** @type {string} */ words) => {
       if (this.isGone) return
@@ -94,20 +94,24 @@ export class Source {
       this.#attempt.abort(new Error(words))
       onGone(words)
     }
-    let silence = 0
+    let goneTimer = 0
     peer.handle('stop', (code, { from }) => {
       if (from === sender) end(code === 'done' ? 'another receiver has fetched it, and a link works once' : 'the sender has stopped')
     })
-    peer.on('leave', ({ address }) => { if (address === sender) silence = window.setTimeout(end, SILENCE, 'the sender is gone') })
-    peer.on('join', ({ address }) => { if (address === sender) clearTimeout(silence) })
+    peer.on('leave', ({ address }) => { if (address === sender) goneTimer = window.setTimeout(end, SENDER_GONE_TIMEOUT_MS, 'the sender is gone') })
+    peer.on('join', ({ address }) => { if (address === sender) clearTimeout(goneTimer) })
   }
 
   /** @param {string} name @param {unknown} [value] @returns {Promise<any>} */
   #ask (name, value) {
-    return this.#peer.request(this.#sender, name, value, { timeout: ANSWER })
+    return this.#peer.request(this.#sender, name, value, { timeout: REQUEST_TIMEOUT_MS })
   }
 
-  /** A request that the first version does not know. @param {string} name @param {unknown} [value] */
+  /**
+   * Sends a request that the first version of `peer send` does not know, and resolves to `undefined` for such a sender.
+   * @param {string} name
+   * @param {unknown} [value]
+   */
   #askIfKnown (name, value) {
     return this.#ask(name, value).catch(error => { if (codeOf(error) !== 'no_handler') throw error })
   }
@@ -118,7 +122,7 @@ export class Source {
     return { ...checked(list), details }
   }
 
-  /** Begins an attempt. Fails if another receiver is at work. */
+  /** Begins an attempt. It fails if another receiver is already downloading. */
   async start () {
     this.#attempt = new AbortController()
     await this.#askIfKnown('start')
@@ -130,15 +134,15 @@ export class Source {
     if (!this.isGone) await this.#ask('stop', codeOf(error) === 'disk_full' || Object(error).name === 'QuotaExceededError' ? 'disk_full' : 'io').catch(ignore)
   }
 
-  /** Ends the offer. The files are here even if the sender does not learn it. @param {number} missed */
+  /** Tells the sender that we are done, which ends the offer. A failure is ignored, because we already have the files. @param {number} missed */
   async done (missed) {
     this.isGone = true
     await this.#ask('done', missed).catch(ignore)
   }
 
   /**
-   * Waits for the offer of this name, which ends with the attempt.
-   * @param {string} name @param {() => Promise<unknown>} [ask] what makes the sender offer it at once
+   * Waits for the offer with this name. Its transfer is cancelled if the attempt is aborted.
+   * @param {string} name @param {() => Promise<unknown>} [ask] sends the request that makes the sender offer it
    * @returns {Promise<FileOffer>}
    */
   async #offer (name, ask) {
@@ -146,18 +150,18 @@ export class Source {
     signal.throwIfAborted()
     let [timer, abort] = [0, ignore]
     /** @type {FileOffer} */
-    const offer = this.#early?.get(name) ?? await new Promise((resolve, reject) => {
+    const offer = this.#earlyParts?.get(name) ?? await new Promise((resolve, reject) => {
       this.#wanted.set(name, resolve)
       abort = () => reject(signal.reason)
       signal.addEventListener('abort', abort)
-      if (ask) timer = window.setTimeout(reject, 2 * ANSWER, new Error('the sender does not answer'))
+      if (ask) timer = window.setTimeout(reject, 2 * REQUEST_TIMEOUT_MS, new Error('the sender does not answer'))
       ask?.().catch(reject)
     }).finally(() => {
       this.#wanted.delete(name)
       signal.removeEventListener('abort', abort)
       clearTimeout(timer)
     })
-    this.#early?.delete(name)
+    this.#earlyParts?.delete(name)
     const cancel = () => offer.cancel()
     signal.addEventListener('abort', cancel)
     offer.done.catch(ignore).then(() => signal.removeEventListener('abort', cancel))
@@ -178,7 +182,7 @@ export class Source {
 
   /** @param {FileOffer} offer */
   async #bytes (offer) {
-    if (offer.size > LARGEST) throw new Error('a part is too large')
+    if (offer.size > MAX_PART_BYTES) throw new Error('a part is too large')
     const bytes = new Uint8Array(offer.size)
     let length = 0
     await offer.accept(new WritableStream({
@@ -190,13 +194,17 @@ export class Source {
     return bytes
   }
 
-  /** Writes the only file, and closes `place`. The sender hears of success only after that. @param {Listing} listing @param {WritableStream} place */
-  async writeOnly ({ files, details }, place) {
-    if (!details?.stream) return (await this.#fetch('get', 0, files[0])).accept(place)
-    this.#early = new Map()
+  /**
+   * Writes the only file, and closes `sink`. The sender hears of success only after that.
+   * @param {Listing} listing
+   * @param {WritableStream} sink
+   */
+  async writeOnly ({ files, details }, sink) {
+    if (!details?.stream) return (await this.#fetch('get', 0, files[0])).accept(sink)
+    this.#earlyParts = new Map()
     await this.#ask('stream')
     const part = async (/** @type {number} */ number) => this.#bytes(await this.#offer(`part ${number}`))
-    const writer = place.getWriter()
+    const writer = sink.getWriter()
     try {
       for await (const bytes of inOrder((function * () { for (let number = 0; ; number++) yield part.bind(null, number) })())) {
         if (bytes.length === 0) return await writer.close()
@@ -212,17 +220,17 @@ export class Source {
   async * files (listing) {
     const { files } = listing
     const ahead = (/** @type {number[]} */ indices) => async () => {
-      if (indices.length > 1) return this.#pack(files, indices)
-      return [files[indices[0]].size > LARGEST ? { index: indices[0] } : await this.#alone(listing, indices[0])]
+      if (indices.length > 1) return this.#fetchPack(files, indices)
+      return [files[indices[0]].size > MAX_PART_BYTES ? { index: indices[0] } : await this.#fetchSingle(listing, indices[0])]
     }
     for await (const batch of inOrder([...batches(listing)].map(ahead))) {
       // A large file is fetched only now. A small one that has failed gets a second try.
-      for (const file of batch) yield file.content ? file : await this.#alone(listing, file.index)
+      for (const file of batch) yield file.content ? file : await this.#fetchSingle(listing, file.index)
     }
   }
 
   /** @param {Entry[]} files @param {number[]} indices @returns {Promise<Fetched[]>} */
-  async #pack (files, indices) {
+  async #fetchPack (files, indices) {
     const pack = { name: `pack ${Math.random()}`, size: indices.reduce((sum, index) => sum + 1 + files[index].size, 0) }
     const bytes = await this.#bytes(await this.#fetch('pack', [pack.name, indices], pack))
     let end = 0
@@ -236,10 +244,10 @@ export class Source {
   }
 
   /** @param {Listing} listing @param {number} index @returns {Promise<Fetched>} */
-  async #alone ({ files, details }, index) {
+  async #fetchSingle ({ files, details }, index) {
     try {
       const offer = await this.#fetch('get', index, files[index])
-      if (offer.size <= LARGEST) return { index, content: await this.#bytes(offer) }
+      if (offer.size <= MAX_PART_BYTES) return { index, content: await this.#bytes(offer) }
       const { readable, writable } = new TransformStream()
       // A failure reaches the reader through the stream.
       offer.accept(writable).catch(ignore)

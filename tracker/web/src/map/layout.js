@@ -1,4 +1,4 @@
-// Where the nodes belong. Forces spread them, and in a small mesh nodes then swap places to make fewer links cross.
+// Computes the positions of the nodes. Forces spread them, and in a small mesh nodes then swap places to make fewer links cross.
 import { forceCollide, forceLink, forceManyBody, forceSimulation, forceX, forceY } from 'd3-force'
 
 /** @typedef {{ x: number, y: number }} Point */
@@ -6,11 +6,11 @@ import { forceCollide, forceLink, forceManyBody, forceSimulation, forceX, forceY
 /** @typedef {{ source: Body, target: Body }} Spring */
 
 /** The length of a link, in the layout's own units. */
-export const LENGTH = 100
+export const LINK_LENGTH = 100
 /** Up to this many nodes, single links can be followed by eye, and it pays to keep them apart. */
-export const FEW = 32
+export const SMALL_MESH_NODES = 32
 /** A node keeps this distance from the links of others. */
-const CLEARANCE = 26
+const MIN_LINK_DISTANCE = 26
 
 /** The point of a link that is nearest to `point`. @param {Point} point @param {Point} a @param {Point} b */
 function nearest (point, a, b) {
@@ -19,15 +19,19 @@ function nearest (point, a, b) {
   return { x: a.x + dx * part, y: a.y + dy * part }
 }
 
-/** Pushes nodes off the links that pass them, which would look like their own. @param {Body[]} bodies @param {Spring[]} springs */
+/**
+ * A force that pushes nodes away from unrelated links, which would otherwise look like their own.
+ * @param {Body[]} bodies
+ * @param {Spring[]} springs
+ */
 const forceClear = (bodies, springs) => () => {
   for (const body of bodies) {
     for (const { source, target } of springs) {
       if (body === source || body === target) continue
       const { x, y } = nearest(body, source, target)
       const distance = Math.hypot(body.x - x, body.y - y) || 1
-      if (distance > CLEARANCE) continue
-      const push = (CLEARANCE - distance) / distance * 0.06
+      if (distance > MIN_LINK_DISTANCE) continue
+      const push = (MIN_LINK_DISTANCE - distance) / distance * 0.06
       for (const [moved, share] of /** @type {const} */ ([[body, push], [source, -push / 2], [target, -push / 2]])) {
         moved.vx = (moved.vx ?? 0) + (body.x - x) * share
         moved.vy = (moved.vy ?? 0) + (body.y - y) * share
@@ -38,7 +42,7 @@ const forceClear = (bodies, springs) => () => {
 
 /** @param {Spring} link @param {Point} point */
 const sideOf = ({ source, target }, point) => (target.x - source.x) * (point.y - source.y) - (target.y - source.y) * (point.x - source.x)
-/** Links with a common end do not cross. @param {Spring} one @param {Spring} other */
+/** Whether two links cross. Links with a common end do not. @param {Spring} one @param {Spring} other */
 const cross = (one, other) => sideOf(one, other.source) * sideOf(one, other.target) < 0 && sideOf(other, one.source) * sideOf(other, one.target) < 0
 
 /** How often `some` links cross `all`. @param {Spring[]} some @param {Spring[]} all */
@@ -73,17 +77,17 @@ function * untangle (bodies, springs) {
  * @param {boolean} maySwap whether nodes may go far from where they are
  */
 export function * arrange (bodies, springs, maySwap) {
-  const isFew = bodies.length <= FEW
-  const pull = (/** @type {object} */ body) => /** @type {Body} */ (body).isMe ? (isFew ? 0.25 : 1) : 0.06
-  // In a crowd, only the own links are kept short, and their ends get room for labels.
+  const isSmall = bodies.length <= SMALL_MESH_NODES
+  const pull = (/** @type {object} */ body) => /** @type {Body} */ (body).isMe ? (isSmall ? 0.25 : 1) : 0.06
+  // In a large mesh, only the visitor's own links are kept short, and their ends get room for labels.
   const near = new Set(springs.flatMap(({ source, target }) => source.isMe || target.isMe ? [source, target] : []))
-  const room = (/** @type {object} */ body) => LENGTH * (isFew ? 0.36 : near.has(/** @type {Body} */ (body)) ? 0.75 : 0.24)
-  const strength = (/** @type {Spring} */ { source, target }) => isFew ? 0.28 : source.isMe || target.isMe ? 1 : 0.05
+  const room = (/** @type {object} */ body) => LINK_LENGTH * (isSmall ? 0.36 : near.has(/** @type {Body} */ (body)) ? 0.75 : 0.24)
+  const strength = (/** @type {Spring} */ { source, target }) => isSmall ? 0.28 : source.isMe || target.isMe ? 1 : 0.05
   const simulation = forceSimulation(bodies).stop().alphaDecay(0.05).alphaMin(0.005)
-    .force('links', forceLink(springs).distance(LENGTH).strength(strength))
-    .force('charge', forceManyBody().strength(isFew ? -600 : -120))
+    .force('links', forceLink(springs).distance(LINK_LENGTH).strength(strength))
+    .force('charge', forceManyBody().strength(isSmall ? -600 : -120))
     .force('collide', forceCollide(room))
-    .force('clear', isFew ? forceClear(bodies, springs) : null)
+    .force('clear', isSmall ? forceClear(bodies, springs) : null)
     .force('x', forceX().strength(pull))
     .force('y', forceY().strength(pull))
   for (let round = 0; round < 4; round++) {
@@ -92,6 +96,6 @@ export function * arrange (bodies, springs, maySwap) {
       simulation.tick()
       yield
     }
-    if (round === 3 || !maySwap || !isFew || !(yield * untangle(bodies, springs))) return
+    if (round === 3 || !maySwap || !isSmall || !(yield * untangle(bodies, springs))) return
   }
 }

@@ -1,22 +1,22 @@
-// The map: a canvas that fills the view, with the mesh in the part that nothing covers, the stage. It is given nodes and links, and
-// knows nothing of Easypeers. Nothing is drawn while nothing changes, or while the page is hidden.
+// The map is a canvas that fills the viewport. It draws the mesh on the stage, which is the part that no panel covers. The map is given
+// nodes and links, and knows nothing of Easypeers. Nothing is drawn while nothing changes, or while the tab is hidden.
 import { select } from 'd3-selection'
 import { zoom as createZoom, zoomIdentity, zoomTransform } from 'd3-zoom'
-import { HANDLE, HOP, MARKED, Painter, between, zoomed } from './paint.js'
+import { CUT_BUTTON_RADIUS_PX, HOP_MS, STATIC_HIGHLIGHT_MS, Painter, between, zoomed } from './paint.js'
 import { Scene } from './scene.js'
 
 /** @typedef {ReturnType<typeof createMap>} MeshMap */
 /** @typedef {import('./scene.js').Dot} Dot */
 /** @typedef {import('./scene.js').Line} Line */
 
-/** Pixels around a node that count as the node. As large as a finger. */
-const REACH = 22
-/** Milliseconds in which a node goes about two thirds of its way. */
-const GLIDE = 220
-/** A burst shows its newest messages. */
-const MOST_HOPS = 600
+/** A pointer within this distance of a node hits it. The area is as large as a fingertip. */
+const HIT_RADIUS_PX = 22
+/** The time in which a moving node covers about two thirds of its remaining distance. */
+const GLIDE_MS = 220
+/** In a burst of messages, only the newest hops are animated. */
+const MAX_ANIMATED_HOPS = 600
 
-const still = matchMedia('(prefers-reduced-motion: reduce)')
+const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
 /**
  * @param {{ canvas: HTMLCanvasElement, stage: HTMLElement, fit: HTMLElement }} elements `fit` is a button that ends the zoom
@@ -35,20 +35,20 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
 
   function draw () {
     const now = performance.now()
-    const isStill = still.matches
+    const isStill = reducedMotion.matches
     // A slow device takes the same time, with fewer frames.
-    const part = isStill ? 1 : 1 - Math.exp(-Math.min(now - drawnAt, 100) / GLIDE)
+    const part = isStill ? 1 : 1 - Math.exp(-Math.min(now - drawnAt, 100) / GLIDE_MS)
     frame = 0
     drawnAt = now
-    marks.hops = marks.hops.filter(({ start }) => now - start < (isStill ? MARKED : HOP))
+    marks.hops = marks.hops.filter(({ start }) => now - start < (isStill ? STATIC_HIGHLIGHT_MS : HOP_MS))
     const isGliding = scene.advance(box, now, part)
     context.clearRect(0, 0, canvas.clientWidth, canvas.clientHeight)
     if (!painter.paint({ scene, now, isStill, stage: box, zoom: zoomTransform(canvas), ...marks }) && !isGliding) return
-    if (isStill) timer = window.setTimeout(wake, 250)
-    else wake()
+    if (isStill) timer = window.setTimeout(requestDraw, 250)
+    else requestDraw()
   }
 
-  function wake () {
+  function requestDraw () {
     clearTimeout(timer)
     if (!frame && !document.hidden) frame = requestAnimationFrame(draw)
   }
@@ -64,14 +64,14 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
   }
 
   /**
-   * The nearest of these things, if it is within reach.
+   * Returns the item that is nearest to a point, if it is within the hit radius.
    * @template Thing
    * @param {Thing[]} things @param {(thing: Thing) => import('./layout.js').Point} placeOf @param {number} x @param {number} y
    */
   function nearest (things, placeOf, x, y) {
     const zoom = zoomTransform(canvas)
     /** @type {{ thing: Thing | null, distance: number }} */
-    let found = { thing: null, distance: REACH }
+    let found = { thing: null, distance: HIT_RADIUS_PX }
     for (const thing of things) {
       const place = zoomed(zoom, placeOf(thing))
       const distance = Math.hypot(place.x - x, place.y - y)
@@ -83,24 +83,27 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
   /** @param {number} x @param {number} y */
   const dotAt = (x, y) => nearest([...scene.dots.values()].filter(({ gone }) => !gone), dot => dot, x, y).thing
 
-  /** Only links of this page's peers can be cut. @param {MouseEvent} event */
+  /**
+   * Returns the node or link under the pointer. It finds only links of this tab's peers, because others cannot be cut.
+   * @param {MouseEvent} event
+   */
   function find ({ clientX: x, clientY: y }) {
     const dot = dotAt(x, y)
     const lines = dot ? [] : [...scene.lines.values()].filter(({ from, to, gone, isEnding }) => !gone && !isEnding && (from.node.isLocal || to.node.isLocal))
     const { thing: line, distance } = nearest(lines, ({ from, to }) => between(from, to, 0.5), x, y)
-    return { dot, line, isOnHandle: distance <= HANDLE + 3 }
+    return { dot, line, isOnHandle: distance <= CUT_BUTTON_RADIUS_PX + 3 }
   }
 
   /** @param {Dot | Line | null} thing */
   function hover (thing) {
-    if (thing !== marks.hovered) wake()
+    if (thing !== marks.hovered) requestDraw()
     marks.hovered = thing
   }
 
   canvas.addEventListener('click', event => {
     const { dot, line, isOnHandle } = find(event)
     if (line && isOnHandle && line === marks.hovered) return onLink(line.from.node.id, line.to.node.id)
-    // A finger sees the handle first, and then cuts.
+    // A touch screen has no hover, so the first tap shows the button and the second cuts the link.
     hover(line)
     if (!line) onNode(dot && !dot.node.isMe ? dot.node.id : null)
   })
@@ -110,7 +113,7 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
     canvas.title = dot?.node.label ?? (isOnHandle ? 'Cut this link' : '')
     hover(dot ?? line)
   })
-  // A finger leaves at once.
+  // A touch fires this event right after each tap, which must not hide the button.
   canvas.addEventListener('pointerleave', ({ pointerType }) => { if (pointerType === 'mouse') hover(null) })
 
   /** @type {import('d3-zoom').ZoomBehavior<HTMLCanvasElement, unknown>} */
@@ -119,7 +122,7 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
   const reset = () => zoom.transform(surface, zoomIdentity)
   surface.call(zoom.scaleExtent([0.5, 8]).clickDistance(4).on('zoom', ({ transform }) => {
     fit.hidden = transform === zoomIdentity
-    wake()
+    requestDraw()
   })).on('dblclick.zoom', null)
   fit.addEventListener('click', () => {
     reset()
@@ -137,16 +140,20 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
 
   const sizes = new ResizeObserver(resize)
   for (const watched of [canvas, stage]) sizes.observe(watched)
-  document.addEventListener('visibilitychange', wake)
+  document.addEventListener('visibilitychange', requestDraw)
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => {
     painter.readStyle()
-    wake()
+    requestDraw()
   })
 
   return {
-    /** @param {import('./scene.js').Node[]} nodes @param {import('./scene.js').Link[]} links @param {boolean} isHealing lights what changes */
+    /**
+     * @param {import('./scene.js').Node[]} nodes
+     * @param {import('./scene.js').Link[]} links
+     * @param {boolean} isHealing whether to highlight the links that change
+     */
     show (nodes, links, isHealing) {
-      if (scene.update(nodes, links, isHealing, performance.now())) wake()
+      if (scene.update(nodes, links, isHealing, performance.now())) requestDraw()
     },
 
     /** Shows a message that goes along these paths, which begin at its author. @param {string[][]} paths */
@@ -154,24 +161,24 @@ export function createMap ({ canvas, stage, fit }, { onNode, onLink }) {
       if (document.hidden) return
       const now = performance.now()
       const hops = new Map(paths.flatMap(path => path.map((to, at) =>
-        [to, { from: path[Math.max(0, at - 1)], to, start: now + (still.matches ? 0 : Math.max(0, at - 1) * HOP) }])))
-      marks.hops = [...marks.hops, ...hops.values()].slice(-MOST_HOPS)
-      wake()
+        [to, { from: path[Math.max(0, at - 1)], to, start: now + (reducedMotion.matches ? 0 : Math.max(0, at - 1) * HOP_MS) }])))
+      marks.hops = [...marks.hops, ...hops.values()].slice(-MAX_ANIMATED_HOPS)
+      requestDraw()
     },
 
     /** @param {import('./paint.js').Progress[]} files */
     showFiles (files) {
-      if (files.length || marks.files.length) wake()
+      if (files.length || marks.files.length) requestDraw()
       marks.files = files
     },
 
     /** @param {string | null} id */
     select (id) {
       marks.selected = id
-      wake()
+      requestDraw()
     },
 
-    /** Marks a node as a pointer over it does. @param {string | undefined} id */
+    /** Highlights a node as if the pointer were over it. @param {string | undefined} id */
     point: id => hover(scene.dots.get(id ?? '') ?? null),
 
     /** @param {number} x @param {number} y */

@@ -1,18 +1,18 @@
 // Paints one frame of a scene. At rest the links are thin and grey. Colour and motion mark what has just happened.
-import { HEIGHT, placeLabels } from './labels.js'
-import { FEW } from './layout.js'
-import { FADE } from './scene.js'
+import { LABEL_HEIGHT_PX, placeLabels } from './labels.js'
+import { SMALL_MESH_NODES } from './layout.js'
+import { FADE_MS } from './scene.js'
 
 /** @typedef {import('./scene.js').Dot} Dot */
 /** @typedef {import('./scene.js').Line} Line */
 /** @typedef {import('./layout.js').Point} Point */
-/** @typedef {{ from: string, to: string, start: number }} Hop A message on one link. With `from === to`, its author. */
+/** @typedef {{ from: string, to: string, start: number }} Hop A message on one link. If `from === to`, it marks the message's author. */
 /** @typedef {{ path: string[], part: number }} Progress A file on its way. */
 /**
  * @typedef {object} Frame
  * @property {import('./scene.js').Scene} scene
  * @property {number} now
- * @property {boolean} isStill show states, not movements
+ * @property {boolean} isStill whether the user prefers reduced motion
  * @property {import('./labels.js').Box} stage
  * @property {import('d3-zoom').ZoomTransform} zoom
  * @property {Hop[]} hops
@@ -21,15 +21,15 @@ import { FADE } from './scene.js'
  * @property {Dot | Line | null} hovered
  */
 
-/** Milliseconds for a message to pass one link, for a node or link to grow, and for a lit link to calm down. */
-export const HOP = 360
-const GROW = 500
-const LIT = 6000
-/** How long the way of a message is marked if nothing may move. */
-export const MARKED = 900
+/** How long a message takes to pass one link, a node or link takes to grow, and a link's highlight takes to fade. */
+export const HOP_MS = 360
+const GROW_MS = 500
+const HIGHLIGHT_MS = 6000
+/** With reduced motion, how long the path of a message is highlighted. */
+export const STATIC_HIGHLIGHT_MS = 900
 /** The radius of the button that cuts a link. */
-export const HANDLE = 11
-const LONGEST_LABEL = 18
+export const CUT_BUTTON_RADIUS_PX = 11
+const MAX_LABEL_CHARS = 18
 
 const ease = (/** @type {number} */ part) => 1 - (1 - Math.min(1, Math.max(0, part))) ** 3
 /** @param {Point} a @param {Point} b @param {number} part */
@@ -43,7 +43,7 @@ export class Painter {
   #style = {}
   /** @type {Frame} */
   #frame = /** @type {any} */ (null)
-  /** 1 for a small mesh, less for a crowd. */
+  /** The scale of the nodes, which is about 1 for a small mesh and less for a large one. */
   #scale = 1
   #isMoving = false
 
@@ -64,7 +64,7 @@ export class Painter {
     const { scene, stage, zoom, hovered } = frame
     const room = Math.sqrt(stage.width * stage.height / Math.max(1, scene.dots.size)) * zoom.k
     this.#frame = frame
-    this.#scale = Math.min(1.1, Math.max(scene.dots.size > FEW ? 0.25 : 0.5, room / 140))
+    this.#scale = Math.min(1.1, Math.max(scene.dots.size > SMALL_MESH_NODES ? 0.25 : 0.5, room / 140))
     this.#isMoving = frame.hops.length > 0
     this.#context.lineCap = this.#context.lineJoin = 'round'
     for (const line of scene.lines.values()) this.#link(line)
@@ -72,14 +72,18 @@ export class Painter {
     for (const hop of frame.hops) this.#hop(hop)
     for (const dot of scene.dots.values()) this.#node(dot)
     this.#labels()
-    if (hovered && 'from' in hovered && !hovered.gone && !hovered.isEnding) this.#handle(hovered)
+    if (hovered && 'from' in hovered && !hovered.gone && !hovered.isEnding) this.#cutButton(hovered)
     return this.#isMoving
   }
 
   /** @param {Point} point */
   #at (point) { return zoomed(this.#frame.zoom, point) }
 
-  /** How far something is that began at `since` and takes `time`, from 0 to 1. @param {number} since @param {number} time */
+  /**
+   * Returns the progress, from 0 to 1, of an animation that began at `since` and lasts for `time`.
+   * @param {number} since
+   * @param {number} time
+   */
   #progress (since, time) {
     const part = (this.#frame.now - since) / time
     this.#isMoving ||= part < 1
@@ -87,10 +91,10 @@ export class Painter {
   }
 
   /** @param {number} since @param {number} time */
-  #grown (since, time) { return this.#frame.isStill ? 1 : ease(this.#progress(since, time)) }
+  #growIn (since, time) { return this.#frame.isStill ? 1 : ease(this.#progress(since, time)) }
 
   /** @param {number} since @param {number} time */
-  #left (since, time) {
+  #fadeOut (since, time) {
     const part = this.#progress(since, time)
     return this.#frame.isStill ? Number(part < 1) : 1 - part ** 2
   }
@@ -120,16 +124,16 @@ export class Painter {
     const { soft, line, accent, bad } = this.#style
     const [a, b] = [this.#at(from), this.#at(to)]
     const isMine = from.node.isMe || to.node.isMe
-    const alpha = isMine ? 0.75 : this.#frame.scene.dots.size > FEW ? 0.08 + 0.22 * this.#scale : 0.45
-    if (gone) return this.#stroke([a, b], isLit ? bad : line, 1, (isLit ? 0.8 : alpha) * this.#left(gone, FADE), isLit ? [3, 5] : [])
+    const alpha = isMine ? 0.75 : this.#frame.scene.dots.size > SMALL_MESH_NODES ? 0.08 + 0.22 * this.#scale : 0.45
+    if (gone) return this.#stroke([a, b], isLit ? bad : line, 1, (isLit ? 0.8 : alpha) * this.#fadeOut(gone, FADE_MS), isLit ? [3, 5] : [])
     if (isEnding) return this.#stroke([a, b], bad, 1.5, 1, [3, 5])
-    const ends = [a, between(a, b, this.#grown(born, GROW))]
+    const ends = [a, between(a, b, this.#growIn(born, GROW_MS))]
     const isPointedAt = this.#frame.hovered === from || this.#frame.hovered === to
     // A link through the tracker has long dashes.
     const dashes = isFallback ? [10, 6] : []
     if (isPointedAt) this.#stroke(ends, accent, 1.5, 1, dashes)
     else this.#stroke(ends, isMine ? soft : line, isMine ? 1.25 : 1, alpha, dashes)
-    const light = isLit ? this.#left(born, LIT) : 0
+    const light = isLit ? this.#fadeOut(born, HIGHLIGHT_MS) : 0
     if (!light) return
     this.#stroke(ends, accent, 7, light * 0.14)
     this.#stroke(ends, accent, 2, light)
@@ -150,7 +154,7 @@ export class Painter {
     const { scene, now, isStill } = this.#frame
     const [a, b] = [scene.dots.get(from), scene.dots.get(to)]
     const { accent } = this.#style
-    const part = (now - start) / HOP
+    const part = (now - start) / HOP_MS
     if (!a || !b) return
     if (isStill) {
       if (a === b) this.#shape(this.#at(a), this.#radius(a) + 8, accent, 1, 1.5)
@@ -173,13 +177,13 @@ export class Painter {
   #node (dot) {
     const { node, born, gone } = dot
     const at = this.#at(dot)
-    const radius = this.#radius(dot) * this.#grown(born, GROW)
-    const alpha = gone ? this.#left(gone, FADE) : 1
+    const radius = this.#radius(dot) * this.#growIn(born, GROW_MS)
+    const alpha = gone ? this.#fadeOut(gone, FADE_MS) : 1
     const colour = gone ? this.#style.line : node.colour
     const isSquare = node.kind === 'native'
     this.#shape(at, radius + 3 * this.#scale, this.#style.back, alpha, 0, isSquare)
     if (node.isMe) this.#shape(at, radius + 7, colour, 0.18)
-    const isFar = this.#frame.scene.dots.size > FEW && (node.hops ?? 2) > 1 && this.#frame.hovered !== dot
+    const isFar = this.#frame.scene.dots.size > SMALL_MESH_NODES && (node.hops ?? 2) > 1 && this.#frame.hovered !== dot
     this.#shape(at, radius, colour, alpha * (node.isExtra ? 0.2 : isFar ? 0.6 : 1), 0, isSquare)
     if (node.isExtra) this.#shape(at, radius * 0.9, colour, alpha, radius * 0.2)
     if (this.#frame.selected === node.id || this.#frame.hovered === dot) this.#shape(at, radius + 4, colour, alpha, 1.5, isSquare)
@@ -196,29 +200,29 @@ export class Painter {
     const rank = (/** @type {Dot} */ dot) => dot === hovered || dot.node.id === selected ? -1 : dot.node.hops ?? 99
     const fontOf = (/** @type {Dot} */ { node }) => `${node.isMe ? 600 : 500} ${this.#scale > 0.8 ? 13 : 12}px ${this.#style.font}`
     const circle = (/** @type {Dot} */ dot) => ({ ...this.#at(dot), radius: this.#radius(dot) + (dot.node.isMe ? 5 : 1) })
-    // In a crowd only the neighbours have labels, until you zoom in.
-    const labels = present.filter(dot => present.length <= FEW || this.#scale > 0.75 || rank(dot) <= 1).sort((a, b) => rank(a) - rank(b)).map(dot => {
+    // In a large mesh only the neighbours have labels, until you zoom in.
+    const labels = present.filter(dot => present.length <= SMALL_MESH_NODES || this.#scale > 0.75 || rank(dot) <= 1).sort((a, b) => rank(a) - rank(b)).map(dot => {
       const letters = [...dot.node.label]
-      const text = letters.length > LONGEST_LABEL ? `${letters.slice(0, LONGEST_LABEL - 1).join('')}…` : dot.node.label
+      const text = letters.length > MAX_LABEL_CHARS ? `${letters.slice(0, MAX_LABEL_CHARS - 1).join('')}…` : dot.node.label
       context.font = fontOf(dot)
       return { of: dot, text, dot: circle(dot), width: context.measureText(text).width, links: angles.get(dot) ?? [] }
     })
-    const obstacles = present.length <= FEW || this.#scale > 0.75 ? present.map(circle) : labels.map(({ dot }) => dot)
+    const obstacles = present.length <= SMALL_MESH_NODES || this.#scale > 0.75 ? present.map(circle) : labels.map(({ dot }) => dot)
     context.setLineDash([])
     Object.assign(context, { textBaseline: 'middle', lineWidth: 6, strokeStyle: this.#style.back })
     for (const { of, text, box } of placeLabels(labels, obstacles, stage)) {
       const fillStyle = of.node.isExtra && of !== hovered ? this.#style.soft : this.#style.text
-      Object.assign(context, { font: fontOf(of), fillStyle, globalAlpha: this.#grown(of.born, GROW) })
-      context.strokeText(text, box.x, box.y + HEIGHT / 2)
-      context.fillText(text, box.x, box.y + HEIGHT / 2)
+      Object.assign(context, { font: fontOf(of), fillStyle, globalAlpha: this.#growIn(of.born, GROW_MS) })
+      context.strokeText(text, box.x, box.y + LABEL_HEIGHT_PX / 2)
+      context.fillText(text, box.x, box.y + LABEL_HEIGHT_PX / 2)
     }
   }
 
-  /** A cross in a circle, to cut the link under the pointer. @param {Line} line */
-  #handle ({ from, to }) {
+  /** Draws the button that cuts the link under the pointer, as a cross in a circle. @param {Line} line */
+  #cutButton ({ from, to }) {
     const { x, y } = this.#at(between(from, to, 0.5))
-    this.#shape({ x, y }, HANDLE, this.#style.panel, 1)
-    this.#shape({ x, y }, HANDLE, this.#style.bad, 1, 1.5)
+    this.#shape({ x, y }, CUT_BUTTON_RADIUS_PX, this.#style.panel, 1)
+    this.#shape({ x, y }, CUT_BUTTON_RADIUS_PX, this.#style.bad, 1, 1.5)
     for (const side of [-3.5, 3.5]) this.#stroke([{ x: x - side, y: y - 3.5 }, { x: x + side, y: y + 3.5 }], this.#style.bad, 1.5, 1)
   }
 }

@@ -1,23 +1,28 @@
-// What is on the map, and since when. What is gone stays until it has faded. Nodes glide to the places that the layout gives them.
-import { LENGTH, arrange } from './layout.js'
+// Holds the nodes and links on the map, with the times at which they appeared and went. Removed ones stay until they have faded out. Nodes
+// glide to the positions that the layout gives them.
+import { LINK_LENGTH, arrange } from './layout.js'
 
 /** @typedef {import('../graph.js').Node} Node */
 /** @typedef {{ a: string, b: string, isEnding: boolean, isFallback: boolean }} Link */
 /**
- * A node. `body` is its place in the layout, `x` and `y` are on the screen. `born` and `gone` are times, and `gone` is 0 until then.
+ * A node. `body` is its place in the layout, `x` and `y` are on the screen. `born` and `gone` are the times at which it appeared and was
+ * removed. `gone` is 0 while it is present.
  * @typedef {{ node: Node, body: import('./layout.js').Body, x: number, y: number, born: number, gone: number }} Dot
  */
-/** @typedef {{ from: Dot, to: Dot, isEnding: boolean, isFallback: boolean, isLit: boolean, born: number, gone: number }} Line `isLit` marks a result of a verb. */
+/**
+ * A link. `isLit` highlights a change while the mesh heals.
+ * @typedef {{ from: Dot, to: Dot, isEnding: boolean, isFallback: boolean, isLit: boolean, born: number, gone: number }} Line
+ */
 
-/** Milliseconds in which what is gone fades. */
-export const FADE = 1200
-/** Milliseconds of layout in one frame. */
-const SLICE = 6
-/** Pixels between the nodes and the edge of the stage, for labels. */
-const MARGIN = { x: 0.11, y: 36 }
+/** How long a removed node or link takes to fade out. */
+export const FADE_MS = 1200
+/** How long the layout may compute in each frame. */
+const LAYOUT_BUDGET_MS = 6
+/** The space for labels between the nodes and the edge of the stage. `x` is a fraction of the stage's width, and `y` is in pixels. */
+const STAGE_MARGIN = { x: 0.11, y: 36 }
 /** The most pixels for one unit of the layout, and how much more one direction may be stretched than the other. */
-const LARGEST = 2.4
-const STRETCH = 1.7
+const MAX_PX_PER_UNIT = 2.4
+const MAX_STRETCH_RATIO = 1.7
 
 export class Scene {
   /** @type {Map<string, Dot>} */
@@ -69,7 +74,7 @@ export class Scene {
       const link = links.find(({ a, b }) => a === node.id ? this.dots.has(b) : b === node.id && this.dots.has(a))
       const near = (link && (this.dots.get(link.a) ?? this.dots.get(link.b))?.body) ?? { x: 0, y: 0 }
       const angle = parseInt(node.id.slice(0, 4), 16)
-      const distance = node.isMe ? 0 : LENGTH
+      const distance = node.isMe ? 0 : LINK_LENGTH
       const body = { x: near.x + Math.cos(angle) * distance, y: near.y + Math.sin(angle) * distance, isMe: node.isMe }
       this.dots.set(node.id, { node, body, x: NaN, y: NaN, born: now, gone: 0 })
     }
@@ -98,16 +103,16 @@ export class Scene {
   }
 
   /** Fits the layout to the stage. @param {import('./labels.js').Box} stage */
-  #aim (stage) {
+  #fitToStage (stage) {
     const dots = this.#present(this.dots)
     const [across, down] = /** @type {const} */ (['x', 'y']).map(axis => {
       const all = dots.map(({ body }) => body[axis])
       return { middle: (Math.min(...all) + Math.max(...all)) / 2, size: Math.max(...all) - Math.min(...all) || 1 }
     })
-    const wide = stage.width * (1 - 2 * MARGIN.x) / across.size
-    const high = Math.max(1, stage.height - 2 * Math.min(MARGIN.y + stage.height / 40, stage.height / 5)) / down.size
-    const least = Math.min(wide, high, LARGEST * Math.max(1, stage.height / 700))
-    const most = least * (dots.length > 6 ? STRETCH : 1)
+    const wide = stage.width * (1 - 2 * STAGE_MARGIN.x) / across.size
+    const high = Math.max(1, stage.height - 2 * Math.min(STAGE_MARGIN.y + stage.height / 40, stage.height / 5)) / down.size
+    const least = Math.min(wide, high, MAX_PX_PER_UNIT * Math.max(1, stage.height / 700))
+    const most = least * (dots.length > 6 ? MAX_STRETCH_RATIO : 1)
     this.#goals = new Map(dots.map(dot => [dot, {
       x: stage.x + stage.width / 2 + (dot.body.x - across.middle) * Math.min(wide, most),
       y: stage.y + stage.height / 2 + (dot.body.y - down.middle) * Math.min(high, most)
@@ -121,10 +126,10 @@ export class Scene {
    * @param {number} part how much of its way each node goes. With 1, the layout is finished at once.
    */
   advance (stage, now, part) {
-    const end = part === 1 ? Infinity : performance.now() + SLICE
+    const end = part === 1 ? Infinity : performance.now() + LAYOUT_BUDGET_MS
     while (this.#layout && performance.now() < end) if (this.#layout.next().done) this.#layout = null
-    this.#aim(stage)
-    for (const things of [this.dots, this.lines]) for (const [key, { gone }] of things) if (gone && now - gone > FADE) things.delete(key)
+    this.#fitToStage(stage)
+    for (const things of [this.dots, this.lines]) for (const [key, { gone }] of things) if (gone && now - gone > FADE_MS) things.delete(key)
     let isMoving = this.#layout !== null
     for (const [dot, { x, y }] of this.#goals) {
       const isFar = part < 1 && Math.hypot(x - dot.x, y - dot.y) > 0.3

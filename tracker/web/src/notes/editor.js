@@ -1,9 +1,9 @@
-// Keeps a textarea and the topic's Yjs text the same. The caret stays at its place in the text, and undo takes back own edits only.
+// Binds a textarea to the room's Yjs text. The caret keeps its place in the text, and undo reverts only this user's edits.
 import { EasypeersProvider } from 'easypeers/yjs'
 import * as Y from 'yjs'
 import { difference } from './text-diff.js'
 
-/** @typedef {{ others: number, isSaved: boolean, trouble?: Error & { code?: string } }} State `trouble` is the store's. */
+/** @typedef {{ others: number, isSaved: boolean, trouble?: Error & { code?: string } }} State `trouble` is the last error of the store. */
 
 /**
  * Returns the functions that end the editing, and that erase the notes from the store.
@@ -14,7 +14,8 @@ import { difference } from './text-diff.js'
  * @param {string} first the text of new notes
  */
 export function edit (peer, box, keep, { onEdit, onState }, first = '') {
-  // Writing to a textarea ends the word that an input method is composing. So the box has a copy, which waits meanwhile.
+  // Writing to a textarea ends the word that an input method is composing. So the textarea is bound to a copy of the document, and remote
+  // updates wait until the composition ends.
   const shared = new Y.Doc()
   const copy = new Y.Doc()
   const text = copy.getText('notes')
@@ -40,7 +41,7 @@ export function edit (peer, box, keep, { onEdit, onState }, first = '') {
     box.scrollTop = scrollTop
   }
 
-  function catchUp () {
+  function applyWaitingUpdates () {
     if (ended.signal.aborted || isComposing || !waiting.length) return
     rewrite(() => { for (const update of waiting.splice(0)) Y.applyUpdate(copy, update, shared) })
     onEdit()
@@ -55,7 +56,7 @@ export function edit (peer, box, keep, { onEdit, onState }, first = '') {
   }
 
   /** @param {Event} event @param {'undo' | 'redo'} step */
-  function travel (event, step) {
+  function undoOrRedo (event, step) {
     event.preventDefault()
     rewrite(() => history[step]())
   }
@@ -67,20 +68,20 @@ export function edit (peer, box, keep, { onEdit, onState }, first = '') {
   on('compositionend', () => {
     isComposing = false
     readBox()
-    catchUp()
+    applyWaitingUpdates()
   })
   on('keydown', event => {
     const key = (event.ctrlKey || event.metaKey) && !event.altKey && event.key.toLowerCase()
-    if (key === 'z' || key === 'y') travel(event, key === 'y' || event.shiftKey ? 'redo' : 'undo')
+    if (key === 'z' || key === 'y') undoOrRedo(event, key === 'y' || event.shiftKey ? 'redo' : 'undo')
   })
   on('beforeinput', event => {
-    if (event.inputType.startsWith('history')) travel(event, event.inputType === 'historyUndo' ? 'undo' : 'redo')
+    if (event.inputType.startsWith('history')) undoOrRedo(event, event.inputType === 'historyUndo' ? 'undo' : 'redo')
   })
   copy.on('update', (update, origin) => { if (origin !== shared) Y.applyUpdate(shared, update, copy) })
   shared.on('update', (update, origin) => {
     if (origin === copy) return
     waiting.push(update)
-    catchUp()
+    applyWaitingUpdates()
   })
   /** @type {Error | undefined} */
   let trouble

@@ -1,5 +1,5 @@
 // The view "Notes". Yjs is large, so the editor is a bundle of its own, which loads when the view is first opened.
-import { byId, copies, messageOf, plural, setText } from '../dom.js'
+import { byId, makeCopyButton, messageOf, plural, setText } from '../dom.js'
 import { Easypeers } from '../load-library.js'
 import { me, onJoin } from '../mesh.js'
 import { flag, onView, showView, view } from '../panel.js'
@@ -21,15 +21,15 @@ export function startNotes () {
   const tell = (/** @type {string} */ words) => setText(byId('note-state'), words)
   /** @type {{ peer: unknown, close: () => void, erase: () => Promise<void> } | null} */
   let editor = null
-  /** Notes on their way to a topic of their own. */
+  /** The text that is being copied into a new room, and that room's topic. */
   let copy = { topic: '', text: '' }
 
-  // Anyone who knows a topic without a key can edit, so a link to view needs a new topic.
+  // Anyone who knows a topic without a key can edit, so a read-only link needs a new topic.
   byId('note-copy').addEventListener('click', () => {
     copy = { topic: `notes-${Math.random().toString(36).slice(2, 10)}`, text: box.value }
     location.assign(linkOf(copy.topic, Easypeers.newKey()))
   })
-  copies(byId('note-view'), () => linkOf(topicOf(), me.viewKey))
+  makeCopyButton(byId('note-view'), () => linkOf(topicOf(), me.viewKey))
   byId('note-erase').addEventListener('click', () => {
     if (!confirm('Erase these notes for everybody? This cannot be undone, and this room can never have notes again.')) return
     editor?.erase().catch(error => tell(`The notes are not erased: ${messageOf(error)}.`))
@@ -66,7 +66,7 @@ export function startNotes () {
     editor?.close()
     editor = null
     byId('note-links').hidden = true
-    // A link with a key is made for its notes.
+    // A share link with a key is meant for the notes, so they are shown at once.
     if (me.viewKey && me.viewKey !== viewKey) showView('notes')
     else open()
     viewKey = me.viewKey

@@ -1,12 +1,12 @@
-// The one edit that turns a text into another.
+// Finds the single edit that turns one text into another.
 
-/** Whether `at` is between the two halves of a character. Yjs replaces a half that is left alone. @param {string} text @param {number} at */
+/** Whether `at` is inside a surrogate pair. Yjs would replace an unpaired half. @param {string} text @param {number} at */
 const splits = (text, at) => /[\udc00-\udfff]/.test(text.charAt(at))
 
 /**
  * @param {string} before
  * @param {string} after
- * @param {number} caret its place in `after`. It tells which of several equal characters is the new one.
+ * @param {number} caret the caret's position in `after`, which tells which of several equal characters is the new one.
  */
 export function difference (before, after, caret) {
   let tail = 0
