@@ -1,13 +1,17 @@
-//! Values of which only the newest of each key counts. A small one goes to neighbours in a datagram, so it waits for no lost packet.
+//! Sends values of which only the newest one for each key matters, such as cursor positions. A small value
+//! goes to neighbours in a datagram, so a lost packet does not delay it.
 //!
-//! In: the values that the application sends, and receipts. Out: datagrams, values that are to be sent reliably as broadcasts or
-//! direct messages, and results for callers. [`Seen`] is the receiving half.
+//! The inputs are the application's values and the neighbours' receipts. The outputs are datagrams, values to
+//! be sent reliably as broadcasts or direct messages, and results for callers. [`Seen`] is the receiving
+//! side.
 //!
 //! Invariants:
-//! - Each value has the id of its key and a higher number than all before it, whichever way it takes. So a receiver can drop one
-//!   that it has had, or has a newer one of.
-//! - The last value of a key is sent reliably, unless its one receiver has sent a receipt.
-//! - Each caller gets one result, here or with a reliable value. It is told "delivered" only after a receipt for its value or a newer one.
+//!
+//! - Each value carries the id of its key and a higher number than all earlier values, whether it travels in
+//!   a datagram or reliably. A receiver can therefore drop duplicates and outdated values.
+//! - The last value of a key is also sent reliably, unless it has a single receiver that has sent a receipt.
+//! - Each caller gets exactly one result, either from this module or from the reliable send. The result is
+//!   "delivered" only after a receipt for the caller's value or a newer one.
 
 mod seen;
 #[cfg(test)]
@@ -35,60 +39,63 @@ pub use seen::Seen;
 /// value waits and may be replaced by a newer one.
 const SEND_RATE: Rate = Rate::new(250.0, 32.0);
 
-/// Datagrams that are taken from one link: values, receipts for ours, and as many again. They bunch up while a page is busy.
+/// The rate at which we accept datagrams from one link. It covers the neighbour's values and its receipts for
+/// ours, twice over. The burst is large because datagrams pile up while a browser tab is busy.
 pub const ACCEPTED: Rate = Rate::new(4.0 * SEND_RATE.per_second, 1000.0);
 
 /// A key without a new value for this long has paused. The time is just above the interval of a sender of ten
 /// values a second.
 const KEY_PAUSED_AFTER: Duration = Duration::from_millis(120);
 
-/// A key that never pauses is sent reliably this often: for members that are not known here yet, and in case no datagram arrives.
+/// How often a key that never pauses is also sent reliably. The copy reaches members that we do not know of
+/// yet, and helps if no datagram gets through.
 const RELIABLE_COPY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// While the tracker has paused the bulk data of all links, each key sends one value in this time.
 const THROTTLED_SEND_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Keys whose values are under way as datagrams. The values of further keys are sent reliably.
+/// How many keys can use datagrams at the same time. The values of further keys are sent reliably.
 const MAX_DATAGRAM_KEYS: usize = 256;
 
 /// While this many keys wait to be sent reliably, new keys do not use datagrams. A receiver has to remember
 /// each key until its reliable copy arrives.
 const MAX_RELIABLE_BACKLOG: usize = 2 * MAX_DATAGRAM_KEYS;
 
-/// A value of a channel.
+/// A value that the application sends on a channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Value {
-    /// Its receiver. `None` for everybody.
+    /// The receiver, or `None` for a broadcast.
     pub to: Option<PeerId>,
-    /// The stream of its channel.
+    /// The stream of the value's channel.
     pub stream: u32,
-    /// Its key within that channel.
+    /// The key, within that channel, whose previous value this one replaces.
     pub key: String,
-    /// One message item.
+    /// The value, encoded as one item of the kind `Message`.
     pub item: Arc<[u8]>,
 }
 
-/// Where the members are.
+/// What the sender needs to know to choose between datagrams and a reliable send.
 #[derive(Debug, Clone, Copy)]
 pub struct Around<'a> {
-    /// Those that datagrams reach.
+    /// The neighbours that datagrams can reach.
     pub near: &'a [Near],
-    /// How many others there are.
+    /// The number of members that datagrams cannot reach.
     pub far: usize,
-    /// Keys whose values wait to be sent reliably.
+    /// The number of keys whose values are queued to be sent reliably.
     pub backlog: usize,
 }
 
-/// What is to be done. `C` stands for a caller that waits for its result.
+/// What the owner of [`Values`] has to do next. `C` identifies a caller that waits for its result.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Output<C> {
-    /// Send this as a datagram, or lose it.
+    /// Send this frame as a datagram. It may be dropped.
     Datagram(LinkId, Latest),
-    /// Send this as a broadcast or a direct message with its key. The callers, if there are any, get the result of that.
+    /// Send this value as a broadcast or a direct message, with its key. The listed callers get the result of
+    /// that send.
     Reliable(Value, Vec<C>),
-    /// A value for everybody is on its way, or a newer one.
+    /// The caller's broadcast value, or a newer one, has been sent in datagrams.
     Sent(C),
-    /// The receiver has a value or a newer one, this long after the call.
+    /// The receiver has acknowledged the caller's value or a newer one, this long after the call.
     Delivered(C, Duration),
 }
 
@@ -104,11 +111,12 @@ struct Call<C> {
 struct Key<C> {
     id: u64,
     value: Value,
-    /// Those without a result, oldest first.
+    /// The calls that have no result yet, oldest first.
     calls: Vec<Call<C>>,
-    /// Its datagram has not left yet.
+    /// The datagram with this value has not been sent yet.
     is_waiting: bool,
-    /// When it counts as paused, and when it is to be refreshed. `None` if the value has been sent reliably.
+    /// Two deadlines, the earlier of which triggers the reliable copy: when the key counts as paused, and
+    /// when the periodic copy is due. `None` if the value has already been sent reliably.
     copy: Option<(Mono, Mono)>,
 }
 
@@ -134,10 +142,10 @@ struct Packet {
 /// The values that one peer sends.
 #[derive(Debug)]
 pub struct Values<C> {
-    /// Makes the ids of keys. Another run has other ids, so its numbers can start anew.
+    /// Hashes keys into ids. Each run of the peer has different ids, so its numbers can start at 1 again.
     ids: FixedState,
     number: u64,
-    /// Those that wait for their datagrams are in the order in which they began to.
+    /// The active keys. Those that wait for a datagram are in the order in which they began to wait.
     keys: Vec<Key<C>>,
     allowances: Map<LinkId, TokenBucket>,
     /// When waiting values are tried again.
@@ -162,7 +170,8 @@ impl<C> Values<C> {
         }
     }
 
-    /// Takes a value in place of the last one of its key. Its datagram leaves with the next [`advance`](Self::advance).
+    /// Replaces the previous value of the same key. The datagram is sent by the next call of
+    /// [`advance`](Self::advance).
     pub fn send(&mut self, now: Mono, mut value: Value, caller: C, around: Around<'_>) {
         // 56 bits take 8 bytes on the wire.
         let id = (self.ids.hash_one((value.to, value.stream, &value.key)) >> 8).max(1);
@@ -194,7 +203,7 @@ impl<C> Values<C> {
         }
         let near = receivers(value.to, around.near).count();
         let far = if value.to.is_some() { 0 } else { around.far };
-        // Where most members are further away, datagrams would add much work for the gain of few.
+        // If most members are not neighbours, datagrams would add much work and benefit only a few.
         let takes_datagram =
             has_room && value.item.len() <= Latest::MAX_ITEMS && near >= far.max(1);
         let copy = if takes_datagram && far == 0 {
@@ -222,7 +231,7 @@ impl<C> Values<C> {
         }
     }
 
-    /// A neighbour has the values with these numbers.
+    /// Handles a neighbour's receipt for the values with these numbers.
     pub fn on_receipt(&mut self, now: Mono, from: PeerId, numbers: &[u64]) {
         self.keys.retain_mut(|key| {
             let is_named = |call: &Call<C>| numbers.contains(&call.number);
@@ -234,7 +243,7 @@ impl<C> Values<C> {
                 let rtt = now.saturating_sub(call.at);
                 self.out.push_back(Output::Delivered(call.caller, rtt));
             }
-            // Datagrams arrive, so there is nothing to refresh.
+            // The datagrams get through, so the periodic reliable copy can be postponed.
             key.copy =
                 (key.copy).map(|(paused, _)| (paused, now.saturating_add(RELIABLE_COPY_INTERVAL)));
             !key.calls.is_empty()
@@ -265,7 +274,7 @@ impl<C> Values<C> {
             }
             self.keys.push(key);
         }
-        // Before all else: signing takes time.
+        // Datagrams go to the front of the queue, because signing the reliable copies takes time.
         for packet in packets.into_iter().rev() {
             let frame = match packet.is_direct {
                 true => Latest::ToOne(packet.items.into()),
@@ -275,7 +284,8 @@ impl<C> Values<C> {
         }
     }
 
-    /// Adds a value to a packet for each of its receivers. Returns whether the rates of all their links allow that.
+    /// Adds a value to a packet for each of its receivers. Returns `false`, and adds nothing, if the rate
+    /// limit of any of their links forbids it.
     fn pack(&mut self, now: Mono, value: &Value, near: &[Near], packets: &mut Vec<Packet>) -> bool {
         let is_direct = value.to.is_some();
         let fits = |packet: &Packet, link| {
@@ -314,7 +324,7 @@ impl<C> Values<C> {
             .extend(self.keys.drain(..).filter_map(Key::into_copy));
     }
 
-    /// The next thing to be done.
+    /// Returns the next output, if there is one.
     pub fn poll_output(&mut self) -> Option<Output<C>> {
         self.out.pop_front()
     }
@@ -335,7 +345,8 @@ fn receivers(to: Option<PeerId>, near: &[Near]) -> impl Iterator<Item = &Near> {
         .filter(move |it| to.is_none_or(|to| it.peer == to))
 }
 
-/// The item with the id of its key and its number. One within 16 bytes of the largest message has no room for them.
+/// Writes the key's id and the value's number into the item. An item that would then exceed [`MAX_MESSAGE`]
+/// is returned unchanged.
 fn numbered(item: Arc<[u8]>, id: u64, number: u64) -> Arc<[u8]> {
     let numbered = Item::decode_all(&item).flatten().next().map(|mut item| {
         (item.id, item.number) = (id, number);

@@ -1,6 +1,8 @@
-//! Acknowledgements that we owe. They go out once a turn, and those for consecutive DIRECT frames share one RECEIPT.
+//! Collects the acknowledgements that we owe, and sends them once per turn. Consecutive DIRECT frames share
+//! one RECEIPT.
 //!
-//! While the application has much to read, they are held back. Senders then wait, because their windows are full.
+//! Acknowledgements are held back while the application has many unread messages. This applies backpressure:
+//! the senders' windows fill up, and they wait.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,16 +17,17 @@ use crate::time::Mono;
 /// Unread bytes above which senders of large parts wait.
 pub(super) const MAX_UNREAD_FOR_LARGE_PARTS: usize = QUEUE_BYTES / 2;
 
-/// Unread bytes above which all senders wait. A file does not hold up the chat of others before that.
+/// Unread bytes above which all senders wait. Below this, a file transfer does not delay the small messages
+/// of other members.
 const MAX_UNREAD_FOR_SMALL_PARTS: usize = QUEUE_BYTES / 4 * 3;
 
 /// Parts up to this many bytes are small.
 const MAX_SMALL_PART_BYTES: usize = 16 << 10;
 
-/// Acknowledgements that are held back at most: the windows of two neighbours.
+/// The most acknowledgements that are held back. This covers the full windows of two neighbours.
 const MAX_HELD_ACKS: usize = 8192;
 
-/// How often to look whether the application has read something.
+/// How often we check whether the application has read something, while acknowledgements are held back.
 const READ_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// While the application reads, one held acknowledgement goes out this often, so its sender does not give up.
@@ -42,18 +45,20 @@ pub(super) enum Ack {
 #[derive(Debug, Default)]
 pub(super) struct Acks {
     due: Vec<Ack>,
-    /// With the time of their arrival, oldest first.
+    /// The acknowledgements that are held back, with the arrival times of their parts, oldest first.
     held: VecDeque<(Mono, Ack)>,
-    /// Unread bytes at the last look, and when that was.
+    /// The unread bytes at the last check, and the time of that check.
     unread: usize,
     looked: Mono,
-    /// The application has read something since the last trickle.
+    /// Whether the application has read something since the last keepalive acknowledgement, and when that was
+    /// sent.
     has_read: bool,
     trickled: Mono,
 }
 
 impl Acks {
-    /// Whether another part may be taken. If not, it gets no acknowledgement and its sender tries again.
+    /// Whether another part can be accepted. If not, the part gets no acknowledgement, and its sender tries
+    /// again.
     pub(super) fn has_room(&self, unread: usize) -> bool {
         unread < QUEUE_BYTES && self.held.len() < MAX_HELD_ACKS
     }
@@ -64,7 +69,7 @@ impl Acks {
         held.any(|(_, ack)| matches!(ack, Ack::Sealed(opened) if opened.id == id))
     }
 
-    /// Owes an acknowledgement for a part of `length` bytes.
+    /// Queues the acknowledgement for a part of `length` bytes.
     pub(super) fn push(&mut self, now: Mono, ack: Ack, length: usize, unread: usize) {
         let most = if length > MAX_SMALL_PART_BYTES {
             MAX_UNREAD_FOR_LARGE_PARTS
@@ -96,7 +101,7 @@ impl Acks {
         (!self.held.is_empty()).then_some(self.looked + READ_CHECK_INTERVAL)
     }
 
-    /// Sends those that need not wait any longer.
+    /// Sends the acknowledgements that need not be held back any longer.
     pub(super) fn advance(&mut self, now: Mono, unread: usize, out: &mut Outputs) {
         self.has_read |= unread < self.unread;
         (self.unread, self.looked) = (unread, now);
@@ -113,7 +118,8 @@ impl Acks {
         self.send(out);
     }
 
-    /// Sends all. The application can still read what it was given.
+    /// Sends all acknowledgements, because this peer leaves. The application can still read the messages that
+    /// were delivered to it.
     pub(super) fn leave(&mut self, out: &mut Outputs) {
         self.release(usize::MAX);
         self.send(out);

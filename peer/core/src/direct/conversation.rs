@@ -1,6 +1,8 @@
-//! Our messages of one stream to one receiver, from the first that is unfinished to the last that was accepted.
+//! Tracks our unfinished messages to one receiver in one stream: which parts are in flight, which must be
+//! sent again, and when a message has succeeded or failed.
 //!
-//! Invariants: messages and flights are sorted by their numbers, and every flight belongs to a message.
+//! Invariants: messages and parts in flight are sorted by sequence number, and every part in flight belongs
+//! to a message.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,17 +35,17 @@ const MAX_CHEAP_RESEND_BYTES: usize = PART / 4;
 #[derive(Debug)]
 pub(super) struct Message {
     pub(super) ticket: Ticket,
-    /// What it counts towards the limit of the queue.
+    /// The bytes that the message counts towards the limit of the queue.
     pub(super) charge: usize,
     content: Content,
     data: Arc<[u8]>,
-    /// The number of its first part.
+    /// The sequence number of the first part.
     first: u64,
     count: u32,
     acknowledged: u32,
     /// The receiver has said that no part is missing.
     is_whole: bool,
-    /// The receiver may have some of it.
+    /// A part was sent over a link, so the receiver may have it.
     may_have_arrived: bool,
     hops: u8,
     accepted: Mono,
@@ -54,7 +56,7 @@ impl Message {
         self.first.saturating_add(self.count as u64)
     }
 
-    /// The index and the bytes of the part with this number.
+    /// The index and the bytes of the part with this sequence number.
     fn part(&self, sequence: u64) -> Option<(u32, &[u8])> {
         let index = u32::try_from(sequence.checked_sub(self.first)?).ok()?;
         let rest = self.data.get((index as usize).checked_mul(PART)?..)?;
@@ -67,7 +69,7 @@ impl Message {
 pub(super) enum Way {
     /// As a DIRECT frame.
     Link,
-    /// Sealed. The mesh tries again and gives up by itself.
+    /// As an encrypted envelope that the mesh routes. The mesh handles retries and the timeout.
     Sealed,
 }
 
@@ -75,12 +77,13 @@ pub(super) enum Way {
 #[derive(Debug)]
 struct Flight {
     sequence: u64,
-    /// `None` while it waits to be sent again.
+    /// `None` while the part waits to be sent again.
     way: Option<Way>,
-    /// What it counts towards the bytes in flight.
+    /// The bytes that the part counts towards `in_flight`.
     cost: usize,
     sent: Mono,
-    /// Every copy has the date of the first, so none is accepted after the receiver has forgotten the first.
+    /// The timestamp of the first transmission. Every retransmission repeats it, so none is accepted after
+    /// the receiver has forgotten the original.
     time_ms: u64,
 }
 
@@ -103,15 +106,15 @@ pub(super) struct Conversation {
     pub(super) in_flight: usize,
     messages: VecDeque<Message>,
     flights: VecDeque<Flight>,
-    /// Flights that wait to be sent again.
+    /// How many entries of `flights` wait to be sent again.
     repeats: usize,
-    /// The number for the next message.
+    /// The first sequence number of the next message.
     pub(super) next: u64,
-    /// No part from this number on was sent yet.
+    /// No part with this or a higher sequence number has been sent yet.
     unsent: u64,
-    /// The link that DIRECT frames go along.
+    /// The link that carries the DIRECT frames.
     link: Option<LinkId>,
-    /// Since when the oldest flight is the oldest.
+    /// When the oldest part in flight became the oldest. The timeouts count from then.
     moved: Mono,
     /// When DIRECT frames were last found overdue.
     resent: Mono,
@@ -120,7 +123,7 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
-    /// `first` is above every number that this receiver ever got from us.
+    /// `first` must be higher than every sequence number that we have ever sent to this receiver.
     pub(super) fn new(lane: Lane, first: u64) -> Self {
         Self {
             lane,
@@ -167,7 +170,7 @@ impl Conversation {
         self.messages.push_back(message);
     }
 
-    /// The index of the message that has this number, or else of the next one.
+    /// The index of the message that contains this sequence number, or else of the next message.
     fn message_at(&self, sequence: u64) -> usize {
         self.messages.partition_point(|it| it.end() <= sequence)
     }
@@ -176,7 +179,7 @@ impl Conversation {
         self.flights.partition_point(|it| it.sequence < sequence)
     }
 
-    /// The number and the length of the part whose turn it is.
+    /// The sequence number and the length of the next part to send. Retransmissions come first.
     pub(super) fn peek(&self) -> Option<(u64, usize)> {
         let repeated = (self.repeats > 0).then(|| self.flights.iter().find(|it| it.way.is_none()));
         let sequence = repeated.flatten().map_or(self.unsent, |it| it.sequence);
@@ -224,8 +227,9 @@ impl Conversation {
         Some(whole.part(index, message.count).of_stream(self.lane.1))
     }
 
-    /// Notes where DIRECT frames go now. Those that went along another link have to be sent again. So do small sealed parts: the
-    /// receiver may have been away, and all later messages would wait for the mesh's next try.
+    /// Sets the link for DIRECT frames. If it has changed, the frames in flight on the old link are sent
+    /// again. A new link also resends small sealed parts, because the receiver may have been unreachable, and
+    /// all later messages would otherwise wait for the mesh's next retry.
     pub(super) fn set_link(&mut self, link: Option<LinkId>) {
         if std::mem::replace(&mut self.link, link) != link {
             self.repeat(|it| {
@@ -250,13 +254,13 @@ impl Conversation {
         (oldest.way == Some(Way::Link)).then_some(due)
     }
 
-    /// Its frames wait for the end of a pause, which is no standstill.
+    /// Restarts the timeouts, because the frames are only waiting for the tracker to resume bulk data.
     pub(super) const fn on_paused(&mut self, now: Mono) {
         self.moved = now;
     }
 
-    /// The link is still carrying its frames. A part of a large message can take minutes on a slow network, and
-    /// its receipt is not overdue before it has arrived.
+    /// Extends the timeouts while the link is still transmitting our frames. A part of a large message can
+    /// take minutes on a slow network, and its receipt is not overdue before the part has arrived.
     pub(super) fn on_carried(&mut self, now: Mono) {
         let is_large = self
             .messages
@@ -291,7 +295,7 @@ impl Conversation {
         }
     }
 
-    /// The part with this number was acknowledged.
+    /// Handles the acknowledgement of the part with this sequence number.
     pub(super) fn on_ack(
         &mut self,
         now: Mono,
@@ -333,7 +337,7 @@ impl Conversation {
         }
     }
 
-    /// The mesh has given up the sealed part with this number, which left at `sent`.
+    /// Handles the mesh's report that it has given up on a sealed part, which was sent at `sent`.
     pub(super) fn on_failure(
         &mut self,
         (sequence, sent): (u64, Mono),
@@ -346,10 +350,12 @@ impl Conversation {
         };
         let flight = self.flights.get(self.flight_at(sequence));
         if flight.is_none_or(|it| (it.sequence, it.way) != (sequence, Some(Way::Sealed))) {
-            // It has taken a link since.
+            // The part is no longer in flight along a route, for example because it was sent again over a
+            // link.
             return;
         }
-        // A receiver that has acknowledged nothing since is gone. Trying each message that waits would take minutes.
+        // If the receiver has acknowledged nothing since, we assume that it is gone and also fail the
+        // messages that were already queued. Trying each of them would take minutes.
         let is_gone = self.heard <= sent;
         // The mesh waits longer for the parts of a large message than for a short one.
         let (ticket, was_large) = (failed.ticket, failed.count > 1);
@@ -358,7 +364,7 @@ impl Conversation {
         self.end_those(&|it| it.ticket == ticket || goes_too(it), outcome, ended);
     }
 
-    /// Ends every message, because there is no way to the receiver.
+    /// Fails every message, because the receiver cannot be reached or this peer leaves.
     pub(super) fn end_all(&mut self, ended: &mut Ended) {
         let unsent = self.unsent;
         self.end_those(&|it| it.first < unsent, Outcome::Timeout, ended);

@@ -1,4 +1,5 @@
-//! Direct messages for this peer: checked, put together if they came in parts, delivered once and acknowledged.
+//! Receives direct messages. Each message is verified, reassembled from its parts, delivered once and
+//! acknowledged.
 //!
 //! Invariant: a message whose parts are all acknowledged reaches the application.
 
@@ -80,7 +81,8 @@ impl Incoming {
         self.acks.push(now.mono, ack, direct.data.len(), unread);
     }
 
-    /// Takes a part and returns whether its message is whole. `None`: it is refused, and must not be acknowledged.
+    /// Accepts a part, and returns whether its message is complete. `None` means that the part is refused and
+    /// must not be acknowledged.
     fn take(
         &mut self,
         now: Now,
@@ -97,7 +99,7 @@ impl Incoming {
         let age = Duration::from_millis(now.wall_ms.saturating_sub(arrived.time_ms));
         match (self.replays).look_up(now.mono, run, sequence, age.min(most_age)) {
             Known::New => {}
-            // Its acknowledgement may have been lost.
+            // A duplicate is acknowledged again, because the first acknowledgement may have been lost.
             Known::Delivered => return Some(self.parts.is_done(run.0, part.group)),
             Known::Forgotten => return None,
         }
@@ -137,7 +139,7 @@ impl Incoming {
         deadlines.into_iter().flatten().min()
     }
 
-    /// Unfinished messages of these senders are not given up for the time until now.
+    /// Restarts the timeout of the incomplete messages from the senders that `is_meant` selects.
     pub(super) fn wait_for(&mut self, now: Mono, is_meant: impl Fn(PeerId) -> bool) {
         self.parts.wait_for(now, is_meant);
     }

@@ -1,4 +1,4 @@
-//! What goes into the direct messages of a peer and what comes out of them.
+//! The types that go into and come out of [`Directs`](super::Directs).
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use easypeers_proto::{MessageId, PeerId};
 
 use crate::mesh::{self, LinkId, Neighbor};
 
-/// Names one of our messages. Later messages have higher tickets.
+/// Identifies one of our messages. Later messages have higher tickets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub(super) u64);
 
@@ -22,11 +22,11 @@ pub struct Busy;
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Outlet {
-    /// The neighbour, if it takes DIRECT frames.
+    /// The neighbour, if it supports DIRECT frames.
     pub direct: Option<Neighbor>,
     /// Bytes of the stream that wait in the link's queue.
     pub queued: usize,
-    /// Whether the link finds out by itself how much may be in flight, and keeps small messages from waiting for that.
+    /// Whether the link does its own congestion control, and lets small messages bypass it.
     pub is_paced: bool,
     /// A tracker has paused bulk data on the link, so large messages make no progress in either direction.
     pub(crate) is_paused: bool,
@@ -58,16 +58,16 @@ impl Outlet {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Outcome {
-    /// The receiver has all of it for its application.
+    /// The receiver has accepted the whole message for its application.
     Delivered {
-        /// Most links that a part travelled along.
+        /// The highest number of links that any part has crossed.
         hops: u8,
-        /// From accepting it to the last acknowledgement.
+        /// The time from the call that sent the message until the last acknowledgement.
         rtt: Duration,
     },
-    /// There was no way to the receiver.
+    /// No route to the receiver was found.
     Unreachable,
-    /// No acknowledgement in time. It may have arrived.
+    /// No acknowledgement came in time. The message may still have arrived.
     Timeout,
 }
 
@@ -82,7 +82,7 @@ pub enum Payload {
 }
 
 impl Payload {
-    /// Its bytes. For a text, its UTF-8.
+    /// The content as bytes. A text is returned as UTF-8.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         match self {
@@ -96,25 +96,25 @@ impl Payload {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Delivery {
-    /// Its id.
+    /// The id of the message.
     pub id: MessageId,
-    /// Its sender, proven by a signature or by the link.
+    /// The sender, authenticated by a signature or by the link.
     pub from: PeerId,
-    /// 0 for a plain message. In any other stream its content is items.
+    /// The stream, which is 0 for a plain message. In any other stream, the payload consists of items.
     pub stream: u32,
-    /// Its content.
+    /// The content.
     pub payload: Payload,
-    /// Links that it travelled along.
+    /// The number of links that the message has crossed.
     pub hops: u8,
-    /// When it was sent, in milliseconds since 1970 by its sender's clock.
+    /// When the message was sent, in milliseconds since 1970 by the sender's clock.
     pub time_ms: u64,
-    /// Later messages of its sender no longer waited for it.
+    /// The message is out of order, because the sender's later messages had stopped waiting for it.
     pub is_late: bool,
     /// The sequence number of one of its parts.
     pub(crate) sequence: u64,
 }
 
-/// What direct messages want done or known.
+/// An action or an event for the owner of [`Directs`](super::Directs).
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Output {
@@ -128,7 +128,8 @@ pub enum Output {
     Finished(Ticket, Outcome),
     /// A message or an acknowledgement was refused.
     Rejected,
-    /// A sealed message has shown the keys of its sender. Without them, an answer would have to ask the whole room first.
+    /// The public keys of a sealed message's sender. Without them, a reply would first need a lookup in the
+    /// whole room.
     #[doc(hidden)]
     Keys(PeerId, PublicKeys),
 }

@@ -1,17 +1,21 @@
-//! Direct messages between this peer and one member: in order, once, and with a receipt. A pure core that runs next to
-//! the [`Mesh`](crate::mesh::Mesh).
+//! Sends and receives direct messages between this peer and other members. They are delivered once, in order
+//! and with a receipt. This module does no I/O, and runs next to the [`Mesh`](crate::mesh::Mesh).
 //!
-//! A message is cut into parts of [`PART`] bytes, and each part gets the next number for its receiver. To a neighbour that
-//! takes them, parts go as DIRECT frames, since the link already encrypts them and proves their sender. To any other member
-//! they are signed, sealed and routed by the mesh. The numbers are the same either way, so a part can change its way
-//! without arriving twice or out of order.
+//! A message is split into parts of [`PART`] bytes, and each part gets the next sequence number for its
+//! receiver. If the receiver is a neighbour that supports DIRECT frames, the parts travel in those, since the
+//! link already encrypts them and authenticates their sender. For any other member they are *sealed*, that
+//! is, signed and end-to-end encrypted, and routed by the mesh. Both paths use the same sequence numbers, so
+//! a part can switch paths without arriving twice or out of order.
 //!
-//! The driver hands over what the mesh reports, calls [`Directs::advance`] once a turn, and then takes the outputs.
+//! The owner passes in what the mesh reports, calls [`Directs::advance`] once per turn of its event loop, and
+//! then takes the outputs.
 //!
-//! - `outgoing`, `conversation`, `window`: our messages, those of one stream to one receiver, and how many bytes may be in flight.
-//! - `incoming`, `parts`, `replays`, `order`: messages for us, put together, delivered once and in order.
-//! - `acks`: acknowledgements, which wait while the application does not read.
-//! - `sealing`: a part as a sealed envelope, and back.
+//! - `outgoing` schedules our messages, `conversation` tracks those to one receiver, and `window` limits the
+//!   bytes in flight.
+//! - `incoming` receives messages. `parts` reassembles them, `replays` drops duplicates and `order` restores
+//!   their order.
+//! - `acks` sends acknowledgements, and holds them back while the application does not read.
+//! - `sealing` converts between parts and sealed envelopes.
 
 mod acks;
 mod conversation;
@@ -49,13 +53,14 @@ pub const MAX_MESSAGE: usize = 16 << 20;
 /// 64 KiB.
 pub const PART: usize = 48 << 10;
 
-/// Bytes of our messages that may wait for their receipts, and bytes that the application may leave unread.
+/// The limit in bytes both for our messages that wait for receipts, and for received messages that the
+/// application has not read.
 pub const QUEUE_BYTES: usize = 4 * MAX_MESSAGE;
 
-/// The least that a message counts towards a limit in bytes.
+/// Every message counts as at least this many bytes towards such limits.
 pub const LEAST_BYTES: usize = 1 << 10;
 
-/// One stream of one run of a member: its address, when it started, and the stream.
+/// One stream from one run of a sender: the sender's address, the time at which it started, and the stream.
 type Run = (PeerId, u64, u32);
 
 /// A receiver and a stream.
@@ -73,8 +78,8 @@ pub struct Directs {
 }
 
 impl Directs {
-    /// `epoch` is the start of the mesh in milliseconds since 1970. `seed` must be secret and random: it gives the
-    /// keys of sealed messages.
+    /// `epoch` is the time at which the mesh started, in milliseconds since 1970. `seed` must be secret and
+    /// random, because the keys of sealed messages are derived from it.
     #[must_use]
     pub fn new(identity: Arc<Identity>, epoch: u64, seed: [u8; 32]) -> Self {
         Self {
@@ -88,7 +93,7 @@ impl Directs {
     /// Accepts a message of at most [`MAX_MESSAGE`] bytes. [`Output::Finished`] says what became of it.
     ///
     /// # Errors
-    /// [`Busy`].
+    /// [`Busy`] if the queue is full.
     pub fn send(
         &mut self,
         now: Mono,
@@ -99,10 +104,11 @@ impl Directs {
         self.outgoing.accept(now, (to, 0), content, data)
     }
 
-    /// The same for items of a channel or request. Each `stream` has its own order. Stream 0 is that of plain messages.
+    /// Accepts the items of a channel or a request, like [`send`](Self::send). Each `stream` is ordered
+    /// separately, and stream 0 carries the plain messages.
     ///
     /// # Errors
-    /// [`Busy`].
+    /// [`Busy`] if the queue is full.
     pub fn send_items(
         &mut self,
         now: Mono,
@@ -119,34 +125,35 @@ impl Directs {
         self.outgoing.highest = self.outgoing.highest.max(base);
     }
 
-    /// Ends these messages to a receiver in one stream, although they have no receipt yet.
+    /// Ends the selected messages to one receiver in one stream, without waiting for their receipts.
     pub(crate) fn withdraw(&mut self, lane: Lane, these: &dyn Fn(Ticket) -> bool) {
         self.outgoing.withdraw(lane, these, &mut self.out);
     }
 
-    /// The mesh has found a member's keys, or given up.
+    /// Handles the result of a lookup of a member's public keys. `None` means that the mesh has given up.
     pub fn on_keys(&mut self, peer: PeerId, keys: Option<PublicKeys>) {
         self.outgoing.on_keys(peer, keys, &mut self.out);
     }
 
-    /// A sealed message for us arrived. Here and below, `unread` is how many bytes of direct messages the application has
-    /// not read yet.
+    /// Handles a sealed message for this peer. Here and below, `unread` is the number of bytes of direct
+    /// messages that the application has not read yet.
     pub fn on_sealed(&mut self, now: Now, sealed: &Sealed, hops: u8, unread: usize) {
         let (sealer, out) = (&self.sealer, &mut self.out);
         (self.incoming).on_sealed(now, sealer, (sealed, hops), unread, out);
     }
 
-    /// An acknowledgement of a sealed message arrived.
+    /// Handles the acknowledgement of a sealed message.
     pub fn on_proof(&mut self, now: Mono, id: MessageId, proof: [u8; 16], hops: u8) {
         (self.outgoing).on_proof(now, id, (proof, hops), &mut self.out);
     }
 
-    /// A sealed message was not acknowledged in time. `reachable`: there was a way to its receiver.
+    /// Handles a sealed message that was not acknowledged in time. `reachable` says whether the mesh had a
+    /// route to its receiver.
     pub fn on_undelivered(&mut self, id: MessageId, reachable: bool) {
         self.outgoing.on_undelivered(id, reachable, &mut self.out);
     }
 
-    /// A neighbour sent DIRECT or RECEIPT.
+    /// Handles a DIRECT or RECEIPT frame from a neighbour.
     pub fn on_frame(&mut self, now: Now, from: Neighbor, frame: &Addition, unread: usize) {
         let out = &mut self.out;
         match frame {
@@ -177,13 +184,14 @@ impl Directs {
         (self.outgoing).advance(now, &mut self.sealer, outlet, &mut self.out);
     }
 
-    /// This peer leaves. Delivers and acknowledges what was held back, and ends our messages.
+    /// Prepares for leaving the room: delivers and acknowledges what was held back, and fails our unfinished
+    /// messages.
     pub fn leave(&mut self) {
         self.incoming.leave(&mut self.out);
         self.outgoing.leave(&mut self.out);
     }
 
-    /// The next thing to be done or known.
+    /// Returns the next output, if there is one.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.out.pop_front()
     }

@@ -1,6 +1,7 @@
 //! Holds a sender's messages back until the ones before them have arrived.
 //!
-//! They wait while earlier parts keep arriving, and [`REORDER_TIMEOUT`] longer. A message that arrives after that is late.
+//! A held message waits as long as earlier parts keep arriving, and then for [`REORDER_TIMEOUT`]. If an
+//! earlier message arrives after that, it is delivered and marked as late.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -14,14 +15,14 @@ use crate::time::Mono;
 /// How long a message waits for earlier messages while no part of them arrives.
 pub(super) const REORDER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Bytes that are held back, of all senders: the largest message and a window of others. Beyond that, or beyond
-/// [`MAX_HELD_SENDERS`], a sender's messages stop waiting.
+/// The most bytes that are held back for all senders together: the largest message and a window of other
+/// messages. Beyond this limit or [`MAX_HELD_SENDERS`], a sender's messages are delivered without waiting.
 pub(super) const MAX_HELD_BYTES: usize = MAX_MESSAGE + (8 << 20);
 const MAX_HELD_SENDERS: usize = 256;
 
 #[derive(Debug)]
 struct Held {
-    /// The numbers of its parts.
+    /// The sequence numbers of the message's parts.
     numbers: Range<u64>,
     arrived: Mono,
     message: Delivery,
@@ -37,7 +38,7 @@ impl Held {
 #[derive(Debug, Default)]
 struct Queue {
     held: VecDeque<Held>,
-    /// When a part last arrived that they wait for.
+    /// When the last part arrived that the held messages are waiting for.
     progress: Mono,
 }
 
@@ -49,14 +50,14 @@ impl Queue {
 
 #[derive(Debug, Default)]
 pub(super) struct Order {
-    /// None is empty.
+    /// The queue of each sender and stream. Empty queues are removed.
     queues: Map<Run, Queue>,
     bytes: usize,
 }
 
 impl Order {
-    /// A new part with the number `sequence` has arrived. `whole` is the message that it completes, with the numbers of all
-    /// its parts. `next` is the number that the application waits for.
+    /// Handles a new part. `whole` is the message that the part completes, if any, with the sequence numbers
+    /// of all its parts. `next` is the sequence number that is to be delivered next.
     pub(super) fn on_part(
         &mut self,
         now: Mono,
@@ -99,7 +100,7 @@ impl Order {
         {}
     }
 
-    /// Delivers the held messages whose turn it is.
+    /// Delivers the held messages that no longer have a gap before them.
     fn release(&mut self, run: Run, next: &mut u64, out: &mut Outputs) {
         let Some(queue) = self.queues.get_mut(&run) else {
             return;
@@ -119,7 +120,7 @@ impl Order {
         }
     }
 
-    /// Stops waiting for what is missing before a sender's first held message. Returns whether there was one.
+    /// Skips the gap before a sender's first held message. Returns `false` if no message is held.
     fn skip(&mut self, run: Run, next: &mut u64, out: &mut Outputs) -> bool {
         let Some(first) = self.queues.get(&run).and_then(|queue| queue.held.front()) else {
             return false;

@@ -1,7 +1,8 @@
-//! Our direct messages to all receivers: what is accepted, and whose turn it is to send.
+//! Queues our direct messages to all receivers, and schedules their parts.
 //!
-//! Receivers take turns, a part at a time. Along routes each has at most 384 KiB in flight, and all together 480 KiB. A
-//! neighbour gets as much as its [`Window`](super::window::Window) allows.
+//! Receivers are served round-robin, one part at a time. Along routes through the mesh, each receiver has at
+//! most 384 KiB in flight, and all together have at most 480 KiB. A neighbour gets as much as its
+//! [`Window`](super::window::Window) allows.
 //!
 //! Invariant: no link's queue ever holds more of our messages than it has room for, here or along a route.
 
@@ -24,7 +25,8 @@ use crate::time::{Mono, Now};
 /// The queue accepts this many messages even if they exceed [`QUEUE_BYTES`].
 const MIN_QUEUE_CAPACITY: usize = 256;
 
-/// Receivers that messages wait for at once, counted once for each stream. Each turn looks at all of them.
+/// How many pairs of receiver and stream can have unfinished messages at once. Each turn iterates over all of
+/// them.
 const MAX_CONVERSATIONS: usize = 4096;
 
 /// How many receivers' public keys we look up at once. This is half of what the mesh allows.
@@ -33,40 +35,42 @@ const MAX_KEY_LOOKUPS: usize = 128;
 /// Bytes in flight to one receiver along a route: eight parts.
 pub(super) const MAX_IN_FLIGHT_PER_ROUTE: usize = 8 * PART;
 
-/// Bytes in flight along all routes. These may meet in one queue, where a sender has room for 1 MiB. Half of it is for
-/// copies, and for messages to the neighbour itself.
+/// Bytes in flight along all routes together. The routes may meet in one link's queue, where each sender has
+/// room for 1 MiB. The other half of that is left for retransmissions, and for messages to the neighbour
+/// itself.
 const MAX_IN_FLIGHT_ON_ALL_ROUTES: usize = 10 * PART;
 
-/// Messages up to this size are [`SHORT`] once they are sealed. Links have another queue for those, with room for as many
-/// as there can be.
+/// Messages up to this size still count as [`SHORT`] once they are sealed. Links have a separate queue for
+/// short messages, which has room for as many as can be in flight.
 const MAX_SHORT_MESSAGE_BYTES: usize = SHORT / 2;
 
 /// A sealed part counts as at least this many bytes in flight. That allows 32 short parts for one receiver,
 /// so a receiver that is gone cannot hold up the messages to all others.
 const MIN_SEALED_PART_COST: usize = MAX_IN_FLIGHT_PER_ROUTE / 32;
 
-/// A sealed part that the mesh has.
+/// A sealed part that has been handed to the mesh.
 #[derive(Debug)]
 struct Routed {
     lane: Lane,
     sequence: u64,
     key: AckKey,
-    /// What it counts towards [`MAX_IN_FLIGHT_ON_ALL_ROUTES`].
+    /// The bytes that the part counts towards [`MAX_IN_FLIGHT_ON_ALL_ROUTES`].
     along_route: usize,
     sent: Mono,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Outgoing {
-    /// The first one's turn is next.
+    /// The conversations, in the order in which they are served.
     conversations: VecDeque<Conversation>,
-    /// At most [`MAX_SENDS`]. They stay until the mesh is done with them, even if their messages have ended.
+    /// The sealed parts in flight, at most [`MAX_SENDS`]. An entry stays until the mesh is done with it, even
+    /// if its message has ended.
     routed: Map<MessageId, Routed>,
     along_routes: usize,
-    /// No receiver has got a higher number.
+    /// The highest sequence number that has been assigned for any receiver.
     pub(super) highest: u64,
     tickets: u64,
-    /// Unfinished messages, and what they count towards [`QUEUE_BYTES`].
+    /// The number of unfinished messages, and the bytes that they count towards [`QUEUE_BYTES`].
     count: usize,
     bytes: usize,
     /// The data of the last message. The same data for many receivers counts once.
@@ -110,7 +114,7 @@ impl Outgoing {
         self.conversations.iter_mut().find(|it| it.lane == lane)
     }
 
-    /// Runs `act` on the messages to a member, if there are any, and reports those that it ends.
+    /// Runs `act` on the conversation of this lane, if there is one, and reports the messages that it ends.
     fn with(
         &mut self,
         lane: Lane,
@@ -134,7 +138,7 @@ impl Outgoing {
             out.push_back(Output::Finished(message.ticket, outcome));
         }
         self.conversations.retain(|it| !it.is_empty());
-        // A weak pointer keeps the memory of its data.
+        // Even a weak pointer keeps the allocation of the data alive, so we drop it early.
         self.last_data
             .take_if(|it| it.strong_count() == 0 || self.count == 0);
     }
@@ -237,7 +241,8 @@ impl Outgoing {
             }
             conversation.on_time(now.mono, is_queued, &mut ended);
             match conversation.keys {
-                // A lookup that fails now says nothing about the receiver.
+                // We now have a link to the receiver, so a failure of the pending lookup must not fail its
+                // messages.
                 Keys::Wanted if link.is_some() => conversation.keys = Keys::Unknown,
                 Keys::Unknown if link.is_none() && lookups < MAX_KEY_LOOKUPS => {
                     lookups = lookups.saturating_add(1);
@@ -283,7 +288,8 @@ impl Outgoing {
             }
             None if length <= MAX_SHORT_MESSAGE_BYTES => in_flight <= MAX_IN_FLIGHT_PER_ROUTE,
             None => {
-                // Receivers that have left must not keep all of it.
+                // Reserve two parts for receivers with nothing in flight, so that receivers that have left
+                // cannot use up the whole limit.
                 let kept = if in_flight == cost { 0 } else { 2 * PART };
                 along_route = length;
                 let in_all = self.along_routes.saturating_add(length);

@@ -1,7 +1,7 @@
-//! Puts large direct messages together. Each of their parts is sent and acknowledged on its own.
+//! Reassembles large direct messages, whose parts are sent and acknowledged one by one.
 //!
-//! Room is reserved for a whole message with its first part, so that those under way can always be finished.
-//! A message that finds no room is not acknowledged, and its sender tries again.
+//! The first part reserves memory for the whole message, so a message that has begun can always be completed.
+//! If no memory is left, the part is not acknowledged, and its sender tries again.
 
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ use crate::time::Mono;
 /// Bytes reserved for unfinished messages: four of the largest, or about 500 of the smallest.
 const MAX_RESERVED_BYTES: usize = 4 * MAX_MESSAGE;
 
-/// Bytes of one sender. It sends large messages one after the other, and begins with one before the last
-/// parts of another are acknowledged.
+/// The bytes that one sender can reserve. A sender transmits large messages one after the other, but begins
+/// the next before the last parts of the previous one are acknowledged.
 const MAX_RESERVED_BYTES_PER_SENDER: usize = 2 * MAX_MESSAGE;
 
 /// A message is given up when no new part arrives for this long. Its sender gives up after 30 s without an
@@ -46,15 +46,15 @@ struct Group {
     last: Mono,
 }
 
-/// A message: its sender, and the name that its parts share.
+/// Identifies a message by its sender and by the id that its parts share.
 type GroupId = (PeerId, [u8; 20]);
 
 /// Unfinished messages.
 #[derive(Debug)]
 pub(super) struct Parts {
     groups: Map<GroupId, Group>,
-    /// Messages that were given up. Their senders count parts that are gone as delivered, so the others must
-    /// not be acknowledged.
+    /// Messages that were given up. Their senders regard the discarded parts as delivered, so the remaining
+    /// parts must not be acknowledged.
     given_up: ExpiringMap<GroupId, ()>,
 }
 
@@ -70,11 +70,11 @@ impl Default for Parts {
 /// What became of a part.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Added {
-    /// Kept; more are missing.
+    /// The part was stored, and others are still missing.
     Kept,
     /// The message is whole.
     Whole(Vec<u8>),
-    /// There is no room, or it contradicts the others. It must not be acknowledged.
+    /// There is no room for the part, or it contradicts the other parts. It must not be acknowledged.
     Refused,
 }
 
@@ -83,7 +83,7 @@ impl Parts {
         let id = (from, part.group);
         let is_last = part.index.checked_add(1) == Some(part.count);
         if part.data.len() < PART && !is_last {
-            // Room for a whole message would cost next to nothing.
+            // Otherwise a sender could reserve memory for a whole message by sending only a few bytes.
             return Added::Refused;
         }
         if !self.groups.contains_key(&id) && !self.open(id, part.count, now) {
@@ -112,18 +112,18 @@ impl Parts {
         }
         let whole = self.groups.remove(&id);
         let parts = whole.map(|group| group.parts).unwrap_or_default();
-        // Copied part by part: byte by byte would hold up the loop.
+        // `concat` copies whole parts. Collecting byte by byte would block the event loop.
         let parts: Vec<Vec<u8>> = parts.into_iter().flatten().collect();
         Added::Whole(parts.concat())
     }
 
-    /// Whether a message, of which a part was here, was put together.
+    /// Whether a message was completed. The caller must know that one of its parts was accepted.
     pub(super) fn is_done(&self, from: PeerId, group: [u8; 20]) -> bool {
         let id = (from, group);
         !self.groups.contains_key(&id) && !self.given_up.contains(&id)
     }
 
-    /// Reserves room for a message. Whether there is any.
+    /// Reserves memory for a message. Returns whether that succeeded.
     fn open(&mut self, id: GroupId, count: u32, now: Mono) -> bool {
         let count = count as usize;
         let reserved = MAX_MESSAGE.min(count.saturating_mul(MAX_PAYLOAD));
@@ -150,8 +150,8 @@ impl Parts {
         true
     }
 
-    /// Gives up slow messages, the slowest first, until `these` have at most `most` bytes. Returns whether
-    /// they do.
+    /// Gives up slow messages, the slowest first, until the messages that `these` selects reserve at most
+    /// `most` bytes. Returns whether that was achieved.
     fn make_room(&mut self, now: Mono, most: usize, these: impl Fn(&GroupId) -> bool) -> bool {
         loop {
             let groups = || self.groups.iter().filter(|(id, _)| these(id));

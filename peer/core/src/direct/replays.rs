@@ -1,8 +1,9 @@
-//! Which direct messages were delivered here. Anyone who passes a sealed message on can record it and send it
-//! again, so an author's message with a known sequence number is not delivered a second time.
+//! Protects against replayed direct messages. Any member that forwards a sealed message can record it and
+//! send it again, so a sequence number is accepted only once from each author.
 //!
-//! Only messages whose author is proven are noted, each in the window of its author's run. There are two sets of
-//! windows. When the current one is old or full, it replaces the other one.
+//! Only authenticated messages are recorded, in a sliding window for each stream of each run of an author.
+//! The windows are kept in two generations. When the current generation is old or full, it replaces the
+//! previous one.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -17,11 +18,12 @@ struct Seen {
     /// 8,192 sequence numbers in 1 KiB. A message may be 10 s late, or 30 s during a flood, and its author may have sent
     /// thousands more in between.
     window: Window<128>,
-    /// The number that the application waits for, if the author keeps an order.
+    /// The sequence number that is to be delivered next, if the author orders its messages.
     next: u64,
 }
 
-/// Streams of authors in one set. Both sets cannot take more than 9 MiB, however many identities somebody makes up.
+/// The most windows in one generation. Both generations together take at most 9 MiB, however many identities
+/// an attacker creates.
 const MAX_STREAMS_PER_SET: usize = 4096;
 
 /// How far a sender's clock may be off, as for broadcasts.
@@ -34,11 +36,11 @@ const REMEMBER_MESSAGE_FOR: Duration = MAX_CLOCK_SKEW.saturating_mul(2);
 /// What is known of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Known {
-    /// It has not been here.
+    /// The message has not arrived before.
     New,
-    /// It was delivered.
+    /// The message was already delivered.
     Delivered,
-    /// It may have been delivered: what was known of its author's messages at that time is forgotten.
+    /// The message may have been delivered, but we no longer remember its author's messages from that time.
     Forgotten,
 }
 
@@ -47,7 +49,7 @@ pub(super) enum Known {
 pub(super) struct Replays {
     current: HashMap<Run, Seen>,
     previous: HashMap<Run, Seen>,
-    /// When the current set was begun.
+    /// When the current generation began.
     since: Mono,
     /// Authors that were last heard before this time are forgotten.
     forgotten: Option<Mono>,
@@ -82,13 +84,14 @@ impl Replays {
         seen.window.note(sequence);
     }
 
-    /// The number that the application waits for from this author, unless the author is forgotten.
+    /// The sequence number that is to be delivered next from this author, or `None` if the author is
+    /// forgotten.
     pub(super) fn next(&mut self, run: Run) -> Option<&mut u64> {
         let seen = self.current.get_mut(&run);
         Some(&mut seen.or_else(|| self.previous.get_mut(&run))?.next)
     }
 
-    /// Forgets messages that are too old to be taken again.
+    /// Forgets messages that are so old that a replay would be refused for its timestamp.
     pub(super) fn expire(&mut self, now: Mono) {
         let is_empty = self.current.is_empty() && self.previous.is_empty();
         if !is_empty && now >= self.since + REMEMBER_MESSAGE_FOR {

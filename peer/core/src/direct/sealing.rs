@@ -1,7 +1,8 @@
-//! A part of a direct message as a signed and sealed envelope, and back.
+//! Converts between a part of a direct message and a signed, end-to-end encrypted envelope.
 //!
-//! The envelope has no field for the order. Its nonce, which receivers need not look at, carries [`ORDERED_NONCE_PREFIX`] and how far the
-//! part's number is ahead of the oldest one that is worth waiting for.
+//! The envelope has no field for ordering, so we use its nonce, which receivers are free to ignore. The nonce
+//! holds [`ORDERED_NONCE_PREFIX`] and the distance from the part's sequence number to the oldest one that the
+//! receiver should still wait for.
 
 use std::sync::Arc;
 
@@ -27,17 +28,18 @@ const STREAM_ENVELOPE_KIND: u8 = 8;
 
 const ID_LABEL: &[u8] = b"easypeers/2 direct message id";
 
-/// A part that arrived, whichever way it came. Its sender is proven.
+/// An authenticated part that has arrived, either in a DIRECT frame or in a sealed envelope.
 #[derive(Debug)]
 pub(super) struct Arrived<'a> {
     pub(super) run: Run,
     pub(super) sequence: u64,
-    /// `None` from a sender that keeps no order.
+    /// The oldest sequence number that is worth waiting for, or `None` if the sender does not order its
+    /// messages.
     pub(super) oldest: Option<u64>,
     pub(super) time_ms: u64,
     pub(super) content: Content,
     pub(super) hops: u8,
-    /// Its group is the id of the message.
+    /// The part itself. Its `group` is the id of the message.
     pub(super) part: Part<'a>,
 }
 
@@ -59,7 +61,8 @@ impl<'a> Arrived<'a> {
     }
 }
 
-/// A part under the name that all parts of its message share, on either way.
+/// Converts a frame to a part. Its `group` is the same for all parts of the message, whichever path they
+/// take.
 fn part((from, epoch, stream): Run, direct: &Direct) -> Part<'_> {
     let first = direct.sequence.saturating_sub(direct.index.into());
     let hash = Sha1::new()
@@ -135,7 +138,7 @@ impl Sealer {
         Some((sealed, key))
     }
 
-    /// Decrypts a sealed message. Nothing in it is proven before [`read`](Self::read).
+    /// Decrypts a sealed message. Its content is not authenticated until [`read`](Self::read) has succeeded.
     pub(super) fn open(&self, sealed: &Sealed) -> Option<(Vec<u8>, AckKey)> {
         seal::open(&sealed.body, &self.identity, sealed.from).ok()
     }

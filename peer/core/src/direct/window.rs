@@ -1,21 +1,24 @@
-//! How many bytes may be in flight to a neighbour.
+//! Limits the bytes of direct messages that are in flight to a neighbour.
 //!
-//! A page may handle messages more slowly than its browser receives them, and what waits there holds up everything else on
-//! the link. So the window follows the time to an acknowledgement, as in TCP Vegas. A side channel has its own window.
+//! A browser tab may process messages more slowly than the browser receives them, and that backlog delays
+//! everything else on the link. The window therefore adapts to the time that acknowledgements take, as in TCP
+//! Vegas. A side channel has its own window.
 
 use super::{Outlet, PART};
 use crate::vegas::Vegas;
 
-/// The window at its smallest. Also the bytes that may wait in the link's queue before more are added.
+/// The smallest window. Beyond this many bytes in flight, we send more only while the link's queue is shorter
+/// than this.
 pub(super) const MIN_WINDOW_BYTES: usize = 4 * PART;
 
-/// The window at first.
+/// The window of a new conversation.
 const INITIAL_WINDOW_BYTES: usize = 10 * PART;
 
-/// The window at its largest: more than a link can have in flight.
+/// The largest window, which is more than a link can have in flight.
 pub(super) const MAX_WINDOW_BYTES: usize = 6 << 20;
 
-/// Bytes in flight along a paced link: more than QUIC takes. This only stops a sender whose receiver does not read.
+/// The window on a link with its own congestion control. It is larger than what QUIC keeps in flight, so it
+/// only stops a sender whose receiver does not read.
 const PACED_WINDOW_BYTES: usize = 10 << 20;
 
 #[derive(Debug)]
@@ -28,8 +31,8 @@ impl Default for Window {
 }
 
 impl Window {
-    /// Whether this many bytes may be in flight along this link. [`MIN_WINDOW_BYTES`] always may, or messages along
-    /// routes could keep ours waiting.
+    /// Whether this many bytes may be in flight on this link. [`MIN_WINDOW_BYTES`] are always allowed,
+    /// because routed messages in the link's queue could otherwise starve ours.
     pub(super) const fn allows(&self, in_flight: usize, outlet: &Outlet) -> bool {
         let most = if outlet.is_paced {
             PACED_WINDOW_BYTES
@@ -39,7 +42,7 @@ impl Window {
         in_flight <= MIN_WINDOW_BYTES || (outlet.queued < MIN_WINDOW_BYTES && in_flight <= most)
     }
 
-    /// `bytes` of those `in_flight` were acknowledged after `took` seconds.
+    /// Records that `bytes` of the `in_flight` bytes were acknowledged after `took` seconds.
     pub(super) fn on_ack(&mut self, bytes: usize, in_flight: usize, took: f32) {
         let was_used = in_flight.saturating_add(PART) > self.0.size();
         self.0.on_ack(bytes, took, was_used);

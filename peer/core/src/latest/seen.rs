@@ -1,7 +1,9 @@
-//! The highest number that has arrived for each key of each sender.
+//! Drops duplicate and outdated values, by remembering the highest number that has arrived for each key of
+//! each sender.
 //!
-//! Invariants: no sender displaces the keys of another that sends datagrams. Keys that came by datagram are displaced only by other
-//! such keys, because their reliable copies may wait behind any number of other values.
+//! Invariants: a sender that uses datagrams is not evicted while one that does not could be evicted instead.
+//! Keys that arrived by datagram are evicted only by other such keys, because their reliable copies may be
+//! queued behind any number of other values.
 
 use easypeers_proto::PeerId;
 use easypeers_proto::wire::item::{Item, ItemKind};
@@ -13,10 +15,12 @@ use crate::map::Map;
 /// reliable copies the sender may still hold, and some that are in flight.
 const MIN_REMEMBERED_KEYS: usize = MAX_RELIABLE_BACKLOG + 2 * MAX_DATAGRAM_KEYS;
 
-/// Senders that are remembered. The longest silent one is forgotten, if possible one that has sent no datagram.
+/// How many senders are remembered. At the limit we forget the one that has been silent longest, preferring
+/// one that has sent no datagram.
 const MAX_REMEMBERED_SENDERS: usize = 128;
 
-/// Numbers by the ids of their keys. When the newer half is full, the older one is forgotten.
+/// The highest number for each key id, in two generations. When the newer generation is full, it replaces the
+/// older one.
 #[derive(Debug, Default)]
 struct Numbers {
     newer: Map<u64, u64>,
@@ -40,11 +44,11 @@ impl Numbers {
 struct Sender {
     by_datagram: Numbers,
     reliable: Numbers,
-    /// The count of values when its last one arrived.
+    /// The value of `Seen::values` when this sender's last value arrived.
     heard: u64,
 }
 
-/// Tells new values from those that the application has had, or has a newer one of.
+/// Distinguishes new values from duplicates and from values that a newer one has overtaken.
 #[derive(Debug, Default)]
 pub struct Seen {
     senders: Map<PeerId, Sender>,
@@ -52,7 +56,8 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// Notes an item that has arrived, and returns whether it is to be delivered. Only a message with a key may not be.
+    /// Records an item that has arrived, and returns whether to deliver it. Items other than messages with a
+    /// key are always delivered.
     pub fn is_new(&mut self, from: PeerId, item: &Item<'_>, is_datagram: bool) -> bool {
         if item.kind != ItemKind::Message || item.id == 0 {
             return true;

@@ -1,17 +1,24 @@
-//! Makes the states of all members equal. Own writes are broadcast. Whatever that misses is repaired by anti-entropy (Demers et
-//! al., 1987): partners tell each other their digests after a change, and one that differs asks for what it lacks.
+//! Keeps the shared states of all members in sync.
 //!
-//! A member's partners are its neighbours that are in. It asks one of them at a time, so it gets everything once. It is *loaded* after
-//! the answer of a loaded member. It asks an earlier partner, which answers once it is loaded itself, and turns to any loaded one if
-//! it hears that it would have to wait. A member without an earlier neighbour *polls* the later ones, which answer at once and say
-//! whether they are loaded. The earliest member of all is loaded after its poll: its neighbours may have newer states, or have come in at
-//! the same moment.
+//! A member broadcasts its own writes. Whatever the broadcasts miss is repaired by anti-entropy (Demers et
+//! al., 1987): *partners* send each other a digest after a change, and a member whose digest differs asks for
+//! the entries that it lacks. Such a *question* lists the fingerprints of the entries that the member has.
 //!
-//! Viewers and members of an older release may cut partners off from each other. In a room with those, a member without an earlier
-//! neighbour also takes the member that came just before it as a partner. So does a member whose poll has failed for a while. This is
-//! the last resort, because the search for that partner floods the room.
+//! A member's partners are its neighbours that have finished joining. It asks one of them at a time, so that
+//! it receives each entry only once. A member is *loaded* once a loaded member has answered its question. It
+//! normally asks a partner that entered the room earlier, which answers as soon as it is loaded itself. If
+//! that partner says that it is still waiting, the member asks any loaded partner instead.
 //!
-//! In a topic with a key, all this is between writers. `audience` is how viewers follow them.
+//! A member without an earlier neighbour *polls* the later ones, which answer at once and say whether they
+//! are loaded. The earliest member of the room counts as loaded when its poll ends. It has to poll because
+//! its neighbours may have newer states, or may have entered at the same moment.
+//!
+//! Viewers and members that run an older release take no part in this, so they can separate partners from
+//! each other. In a room with such members, a member without an earlier neighbour also takes the member that
+//! entered just before it as a partner. So does a member whose poll has been unsuccessful for a while. This
+//! is the last resort, because finding a route to that partner floods the room.
+//!
+//! In a room with keys, only writers are partners. The module `audience` describes how viewers follow them.
 
 mod audience;
 
@@ -36,16 +43,18 @@ const KIND_WRITES: u64 = 0;
 const KIND_DIGEST: u64 = 1;
 const KIND_ASK: u64 = 2;
 const KIND_DONE: u64 = 3;
-/// Its sender uses states and is not loaded. That news has to reach the earliest member, before which nobody is loaded.
+/// Says that the sender uses states and is not loaded. This news has to reach the earliest member, because
+/// nobody can load before that member has.
 const KIND_WAITING: u64 = 5;
 
-/// The `id` of `KIND_DONE` from a loaded member. Older releases never say so.
+/// The `id` of `KIND_DONE` if the sender is loaded. Older releases never set it.
 const ID_LOADED: u64 = 1;
 
-/// The `id` of writes that come with a request or an answer. They are broadcast too.
+/// The `id` of writes that are attached to a request or a response. The same writes are also broadcast.
 const ID_ALSO_BROADCAST: u64 = 1;
 
-/// The `name` of a digest or question from a partner that is no neighbour. It wants our digests from now on.
+/// The `name` of a digest or question from a partner that is not a neighbour. It subscribes that partner to
+/// our digests.
 const NAME_FROM_AFAR: &str = "afar";
 
 /// How long after the last change we send our digest. The broadcasts have arrived by then, so the digests
@@ -70,16 +79,17 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// writer that joined at the same moment.
 const WAIT_FOR_CONCURRENT_WRITER: Duration = Duration::from_millis(300);
 
-/// A member that is not in when the list has been unchanged for this long is no newcomer, but runs an older release.
+/// If a member still has no rank when the list has been unchanged for this long, we assume that it runs an
+/// older release.
 const ASSUME_OLDER_RELEASE_AFTER: Duration = Duration::from_secs(2);
 
-/// Pause after a message to a partner has failed.
+/// How long we send nothing after a message to a partner has failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Twice the most neighbours. Digests and questions of further members are ignored.
+/// Twice the maximum number of neighbours. Digests and questions from further members are ignored.
 const MAX_PARTNERS: usize = 128;
 
-/// What the exchange reads of the other parts.
+/// What the exchange needs to know from the other parts of the peer.
 #[derive(Clone, Copy)]
 #[expect(missing_debug_implementations, reason = "a function has none")]
 pub struct Around<'a> {
@@ -87,112 +97,116 @@ pub struct Around<'a> {
     pub members: &'a Members,
     /// The neighbours that keep a member list.
     pub neighbors: &'a [Neighbor],
-    /// Whether this peer deals with a member.
+    /// Whether the application allows a member, that is, has not blocked it.
     pub allows: &'a dyn Fn(PeerId) -> bool,
 }
 
-/// A direct message. The driver reports its end to [`Exchange::on_receipt`].
+/// A direct message to be sent. The caller reports its outcome to [`Exchange::on_receipt`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Message {
-    /// Its receiver.
+    /// The receiver.
     pub to: PeerId,
-    /// Its items.
+    /// The encoded items.
     pub items: Vec<u8>,
 }
 
 #[derive(Debug, Default)]
 struct Partner {
-    /// Its rank, if we chose it. A member that has only written to us has none.
+    /// The partner's rank if we chose it, or `None` if it has only sent us messages.
     rank: Option<Rank>,
-    /// Its link, if it is a neighbour.
+    /// The link to the partner, if it is a neighbour.
     link: Option<LinkId>,
-    /// It chose us in that way.
+    /// The partner has chosen us although we are not neighbours. See [`NAME_FROM_AFAR`].
     is_guest: bool,
-    /// Whether it is loaded, as far as it has said.
+    /// Whether the partner is loaded, or `None` if it has not said.
     is_loaded: Option<bool>,
-    /// It has no use for `KIND_WAITING`: it has heard from us since its last question, or is loaded itself.
+    /// The partner needs no `KIND_WAITING`, because it has heard from us since its last question, or is
+    /// loaded itself.
     is_informed: bool,
-    /// Our digest as it knows it.
+    /// The digest that we last sent to the partner.
     told: Option<u64>,
-    /// It has answered since we began to catch up.
+    /// The partner has answered since we began to load or to resynchronise.
     has_answered: bool,
-    /// Its digest, until we have compared it.
+    /// The partner's digest, until we have compared it with ours.
     theirs: Option<u64>,
-    /// The fingerprints of its question, until we have answered.
+    /// The fingerprints in the partner's question, until we have answered it.
     question: Option<Vec<u64>>,
-    /// Our messages without a receipt. A question waits for them, which bounds what a partner can make us queue.
+    /// How many of our messages to the partner have no receipt yet. We answer a question only when this is 0,
+    /// which bounds what a partner can make us queue.
     in_flight: usize,
 }
 
 /// One peer's side of the exchange.
 #[derive(Debug, Default)]
 pub struct Exchange {
-    /// Somebody uses states. Until then nothing is sent.
+    /// Some member uses states. Nothing is sent until then.
     is_active: bool,
     is_loaded: bool,
-    /// No member that we deal with came before us.
+    /// No writer that we allow has entered the room before us.
     is_first: bool,
-    /// One of the partners came before us.
+    /// At least one partner has entered the room before us.
     has_earlier: bool,
-    /// As the first we poll our neighbours, until this time at most.
+    /// Whether we poll our neighbours if we are the earliest member, and the deadline of that poll.
     polls: bool,
     poll_end: Option<Mono>,
-    /// When any other member's poll counts as failed, and whether it has.
+    /// If we are not the earliest member: when our poll counts as failed, and whether it has. We then take a
+    /// partner that is not a neighbour.
     search_at: Option<Mono>,
     searches: bool,
     pub(crate) stretch: Stretch,
     /// Our own rank.
     own: Option<Rank>,
-    /// Our answers and digests wait, although we are loaded.
+    /// We send no answers or digests for now, even if we are loaded.
     is_held: bool,
     partners: Map<PeerId, Partner>,
-    /// The list and the links for which the partners were chosen, and whether it was loaded then.
+    /// The member list's digest, a hash of the links, and `is_loaded`, as they were when the partners were
+    /// last chosen.
     chosen_for: Option<(Roster, u64, bool)>,
-    /// The list at the last turn, and when it will count as steady.
+    /// The member list's digest at the last call of `advance`, and when the list will count as stable.
     list: (Roster, Option<Mono>),
-    /// When it last was steady, it had members of an older release.
+    /// When the member list was last stable, it had members that run an older release.
     has_older: bool,
     /// The partner that we asked, and when we stop waiting.
     asked: Option<(PeerId, Mono)>,
-    /// The last one that did not answer.
+    /// The last partner that failed to answer.
     silent: Option<PeerId>,
-    /// After a failure, nothing is sent before this.
+    /// After a failed message, nothing is sent before this time.
     pause: Option<Mono>,
     digest: u64,
-    /// When the digest is told, and when at the latest.
+    /// When we send our changed digest, and the limit up to which further changes can postpone that.
     tell: Option<(Mono, Mono)>,
-    /// An answer or a store has brought something since the last turn.
+    /// An answer or a store has brought writes since the last call of `advance`.
     pub(crate) was_repaired: bool,
-    /// Own writes up to this version are broadcast.
+    /// Our own writes up to this version have been broadcast.
     published: u64,
     audience: Audience,
     out: VecDeque<Message>,
-    /// Former partners to which messages are still under way.
+    /// Former partners to which messages are still in flight.
     dropped: Vec<PeerId>,
 }
 
 impl Exchange {
-    /// The stream of all its messages.
+    /// The stream that all messages of the exchange use.
     pub const STREAM: u32 = u32::from_be_bytes(*b"stat");
 
-    /// The application has opened a state.
+    /// Starts the exchange, because the application has opened a state.
     pub const fn activate(&mut self) {
         self.is_active = true;
     }
 
-    /// Whether the tables have what the members before this one had.
+    /// Whether the tables contain the states of the members that were in the room before this one.
     #[must_use]
     pub const fn is_loaded(&self) -> bool {
         self.is_loaded
     }
 
-    /// Whether it is loaded. `None` while nobody uses states.
+    /// Whether the states are loaded, or `None` while no member uses states.
     pub(crate) fn progress(&self) -> Option<bool> {
         self.is_active.then_some(self.is_loaded)
     }
 
-    /// The tables may be out of date, so it loads again.
+    /// Starts loading again, because the tables may be out of date.
     pub(crate) fn catch_up(&mut self) {
         (self.is_loaded, self.polls, self.poll_end) = (false, true, None);
         (self.asked, self.chosen_for, self.pause, self.tell) = (None, None, None, None);
@@ -203,7 +217,7 @@ impl Exchange {
         }
     }
 
-    /// No partner has answered for too long.
+    /// Treats the states as loaded, because no partner has answered for too long.
     pub(crate) const fn give_up(&mut self) {
         self.is_loaded = true;
     }
@@ -212,29 +226,30 @@ impl Exchange {
         self.is_held = is_held;
     }
 
-    /// The items with own writes after a version, to go with another item.
+    /// Encodes our own writes after the version `after` as items, to be attached to a request or a response.
     pub(crate) fn writes_after(tables: &Tables, after: u64) -> Vec<u8> {
         items_of(&mut tables.own_writes(after), ID_ALSO_BROADCAST)
     }
 
-    /// [`Around::allows`] has other answers.
+    /// Chooses the partners again, because the results of [`Around::allows`] have changed.
     pub const fn choose_again(&mut self) {
         self.chosen_for = None;
     }
 
-    /// Whether [`take_writes`](Self::take_writes) has something.
+    /// Whether [`take_writes`](Self::take_writes) has writes to return.
     #[must_use]
     pub const fn has_writes(&self, tables: &Tables) -> bool {
         tables.last_written() > self.published
     }
 
-    /// The items of a broadcast, with the newest own write to each key since the last one. May be empty.
+    /// Returns the items for a broadcast, with our newest write to each key since the previous broadcast. The
+    /// result may be empty.
     pub fn take_writes(&mut self, tables: &Tables) -> Vec<u8> {
         let after = std::mem::replace(&mut self.published, tables.version());
         items_of(&mut tables.own_writes(after), 0)
     }
 
-    /// An item of the kind `State` has arrived. Returns whether all of it was valid.
+    /// Handles an item of the kind `State`. Returns whether all of it was valid.
     pub fn on_item(
         &mut self,
         now: Now,
@@ -266,7 +281,7 @@ impl Exchange {
                     return false;
                 };
                 partner.is_guest |= item.name == NAME_FROM_AFAR;
-                // Its link may have closed since it sent this.
+                // The partner's link may have closed since it sent this item.
                 self.chosen_for.take_if(|_| partner.link.is_none());
                 match item.number {
                     KIND_ASK => {
@@ -285,7 +300,7 @@ impl Exchange {
         true
     }
 
-    /// A [`Message`] has ended.
+    /// Handles the outcome of a [`Message`].
     pub fn on_receipt(&mut self, now: Mono, to: PeerId, is_delivered: bool) {
         self.on_audience_receipt(now, to, is_delivered);
         let Some(partner) = self.partners.get_mut(&to) else {
@@ -304,7 +319,7 @@ impl Exchange {
     /// Runs the timers and sends what is due. Call it once a turn, after [`Members::enter`].
     pub fn advance(&mut self, now: Mono, tables: &Tables, around: Around<'_>) {
         self.is_active |= tables.digest() != 0;
-        // A message may fail while this peer is not in.
+        // A message can fail before this peer has finished joining, so the pause must also expire then.
         self.pause.take_if(|end| *end <= now);
         if !self.is_active {
             return;
@@ -324,7 +339,8 @@ impl Exchange {
         if self.own.replace(own) != Some(own) {
             self.chosen_for = None;
         }
-        // Every member pays for a search, and a large room may be slow only because it is overloaded.
+        // A search for a distant partner costs every member work, and a large room may only be slow because
+        // it is overloaded. So we wait longer in a large room.
         let patience = self.stretch.crossing();
         self.note_list(now, around.members, patience);
         if self.search_at.take_if(|at| *at <= now).is_some() {
@@ -427,7 +443,8 @@ impl Exchange {
             let rank = chosen.iter().find(|it| it.1 == *address).copied();
             let neighbor = neighbors.iter().find(|it| it.peer == *address);
             let link = neighbor.map(|it| it.link);
-            // While we waited for an earlier member, its last writes may have reached a partner that had answered already.
+            // When we become the earliest member, we poll everybody again. The last writes of the member that
+            // we were waiting for may have reached a partner after that partner's answer.
             partner.has_answered &= was_first || !self.is_first;
             let has_business = partner.question.is_some() || partner.theirs.is_some();
             let is_guest = partner.is_guest && members.get(*address).is_some();
@@ -483,12 +500,12 @@ impl Exchange {
             } else if !self.has_earlier {
                 partner.rank.is_some() && !partner.has_answered
             } else {
-                // Members that wait for earlier ones never wait for each other. One that has told its digest waits for nobody, so it
-                // helps out if the earlier one cannot be reached.
+                // Waiting only for earlier members cannot deadlock. A partner that has sent its digest is
+                // loaded and waits for nobody, so we can ask it if the earlier one does not answer.
                 partner.rank.is_some_and(|rank| rank < own)
                     || (self.silent.is_some() && partner.theirs.is_some())
             };
-            // Only neighbours take the messages of a member whose clock is far off.
+            // Prefer neighbours, because only they accept messages from a member whose clock is far off.
             let is_near = partner.rank.is_some() && partner.link.is_some();
             let worth = (can_load(partner), Some(*address) != self.silent, is_near);
             if is_worth_asking && next.as_ref().is_none_or(|(best, ..)| worth >= *best) {
@@ -532,7 +549,8 @@ impl Exchange {
         self.out.pop_front()
     }
 
-    /// A former partner whose messages are to be withdrawn. Otherwise the whole room would be searched for a way to it.
+    /// Returns a former partner whose pending messages must be withdrawn. Otherwise the mesh would search the
+    /// whole room for a route to it.
     pub(crate) fn poll_dropped(&mut self) -> Option<PeerId> {
         self.dropped.pop()
     }
@@ -567,7 +585,7 @@ impl Partner {
     }
 }
 
-/// The fingerprints of a question, sorted.
+/// Decodes the fingerprints in a question, and sorts them.
 fn fingerprints(body: &[u8]) -> Vec<u64> {
     let mut known = Vec::new();
     for bytes in body.as_chunks().0 {
@@ -577,7 +595,7 @@ fn fingerprints(body: &[u8]) -> Vec<u64> {
     known
 }
 
-/// An item for each state that has writes.
+/// Encodes one item for each state that has writes.
 fn items_of(states: &mut dyn Iterator<Item = (&str, Vec<u8>)>, id: u64) -> Vec<u8> {
     let mut items = Vec::new();
     for (name, writes) in states {

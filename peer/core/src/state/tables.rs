@@ -1,9 +1,12 @@
-//! The states of one peer, with their limits.
+//! Stores the shared states of one peer, and enforces their limits.
 //!
-//! Of two writes to a key, the one with the higher time wins, then the higher author, then the higher fingerprint. A write is
-//! dated by the wall clock, but after the one that it replaces. An *update* is dated one millisecond after the value from which it
-//! was computed, so it loses against everything that its author has missed. Own writes have tighter limits than those of others,
-//! so two full halves of a room still merge.
+//! Of two writes to a key, the one with the higher time wins, then the one with the higher author, then the
+//! one with the higher fingerprint. A write gets its time from the wall clock, but is always later than the
+//! write that it replaces. An *update* is dated one millisecond after the value from which it was computed,
+//! so it loses against every write that its author has missed.
+//!
+//! Our own writes have tighter limits than those of other members. When a split room reconnects, the states
+//! can therefore be merged even if both halves are full.
 
 use std::sync::Arc;
 
@@ -11,14 +14,16 @@ use easypeers_proto::PeerId;
 use easypeers_proto::wire::state::{FORMAT, StateError, Write};
 use sha1::{Digest, Sha1};
 
-/// As a key of an object in JavaScript, it would replace the prototype.
+/// A map key that is not allowed, because assigning it to a JavaScript object would replace the object's
+/// prototype.
 pub const RESERVED_KEY: &str = "__proto__";
 
-/// Keys of one state, and bytes of its keys and values: 1 MiB and room for the keys.
+/// The limits of one state: its number of keys, and the bytes of its keys and values. The latter allows for 1
+/// MiB of values and their keys.
 const MAX_KEYS: usize = 10_000;
 const MAX_BYTES: usize = 1_100_000;
 
-/// Deleted keys that a state remembers. The oldest is forgotten.
+/// How many deleted keys (tombstones) a state remembers. Beyond that, the oldest is forgotten.
 pub(super) const MAX_DELETED: usize = 20_000;
 
 /// The number of states, and their total weight in bytes, up to which our own writes are accepted.
@@ -33,34 +38,35 @@ const ENTRY_OVERHEAD_BYTES: usize = 48;
 /// the limit can be replaced later.
 const MAX_WRITE_TIME_AHEAD: u64 = 1 << 62;
 
-/// A write does not fit.
+/// The error for a write that would exceed a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Full(
-    /// The limit in words.
+    /// A description of the limit, for the user.
     pub &'static str,
 );
 
-/// A key and what it is now.
+/// A map key with its current value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Change {
     /// The key.
     pub key: String,
-    /// Its JSON, or `None` if it is deleted.
+    /// The value as JSON, or `None` if the key is deleted.
     pub value: Option<Arc<str>>,
-    /// The member that wrote it.
+    /// The member that made the last write.
     pub author: PeerId,
 }
 
 #[derive(Debug, Clone)]
 struct Entry {
     now: Change,
-    /// 0 in an entry that was undone or is of another swarm, which only remains to be reported as deleted.
+    /// The time of the write. It is 0 if the write was undone or belongs to a previous room. Such an entry
+    /// remains only so that the application sees the key as deleted.
     time: u64,
     fingerprint: u64,
-    /// The version at which the application could see a change, or 0.
+    /// The version of the last change that is visible to the application, or 0.
     changed: u64,
-    /// The version at which this peer wrote it, or 0.
+    /// The version at which this peer made the write, or 0 if another member made it.
     written: u64,
 }
 
@@ -78,7 +84,7 @@ impl Entry {
         }
     }
 
-    /// Bytes of its key and value, unless it is deleted.
+    /// The bytes of the key and the value, or `None` if the key is deleted.
     fn size(&self) -> Option<usize> {
         let value = self.now.value.as_ref()?;
         Some(value.len().saturating_add(self.now.key.len()))
@@ -94,7 +100,7 @@ struct Table {
     name: String,
     /// Sorted by key.
     entries: Vec<Entry>,
-    /// Keys that are not deleted, and the sum of their sizes.
+    /// The number of keys that are not deleted, and the sum of their sizes.
     keys: usize,
     bytes: usize,
     /// The versions of the last change and of the last own write.
@@ -134,7 +140,7 @@ pub struct Tables {
 }
 
 impl Tables {
-    /// No states. `is_json` checks the values of others.
+    /// Creates empty tables. `is_json` validates the values that other members write.
     #[must_use]
     pub const fn new(is_json: fn(&str) -> bool) -> Self {
         Self {
@@ -148,7 +154,7 @@ impl Tables {
         }
     }
 
-    /// Counts up with every change.
+    /// A counter that increases with every change.
     #[must_use]
     pub const fn version(&self) -> u64 {
         self.version
@@ -164,7 +170,7 @@ impl Tables {
         self.written
     }
 
-    /// The xor of all fingerprints. Equal tables have the same, and empty ones 0.
+    /// The XOR of all fingerprints. Equal tables have the same digest, and empty tables have 0.
     pub(super) const fn digest(&self) -> u64 {
         self.digest
     }
@@ -173,7 +179,7 @@ impl Tables {
         self.tables.iter().find(|it| it.name == name)
     }
 
-    /// The JSON of a key.
+    /// The value of a key, as JSON.
     #[must_use]
     pub fn get(&self, name: &str, key: &str) -> Option<Arc<str>> {
         self.table(name)?.get(key)?.now.value.clone()
@@ -185,13 +191,15 @@ impl Tables {
         entry.map_or(0, |it| it.time)
     }
 
-    /// The keys that have changed after a version, in the order of their last changes. After 0, those that are there.
+    /// The keys that have changed since the version `after`, in the order of their last changes. If `after`
+    /// is 0, these are all keys that are not deleted.
     #[must_use]
     pub fn changes(&self, name: &str, after: u64) -> Vec<Change> {
         let Some(table) = self.table(name).filter(|it| it.changed > after) else {
             return Vec::new();
         };
-        // An index has 20 bits, because of the limit on weight. Sorting plain numbers takes less code in a page.
+        // The limit on weight ensures that an index fits into 20 bits. Sorting plain numbers keeps the
+        // WebAssembly smaller.
         let mut order = Vec::new();
         for (at, entry) in table.entries.iter().enumerate() {
             if entry.changed > after && (after > 0 || entry.now.value.is_some()) {
@@ -203,10 +211,12 @@ impl Tables {
         (order.iter().filter_map(entry).map(|it| it.now.clone())).collect()
     }
 
-    /// Makes a write of this peer, whose `time` is the wall clock. The caller has checked the key and the value.
+    /// Applies a write of this peer. Its `time` must be the wall clock. The caller has validated the key and
+    /// the value.
     ///
     /// # Errors
-    /// [`Full`], and nothing has changed. A write that makes a state smaller always fits.
+    /// [`Full`] if the write would exceed a limit, in which case nothing changes. A write that makes a state
+    /// smaller always fits.
     pub fn set(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
         let earliest = self.time(name, write.key).saturating_add(1);
         write.time = write.time.min(MAX_WRITE_TIME_AHEAD / 2).max(earliest);
@@ -238,10 +248,11 @@ impl Tables {
         self.put(name, write, true)
     }
 
-    /// Takes writes of others. Returns how many were refused: bad ones, and those that do not fit.
+    /// Applies the writes of other members. Returns how many were refused because they are invalid or exceed
+    /// a limit.
     ///
     /// # Errors
-    /// [`StateError`], and nothing has changed.
+    /// [`StateError`] if the bytes cannot be decoded, in which case nothing changes.
     pub fn merge(&mut self, name: &str, bytes: &[u8], wall_ms: u64) -> Result<usize, StateError> {
         let mut refused = 0usize;
         for write in Write::decode_all(bytes)? {
@@ -302,7 +313,7 @@ impl Tables {
         Ok(())
     }
 
-    /// Changes one entry, and all sums with it.
+    /// Inserts, replaces or removes one entry, and updates the digest and the totals.
     fn replace(&mut self, table: usize, key: &str, new: Option<Entry>) {
         let Some(table) = self.tables.get_mut(table) else {
             return;
@@ -334,7 +345,8 @@ impl Tables {
         }
     }
 
-    /// Every member forgets the same deleted keys, so their digests still agree.
+    /// Drops the oldest tombstones beyond [`MAX_DELETED`]. Every member drops the same ones, so their digests
+    /// still agree.
     fn forget_oldest(&mut self, at: usize) {
         let has_too_many = |it: &&Table| it.entries.len().saturating_sub(it.keys) > MAX_DELETED;
         while let Some(table) = self.tables.get(at).filter(has_too_many) {
@@ -345,7 +357,8 @@ impl Tables {
         }
     }
 
-    /// Empties every state for another swarm. The keys show as deleted here, and nobody else learns of that.
+    /// Empties every state, because the peer moves to another room. The application sees the keys as deleted,
+    /// but no deletion is sent to other members.
     pub fn clear(&mut self) {
         self.version = self.version.saturating_add(1);
         (self.digest, self.weight) = (0, 0);
@@ -360,7 +373,8 @@ impl Tables {
         }
     }
 
-    /// A state for [`merge`](Self::merge): all of it after 0, else this peer's own writes after that version.
+    /// Encodes a state for [`merge`](Self::merge). The result has the whole state if `after` is 0, and
+    /// otherwise this peer's own writes after that version.
     #[must_use]
     pub fn encode(&self, name: &str, after: u64) -> Vec<u8> {
         let wanted = |it: &Entry| after == 0 || it.written > after;
@@ -407,13 +421,13 @@ impl Tables {
         }
     }
 
-    /// Each state that has own writes after a version, with those.
+    /// The name and the encoded writes of each state that this peer has written to after the version `after`.
     pub(super) fn own_writes(&self, after: u64) -> impl Iterator<Item = (&str, Vec<u8>)> {
         let tables = self.tables.iter().filter(move |it| it.written > after);
         tables.map(move |it| (it.name.as_str(), it.encode(&|it| it.written > after)))
     }
 
-    /// Each state, with the entries whose fingerprints are not in this sorted list.
+    /// The name of each state, and its encoded entries whose fingerprints are not in the sorted list `known`.
     pub(super) fn others_than(&self, known: &[u64]) -> impl Iterator<Item = (&str, Vec<u8>)> {
         let lacks = |it: &Entry| known.binary_search(&it.fingerprint).is_err();
         (self.tables.iter()).map(move |it| (it.name.as_str(), it.encode(&lacks)))

@@ -1,8 +1,10 @@
-//! How viewers follow the writers of a topic with a key. A viewer answers nobody, and is nobody's partner.
+//! Keeps the viewers of a room with keys in sync with its writers. A viewer answers no questions, and is
+//! nobody's partner.
 //!
-//! The earliest writer broadcasts its digest after its states or the member list have changed. A viewer with the same digest is
-//! loaded without a message. One with another asks that writer for what it lacks. It reads its store first, so a writer sends
-//! little, however many viewers there are.
+//! The earliest writer broadcasts its digest after its states or the member list have changed. A viewer with
+//! the same digest is loaded without sending a message. A viewer with a different digest asks that writer for
+//! the entries that it lacks. Viewers read the tracker's store first, so a writer has little to send, however
+//! many viewers there are.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -23,7 +25,8 @@ const MIN_ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a viewer that has read its store waits for a digest, before it asks.
 const WAIT_FOR_DIGEST: Duration = Duration::from_secs(2);
 
-/// Questions that wait at a writer, and their bytes. Further ones are ignored, and their viewers ask again.
+/// The number and the total bytes of the questions that a writer queues. Further questions are ignored, and
+/// their viewers ask again.
 const MAX_QUEUED_QUESTIONS: (usize, usize) = (4096, 16 << 20);
 
 /// The number and the bytes of unacknowledged answers. At either limit, further questions stay queued.
@@ -31,13 +34,15 @@ const MAX_ANSWERS_IN_FLIGHT: (usize, usize) = (256, 8 << 20);
 
 #[derive(Debug, Default)]
 pub(super) struct Audience {
-    /// As a writer: the fingerprints that viewers have, and the sizes of the answers under way.
+    /// For a writer: the viewers' questions, and the sizes of the answers in flight.
     questions: VecDeque<(PeerId, Vec<u64>)>,
     answers: Vec<(PeerId, usize)>,
-    /// The list and the digest at our last broadcast, and when the next one may go out.
+    /// The digests of the member list and of the states at our last broadcast, and the earliest time for the
+    /// next broadcast.
     announced: Option<(Roster, u64)>,
     next_announce: Mono,
-    /// As a viewer: a writer's digest that was not ours, and the last one that made us ask. We may have more than that writer.
+    /// For a viewer: a writer's digest that differs from ours, and the last digest that made us ask. We do
+    /// not ask twice for the same digest, because it may differ only because we have more than that writer.
     heard: Option<(PeerId, u64)>,
     asked_for: Option<u64>,
     /// When our wait for a digest ends.
@@ -53,7 +58,7 @@ impl Audience {
         (self.listen_end, self.due) = (None, None);
     }
 
-    /// Whether a time has come. If not, it is noted as due.
+    /// Whether `time` has been reached. If not, it becomes the next deadline.
     fn has_come(&mut self, now: Mono, time: Mono) -> bool {
         self.due = (now < time).then_some(time);
         now >= time
@@ -61,7 +66,8 @@ impl Audience {
 }
 
 impl Exchange {
-    /// A writer takes an item of a viewer, who may only ask. Returns whether it was taken.
+    /// For a writer: handles an item from a viewer, which must be a question. Returns whether the item was
+    /// accepted.
     pub(crate) fn on_viewers_item(&mut self, from: PeerId, item: &Item<'_>) -> bool {
         if item.number != KIND_ASK {
             return false;
@@ -83,12 +89,14 @@ impl Exchange {
         Item::decode_all(items).all(|it| it.is_ok_and(is_question))
     }
 
-    /// Whether this is the digest that a writer broadcasts. Other writers have their partners, and skip it.
+    /// Whether an item is the digest that the earliest writer broadcasts for viewers. Other writers ignore
+    /// it, because they have their partners.
     pub(crate) const fn is_announcement(item: &Item<'_>, is_direct: bool) -> bool {
         item.number == KIND_DIGEST && !is_direct
     }
 
-    /// A writer answers its viewers. Call it after [`advance`](Self::advance). Returns an item to broadcast after its own writes.
+    /// For a writer: answers the viewers' questions. Call it after [`advance`](Self::advance). Returns the
+    /// digest to broadcast after our own writes, or nothing if none is due.
     pub(crate) fn serve(&mut self, now: Mono, tables: &Tables, around: Around<'_>) -> Vec<u8> {
         let (audience, members) = (&mut self.audience, around.members);
         audience.due = None;
@@ -127,7 +135,7 @@ impl Exchange {
         }
     }
 
-    /// A viewer takes an item of a writer. Returns whether all of it was valid.
+    /// For a viewer: handles an item from a writer. Returns whether all of it was valid.
     pub(crate) fn on_writers_item(
         &mut self,
         now: Now,
@@ -154,7 +162,8 @@ impl Exchange {
         }
     }
 
-    /// What a viewer does in place of [`advance`](Self::advance). `is_reading` says that it waits for a store.
+    /// For a viewer: replaces [`advance`](Self::advance). `is_reading` means that the viewer is still reading
+    /// from a store.
     pub(crate) fn follow(
         &mut self,
         now: Mono,
@@ -189,7 +198,8 @@ impl Exchange {
         let Some(to) = heard.map(|it| it.0).or(near).or(host) else {
             return (self.is_loaded, audience.asks_again) = (true, false);
         };
-        // A question through the mesh takes a search, which every member has to pass on.
+        // Asking a writer that is not a neighbour needs a route search, which every member has to forward. So
+        // we first wait for a digest.
         let may_listen = heard.is_none() && near.is_none() && !self.is_loaded;
         let listen_end = *audience.listen_end.get_or_insert(now + WAIT_FOR_DIGEST);
         if may_listen && tables.digest() != 0 && !audience.has_come(now, listen_end) {
