@@ -1,4 +1,5 @@
-//! Fetches this peer's passes from the application, and checks them. The core decides when.
+//! Fetches this peer's passes from the application, and validates them. The core decides when a pass is
+//! needed.
 
 use std::sync::Arc;
 
@@ -8,8 +9,8 @@ use easypeers_proto::{InfoHash, PeerId};
 use crate::model::{PassToken, Shared, Token};
 use crate::rt::Clock;
 
-/// The time in a pass is off by as long as the pass took to arrive. So a pass that has taken longer than this is not used, and a
-/// device's clock that differs by less is not corrected.
+/// The timestamp in a pass is off by the time that the pass took to arrive. A pass that took longer than this
+/// is therefore not used, and the device's clock is not corrected by less than this.
 const CLOCK_TOLERANCE_MS: u64 = 15_000;
 
 #[derive(Debug, Clone)]
@@ -21,7 +22,7 @@ pub(super) struct Account {
 }
 
 impl Account {
-    /// `None` in a room without passes.
+    /// Returns `None` in a room without passes.
     pub(super) fn new(topic: &str, function: Option<&Token>, shared: &Shared) -> Option<Self> {
         Some(Self {
             token: function?.pass.clone()?,
@@ -61,7 +62,8 @@ impl Account {
         self.token.lock().key_text = Some(login.key_text.clone());
     }
 
-    /// Returns whether the peer has the room's key, without which no membership can begin.
+    /// Fetches the first pass if necessary. Returns whether the peer has the room's key, without which it
+    /// cannot join.
     pub(super) async fn log_in(&self, room: InfoHash, address: PeerId) -> bool {
         if self.shared.states.lock().key.is_some() {
             return true;

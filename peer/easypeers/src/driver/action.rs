@@ -1,4 +1,5 @@
-//! What a part of the driver wants from the others, as a value. The loop carries it out.
+//! The actions through which the parts of the driver affect each other. A part returns them as values, and
+//! the event loop carries them out.
 
 use std::sync::Arc;
 
@@ -14,12 +15,12 @@ use super::pair::{KeyedLink, Origin};
 use crate::link::framed::Outbox;
 use crate::model::Message;
 
-/// What a part wants done, in the order in which it returns it.
+/// Something that the event loop has to do. Actions are carried out in the order in which they are returned.
 #[derive(Debug)]
 pub(super) enum Action {
     /// An input for the mesh.
     Mesh(mesh::Input),
-    /// A frame for the mesh that not every peer knows.
+    /// A frame for the mesh that belongs to a protocol extension, which not every peer supports.
     Addition(LinkId, Addition),
     /// Sign and publish this message of Easypeers 1.
     #[cfg_attr(
@@ -37,13 +38,13 @@ pub(super) enum Action {
         /// Boxed, because the other actions are much smaller.
         link: Box<KeyedLink>,
     },
-    /// This link is about to be admitted, and can be replaced by another one.
+    /// This link is about to be admitted. Watch it, so that it can be rescued or upgraded.
     Watch(LinkId, Origin, Arc<Outbox>),
     /// The connection of this link has ended or is about to end, so it needs a successor.
     Broken(LinkId),
     /// The neighbour is alive, although no whole frame has arrived.
     Progress(LinkId),
-    /// The tracker holds bytes of this link back.
+    /// The tracker is throttling this link.
     Throttled(LinkId),
     /// Whether the tracker has paused bulk data on this link.
     Pause(LinkId, bool),
@@ -73,25 +74,25 @@ pub(super) enum Action {
     },
     /// Give a message to the application.
     Deliver(Message),
-    /// Count something.
+    /// Increase a counter of the statistics.
     Count(Count),
     /// Say why a link was refused.
     LinkRefused(SessionError),
     /// Say why a connection failed.
     LinkFailed(String),
-    /// Say why this peer can make no connection, or that it can.
+    /// Report why this peer cannot make any connection, or with `None` that it can again.
     Obstacle(Option<String>),
     /// The counts in the view are out of date.
     UpdateView,
 }
 
-/// What is counted.
+/// A change to the statistics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Count {
-    /// A message of this peer.
+    /// This peer has sent a message.
     Sent,
     /// A link, message or frame that was refused.
     Rejected,
-    /// Messages lost because a neighbour, or the work for it, was too slow.
+    /// This many messages were lost because a neighbour, or the work for it, was too slow.
     Dropped(u64),
 }

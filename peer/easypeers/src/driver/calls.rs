@@ -1,4 +1,4 @@
-//! The callers that wait for the peer's answers, and those answers in the types of the API.
+//! Keeps the callers that wait for results from the core, and converts those results to the types of the API.
 
 use std::collections::HashMap;
 
@@ -22,7 +22,7 @@ pub(super) enum Caller {
     Resign(Reply<Result<(), AppError>>),
 }
 
-/// The peer's own limits bound them.
+/// The waiting callers. Their number is bounded by the limits of the core's queues.
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     last: u64,
@@ -38,7 +38,8 @@ impl Calls {
         Call(self.last)
     }
 
-    /// `unlinked` says why this peer has no link. A caller may have stopped waiting.
+    /// Passes a result to its caller, which may have stopped waiting. `unlinked` says why this peer has no
+    /// link.
     pub(super) fn answer(&mut self, call: Call, result: Result<Answer, Failure>, unlinked: &str) {
         let Some(caller) = self.waiting.remove(&call.0) else {
             return;

@@ -1,4 +1,4 @@
-//! What a handle asks of the driver.
+//! The commands that the application's handles send to the driver.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,8 @@ pub(crate) enum Command {
         options: SendOptions,
         reply: Reply<Result<MessageId, SendError>>,
     },
-    /// Broadcasts an item of a channel. Items delimit themselves, because those that wait are sent as one.
+    /// Broadcasts an item of a channel. Items are self-delimiting, because queued items are sent together in
+    /// one message.
     Publish {
         stream: u32,
         item: Arc<[u8]>,
@@ -44,7 +45,8 @@ pub(crate) enum Command {
         reply: Reply<Result<MessageId, SendError>>,
     },
     Flush {
-        /// The library waits for its own purposes, so a loss still has to be reported to the application.
+        /// The library flushes for its own purposes, so a lost message must still be reported to the
+        /// application's next flush.
         is_silent: bool,
         reply: Reply<Result<(), SendError>>,
     },
@@ -55,7 +57,7 @@ pub(crate) enum Command {
     Direct {
         to: PeerId,
         data: Data,
-        /// It may go unsealed to a peer of Easypeers 1.
+        /// The message may be sent to a peer of Easypeers 1, without end-to-end encryption.
         to_v1: bool,
         reply: Reply<Result<Receipt, SendError>>,
     },
@@ -80,7 +82,8 @@ pub(crate) enum Command {
         reply: Reply<()>,
     },
     Close {
-        /// With it, the links stay open until a member that stays has the last messages. It gets the result of that.
+        /// If this is set, the links stay open until a remaining member has our last messages, and the
+        /// outcome is sent here.
         handed_over: Option<Reply<Result<(), SendError>>>,
     },
 }
@@ -96,7 +99,7 @@ pub(crate) enum AppCommand {
         reply: Reply<Result<Receipt, SendError>>,
     },
     Request {
-        /// `None` is the host.
+        /// The receiver, or `None` for the host.
         to: Option<PeerId>,
         id: u64,
         message: Encoded,
@@ -105,7 +108,7 @@ pub(crate) enum AppCommand {
     },
     /// Nobody waits for the answer to this request any more.
     Cancel(u64),
-    /// The shared state has another name or profile.
+    /// The name or the profile in [`Shared`](crate::model::Shared) has changed.
     NewProfile,
     /// Somebody was blocked or unblocked.
     CheckMembers,
@@ -121,7 +124,8 @@ pub(crate) enum AppCommand {
 }
 
 impl Command {
-    /// What it will take in the core's queue of broadcasts, if it is one.
+    /// The bytes that this command will take in the core's queue of broadcasts, or `None` if it is not a
+    /// broadcast.
     pub(crate) fn broadcast_bytes(&self) -> Option<usize> {
         let length = match self {
             Self::Broadcast { data, .. } => data.as_bytes().len(),

@@ -1,4 +1,4 @@
-//! The application's data as the content of an envelope, and back.
+//! Converts between the application's data and the content of the core's messages.
 
 use easypeers_core::direct::{Delivery, Payload};
 use easypeers_core::message::Signed;
@@ -7,7 +7,7 @@ use easypeers_proto::crypto::envelope::{Content, Kind};
 
 use crate::model::{Data, Message};
 
-/// The data as the peer takes it, without a copy.
+/// Converts data for the core, without copying it.
 pub(super) fn of(data: Data) -> peer::Data {
     match data {
         Data::Text(text) => (Content::Text, text.into()),
@@ -15,7 +15,7 @@ pub(super) fn of(data: Data) -> peer::Data {
     }
 }
 
-/// What the application gets; `None` for a text that is not UTF-8.
+/// Converts bytes for the application. Returns `None` for a text that is not UTF-8.
 fn to_data(content: Content, bytes: Vec<u8>) -> Option<Data> {
     match content {
         Content::Text => String::from_utf8(bytes).ok().map(Data::from),

@@ -1,5 +1,6 @@
-//! Offers, answers and new connections: does what the signalling wants. Each step takes seconds, so
-//! it runs in a task of its own and its result returns as a [`Job`].
+//! Makes the offers, answers and connections that the signalling asks for, and fetches the lists of STUN and
+//! TURN servers. Each step can take seconds, so it runs in its own task, and its result comes back as a
+//! [`Job`].
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -38,11 +39,12 @@ const ICE_FIRST_RETRY_DELAY: Duration = Duration::from_secs(2);
 const NO_FALLBACK: &str = "this peer does not use WebRTC, and no tracker offers the WebSocket fallback: \
     use an Easypeers tracker whose --fallback-budget is above 0, or add \"webrtc\" to the transports where there is WebRTC";
 
-/// How long the first descriptions wait for the servers that trackers name. Most trackers answer that request as
-/// fast as they accept a WebSocket. When one names servers later, the offers are made again.
+/// How long the first offers and answers wait for the trackers' STUN and TURN servers. Most trackers answer
+/// that request as fast as they accept a WebSocket. If a tracker names servers later, the offers are made
+/// again.
 const ICE_SERVERS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a task of the dialer brings.
+/// The result of one of the dialer's tasks.
 #[derive(Debug)]
 pub(super) enum Job {
     Offered {
@@ -71,18 +73,19 @@ pub(super) enum Job {
 enum Named {
     /// The trackers are being asked.
     Asking,
-    /// There are no servers to add, or not yet.
+    /// The trackers have named no servers so far.
     Nothing,
-    /// They name some, say that there are none, or have left it at the default.
+    /// The servers are settled: a tracker has named some or said that there are none, or the default is in
+    /// use.
     Servers,
 }
 
-/// Connections that are being made.
+/// The state of all connections that are being made.
 #[derive(Debug)]
 pub(super) struct Dialer {
     transport: Arc<Transport>,
     ways: Ways,
-    /// The tracker of each entry of `ways.fallbacks`.
+    /// The tracker of each entry of `transports.fallbacks`.
     fallback_trackers: Vec<TrackerId>,
     /// The sender of the last offer that a tracker has brought, and that tracker.
     last_offer: Option<(PeerId, TrackerId)>,
@@ -97,15 +100,15 @@ pub(super) struct Dialer {
     /// The STUN and TURN servers that a tracker named.
     ice_urls: Vec<String>,
     named: watch::Sender<Named>,
-    /// The public STUN server, if this peer would need one. It must hear nothing of a peer whose tracker names
-    /// others or none, however slow that tracker is.
+    /// The public STUN server, if this peer may need one. It must never be contacted if a tracker names other
+    /// servers or says that there are none, however slow that tracker is.
     default: Vec<IceServer>,
     /// The trackers were asked, and have named no list.
     is_left_to_peer: bool,
-    /// The trackers to ask for servers. None if the user named the servers.
+    /// The trackers to ask for servers. The list is empty if the application has named the servers.
     trackers: Vec<TrackerUrl>,
     token: Option<Token>,
-    /// When they were asked, and how long after that they are asked again.
+    /// When the trackers were last asked for servers, and the delay until they are asked again.
     asked: (Mono, Duration),
     /// The pause after the next request that no tracker answers.
     ice_back_off: Duration,
@@ -117,7 +120,7 @@ pub(super) struct Dialer {
 }
 
 impl Dialer {
-    /// `jobs` gets what the dialer's tasks bring, to be handed to [`on_job`](Self::on_job).
+    /// The results of the dialer's tasks are sent to `jobs`, and must be passed to [`on_job`](Self::on_job).
     pub(super) fn new(
         transport: Arc<Transport>,
         credentials: Arc<Credentials>,
@@ -169,12 +172,12 @@ impl Dialer {
         false
     }
 
-    /// What makes WebRTC connections, unless they are switched off.
+    /// The factory for WebRTC connections, or `None` if WebRTC is switched off.
     pub(super) fn direct(&self) -> Option<Direct> {
         self.ways.direct.clone()
     }
 
-    /// A tracker has answered an announce, and has said whether it carries links.
+    /// Records whether a tracker offers the WebSocket fallback, as its response to an announce has said.
     pub(super) fn set_fallback(
         &mut self,
         tracker: TrackerId,
@@ -194,12 +197,14 @@ impl Dialer {
         (self.ways.direct.is_none()).then(|| self.report_obstacle(obstacle))?
     }
 
-    /// A tracker brings an offer. If the signalling wants it answered, it says so next.
+    /// Remembers which tracker has delivered an offer. If the signalling wants to answer the offer, that is
+    /// its next output.
     pub(super) const fn note_offer(&mut self, peer: PeerId, tracker: TrackerId) {
         self.last_offer = Some((peer, tracker));
     }
 
-    /// The name of the tracker that has just brought an offer of this peer, if it carries links.
+    /// The fallback id of the tracker that has just delivered this peer's offer, if that tracker offers the
+    /// fallback.
     fn via(&mut self, peer: PeerId) -> Option<[u8; 8]> {
         let (_, tracker) = self.last_offer.take().filter(|(from, _)| *from == peer)?;
         let at = self
@@ -209,7 +214,8 @@ impl Dialer {
         Some(self.ways.fallbacks.as_ref()?.get(at)?.id)
     }
 
-    /// Sees what the signalling is told. An attempt that has ended needs no link through the tracker.
+    /// Observes an input for the signalling. When an attempt has ended, its dial through the tracker is
+    /// cancelled.
     pub(super) fn on_outcome(&mut self, input: &Input) {
         if let Input::AttemptOpened { attempt, .. }
         | Input::AttemptFailed { attempt }
@@ -224,7 +230,8 @@ impl Dialer {
         self.connections += u64::from(self.ways.direct.is_some());
     }
 
-    /// Wants to ask the trackers for STUN and TURN servers now and then, unless the user named some.
+    /// Starts to ask the trackers for STUN and TURN servers periodically, unless the application has named
+    /// its own.
     pub(super) fn look_for_ice_servers(&mut self, options: &Options) {
         if options.ice_servers != IceServers::Auto {
             return;
@@ -243,7 +250,8 @@ impl Dialer {
         self.ask_now();
     }
 
-    /// Asks the trackers at once. Descriptions wait for their answer, but not for long.
+    /// Asks the trackers at once. Offers and answers wait for the response, for at most
+    /// [`ICE_SERVERS_TIMEOUT`].
     fn ask_now(&mut self) {
         self.asked.1 = Duration::ZERO;
         self.is_left_to_peer = false;
@@ -255,7 +263,8 @@ impl Dialer {
         });
     }
 
-    /// A tracker is connected from this local address. Returns whether the public offers must be made again.
+    /// Handles a new connection to a tracker from the local IP address `from`. Returns whether the offers for
+    /// trackers must be made again.
     pub(super) fn on_connected(&mut self, was_lost: bool, from: Option<IpAddr>) -> bool {
         let is_first = !std::mem::replace(&mut self.has_connected, true);
         // This peer started before its network or its tracker, and has published no offer yet.
@@ -266,16 +275,17 @@ impl Dialer {
         if starts_anew {
             self.ask_now();
         } else if was_lost {
-            // It may not have answered when it was asked for servers. After a sleep, their credentials may have expired.
+            // The tracker may have missed our request for servers. After a sleep, the TURN credentials may
+            // also have expired.
             self.ask_soon();
         }
         let has_other_servers = self.use_default();
         self.transport.reached_tracker_from(from) || starts_anew || has_other_servers
     }
 
-    /// Uses the default server if the trackers have left the choice to the peer. That is certain only once one is
-    /// connected, because a browser cannot tell a tracker without a list from one that is down. Returns whether the
-    /// public offers must be made again.
+    /// Uses the default STUN server if the trackers have left the choice to the peer. That is certain only
+    /// once a tracker is connected, because a browser cannot tell a tracker without a list from one that is
+    /// down. Returns whether the offers for trackers must be made again.
     fn use_default(&mut self) -> bool {
         if !self.is_left_to_peer || *self.named.borrow() == Named::Servers {
             return false;
@@ -294,16 +304,16 @@ impl Dialer {
         }
     }
 
-    /// Returns whether the public offers must be made again.
+    /// Uses these servers from now on. Returns whether the offers for trackers must be made again.
     fn use_servers(&mut self, servers: Vec<IceServer>) -> bool {
         let urls: Vec<String> = (servers.iter())
             .flat_map(|server| server.urls.iter().cloned())
             .collect();
         self.transport.set_ice_servers(servers);
         let was_asking = self.named.send_replace(Named::Servers) == Named::Asking;
-        // Credentials change often, and those of an offer last longer than it does.
+        // Compare only the URLs. Credentials change often, and the old ones outlive the offers that use them.
         let changed = std::mem::replace(&mut self.ice_urls, urls) != self.ice_urls;
-        // Offers that still wait for this are made again by themselves.
+        // Offers that are still waiting for the servers restart by themselves.
         changed && !was_asking
     }
 
@@ -325,7 +335,7 @@ impl Dialer {
         }
         let is_first = self.asked.1.is_zero();
         self.asked = (now, ICE_REFRESH_INTERVAL);
-        // All are asked at once. What counts is the first that names any.
+        // All trackers are asked at once, and the first one that names any servers wins.
         let (results, mut answers) = mpsc::channel(self.trackers.len());
         for tracker in self.trackers.clone() {
             let (results, token) = (results.clone(), self.token.clone());
@@ -345,7 +355,7 @@ impl Dialer {
         drop(results);
         let (jobs, transport) = (self.jobs.clone(), Arc::clone(&self.transport));
         rt::spawn(async move {
-            // One that says that there are none counts if no other names any.
+            // An empty list counts only if no other tracker names any servers.
             let mut named: Option<Vec<IceServer>> = None;
             let (clock, mut is_answered) = (rt::Clock::start(), false);
             while named.as_ref().is_none_or(Vec::is_empty)
@@ -370,7 +380,7 @@ impl Dialer {
         self.connections + self.extras.made()
     }
 
-    /// What links make their extra connections with.
+    /// The factory with which links make their extra connections.
     pub(super) fn extras(&self) -> Arc<Extras> {
         Arc::clone(&self.extras)
     }
@@ -381,7 +391,7 @@ impl Dialer {
         self.opening.clear();
     }
 
-    /// Does what the signalling wants.
+    /// Carries out an output of the signalling.
     pub(super) fn on_output(&mut self, output: Output) -> Option<Action> {
         match output {
             Output::MakeOffer { attempt } => {
@@ -395,8 +405,9 @@ impl Dialer {
                     let (mut offer, mut made) = (make(), None);
                     let is_asking = *named.borrow() == Named::Asking;
                     if is_asking {
-                        // Most trackers name no server. Then the offer is ready when the tracker is. With a
-                        // default server, there are servers either way, so an early offer would be wasted.
+                        // Start the offer while we wait. Most trackers name no server, and then the offer is
+                        // ready when the tracker is. With a default server there will be servers either way,
+                        // so an early offer would be wasted.
                         let mut settled = Box::pin(settled(named));
                         let named = tokio::select! {
                             named = &mut settled => named,
@@ -406,7 +417,7 @@ impl Dialer {
                             }
                         };
                         if named == Named::Servers {
-                            // The servers of before may not answer at all.
+                            // Start again with the new servers, because the previous ones may never answer.
                             (offer, made) = (make(), None);
                         }
                     }
@@ -455,7 +466,7 @@ impl Dialer {
                 offer_id,
                 sdp,
             }),
-            // The peer gives these to its mesh.
+            // The core passes these outputs to its mesh.
             Output::SendAnswer { .. }
             | Output::SendOffer { .. }
             | Output::ExchangeFailed(_)
@@ -469,7 +480,7 @@ impl Dialer {
         }
     }
 
-    /// Takes what a task brings.
+    /// Handles the result of a task.
     pub(super) fn on_job(&mut self, job: Job) -> Vec<Action> {
         match job {
             Job::Offered {
@@ -616,7 +627,7 @@ impl Dialer {
     }
 
     fn start(&self, work: impl Future<Output = Job> + rt::MaybeSend + 'static) {
-        // Boxed: one kind of task for all jobs.
+        // Boxing lets all jobs share one type of task.
         let work: rt::Boxed<Job> = Box::pin(work);
         let jobs = self.jobs.clone();
         rt::spawn(async move {
@@ -630,7 +641,7 @@ impl Dialer {
     }
 }
 
-/// Waits until the trackers have named servers, or none in time.
+/// Waits until the trackers have named their servers, or the wait for them has ended.
 async fn settled(mut named: watch::Receiver<Named>) -> Named {
     let known = named.wait_for(|named| *named != Named::Asking).await;
     known.map_or(Named::Nothing, |named| *named)

@@ -4,7 +4,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use crate::model::{Shared, View};
 
-/// The driver's task owns this, and drops it last.
+/// A guard that the driver's task owns and drops last.
 pub(super) struct Ending {
     shared: Shared,
     view: Arc<RwLock<View>>,

@@ -9,12 +9,12 @@ use easypeers_proto::wire::frame::{self, Addition, Frame, GoodbyeReason};
 pub(super) fn encode(frame: &Frame) -> Arc<Vec<u8>> {
     let mut bytes = Vec::new();
     frame.encode(&mut bytes);
-    // It may wait in an outbox, which counts its length.
+    // An outbox accounts for the frame by its length, so the frame must not keep spare capacity.
     bytes.shrink_to_fit();
     bytes.into()
 }
 
-/// Encodes an addition, once for all links.
+/// Encodes a frame of a protocol extension, once for all links.
 pub(super) fn encode_addition(frame: &Addition) -> Arc<Vec<u8>> {
     let mut bytes = Vec::new();
     frame.encode(&mut bytes);

@@ -1,4 +1,5 @@
-//! The application's handlers of requests, each in a task, and their answers as items and back.
+//! Runs the application's request handlers, each in its own task, and converts between their results and
+//! response items.
 
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
@@ -17,16 +18,16 @@ use crate::model::{
 };
 use crate::rt;
 
-/// Characters of a handler's error that are sent.
+/// A handler's error message is truncated to this many characters.
 const MAX_REASON_CHARS: usize = 1024;
 
-/// A handler has ended: its requester, the request's id, and what to send back.
+/// The result of a handler: the requester, the request's id, and the response to send, if any.
 pub(super) type Handled = (PeerId, u64, Option<Encoded>);
 
 #[derive(Debug)]
 pub(super) struct Handlers {
     me: PeerId,
-    /// The peer bounds their number.
+    /// The running handlers. The core limits their number.
     running: HashMap<(PeerId, u64), Running>,
     handled: mpsc::Sender<Handled>,
 }
@@ -133,15 +134,16 @@ impl Handlers {
                 let encoded = result.and_then(|value| Ok(with_value(response, &value)?));
                 encoded.map_or_else(|error| failure(&name, id, asker, &error), Some)
             });
-            // Nobody takes it if this peer has left.
+            // Sending fails if this peer has left, and the response is then not needed.
             let _ = handled.send((from, id, answer)).await;
         });
         Ok(())
     }
 }
 
-/// The item that reports a failure. A closing peer does not answer a request that is meant for itself: its goodbye fails the request
-/// with `left`, in every release, and only when the requester no longer has it on its list.
+/// Encodes the response for a failed request. A closing peer sends no response to a request that is addressed
+/// to it rather than to the host. Its goodbye then fails the request with `left`, in every release, and only
+/// after the requester has removed it from the member list.
 fn failure(name: &str, id: u64, asker: Request, failed: &RequestError) -> Option<Encoded> {
     let (refusal, reason) = match &failed.error {
         _ if failed.is_declined && !asker.is_for_host => return None,
@@ -165,7 +167,7 @@ fn failure(name: &str, id: u64, asker: Request, failed: &RequestError) -> Option
     Some(Encoded::new(&item))
 }
 
-/// What a member has answered to a request.
+/// Decodes a member's response to a request.
 pub(super) fn read_response(from: PeerId, bytes: &[u8]) -> Result<Value, RequestError> {
     let item = Item::decode_all(bytes).flatten().next().unwrap_or_default();
     match item.kind {
@@ -183,7 +185,8 @@ fn read_failure(item: &Item<'_>) -> RequestError {
         Refusal::NoHandler => AppError::NoHandler(item.name.to_owned()),
         Refusal::TooMany => AppError::TooManyRequests,
         Refusal::BadValue => AppError::BadValue { from: None, reason },
-        // The peer retries a request that it has meant for the host, so only a faulty member causes the second.
+        // The core retries a request for the host after `NotHost`, so that refusal gets here only from a
+        // faulty member.
         Refusal::Failed | Refusal::NotHost => AppError::Handler(reason),
     };
     let cause = serde_json::from_str(item.meta).unwrap_or_default();

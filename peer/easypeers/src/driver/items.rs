@@ -1,4 +1,4 @@
-//! Items of channels and requests as bytes, and the messages of a channel as events.
+//! Encodes the items of channels and requests, and turns received channel messages into events.
 
 use easypeers_core::peer::{Encoded, Origin};
 use easypeers_proto::crypto::pass::User;
@@ -16,7 +16,7 @@ pub(crate) fn with_value<'a>(mut item: Item<'a>, value: &'a Value) -> Result<Enc
     fitting.ok_or(AppError::Send(SendError::TooLong(length)))
 }
 
-/// Messages of one channel as one event. `None` without any.
+/// Combines the messages of one channel into one event. Returns `None` if there are no items.
 pub(super) fn batch(
     items: &[Item<'_>],
     origin: Origin,

@@ -1,11 +1,12 @@
-//! Offers and answers as members make them: their descriptions introduce this peer and, with a password, carry
-//! a CPace share. Both sides then know what the first bytes on the link need.
+//! Makes and reads the offers and answers of members. Besides the WebRTC part, their session descriptions
+//! have lines that introduce the peer and, in a room with a password, carry a CPace share. After the
+//! exchange, both sides have what they need for the handshake on the link.
 //!
 //! A description also says which trackers can carry a link. If a peer has no WebRTC, or WebRTC cannot
 //! make a description, the description consists of our own lines alone.
 //!
-//! Invariant: an offer or an answer has a nonce and an exchange of its own, and opening it consumes them. An
-//! offer may be announced often and answered by many, but only one answer opens it.
+//! Invariant: each offer and each answer has its own nonce and key exchange, which are consumed when it is
+//! opened. An offer may be announced many times and get many answers, but only one answer opens it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,7 @@ use crate::rt::{self, Clock};
 /// afterwards, and replaces that link if it succeeds.
 const WEBRTC_HEAD_START: Duration = Duration::from_secs(2);
 
-/// The same if no STUN or TURN server has answered in time, which suggests that UDP is blocked.
+/// The head start if no STUN or TURN server has answered in time, which suggests that UDP is blocked.
 const SHORT_WEBRTC_HEAD_START: Duration = Duration::from_millis(500);
 
 /// Time for the first link through the tracker. With the time for admission it must stay below the
@@ -59,11 +60,12 @@ pub(super) enum DialError {
 pub(super) struct Ways {
     /// `None` if the application has switched WebRTC off.
     pub(super) direct: Option<Direct>,
-    /// The trackers that carry links, best first. `None` if the application has switched that off.
+    /// The trackers that offer the WebSocket fallback, best first. `None` if the application has switched the
+    /// fallback off.
     pub(super) fallbacks: Option<Vec<Fallback>>,
 }
 
-/// What our description says.
+/// The values behind the lines that we add to our session description.
 #[derive(Debug)]
 struct Ours {
     credentials: Arc<Credentials>,
@@ -95,7 +97,7 @@ impl Ours {
         [hello, self.exchange.line(), fallback].concat()
     }
 
-    /// Reads the description of this peer. `role` is ours.
+    /// Reads the session description of `peer`, and completes the key exchange. `role` is our own role.
     fn agree(
         self,
         role: Role,
@@ -126,7 +128,7 @@ fn has_webrtc(sdp: &str) -> bool {
     !sdp.starts_with("a=easypeers")
 }
 
-/// The WebRTC part of our description, if there is one, and the head start that it deserves.
+/// The WebRTC part of our description, if there is one, and its head start over the fallback.
 #[derive(Debug)]
 struct Described {
     pending: Option<Pending>,
@@ -134,7 +136,8 @@ struct Described {
 }
 
 impl Described {
-    /// If WebRTC fails here, the error counts only when there is no fallback.
+    /// Makes an offer, or an answer to `offer`. If there is a fallback, a failure of WebRTC is not an error,
+    /// unless the other peer's description is invalid.
     async fn make(
         direct: Option<&Direct>,
         offer: Option<&str>,
@@ -193,7 +196,7 @@ impl KeyedOffer {
         self.described.sdp(&self.ours.lines())
     }
 
-    /// Applies the answer of this peer. `ways` may have more trackers than when the offer was made.
+    /// Applies the answer of `peer`. `transports` may list more trackers than when the offer was made.
     pub(super) fn accept(
         self,
         ways: &Ways,
@@ -217,8 +220,9 @@ pub(super) struct KeyedAnswer {
 }
 
 impl KeyedAnswer {
-    /// Answers the offer of this peer. `via` names the tracker that brought it, if that one carries
-    /// links. A peer makes its first offers before it knows that, so they do not list it.
+    /// Answers the offer of `peer`. `via` is the fallback id of the tracker that delivered the offer, if it
+    /// has one. A peer makes its first offers before it knows which trackers have the fallback, so those
+    /// offers do not list it.
     pub(super) async fn make(
         ways: &Ways,
         credentials: &Arc<Credentials>,
@@ -231,7 +235,7 @@ impl KeyedAnswer {
         });
         let ours = Ours::new(credentials, ways, fallback.as_slice());
         let lines = ours.lines();
-        // First, because a connection costs more.
+        // Check the description first, because making a connection is more expensive.
         let pair = ours.agree(Role::Answerer, peer, &offer, fallback)?;
         let direct = ways.direct.as_ref().filter(|_| has_webrtc(&offer));
         let described = Described::make(direct, Some(&offer), pair.fallback.is_some()).await?;
@@ -242,7 +246,7 @@ impl KeyedAnswer {
     }
 }
 
-/// Both descriptions are known, and the connections are not open yet.
+/// An attempt for which both descriptions are known, but no connection is open yet.
 #[derive(Debug)]
 pub(super) struct Opening {
     pair: Arc<Pair>,
@@ -265,7 +269,7 @@ impl Opening {
         })
     }
 
-    /// What tells why sockets for a link through the tracker do not open.
+    /// The record of why WebSockets for a link through the tracker fail to open.
     pub(super) fn refusal(&self) -> Option<Refusal> {
         Some(self.pair.fallback.as_ref()?.refusal.clone())
     }

@@ -30,7 +30,7 @@ use crate::model::{Limits, Options};
 #[derive(Debug)]
 pub(super) enum Cause {
     Attempt(AttemptId),
-    /// It replaces another link. The sender is dropped when it ends.
+    /// The link replaces another one. The sender is dropped when the new link ends.
     Successor(oneshot::Sender<()>),
 }
 
@@ -39,27 +39,28 @@ pub(super) enum Cause {
 struct Entry {
     outbox: Arc<Outbox>,
     datagrams: Option<DatagramSender>,
-    /// The peer that it was made to, as the tracker or a member named it.
+    /// The peer that we expect at the other end, as the tracker or a member named it.
     expected: PeerId,
-    /// The attempt that made it, until the link is up.
+    /// The attempt that made the link, until the link is up.
     attempt: Option<AttemptId>,
-    /// It has proven to be a member, and understands our frames.
+    /// The neighbour has proven to be a member, and understands our frames.
     member: bool,
-    /// It is a peer of Easypeers 1.
+    /// The neighbour is a peer of Easypeers 1.
     v1: bool,
-    /// It says that it runs in a browser.
+    /// The neighbour says that it runs in a browser.
     browser: bool,
-    /// It goes through a TURN server.
+    /// The link goes through a TURN server.
     relayed: bool,
-    /// The checks of its connection go unanswered.
+    /// The connectivity checks on the link's connection go unanswered.
     is_suspect: bool,
-    /// Its place in its line of links, if it has a fallback.
+    /// The link's place in its series of links, if the two peers share a fallback. See `pair`.
     origin: Option<Origin>,
-    /// The limit because of which its tracker has paused bulk data.
+    /// The limit because of which the tracker has paused bulk data on this link.
     paused_by: Option<Limit>,
     /// The neighbour has said goodbye, because another link takes over.
     is_replaced: bool,
-    /// Its task has ended. The mesh is told at this time, unless a successor is up before.
+    /// Set when the link's task has ended. The mesh is told so at this time, unless a successor is up before
+    /// then.
     lingers_until: Option<Mono>,
     on_end: Option<oneshot::Sender<()>>,
 }
@@ -88,7 +89,8 @@ pub(super) struct LinkTable {
 }
 
 impl LinkTable {
-    /// `events` gets what the links' tasks report, to be handed to [`on_event`](Self::on_event).
+    /// The events of the links' tasks are sent to `events`, and must be passed to
+    /// [`on_event`](Self::on_event).
     pub(super) fn new(
         credentials: Arc<Credentials>,
         options: &Options,
@@ -108,12 +110,12 @@ impl LinkTable {
         }
     }
 
-    /// Is notified when a neighbour may take more after its outbox had no room.
+    /// A signal that is notified when an outbox that was full has room again.
     pub(super) fn room(&self) -> Arc<Notify> {
         Arc::clone(&self.room)
     }
 
-    /// The checks of what these links have brought.
+    /// The verifier for the signatures of messages that arrive on these links.
     pub(super) const fn signatures(&mut self) -> &mut Signatures {
         &mut self.signatures
     }
@@ -179,7 +181,8 @@ impl LinkTable {
             .min()
     }
 
-    /// An attempt whose link has come up since the last call, and the peer at its other end.
+    /// Finds an attempt whose link has come up since the last call, and returns the action that tells the
+    /// signalling.
     pub(super) fn next_opened(&mut self, mesh: &Mesh) -> Option<Action> {
         self.links.iter_mut().find_map(|(id, entry)| {
             let attempt = entry.attempt?;

@@ -1,8 +1,8 @@
 //! Decides how many links the mesh is to keep.
 //!
-//! Six links buy redundancy and speed on direct paths. Through one tracker they buy little, and its
-//! operator pays for each. So unless the application has set `max_peers`, a peer aims for only three
-//! links through the tracker in a room that is too large to link every pair.
+//! On direct paths, six links give redundancy and speed. If they all go through one tracker, they give little
+//! of either, and the tracker's operator pays for each. So unless the application has set `max_peers`, a peer
+//! aims for only three links through the tracker in a room that is too large to link every pair.
 //!
 //! Invariant: no link that is up is closed for this. The first members of a room are all linked to
 //! each other, and four of them that kept only those links would be cut off from the rest.
@@ -13,10 +13,10 @@ use crate::model::DEFAULT_MAX_PEERS;
 /// two losses cut in two.
 const FALLBACK_LINK_TARGET: usize = 3;
 
-/// The links that are up.
+/// The number of links that are up, by transport.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Links {
-    /// Those that use WebRTC or have used it. A rescued link is likely to return to it.
+    /// Links that use WebRTC or have used it. A rescued link is likely to return to WebRTC.
     pub(super) direct: usize,
     pub(super) through_tracker: usize,
 }

@@ -1,19 +1,25 @@
-//! The driver: a task that runs a pure [`Peer`](easypeers_core::peer::Peer). It moves bytes, timers and calls, and holds no rule
-//! of the protocol.
+//! The driver is the task that runs the core's [`Peer`](easypeers_core::peer::Peer), which does no I/O
+//! itself. The driver connects it to sockets, timers and the application's calls, and holds no rule of the
+//! protocol.
 //!
-//! Each part is a struct that owns its fields. What it wants from the others it returns as a value,
-//! an [`Action`](action::Action), and the loop carries that out.
+//! Each part of the driver is a struct that owns its state. When a part needs something from another, it
+//! returns an [`Action`](action::Action), which the event loop carries out.
 //!
-//! - `run_loop`: one membership of one swarm: its parts and the loop that runs them.
-//! - `link_table`: the links. `link_target`: how many to keep. `frames`: encodes what goes out on them.
-//! - `dialer`: offers, answers and new connections. `keyed` gives each its topic key. `ice_list`: their servers.
-//! - `pair`: the line of links that one offer and answer make. `successors` and `upgrade` switch between the transports.
-//! - `account`: this peer's passes. `ending`: what the application sees once the task is gone.
-//! - `calls`: the callers that wait. `handlers`: the tasks that answer requests.
-//! - `content`, `items`: the application's data as messages and items, and back. `file_sender`: the messages of transfers.
-//! - `report`: the view, events and counts. `tracker_status`: the state in words.
-//! - `bridged`: messages of Easypeers 1 in the mesh. `v1_bridge`: links to peers of Easypeers 1. Only
-//!   this module depends on the feature `compat`.
+//! - `run_loop` is the event loop of one membership, which lasts from joining a room until leaving it.
+//! - `link_table` holds the links, `link_target` decides how many to keep, and `frames` encodes what is sent
+//!   on them.
+//! - `dialer` makes offers, answers and connections. `keyed` adds the key exchange to them, and `ice_list`
+//!   keeps the STUN and TURN servers for the application.
+//! - `pair` holds what two peers have agreed on in an offer and an answer. `successors` and `upgrade` use
+//!   that to switch between WebRTC and the WebSocket fallback.
+//! - `account` fetches this peer's passes, and `ending` marks the peer as closed when the task ends.
+//! - `calls` keeps the callers that wait for results, and `handlers` runs the application's request handlers.
+//! - `content` and `items` convert the application's data, and `file_sender` sends the messages of file
+//!   transfers.
+//! - `report` publishes the view, the events and the statistics. `tracker_status` works out the status and
+//!   its reason.
+//! - `bridged` reads messages of Easypeers 1 from the mesh. `v1_bridge` serves links to peers of Easypeers 1,
+//!   and is the only module that depends on the feature `compat`.
 
 mod account;
 mod action;
@@ -67,39 +73,41 @@ use ending::Ending;
 use run_loop::{End, Membership, Setup};
 use tracker_status::TrackerStatus;
 
-/// Longest message of the data channel that links take, in bytes: a piece of a stream.
+/// The longest data channel message that links accept, in bytes. Frames are sent as a stream in chunks of at
+/// most this size.
 #[cfg(not(target_family = "wasm"))]
 const MAX_CHANNEL_MESSAGE: u32 = 16 << 10;
 
-/// The same in compatibility mode: a peer of Easypeers 1 may send a whole message at once.
+/// The longest data channel message in compatibility mode, where a peer of Easypeers 1 may send a whole
+/// message at once.
 #[cfg(not(target_family = "wasm"))]
 const MAX_V1_CHANNEL_MESSAGE: u32 = 256 << 10;
 
-/// Swarms of which a peer remembers what it delivered, in case it returns.
+/// For how many rooms that it has left a peer remembers the delivered messages, in case it returns.
 const MAX_REMEMBERED_SWARMS: usize = 16;
 
-/// What this peer tells its neighbours that it is.
+/// The kind of peer that we report to our neighbours.
 const OWN_PEER_KIND: PeerKind = if cfg!(target_family = "wasm") {
     PeerKind::Browser
 } else {
     PeerKind::Native
 };
 
-/// What stays when a peer moves from one membership to the next.
+/// The state that outlives a membership, for example when the peer rejoins with another identity.
 #[derive(Debug)]
 struct Node {
     topic: String,
     options: Options,
     account: Option<Account>,
     identity: Arc<Identity>,
-    /// That of the identity, or in compatibility mode any other.
+    /// The peer address. It is derived from the identity, except that compatibility mode allows any address.
     address: PeerId,
     identifier: InfoHash,
-    /// That of the documents of this swarm.
+    /// The generation of the shared documents that belongs to the current room.
     generation: u64,
-    /// Whether the application has not switched them off.
+    /// `false` while the application has switched the trackers off.
     use_trackers: bool,
-    /// What was delivered in the last swarms that it left, the latest last.
+    /// The messages that were delivered in the rooms that the peer has recently left, oldest room first.
     left: Vec<(InfoHash, Delivered)>,
     transport: Arc<Transport>,
     commands: mpsc::Receiver<Command>,
@@ -221,7 +229,7 @@ impl Node {
         {
             return;
         }
-        // A password that is not empty has a key.
+        // This fails only for an empty password, which `spawn` has already refused.
         let mut credentials = self.credentials().await.ok();
         while let Some(current) = credentials {
             credentials = Box::pin(self.live(current)).await;
@@ -232,7 +240,8 @@ impl Node {
         }
     }
 
-    /// One membership, from joining to leaving; the credentials of the next one, if there is one.
+    /// Runs one membership, from joining to leaving. Returns the credentials for the next membership, if
+    /// there is one.
     async fn live(&mut self, credentials: Arc<Credentials>) -> Option<Arc<Credentials>> {
         let (max_peers, timeout) = self.settings();
         let swarm = credentials.info_hash;
@@ -277,7 +286,7 @@ impl Node {
                 reply
             }
         };
-        // The password was accepted before. If it is not now, the peer ends.
+        // The password was accepted before, so this should not fail. If it does, the peer ends.
         let credentials = self.credentials().await.ok()?;
         let address = credentials.address;
         self.write_view(|view| {

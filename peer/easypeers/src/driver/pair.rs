@@ -1,12 +1,12 @@
 //! What two peers have agreed on in an offer and an answer, and the links that they make from it.
 //!
-//! One exchange of descriptions is good for a whole line of links: a WebRTC link, its successor
-//! through a tracker, the return to WebRTC, and so on. All of them are admitted with the same keys
-//! and the same topic key. So a stranger gets one guess at a password from an exchange, however many
-//! links it makes, and the signalling counts that guess.
+//! One exchange of descriptions serves a whole *series* of links: a WebRTC link, its successor through a
+//! tracker, the return to WebRTC, and so on. All of them are admitted with the same keys and the same topic
+//! key. An attacker therefore gets one guess at the password per exchange, however many links it makes, and
+//! the signalling counts that guess.
 //!
-//! Each link of the line has a *rank*, and a higher rank replaces a lower one. Even ranks go through
-//! a tracker, and odd ranks are WebRTC.
+//! Each link of a series has a *rank*, and a higher rank replaces a lower one. Even ranks go through a
+//! tracker, and odd ranks use WebRTC.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -25,12 +25,12 @@ use crate::link::websocket::Fallback;
 pub(super) const FIRST_WEBSOCKET_RANK: u32 = 0;
 pub(super) const FIRST_WEBRTC_RANK: u32 = 1;
 
-/// What both descriptions together say.
+/// What two peers have agreed on in their session descriptions.
 #[derive(Debug)]
 pub(super) struct Pair {
     /// The other peer, as the tracker or a member named it.
     pub(super) peer: PeerId,
-    /// Our role, which stays the same on all links of the line.
+    /// Our role, which is the same on all links of the series.
     pub(super) role: Role,
     pub(super) topic_key: TopicKey,
     pub(super) nonce: [u8; 32],
@@ -42,11 +42,11 @@ pub(super) struct Pair {
     pub(super) has_webrtc: bool,
     /// How often WebRTC has been tried since it last worked.
     pub(super) tries: AtomicUsize,
-    /// A WebRTC link of this line has been admitted.
+    /// A WebRTC link of this series has been admitted.
     pub(super) has_been_direct: AtomicBool,
 }
 
-/// The place of a link in its line.
+/// The place of a link in its series.
 #[derive(Debug, Clone)]
 pub(super) struct Origin {
     pub(super) pair: Arc<Pair>,

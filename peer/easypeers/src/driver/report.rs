@@ -1,4 +1,5 @@
-//! What the application is told: events, and the view that its handles read.
+//! Reports to the application, through events and through the view. The view is the snapshot of the status,
+//! the neighbours and the statistics that the application's handles read.
 
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
@@ -26,7 +27,7 @@ const NO_SHARED_TOPIC: &str = "the last link was refused: one of the two peers k
     of the room, or the other has a key. Join with the same topic in place of the identifier, or give both \
     the same password or key";
 
-/// What the view shows of the other parts.
+/// The figures that the view takes from the other parts of the driver.
 #[derive(Debug)]
 pub(super) struct Snapshot {
     pub(super) max_peers: Option<usize>,
@@ -36,7 +37,8 @@ pub(super) struct Snapshot {
     pub(super) connections: u64,
     /// Bytes sent and received on all links so far.
     pub(super) traffic: (u64, u64),
-    /// They are no loss for the application: a newer value follows, or a reliable copy.
+    /// Datagrams that were dropped before sending. The application loses nothing by that, because a newer
+    /// value or a reliable copy follows.
     pub(super) datagrams_unsent: u64,
     pub(super) dropped_walks: u64,
     pub(super) frames_over_budget: u64,
@@ -54,7 +56,7 @@ enum PassLoss {
     Removed,
 }
 
-/// Counts, the state in words, and whom to tell.
+/// The statistics, the status, and the channels through which the application learns of them.
 #[derive(Debug)]
 pub(super) struct Report {
     clock: Clock,
@@ -63,14 +65,14 @@ pub(super) struct Report {
     /// This peer has a password or a key.
     has_secret: bool,
     pass_loss: Option<PassLoss>,
-    /// The state as it was last told.
+    /// The status that was last reported.
     status: Status,
     /// The log has said that no tracker answers, and none has answered since.
     has_warned_of_trackers: bool,
     timeout: Duration,
     /// Messages lost to slow neighbours that the application has not been told of.
     lagged: u64,
-    /// Large messages that did not come in whole, as far as they were counted.
+    /// How many incomplete large messages have already been counted as dropped.
     lost: u64,
     /// When the view is written next.
     view_due: Option<Mono>,
@@ -198,7 +200,7 @@ impl Report {
         self.trackers.note_link_lost();
     }
 
-    /// This peer can make no connection for this reason. `None`: it can.
+    /// Records why this peer cannot make any connection, or with `None` that it can again.
     pub(super) fn on_obstacle(&mut self, obstacle: Option<String>) {
         self.trackers.note_obstacle(obstacle);
     }
@@ -232,7 +234,8 @@ impl Report {
         self.trackers.is_connected(tracker)
     }
 
-    /// The wall clock is this many milliseconds ahead of other members' clocks. `None`: it is right.
+    /// Records that the wall clock is this many milliseconds ahead of other members' clocks, or with `None`
+    /// that it agrees with them.
     pub(super) fn on_clock(&mut self, ahead_ms: Option<i64>) {
         match ahead_ms {
             Some(ahead_ms) => tracing::warn!(
@@ -298,7 +301,7 @@ impl Report {
         }
     }
 
-    /// The counts have changed: the view is written before long.
+    /// Schedules a write of the view, because the statistics have changed.
     pub(super) fn update_view(&mut self) {
         if self.view_due.is_none() {
             self.view_due = Some(self.clock.now() + MAX_VIEW_AGE);
@@ -310,7 +313,8 @@ impl Report {
         self.view_due
     }
 
-    /// Whether the view is written in this turn. A little early, a busy peer needs no timer for it.
+    /// Whether to write the view in this turn. It may be written a little early, so that a busy peer needs no
+    /// timer for it.
     pub(super) fn is_due(&self, now: Mono) -> bool {
         self.view_due
             .is_some_and(|due| due <= now + MAX_VIEW_AGE / 2)

@@ -41,7 +41,7 @@ use crate::model::SendError;
 use crate::rt::{self, Clock};
 use crate::tracker::{TrackerEvent, Trackers};
 
-/// Events of links, or commands, that are taken at once before anything else gets a turn.
+/// How many link events or commands the loop handles in a row before it attends to anything else.
 const MAX_EVENTS_PER_TURN: usize = 64;
 
 /// How many channel items the loop queues before it sends any. Items that wait together share an envelope.
@@ -59,7 +59,7 @@ pub(super) enum End {
     },
 }
 
-/// What the loop waits for, commands aside.
+/// The channels on which the loop waits, apart from that of the commands.
 #[derive(Debug)]
 struct Inbox {
     links: mpsc::Receiver<(LinkId, FromLink)>,
@@ -80,23 +80,23 @@ pub(super) struct Membership {
     trackers: Trackers,
     dialer: Dialer,
     successors: Successors,
-    /// What the application has set.
+    /// The value of `max_peers`, if the application has set one.
     max_peers: Option<usize>,
     calls: Calls,
     handlers: Handlers,
     pieces: mpsc::Sender<Pieces>,
     ice_list: IceList,
-    /// In compatibility mode.
+    /// The bridge to peers of Easypeers 1, which exists only in compatibility mode.
     v1: Option<V1Bridge>,
     /// Without a bridge: whether the application wants messages of Easypeers 1.
     accepts_bridged: bool,
     /// When the option `allow` is next asked about all members, if it is set.
     recheck_at: Option<Mono>,
-    /// What the last [`Event::Role`] has said.
+    /// The value that the last `Event::Role` has reported.
     is_host: bool,
     /// See [`Command::Close`].
     handed_over: Option<Reply<Result<(), SendError>>>,
-    /// In a room with passes: where they come from, and the task that last fetched one.
+    /// In a room with passes: the source of the passes, and the task that last fetched one.
     account: Option<Account>,
     fetching: Option<rt::TaskGuard>,
     inbox: Inbox,
@@ -164,7 +164,7 @@ impl Membership {
                 }
                 Some(Some(done)) = v1 => self.on_v1(done),
                 Some(()) = pass => self.on_pass_news(),
-                // A message may have waited for it.
+                // An outbox has room again, so a waiting message may be sent now.
                 () = room.notified() => {}
                 () = rt::sleep(wait) => self.on_timer(),
             }
@@ -180,7 +180,7 @@ impl Membership {
         }
     }
 
-    /// Does what the peer wants, until it wants nothing.
+    /// Carries out the core's outputs until there are none left.
     fn settle(&mut self) {
         loop {
             if let Some(output) = self.peer.poll_output(&self.io) {

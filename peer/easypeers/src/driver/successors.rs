@@ -1,8 +1,8 @@
-//! Replaces links without letting go of their peers.
+//! Replaces a link with a *successor* to the same peer, without losing that peer as a neighbour.
 //!
-//! - A *rescue* makes a link through the tracker when a link is in doubt, or has ended without a
-//!   goodbye. Both ends know its name beforehand, so it needs no signalling.
-//! - An *upgrade* makes a WebRTC link while a link goes through the tracker.
+//! - A *rescue* makes a link through the tracker when a link is suspect, or has ended without a goodbye. Both
+//!   ends can compute the new link's name, so it needs no signalling.
+//! - An *upgrade* makes a WebRTC link to replace a link through the tracker.
 //!
 //! The new link is admitted like any other. The mesh keeps the one with the higher rank, and sends
 //! again whatever was lost on the old one.
@@ -38,13 +38,13 @@ const MIN_RESCUE_INTERVAL: Duration = Duration::from_millis(500);
 /// A WebRTC link that lasts this long shows that WebRTC works, so it is tried again without a pause.
 const STABLE_LINK_AGE: Duration = Duration::from_secs(30);
 
-/// News of the tasks that wait for the loop. Beyond that the tasks wait.
+/// How many reports of rescues and upgrades are queued for the loop. Beyond that, their tasks wait.
 const MAX_QUEUED_NEWS: usize = 16;
 
 /// What a rescue or an upgrade reports.
 #[derive(Debug)]
 pub(super) enum News {
-    /// The other end of this link has come to the rescue too, so it is alive.
+    /// The other end of this link has also started a rescue, so it is alive.
     Paired(LinkId),
     /// A WebRTC connection is being made.
     Connection,
@@ -59,12 +59,11 @@ struct Watched {
     origin: Origin,
     outbox: Arc<Outbox>,
     admitted: Mono,
-    /// Its connection has ended, or the tracker is about to end it.
+    /// The link's connection has ended, or the tracker is about to end it.
     is_broken: bool,
-    /// The other end has come to the rescue too, so the rescue goes on until this time even if the
-    /// link recovers.
+    /// If the other end has also started a rescue, ours continues until this time, even if the link recovers.
     paired_until: Mono,
-    /// When the mesh let go of it.
+    /// When the mesh gave the link up.
     lost: Option<Mono>,
     rescue: Option<TaskGuard>,
     upgrade: Option<(mpsc::Sender<Extra>, TaskGuard)>,
@@ -96,7 +95,7 @@ impl Successors {
         (successors, receiver)
     }
 
-    /// A link that has a fallback was admitted.
+    /// Starts to watch a newly admitted link whose peers share a fallback.
     pub(super) fn watch(&mut self, now: Mono, link: LinkId, origin: Origin, outbox: Arc<Outbox>) {
         if origin.rank == FIRST_WEBRTC_RANK {
             origin.pair.tries.store(0, Ordering::Relaxed);
@@ -140,7 +139,7 @@ impl Successors {
         }
     }
 
-    /// The tracker says that the other end of this link has come to the rescue too.
+    /// Handles the tracker's notice that the other end of this link has also started a rescue.
     pub(super) fn on_paired(&mut self, now: Mono, link: LinkId) {
         if let Some(watched) = self.get(link) {
             watched.paired_until = now + RESCUE_TIMEOUT;
@@ -207,7 +206,8 @@ impl Successors {
             .is_some_and(|lost| now >= lost + RESCUE_TIMEOUT || self.links.iter().any(is_good))
     }
 
-    /// Whether this link may be rescued. Two rescues with one name would be joined to each other.
+    /// Whether another rescue may start for this link. Two of our own rescues must not have the same name,
+    /// because the tracker would join them to each other.
     fn has_room_for(&self, origin: &Origin) -> bool {
         let running = self.links.iter().filter(|it| it.rescue.is_some());
         let mut running = running.filter(|it| it.origin.is_same_line(origin));
@@ -246,7 +246,8 @@ async fn keep_upgrading(mut upgrade: Upgrade, news: mpsc::Sender<News>) {
     }
 }
 
-/// Gives a link to the loop, and waits until it has ended. If it comes up, the caller is dropped first.
+/// Gives a link to the loop, and waits until it has ended. If the link comes up, the calling task is
+/// cancelled before that.
 async fn hand_over(successor: KeyedLink, news: &mpsc::Sender<News>) {
     let (ends, ended) = oneshot::channel();
     let _ = news.send(News::Opened(Box::new(successor), ends)).await;

@@ -1,4 +1,5 @@
-//! The state of a peer in words, from its links, its clock and what its trackers last said.
+//! Works out a peer's status and the reason for it, from its links, its clock and the last messages of its
+//! trackers.
 
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use crate::model::{PASS_FAILED, State, Status, TOKEN_FAILED, TrackerInfo, Tracke
 use crate::socket::ACCESS_REFUSED;
 use crate::tracker::{TrackerEvent, TrackerId};
 
-/// Announces in a row that a tracker refuses because it has this peer already, before it counts as
-/// redundant. A single one may be due to a connection that this peer has just lost.
+/// A tracker counts as redundant after it has refused this many announces in a row because our peer id is in
+/// use. A single refusal may be due to a connection that this peer has just lost.
 const REFUSALS_UNTIL_REDUNDANT: u8 = 2;
 
 /// What is known of one tracker.
@@ -18,20 +19,20 @@ const REFUSALS_UNTIL_REDUNDANT: u8 = 2;
 struct Known {
     url: String,
     connected: bool,
-    /// Why it is not connected, and when it is tried again.
+    /// Why the tracker is not connected, and the delay until the next attempt.
     lost: Option<(String, Option<Duration>)>,
     /// The last connection was refused because the user was removed.
     is_removed: bool,
-    /// What it refused.
+    /// The reason and the code of the tracker's last failure message.
     failure: Option<(String, Option<RefusalCode>)>,
-    /// Members of the swarm that it counts, this peer included.
+    /// The number of members that the tracker counts in the swarm, including this peer.
     members: Option<u32>,
-    /// It has answered or failed since the peer last asked for a fresh count.
+    /// The tracker has answered or failed since the peer last asked for a fresh count.
     is_fresh: bool,
     is_starting: bool,
-    /// Announces in a row that it refused because it has this peer already.
+    /// How many announces in a row the tracker has refused because our peer id is in use.
     id_refusals: u8,
-    /// It has this peer already, and another tracker works.
+    /// The tracker already has this peer through another connection, and another tracker works.
     is_redundant: bool,
 }
 
@@ -39,13 +40,13 @@ struct Known {
 #[derive(Debug)]
 pub(super) struct TrackerStatus {
     all: Vec<Known>,
-    /// Why the last attempt brought no link, until one is up.
+    /// Why the last attempt to link has failed. It is cleared when a link is up.
     failed: Option<String>,
     /// Since the last link, a peer was refused for its password.
     is_password_wrong: bool,
     /// The last link has stopped answering, and no tracker has counted the members since.
     is_link_lost: bool,
-    /// The log has had its one warning about that.
+    /// The warning about a different password has been logged. It appears only once.
     has_warned: bool,
     /// Why this peer can make no connection.
     obstacle: Option<String>,
@@ -53,7 +54,8 @@ pub(super) struct TrackerStatus {
     clock_ahead_ms: Option<i64>,
     /// How many members of the room are known to be out of reach.
     pub(super) out_of_reach: usize,
-    /// Asked once, because in a browser that is a call into JavaScript.
+    /// Whether the platform has WebRTC. This is cached, because in a browser the check is a call into
+    /// JavaScript.
     has_webrtc: bool,
 }
 
@@ -135,8 +137,8 @@ impl TrackerStatus {
         }
     }
 
-    /// The next tracker that has become redundant, or that is needed again. It is redundant if it has
-    /// this peer already, as it does when two URLs lead to it, while another tracker works.
+    /// The next tracker that has become redundant, or that is needed again. A tracker is redundant if it
+    /// already has this peer, as happens when two URLs lead to it, and another tracker works.
     pub(super) fn next_redundant(&mut self) -> Option<(TrackerId, bool)> {
         let works =
             |known: &Known| known.connected && known.members.is_some() && known.id_refusals == 0;
@@ -174,7 +176,7 @@ impl TrackerStatus {
         }
     }
 
-    /// The links have ended for lack of a pass, which says nothing about the network.
+    /// Forgets link failures that were caused by a missing pass, because they say nothing about the network.
     pub(super) fn forget_link_failures(&mut self) {
         (self.failed, self.is_link_lost) = (None, false);
     }
@@ -183,7 +185,7 @@ impl TrackerStatus {
         self.is_link_lost = true;
     }
 
-    /// This peer can make no connection for this reason. `None`: it can.
+    /// Records why this peer cannot make any connection, or with `None` that it can again.
     pub(super) fn note_obstacle(&mut self, obstacle: Option<String>) {
         self.obstacle = obstacle;
     }
@@ -193,7 +195,7 @@ impl TrackerStatus {
         self.clock_ahead_ms = ahead_ms;
     }
 
-    /// Whether it could not be reached the last time.
+    /// Whether the last attempt to reach this tracker has failed, or its connection was lost.
     pub(super) fn is_lost(&self, tracker: TrackerId) -> bool {
         (self.all.get(tracker.index())).is_some_and(|known| known.lost.is_some())
     }
@@ -206,7 +208,7 @@ impl TrackerStatus {
         self.all.iter().any(|known| known.connected)
     }
 
-    /// Each of them, for the application.
+    /// The state of each tracker, for the application.
     pub(super) fn list(&self) -> Vec<TrackerInfo> {
         let info = |known: &Known| TrackerInfo {
             url: known.url.clone(),
@@ -226,7 +228,7 @@ impl TrackerStatus {
         self.all.iter().filter_map(|known| known.members).max()
     }
 
-    /// Members without this peer.
+    /// The number of members other than this peer.
     fn others(&self) -> Option<usize> {
         let others = self.members()?.saturating_sub(1);
         Some(usize::try_from(others).unwrap_or(usize::MAX))
@@ -251,7 +253,7 @@ impl TrackerStatus {
         self.all.iter_mut().for_each(|it| it.is_fresh = false);
     }
 
-    /// The most pressing part of the reason, as a word.
+    /// The code of the status, which names the most important part of its reason.
     fn code(&self, state: State, links: usize) -> &'static str {
         let connected = self.all.iter().filter(|known| known.connected);
         let failure = connected.filter_map(|known| known.failure.as_ref()).next();
@@ -283,7 +285,7 @@ impl TrackerStatus {
         }
     }
 
-    /// The state with `links` links up of `max_peers` wanted.
+    /// The status of a peer that has `links` links and wants `max_peers`.
     pub(super) fn status(&mut self, links: usize, max_peers: usize) -> Status {
         let connected = self.any_connected();
         let tried = self.all.iter().any(|known| known.lost.is_some());
@@ -331,7 +333,7 @@ impl TrackerStatus {
                 None => {}
             }
         }
-        // A wrong password shows here.
+        // Failed attempts, including those with a wrong password, are reported only while there is no link.
         self.failed = self.failed.take().filter(|_| links == 0);
         self.is_password_wrong &= links == 0;
         let obstacle = self.obstacle.as_ref();
@@ -381,8 +383,8 @@ impl TrackerStatus {
     }
 }
 
-/// What a tracker refused. If another tracker has taken the announce, an id in use is this peer's own: two URLs lead to one
-/// tracker.
+/// Describes a tracker's refusal. If another tracker has accepted the announce, an id that is in use is held
+/// by this very peer, because two URLs lead to one tracker.
 fn failure_in_words(
     url: &str,
     (failure, code): &(String, Option<RefusalCode>),

@@ -1,4 +1,4 @@
-//! Returns from a link through a tracker to WebRTC.
+//! Replaces a link through a tracker with a WebRTC link, once WebRTC works.
 //!
 //! The offerer of the link tries again and again, with growing pauses. Offers and answers travel on
 //! the link itself as EXTRA frames, which have no other use there. So they need no signalling
@@ -23,13 +23,14 @@ use crate::rt;
 /// offer and an answer through the tracker, which counts them against its fallback budget.
 const RETRY_DELAYS_S: [u16; 6] = [0, 5, 30, 60, 120, 300];
 
-/// A new pair starts at this pause, because its first WebRTC connection is still being tried.
+/// The index into [`RETRY_DELAYS_S`] at which a new pair starts. It skips the short delays, because the
+/// pair's first WebRTC connection is still being tried.
 pub(super) const INITIAL_TRY_COUNT: usize = 2;
 
 /// Time for the answer to an offer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The tries of one link through a tracker.
+/// The attempts to upgrade one link through a tracker.
 #[derive(Debug)]
 pub(super) struct Upgrade {
     /// The WebRTC link that is to be made.

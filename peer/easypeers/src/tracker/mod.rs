@@ -1,12 +1,14 @@
-//! Trackers. Each has a task and a WebSocket of its own, so a dead one never delays the others.
+//! The peer's connections to its trackers. Each tracker has its own task and WebSocket, so a dead tracker
+//! never delays the others.
 //!
-//! Takes announces with offers, answers, and how many links the peer needs. Returns
-//! `TrackerEvent`s. A task reconnects with growing pauses, and says when it is time to announce. The
-//! dialect is that of docs/spec/protocol.md.
+//! The driver passes in announces with offers, answers, and the number of missing links, and gets
+//! `TrackerEvent`s back. Each task reconnects with exponential backoff, and says when it is time to announce.
+//! The messages are those of docs/internals/protocol.md.
 //!
-//! - `task`: one tracker's connections, one after the other.
-//! - `routes`: which are connected, and from which address.
-//! - `doctor`: tests trackers and the servers that they name. `page`: where a tracker has its page.
+//! - `task` makes one connection after another to one tracker.
+//! - `routes` records which trackers are connected, and from which local IP address.
+//! - `doctor` tests trackers and the servers that they name.
+//! - `page` finds out where a tracker serves its demo page.
 //!
 //! `easypeers_core::schedule` decides when to announce and when to connect again.
 
@@ -72,10 +74,10 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Why a tracker is not connected while trackers are switched off.
 const SWITCHED_OFF: &str = "switched off here";
 
-/// Why a tracker is not connected that refuses this peer's id while another one takes it.
+/// Why a tracker is not connected when it refuses this peer's id and another tracker accepts it.
 const REDUNDANT: &str = "this peer is there already, through another URL or as another process";
 
-/// What happens at a tracker.
+/// An event from one tracker's task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TrackerEvent {
     Connected(TrackerId),
@@ -88,12 +90,12 @@ pub(crate) enum TrackerEvent {
     },
     /// Time to announce.
     Due(TrackerId),
-    /// It took an announce.
+    /// The tracker has accepted an announce.
     Announced {
         tracker: TrackerId,
         complete: u32,
         incomplete: u32,
-        /// It has just started, so earlier members may be missing.
+        /// The tracker has only just started, so its count may miss members that have not reconnected yet.
         is_starting: bool,
     },
     Offer {
@@ -108,13 +110,13 @@ pub(crate) enum TrackerEvent {
         offer_id: OfferId,
         sdp: String,
     },
-    /// These documents of its store have changed. An empty list stands for all.
+    /// These documents in the tracker's store have changed. An empty list stands for all documents.
     Changed(TrackerId, Vec<Prefix>),
     /// Removals of users, separated by spaces. They are not verified yet.
     Removed(TrackerId, String),
     /// The connections of these peers have ended without a goodbye.
     Gone(TrackerId, Vec<PeerId>),
-    /// It refused something.
+    /// The tracker has refused a message.
     Failure {
         tracker: TrackerId,
         reason: String,
@@ -149,13 +151,14 @@ enum Command {
     },
     Deficit(Deficit),
     Interval(Duration),
-    /// Announce or connect at once. With `true` the connection is dead, whatever it looks like.
+    /// Announce or connect at once. With `true`, the current connection is treated as dead even if it looks
+    /// open.
     Refresh(bool),
     /// Announce at once, and give the connection up soon if there is no reply.
     Check,
     /// Whether to keep the pauses between attempts to connect short.
     Eager(bool),
-    /// Ask for hints about the documents of its store from now on.
+    /// From now on, ask the tracker for hints when documents in its store change.
     Follow,
 }
 
@@ -178,7 +181,7 @@ struct Remote {
     url: TrackerUrl,
     commands: mpsc::Sender<Command>,
     wish: watch::Sender<Wish>,
-    /// The peer has no use for it, as long as it has another one.
+    /// The tracker is not needed as long as another one works.
     is_redundant: bool,
     /// The task has been told to ask for hints.
     follows: bool,
@@ -279,7 +282,7 @@ impl Trackers {
         self.routes.local_address(tracker)
     }
 
-    /// How a connected tracker carries links, if it has said that it does.
+    /// The WebSocket fallback of a connected tracker, if it offers one.
     pub(crate) fn fallback(&self, tracker: TrackerId) -> Option<Fallback> {
         self.routes.fallback(tracker)
     }
@@ -308,14 +311,15 @@ impl Trackers {
         }
     }
 
-    /// Asks for a fresh count at once, and with `reconnects` along new connections.
+    /// Asks all trackers for a fresh count of members at once. With `reconnects`, the connections are
+    /// replaced first.
     pub(crate) fn refresh(&self, reconnects: bool) {
         for tracker in 0..self.tasks.len() {
             self.tell(TrackerId::new(tracker), Command::Refresh(reconnects));
         }
     }
 
-    /// Whether pauses between attempts to connect are short.
+    /// Sets whether the peer is *eager*, which keeps the delays between attempts to connect short.
     pub(crate) fn set_eager(&mut self, is_eager: bool) {
         if std::mem::replace(&mut self.is_eager, is_eager) != is_eager {
             for tracker in 0..self.tasks.len() {
@@ -340,7 +344,8 @@ impl Trackers {
         }
     }
 
-    /// Connects at once, or closes the connections and makes no new ones.
+    /// Switches the trackers on or off. On connects at once, and off closes the connections and makes no new
+    /// ones.
     pub(crate) fn use_them(&mut self, use_them: bool) {
         self.are_used = use_them;
         for task in &self.tasks {
@@ -348,7 +353,7 @@ impl Trackers {
         }
     }
 
-    /// Whether they are not switched off.
+    /// `false` while the trackers are switched off.
     pub(crate) const fn are_used(&self) -> bool {
         self.are_used
     }
@@ -364,8 +369,8 @@ impl Trackers {
         }
     }
 
-    /// If the queue is full, the task is stuck in a connection that it will give up. What it misses is
-    /// asked for again.
+    /// Sends a command to a tracker's task, or drops it if the queue is full. The task is then stuck in a
+    /// connection that it will give up, and what it has missed is requested again afterwards.
     fn tell(&self, tracker: TrackerId, command: Command) {
         if let Some(task) = self.tasks.get(tracker.index()) {
             let _ = task.commands.try_send(command);
@@ -381,13 +386,14 @@ impl Trackers {
     }
 }
 
-/// The STUN and TURN servers that the tracker names. An empty list says that there are none. `None` if its host does not
-/// answer, `Some(None)` if it has no list.
+/// Fetches the STUN and TURN servers that a tracker names. An empty list means that there are none. Returns
+/// `None` if the tracker's host does not answer, and `Some(None)` if it has no list.
 ///
-/// They are in `ice.json` in the tracker's folder, since a proxy may serve it below a path. If there is no such file, the
-/// path means nothing, and the one at the root of the host counts.
+/// The list is in `ice.json` in the tracker's folder, since a proxy may serve the tracker below a path. If
+/// there is no such file, the file at the root of the host is used.
 ///
-/// The refusal of a pass's token leads to a new pass, and counts as no answer.
+/// If the tracker refuses the token of a pass, the request is repeated once with a new pass. A second refusal
+/// counts as no answer.
 pub(crate) async fn ice_servers(
     url: &TrackerUrl,
     token: Option<&Token>,

@@ -1,4 +1,5 @@
-//! Where a tracker serves its page, for the link that `peer send` prints. Not part of the library's interface.
+//! Finds out where a tracker serves its demo page, for the share link that `peer send` prints. This module is
+//! not part of the API.
 
 use super::{Connector, TrackerUrl};
 

@@ -1,4 +1,5 @@
-//! Which trackers of a peer are connected, and from which local address. Their tasks write it, and all may read it.
+//! Records which of a peer's trackers are connected, and from which local IP address. The trackers' tasks
+//! write the list, and the driver reads it too.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,10 +7,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::TrackerId;
 use crate::link::websocket::Fallback;
 
-/// A connected tracker, the address that reaches it, and whether it carries links. A page does not know the address.
+/// A connected tracker, the local IP address that reaches it, and its WebSocket fallback if it offers one. A
+/// browser does not know the IP address.
 type Route = (TrackerId, Option<IpAddr>, Option<Fallback>);
 
-/// Clones share one list.
+/// The list of connected trackers. Clones share the same list.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Routes(Arc<Mutex<Vec<Route>>>);
 

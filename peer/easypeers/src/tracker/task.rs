@@ -25,26 +25,27 @@ use crate::rt::Clock;
 use crate::socket::Connector;
 use crate::text::visible;
 
-/// Characters of a tracker's reason that are kept. People read them.
+/// A tracker's failure reason is truncated to this many characters, because it is shown to people.
 const MAX_REASON_CHARS: usize = 200;
 
 pub(super) struct Task {
     pub(super) id: TrackerId,
     pub(super) has_token: bool,
     pub(super) signed_url: SignedUrl,
-    /// What the last connection has used. The next one gets another token.
+    /// The URL and token that the last connection has used. The next connection gets another token.
     pub(super) signed: Option<Signed>,
     pub(super) is_eager: bool,
     /// Announces ask for hints about kept documents.
     pub(super) follows: bool,
     /// The connection is from before a sleep, or its token has expired. That is no failure, so the next one follows at once.
     pub(super) is_stale: bool,
-    /// The time that the next connection gets to open, and the time that the last open one took.
+    /// The timeout for opening the next connection, and the time that the last successful one took to open.
     pub(super) patience: Duration,
     pub(super) connect_time: Duration,
     /// How many attempts in a row have timed out. It is `None` until a connection has opened.
     pub(super) timeouts: Option<u32>,
-    /// The tracker has not said on this connection that it has started, and when it will have.
+    /// Whether the tracker may still be in its starting phase as far as this connection knows, and when to
+    /// announce again for a complete count.
     pub(super) may_be_starting: bool,
     pub(super) started_at: Option<Mono>,
     pub(super) info_hash: InfoHash,
@@ -67,9 +68,10 @@ pub(super) struct Task {
     pub(super) is_evicting: bool,
     /// When this connection is given up, unless the tracker reacts to its first announce.
     pub(super) reply_by: Option<Mono>,
-    /// Announces that were not replied to. Other replies are ignored, because each could become an event.
+    /// How many announces have had no reply yet. Unsolicited replies are ignored, because each would become
+    /// an event.
     pub(super) unanswered: u8,
-    /// Reasons that come earlier are ignored.
+    /// Failure messages that arrive before this time are ignored.
     pub(super) next_reason: Mono,
 }
 
@@ -94,7 +96,7 @@ impl Task {
     }
 }
 
-/// What a tracker says, for people: not too long, and safe to print.
+/// Prepares a tracker's text for display, by truncating it and making it safe to print.
 fn printable(text: &str) -> String {
     let end = text
         .char_indices()

@@ -15,7 +15,8 @@ use crate::driver::pair::FIRST_WEBRTC_RANK;
 use crate::link::framed::FromLink;
 use crate::rt;
 
-/// How long a peer that leaves waits until one neighbour has everything. To be sure that it arrives, call `flush` first.
+/// How long a leaving peer waits until one neighbour has received everything. An application that must be
+/// sure of delivery calls `flush` first.
 pub(super) const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the mesh keeps a link whose connection has ended, while a successor is on its way. A
@@ -34,7 +35,7 @@ impl LinkTable {
         Action::Mesh(Input::LinkClosed(link))
     }
 
-    /// Closes a link of which the mesh has let go. Its task ends once the outbox is written.
+    /// Closes a link that the mesh has given up. The link's task ends once its outbox is written.
     pub(in crate::driver) fn say_goodbye(&self, link: LinkId, goodbye: Option<&Goodbye>) {
         let Some(entry) = self.links.get(&link) else {
             return;
@@ -58,7 +59,8 @@ impl LinkTable {
                 return vec![Action::Broken(link)];
             }
         }
-        // Refusals count as guesses at the password, and a peer that has proved it does not guess.
+        // Refusals count as guesses at the password, but a peer that has already proven the password is not
+        // guessing.
         let is_cut = |it: &SessionError| matches!(it, SessionError::Left | SessionError::Silent);
         error.take_if(|it| is_cut(it) && self.is_proven(link));
         let mut actions = Vec::new();
@@ -84,7 +86,7 @@ impl LinkTable {
         actions
     }
 
-    /// Whether another link of the same line has been admitted.
+    /// Whether another link of the same series has been admitted.
     fn is_proven(&self, link: LinkId) -> bool {
         let origin = self.links.get(&link).and_then(|it| it.origin.as_ref());
         let admitted = self.links.values().filter(|it| it.member);
@@ -128,8 +130,8 @@ impl LinkTable {
         self.links.values().any(|entry| entry.outbox.unsent() > 0)
     }
 
-    /// Waits until a link's task has ended. Returns whether its neighbour has got everything, or `None` when there
-    /// is no link left.
+    /// Waits until a link's task has ended. Returns whether its neighbour has received everything, or `None`
+    /// if no link is left.
     pub(in crate::driver) async fn closed(
         &mut self,
         events: &mut mpsc::Receiver<(LinkId, FromLink)>,
@@ -138,7 +140,7 @@ impl LinkTable {
         while !self.links.is_empty() {
             if let (link, FromLink::Closed(_)) = events.recv().await? {
                 let entry = self.links.remove(&link);
-                // A link that was not admitted yet had nothing to give.
+                // A link that was not admitted yet has carried none of our messages.
                 let is_done =
                     |entry: Entry| (entry.member || entry.v1) && entry.outbox.unsent() == 0;
                 return Some(entry.is_some_and(is_done));
@@ -147,7 +149,8 @@ impl LinkTable {
         None
     }
 
-    /// Waits until a neighbour has got everything, but not for long: it may take as little at a time as it likes.
+    /// Waits until one neighbour has received everything. The wait has a timeout, because a neighbour can
+    /// read as slowly as it likes.
     pub(in crate::driver) async fn hand_over(
         &mut self,
         events: &mut mpsc::Receiver<(LinkId, FromLink)>,

@@ -14,7 +14,7 @@ use crate::driver::action::{Action, Count};
 use crate::link::framed::FromLink;
 
 impl LinkTable {
-    /// Takes what a link's task reports.
+    /// Handles an event of a link's task.
     pub(in crate::driver) fn on_event(
         &mut self,
         link: LinkId,
@@ -69,7 +69,7 @@ impl LinkTable {
             }
             FromLink::Frame(_) if !mesh.has_link(link) => Vec::new(),
             FromLink::Frame(frame) => self.on_frame(link, &frame, now, mesh),
-            // The loop hands them to the bridge.
+            // The loop passes these messages to the bridge.
             FromLink::V1Message(_) => Vec::new(),
             FromLink::Relayed(relayed) => {
                 if let Some(entry) = self.links.get_mut(&link) {
@@ -86,7 +86,8 @@ impl LinkTable {
             FromLink::Progress => vec![Action::Progress(link)],
             FromLink::Notice(Notice::Throttled(limit)) => {
                 self.throttled = Some((limit, now.mono + THROTTLED_STATUS_DURATION));
-                // At the highest rate of a link, probes still pass.
+                // A link that is only held to the tracker's rate limit for single links still lets probes
+                // through.
                 let throttled = (limit != Limit::Link).then_some(Action::Throttled(link));
                 throttled
                     .into_iter()

@@ -24,7 +24,8 @@ impl LinkTable {
             .sum()
     }
 
-    /// The same for a small frame that waits for others, or for [`release`](Self::release).
+    /// Like [`send`](Self::send), but the small frame is held back until other frames are sent, or until
+    /// [`release`](Self::release).
     pub(in crate::driver) fn hold(
         &self,
         links: &[LinkId],
@@ -35,7 +36,7 @@ impl LinkTable {
         (entries.map(|entry| entry.outbox.hold(class, Arc::clone(frame)))).sum()
     }
 
-    /// Sends a frame past the large ones that wait in the outbox, or loses it.
+    /// Sends a frame ahead of the large ones that wait in the outbox, or drops it if that is not possible.
     pub(in crate::driver) fn send_datagram(&self, link: LinkId, frame: Arc<Vec<u8>>) {
         let is_sent = self.links.get(&link).map(|entry| match &entry.datagrams {
             Some(sender) => sender.send(frame),
@@ -66,7 +67,7 @@ impl LinkTable {
         entry.is_some_and(|entry| entry.outbox.has_lost_own())
     }
 
-    /// Adds what the links can do to the capabilities that the mesh names.
+    /// Adds the capabilities of the link layer to a frame that lists those of the mesh.
     pub(in crate::driver) fn with_capabilities(&self, frame: Addition) -> Addition {
         match frame {
             Addition::Capabilities(ours) => (ours | side_capabilities(self.uses_quic)).into(),

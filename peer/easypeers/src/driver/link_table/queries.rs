@@ -78,7 +78,7 @@ impl LinkTable {
             .collect()
     }
 
-    /// What went through all links so far.
+    /// The traffic counters of all links together.
     pub(in crate::driver) fn traffic(&self) -> &Traffic {
         &self.traffic
     }

@@ -11,7 +11,8 @@ use super::LinkTable;
 pub(super) const THROTTLED_STATUS_DURATION: Duration = Duration::from_secs(12);
 
 impl LinkTable {
-    /// The status no longer says that links are slowed down once that is old news. Returns whether it has just ended.
+    /// Stops reporting throttling once the tracker's last notice has expired. Returns whether it has just
+    /// expired.
     pub(in crate::driver) fn ends_throttling(&mut self, now: Mono) -> bool {
         self.throttled.take_if(|(_, until)| now >= *until).is_some()
     }

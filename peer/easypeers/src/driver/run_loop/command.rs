@@ -141,7 +141,7 @@ impl Membership {
                 self.peer.set_profile(&about.name, &about.profile);
             }
             AppCommand::CheckMembers => self.peer.check_members(now, &self.io),
-            // Every turn does.
+            // The command only wakes the loop, because the core checks the states in every turn.
             AppCommand::LookAtStates => {}
             #[cfg(feature = "javascript")]
             AppCommand::Resume => self.peer.on_resume(now),

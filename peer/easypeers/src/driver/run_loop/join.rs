@@ -28,17 +28,17 @@ use crate::model::{DEFAULT_MAX_PEERS, Options, Shared, View};
 use crate::rt::{self, Clock};
 use crate::tracker::Trackers;
 
-/// Events of links that wait for the loop. Beyond that the links' tasks wait, and their neighbours
-/// with them.
+/// How many link events are queued for the loop. Beyond that, the links' tasks wait, which applies
+/// backpressure to their neighbours.
 const MAX_QUEUED_LINK_EVENTS: usize = 256;
 
 /// Results of the dialer's tasks that wait for the loop.
 const MAX_QUEUED_JOBS: usize = 64;
 
-/// Time between two exchanges of neighbours that a member starts, on average. Each makes two links
-/// between four members, so a native peer takes part in twelve an hour. They keep the mesh random and
-/// cost next to nothing. A browser may run on a battery, and takes part in two an hour, which
-/// the simulator shows to be enough.
+/// The average time between two flips that a member starts. A flip swaps neighbours among four members and
+/// makes two new links, so a native peer takes part in twelve an hour. Flips keep the mesh random and cost
+/// next to nothing. A browser may run on a battery, and takes part in two an hour, which the simulator shows
+/// to be enough.
 #[cfg(not(target_family = "wasm"))]
 const FLIP_INTERVAL: Duration = Duration::from_secs(1200);
 #[cfg(target_family = "wasm")]
@@ -91,7 +91,7 @@ impl Membership {
         );
         trackers.use_them(use_trackers);
         let (jobs, job_results) = mpsc::channel(MAX_QUEUED_JOBS);
-        // One broadcast is cut at a time.
+        // Only one large broadcast is split into pieces at a time.
         let (pieces, cut) = mpsc::channel(1);
         let (from_links, link_events) = mpsc::channel(MAX_QUEUED_LINK_EVENTS);
         let (handlers, handled) = Handlers::new(me);

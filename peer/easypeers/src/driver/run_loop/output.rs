@@ -1,4 +1,4 @@
-//! Carries out what the peer wants: frames go to links, and everything else to the application.
+//! Carries out the core's outputs. Frames go to links, and most other outputs go to the application.
 
 use std::sync::Arc;
 
@@ -58,7 +58,7 @@ impl Membership {
                 let pieces = self.pieces.clone();
                 rt::spawn(async move {
                     let cut = rt::blocking(move || Pieces::new(&data)).await;
-                    // Nobody takes it if this peer has left.
+                    // Sending fails if this peer has left, and the pieces are then not needed.
                     let _ = pieces.send(cut).await;
                 });
             }
@@ -139,7 +139,7 @@ impl Membership {
         }
     }
 
-    /// `None` for a broadcast whose signature was not checked yet, and does not fit.
+    /// Encodes a frame. Returns `None` for a broadcast whose signature is verified only now, and is invalid.
     fn encode(&mut self, frame: Outgoing) -> Option<Arc<Vec<u8>>> {
         Some(match frame {
             Outgoing::Frame(frame) => frames::encode(&frame),
@@ -246,7 +246,7 @@ impl Membership {
     }
 
     fn on_neighbors(&mut self, event: Event) {
-        // The application finds what it hears of in the view.
+        // Write the view first, so that it is up to date when the application handles the event.
         self.write_view();
         self.io.report.tell(event);
         self.tell_trackers_need();

@@ -1,4 +1,4 @@
-//! Carries out what rescues and upgrades report, and ends the links that waited for one in vain.
+//! Handles the reports of rescues and upgrades, and ends broken links that got no successor in time.
 
 use super::Membership;
 use crate::driver::link_table::Cause;
@@ -24,7 +24,8 @@ impl Membership {
         }
     }
 
-    /// The part of a turn that comes before the peer's.
+    /// Ends broken links that no longer wait for a successor, and expires the notice of throttling. This runs
+    /// in each turn before the core advances.
     pub(super) fn end_broken_links(&mut self) {
         let now = self.clock.now();
         while let Some(ended) = self.io.links.next_ended(now, self.peer.mesh()) {

@@ -10,7 +10,7 @@ use crate::link::framed::Outbox;
 use crate::model::Shared;
 use crate::rt;
 
-/// The parts that the peer may ask.
+/// The parts of the driver that the core can query.
 #[derive(Debug)]
 pub(super) struct Io {
     pub(super) links: LinkTable,

@@ -93,7 +93,8 @@ impl Membership {
         self.tell_status();
     }
 
-    /// Kept documents follow the hints of their tracker, and are polled without them.
+    /// Passes a tracker's change hints to the persistent documents. While there are no hints, the documents
+    /// poll the store.
     fn tell_keepers(&self, event: &TrackerEvent) {
         let states = &self.io.shared.states;
         match event {
@@ -106,8 +107,8 @@ impl Membership {
         states.notify();
     }
 
-    /// Whether a tracker brings a description of a peer of Easypeers 1, of which we accept none. It must not
-    /// use up an offer or an attempt.
+    /// Whether a tracker has delivered an offer or answer from a peer of Easypeers 1, although we accept no
+    /// such peers. That must not use up an offer or an attempt.
     fn is_useless(&self, event: &TrackerEvent) -> bool {
         match event {
             TrackerEvent::Offer { sdp, .. } | TrackerEvent::Answer { sdp, .. } => {
@@ -123,7 +124,7 @@ impl Membership {
         self.peer.set_count(count);
     }
 
-    /// How many links are missing decides how soon trackers are asked for more.
+    /// Tells the trackers' tasks how many links are missing, which decides how soon they announce again.
     pub(super) fn tell_trackers_need(&self) {
         let links = self.peer.mesh().neighbors().count();
         // Trackers may know different numbers of members. The largest decides.

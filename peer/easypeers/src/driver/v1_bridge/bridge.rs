@@ -1,10 +1,10 @@
 //! The bridge between the mesh and peers of Easypeers 1 ("v1 peers").
 //!
-//! A message of a v1 peer is checked: its certificate proves nothing about its author, but a damaged
-//! one is dropped by v1 peers too. Then it is given to the application as unverified, forwarded to
-//! other v1 peers and published in the mesh, signed by this peer as its bridge. What members
-//! broadcast is certified and sent to v1 neighbours. Every bridge makes the same id for a message,
-//! so members get it once even if there are several bridges.
+//! The bridge first checks the certificate of a v1 peer's message. The certificate proves nothing about the
+//! author, but v1 peers also drop a message with a damaged one. The message is then delivered to the
+//! application as unverified, forwarded to other v1 peers, and broadcast in the mesh with the bridge's
+//! signature. In the other direction, members' broadcasts are certified and sent to v1 neighbours. Every
+//! bridge derives the same id for a message, so members get it once even if there are several bridges.
 //!
 //! Making or checking a certificate costs milliseconds of CPU time. A task of its own does one after
 //! the other. Each link may send a few messages a second, and what does not fit into the queue is
@@ -42,13 +42,15 @@ use claims::{Claims, LOOKUP_TIMEOUT};
 
 pub(in crate::driver) use claims::Waiting;
 
-/// Certificates that wait to be made or checked. At 15 ms for the most expensive, half a second.
+/// How many certificates can wait to be made or checked. The most expensive kind takes 15 ms, so a full queue
+/// takes half a second.
 const MAX_QUEUED_CERTIFICATES: usize = 32;
 
 /// Results that wait for the loop. The task waits when there are more.
 const MAX_QUEUED_RESULTS: usize = 64;
 
-/// Messages that are taken from one v1 peer: chat, not a stream.
+/// The rate at which messages are accepted from one v1 peer. It is enough for a chat, but not for a stream of
+/// updates.
 const V1_MESSAGE_RATE: Rate = Rate::new(5.0, 20.0);
 
 /// Ids of v1 messages that are remembered, and for how long.
@@ -126,13 +128,13 @@ impl V1Bridge {
         (bridge, queue)
     }
 
-    /// The next result of the task, to be handed to [`on_done`](Self::on_done). Loses nothing when
-    /// dropped before it is ready.
+    /// The next result of the task, to be passed to [`on_done`](Self::on_done). This method is cancel safe.
     pub(in crate::driver) async fn next(&mut self) -> Option<Done> {
         self.done.recv().await
     }
 
-    /// Ends when everything is certified. Returns the messages that v1 neighbours have to get.
+    /// Waits until all queued certificates are made. Returns the actions that send those messages to v1
+    /// neighbours.
     pub(in crate::driver) async fn finish(self) -> Vec<Action> {
         let Self {
             work,
@@ -148,7 +150,7 @@ impl V1Bridge {
         last
     }
 
-    /// Copies of known messages so far. The mesh counts those that came through it.
+    /// How many duplicate messages have arrived so far. The mesh counts the duplicates that came through it.
     pub(in crate::driver) const fn duplicates(&self) -> u64 {
         self.duplicates
     }
@@ -177,7 +179,8 @@ impl V1Bridge {
         let Ok(read) = message::Message::decode(&payload) else {
             return Some(Action::Count(Count::Rejected));
         };
-        // A member gets it from the mesh, where it is signed.
+        // A member skips messages that another bridge has certified, because it gets the signed original from
+        // the mesh.
         let known = self.credentials.are_provable() && is_from_bridge(&read.id);
         if known || self.seen.contains(&bridged_id(&read.id)) {
             self.duplicates += 1;
@@ -187,8 +190,8 @@ impl V1Bridge {
         queued.err().map(|_| Action::Count(Count::Dropped(1)))
     }
 
-    /// Takes a result of the bridge's task. `v1_links`: the links to v1 neighbours; `knows`: whether
-    /// the mesh has a message.
+    /// Handles a result of the bridge's task. `v1_links` are the links to v1 neighbours, and `knows` says
+    /// whether the mesh already has a message.
     pub(in crate::driver) fn on_done(
         &mut self,
         done: Done,
@@ -197,7 +200,7 @@ impl V1Bridge {
     ) -> Vec<Action> {
         match done {
             Done::Checked { link, payload } => self.on_checked(link, &payload, v1_links, knows),
-            // The link stays: v1 peers do the same.
+            // The link stays open, as it would between v1 peers.
             Done::Refused { link } => {
                 tracing::debug!(link = link.0, "refused");
                 vec![Action::Count(Count::Rejected)]
@@ -227,7 +230,8 @@ impl V1Bridge {
         let me = self.credentials.address;
         let mut message = bridged::for_application(me, self.clock, id, &read, 1);
         if let Some(message) = &mut message {
-            // Others may pass on what claims to be from anyone.
+            // Only a message from the neighbour itself is direct, because a forwarded one can claim any
+            // author.
             message.direct = read.to.is_some() && v1_links.contains(&(link, read.from));
         }
         actions.extend(message.map(Action::Deliver));
@@ -306,7 +310,8 @@ impl V1Bridge {
         }
         let text = match (signed.kind, signed.content) {
             (Kind::Broadcast, Content::Text) => v1_text(signed.payload()),
-            // They know no bytes, and nothing as large as a manifest's message.
+            // Peers of Easypeers 1 support neither binary data nor the large messages that a manifest
+            // announces.
             _ => None,
         };
         let Some(text) = text else {
@@ -317,7 +322,8 @@ impl V1Bridge {
         if !ours {
             has.push(me);
         }
-        // A peer that is no member is no bridge: the mesh does not carry its messages to others.
+        // A peer that cannot prove its membership is not a bridge, because the mesh does not carry its
+        // messages to others.
         let id = if self.credentials.are_provable() {
             format!("{}{FRACTION}", signed.id)
         } else {
@@ -359,14 +365,15 @@ impl V1Bridge {
         vec![Action::Mesh(Input::FindKeys(to))]
     }
 
-    /// The messages that wait for this address, of which the mesh has now found the member, or none.
+    /// Takes the messages that wait for this address, once the mesh's lookup of it has ended.
     pub(in crate::driver) fn take_waiting(&mut self, to: PeerId) -> Vec<Waiting> {
         self.claims.take(to)
     }
 
     fn on_unclaimed(&mut self, to: PeerId, v1_links: &[(LinkId, PeerId)]) -> Vec<Action> {
         let Some((link, _)) = v1_links.iter().find(|(_, peer)| *peer == to) else {
-            // It is gone, or the address is a member's after all. The mesh knows.
+            // The v1 neighbour is gone, or the address belongs to a member after all. Another lookup settles
+            // the waiting messages.
             return vec![Action::Mesh(Input::FindKeys(to))];
         };
         self.claims.note_unclaimed(self.clock.now(), to);
@@ -407,7 +414,7 @@ impl V1Bridge {
         actions
     }
 
-    /// Queues a certificate to be made; without room, the loss to be counted.
+    /// Queues a certificate to be made. If the queue is full, returns the action that counts the loss.
     fn certify(&self, work: Work) -> Result<(), Action> {
         let queued = self.work.try_send(work);
         queued.map_err(|_| Action::Count(Count::Dropped(1)))
@@ -436,7 +443,7 @@ fn is_for(me: PeerId, read: &message::Message<'_>) -> bool {
     read.to.as_ref().is_some_and(|to| to.contains(&me))
 }
 
-/// A text that v1 peers take.
+/// Returns the bytes as a text if v1 peers accept it, which requires UTF-8 and a limited length.
 fn v1_text(bytes: &[u8]) -> Option<String> {
     let text = std::str::from_utf8(bytes).ok()?;
     (text.len() <= MAX_TEXT).then(|| text.to_owned())

@@ -29,7 +29,7 @@ pub(in crate::driver) struct Waiting {
 #[derive(Debug)]
 pub(in crate::driver) struct V1Bridge(Infallible);
 
-/// An application cannot ask for it.
+/// Always `false`, because this build has no option that enables compatibility mode.
 pub(in crate::driver) const fn is_wanted(_options: &Options) -> bool {
     false
 }

@@ -1,11 +1,11 @@
-//! Why does it not connect? Options go in, findings in plain words come out. This is `peer --doctor`, and
-//! no part of the API.
+//! Diagnoses why a peer does not connect. It takes the peer's options, and returns findings in plain words.
+//! This module implements `peer --doctor`, and is not part of the API.
 //!
-//! It asks only the servers that a peer with these options would ask, and never a default server in place
-//! of a tracker that does not answer. Every step has a deadline. `tracker/web/check.js` does the same in
-//! a page.
+//! The doctor asks only the servers that a peer with these options would ask, and never a default server in
+//! place of a tracker that does not answer. Every step has a deadline. The tracker's `/check` page does the
+//! same in a browser.
 //!
-//! - `stun`, `relay` and `visit` observe. `judge` is pure, and has the words.
+//! `stun`, `relay` and `visit` make the observations. `judge` does no I/O, and words the findings.
 
 mod judge;
 mod relay;
@@ -25,14 +25,14 @@ use crate::tracker::{self, default_ice_servers};
 pub struct Finding {
     /// `tracker`, `clock`, `udp`, `nat`, `relay` or `fallback`.
     pub check: &'static str,
-    /// How it went.
+    /// The outcome of the check.
     pub verdict: Verdict,
-    /// The tracker or relay that it is about, without a token or password.
+    /// The URL of the tracker or relay that was checked, without a token or password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
-    /// What was seen. It may quote a server.
+    /// A description of what was observed, which may quote a server.
     pub text: String,
-    /// What to do about it.
+    /// What the user can do about a problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub advice: Option<&'static str>,
 }
@@ -42,13 +42,13 @@ pub struct Finding {
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Verdict {
-    /// It works.
+    /// The check has passed.
     Ok,
     /// Something is wrong or missing, but there is another way.
     Warning,
-    /// It keeps this peer from others.
+    /// The problem keeps this peer from connecting to others.
     Failed,
-    /// It cannot be told.
+    /// The check could not reach a conclusion.
     Unknown,
 }
 

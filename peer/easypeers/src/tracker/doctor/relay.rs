@@ -1,5 +1,5 @@
-//! Tries each URL of each TURN server alone: two ends on this host make a link that may only use the relay.
-//! Its handshakes need traffic in both directions.
+//! Tests each URL of each TURN server separately. Two endpoints on this machine open a link that may only use
+//! the relay. The link's handshakes succeed only if traffic flows in both directions.
 
 use std::time::Duration;
 
@@ -19,15 +19,15 @@ const LINK_OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Why a relay is of no use.
 #[derive(Debug, Clone)]
 pub(super) enum Trouble {
-    /// It gave no address. The reason is known over TCP and TLS, and if it is full.
+    /// The relay gave no allocation. The reason is known over TCP and TLS, and when the relay is full.
     NoAllocation(Option<String>),
-    /// It gave addresses, but no link opened between them.
+    /// The relay gave allocations, but no link opened between them.
     NoTraffic,
-    /// It was not tried.
+    /// The relay could not be tried, for this reason.
     Unusable(String),
 }
 
-/// Each URL with its result.
+/// Tests all TURN URLs, and returns each with its result.
 pub(super) async fn try_all(
     servers: &[IceServer],
     options: &Options,
@@ -56,7 +56,7 @@ async fn link(server: IceServer, options: &Options) -> Result<(), Trouble> {
         loopback: options.trackers.iter().any(TrackerUrl::is_loopback),
         announce_channel: false,
         bind: options.bind.clone(),
-        // A peer that runs already may have those of the options.
+        // A peer that is already running may be using the ports of the options.
         udp_ports: UdpPorts::Any,
         public_addresses: Vec::new(),
         max_message: 16 << 10,

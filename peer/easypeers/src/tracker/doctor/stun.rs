@@ -1,5 +1,6 @@
-//! Asks STUN and TURN servers over UDP which address they see (RFC 8489, section 3). All are asked from
-//! one socket for each family, so their answers show how a NAT maps it (RFC 4787, section 4.1).
+//! Asks STUN and TURN servers over UDP which IP address and port they see (RFC 8489, section 3). All servers
+//! of one address family are asked from the same socket, so their answers show how a NAT maps that socket
+//! (RFC 4787, section 4.1).
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -17,10 +18,11 @@ use crate::model::{IceServer, Options};
 /// The timeout for the DNS lookup, and then again for all responses.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Time between two requests to a server that has not answered. The RFC's first one.
+/// The time between two requests to a server that has not answered. This is the RFC's initial retransmission
+/// timeout.
 const RETRANSMIT_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What one address of a server said.
+/// The result of a binding request to one IP address of a server.
 #[derive(Debug, Clone)]
 pub(super) struct Binding {
     /// `HOST:PORT`, as in its URL.
@@ -74,7 +76,7 @@ pub(super) async fn ask(servers: &[IceServer], options: &Options) -> Vec<Binding
     all
 }
 
-/// One for each family that the name has.
+/// Resolves a server's name, and returns one empty binding for each address family that it has.
 async fn resolve(name: String) -> Vec<Binding> {
     let found = timeout(QUERY_TIMEOUT, lookup_host(name.clone())).await;
     let mut servers: Vec<_> = found.into_iter().flatten().flatten().collect();
@@ -92,7 +94,7 @@ async fn resolve(name: String) -> Vec<Binding> {
     }
 }
 
-/// Returns when all that have a route have answered.
+/// Sends binding requests, and returns when all servers to which there is a route have answered.
 async fn exchange(from: IpAddr, bindings: &mut [Binding]) -> io::Result<()> {
     let socket = UdpSocket::bind((from, 0)).await?;
     let port = socket.local_addr()?.port();
@@ -112,7 +114,8 @@ async fn exchange(from: IpAddr, bindings: &mut [Binding]) -> io::Result<()> {
     while !open.is_empty() {
         tokio::select! {
             _ = ticks.tick() => for (request, server, _) in &open {
-                // A firewall on this host refuses here what others drop.
+                // Ignore errors, because a local firewall fails the send where a remote one would silently
+                // drop the packet.
                 let _ = socket.send_to(&request.raw, server).await;
             },
             received = socket.recv(&mut datagram) => {

@@ -1,4 +1,5 @@
-//! One short visit to a tracker: an announce without offers, under an id of its own, and a link through it.
+//! Tests one tracker. It sends an announce without offers under a random peer id, and opens a link through
+//! the WebSocket fallback.
 
 use std::time::{Duration, SystemTime};
 
@@ -121,7 +122,7 @@ async fn count(socket: &mut Socket, swarm: InfoHash) -> Result<(u32, bool), Stri
             _ => {}
         }
     };
-    // If this is lost, the end of the connection says the same.
+    // If this message is lost, closing the connection has the same effect.
     let _ = socket.send(announce(Event::Stopped)).await;
     socket.close().await;
     Ok((all.saturating_sub(1), has_fallback))

@@ -28,7 +28,8 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this many announces without a response, a failure means that the tracker has stopped serving the room.
 const MAX_UNANSWERED_ANNOUNCES: u8 = 3;
 
-/// A token that has lasted this long is renewed at once, and the application hears nothing of it.
+/// If a token expires after lasting at least this long, the task reconnects at once with a new one, and
+/// reports no failure to the application.
 const MIN_TOKEN_LIFETIME: Duration = Duration::from_secs(1);
 
 impl Task {
@@ -129,7 +130,8 @@ impl Task {
                     None
                 }
             };
-            // Nothing can arrive there any more, and the system would try for minutes.
+            // If our IP address is gone, no reply can arrive any more, and the operating system would keep
+            // retrying for minutes.
             if (message.is_some() || watches_address) && socket.is_stranded() {
                 return Ok(self.cut_off("this device has another address now"));
             }
@@ -151,8 +153,9 @@ impl Task {
         }
     }
 
-    /// Whether this is the prepared announce, and its offers lack the address that has reached the tracker since. The
-    /// driver has then heard of the connection, and made better offers if it can.
+    /// Whether this is the announce that was prepared while connecting, and its offers lack the local IP
+    /// address that has since reached the tracker. The driver has by then heard of the connection, and has
+    /// made better offers if it can.
     fn is_premature(&mut self, command: &Command, socket: &Socket) -> bool {
         let (Command::Announce(offers), Some(address)) = (command, socket.local_address()) else {
             return false;
@@ -163,8 +166,9 @@ impl Task {
         std::mem::take(&mut self.is_prepared) && offers.iter().any(|(_, sdp)| lacks_it(sdp))
     }
 
-    /// The first announce of a connection is about to be sent. Returns a message to send before it: npm's
-    /// bittorrent-tracker keeps sending to an id's old connection until that id has stopped.
+    /// Prepares for the first announce of a connection. Returns a `stopped` message to send before it if the
+    /// last connection was cut off, because npm's bittorrent-tracker keeps sending to an id's old connection
+    /// until that id has stopped.
     fn prepare_joining(&mut self) -> Option<String> {
         self.is_evicting = std::mem::take(&mut self.was_cut_off);
         let patience = if self.is_evicting {

@@ -114,7 +114,7 @@ impl Task {
         })
     }
 
-    /// Records that links can go through this tracker, if it has given a new name for that.
+    /// Records that this tracker offers the WebSocket fallback, if the fallback id `name` is new.
     fn note_fallback(&self, name: Option<[u8; 8]>) {
         let known = self.routes.fallback(self.id).map(|it| it.id);
         if let Some(id) = name.filter(|id| Some(*id) != known) {
@@ -132,7 +132,8 @@ impl Task {
 
     fn on_failure(&mut self, reason: &str, code: Option<RefusalCode>) -> Option<TrackerEvent> {
         self.reply_by = None;
-        // Our tracker lets only the holder of an id stop. It checks the old connection when we announce.
+        // An Easypeers tracker accepts `stopped` only from the connection that holds the id, so this refusal
+        // is expected. It checks the old connection when we announce.
         let is_expected =
             std::mem::take(&mut self.is_evicting) && code == Some(RefusalCode::PeerIdInUse);
         let now = self.clock.now();

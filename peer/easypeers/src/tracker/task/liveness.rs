@@ -16,8 +16,8 @@ const PING_INTERVAL: Duration = Duration::from_secs(50);
 /// the tracker. After twice this time, the connection is dead.
 pub(super) const URGENT_REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The same while the driver suspects the connection. The time that the connection took to open is added, which allows
-/// for a slow network.
+/// The reply timeout while the driver suspects the connection. The time that the connection took to open is
+/// added, which allows for a slow network.
 const SUSPECT_REPLY_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// The latest signs of life of one connection.
@@ -48,7 +48,8 @@ impl Signs {
         (self.announced, self.is_suspect) = (None, false);
     }
 
-    /// Trackers reply to announces only.
+    /// Records a command that is being carried out. Only an announce starts the wait for a reply, because
+    /// trackers reply to no other command.
     pub(super) fn note_sent(&mut self, now: Mono, command: &Command) {
         if matches!(command, Command::Announce(_)) {
             self.announced.get_or_insert(now);

@@ -29,7 +29,8 @@ impl Task {
                 self.unanswered = self.unanswered.saturating_add(1);
                 self.schedule
                     .announced(self.clock.now(), rand::rng().random());
-                // A node changes its name when it adopts that of its cluster, which may be why no link opens.
+                // A tracker node changes its fallback id when it adopts that of its cluster. That may be why
+                // no link opens, so a peer without links asks for the id again.
                 let has_no_link =
                     matches!(self.schedule.deficit(), Deficit::Alone | Deficit::Isolated);
                 let extensions = AnnounceExtensions {
@@ -97,7 +98,7 @@ impl Task {
         }))
     }
 
-    /// A question that changes nothing.
+    /// A scrape request, which changes nothing at the tracker and so can serve as a ping.
     pub(super) fn scrape(&self) -> String {
         json(&ClientMessage::Scrape(Scrape {
             info_hashes: vec![self.info_hash],

@@ -15,8 +15,9 @@ use crate::tracker::{Command, TrackerEvent, Wish, Wishes};
 /// Pause between attempts while no tracker can be reached for lack of a network. They put no load on a tracker.
 const OFFLINE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Longest pause between attempts of an eager peer, which speaks for its room or has lost a part of it. Such a peer is back
-/// while a restarted tracker still says that it is starting.
+/// The longest delay between the attempts of an eager peer, which is one that speaks for its room or has lost
+/// a part of it. The limit ensures that such a peer reconnects while a restarted tracker still reports that
+/// it is starting.
 const MAX_EAGER_RETRY_DELAY: Duration = Duration::from_millis(starting::MILLISECONDS * 2 / 3);
 
 /// The longest time that a connection gets to open. Four round trips of 3 s do not fit into the usual
@@ -37,7 +38,8 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(30);
 /// A longer `Retry-After` is cut to this, so that one response cannot keep a peer away for good.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(600);
 
-/// A token that a link has fetched serves the next connection too, if it is no older than this.
+/// A token that was fetched for a fallback link is reused for the next connection, if it is no older than
+/// this.
 const MAX_REUSED_TOKEN_AGE: Duration = Duration::from_secs(10);
 
 impl Task {
@@ -57,7 +59,8 @@ impl Task {
             };
             self.routes.remove(self.id);
             self.is_prepared = false;
-            // After its restart, a tracker refuses all earlier passes. So only the refusal of a new one is a failure.
+            // After a restart, a tracker refuses all earlier passes. So only the refusal of a new pass counts
+            // as a failure.
             was_refused = !was_refused && self.renews_pass(&ended);
             if was_refused {
                 continue;
@@ -75,7 +78,7 @@ impl Task {
                 if is_offline {
                     return OFFLINE_RETRY_INTERVAL;
                 }
-                // An attempt that has timed out was a pause in itself.
+                // An attempt that has timed out has already waited long enough.
                 if self.is_eager && self.timeouts > Some(0) {
                     return Duration::ZERO;
                 }
@@ -102,7 +105,7 @@ impl Task {
         }
     }
 
-    /// One connection, from connecting to its end. Returns why it ended.
+    /// Opens one connection and serves it. Returns why it ended.
     async fn connection(&mut self, wishes: &mut Wishes) -> Result<Ended, Left> {
         let connect = async {
             let signed = self
@@ -153,7 +156,7 @@ impl Task {
         why.map(|why| why.to_owned().into())
     }
 
-    /// The time that the next connection gets to open.
+    /// The timeout for opening the next connection.
     fn next_patience(&self) -> Duration {
         let Some(timeouts) = self.timeouts.filter(|_| self.is_eager) else {
             return self.patience;
@@ -164,8 +167,8 @@ impl Task {
         (EAGER_CONNECT_TIMEOUT * (1 << doublings)).max(2 * self.connect_time)
     }
 
-    /// Waits for `time`, or until the driver wants something else. Notes commands that outlast a
-    /// connection and drops the others.
+    /// Waits for `time`, or until the driver wants something else. Commands that change a setting are applied
+    /// meanwhile, and announces and answers are dropped.
     async fn pause(
         &mut self,
         time: Option<Duration>,
@@ -175,7 +178,7 @@ impl Task {
         let began = self.clock.now();
         loop {
             let pause = time.unwrap_or_default();
-            // The peer may come to speak for its room during the pause.
+            // The peer may become eager during the pause.
             let pause = if may_hurry {
                 self.shortened(pause)
             } else {

@@ -57,7 +57,7 @@ impl Work {
     fn run(self, key: &PublicKey) -> Option<Done> {
         match self {
             Self::Check { link, payload } => {
-                // The bridge has read it before.
+                // The bridge has already decoded this message once, so this does not fail.
                 let read = Message::decode(&payload).ok()?;
                 Some(match read.verify() {
                     Ok(()) => Done::Checked { link, payload },

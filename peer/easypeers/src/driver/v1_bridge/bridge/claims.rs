@@ -1,5 +1,6 @@
-//! Whether a v1 neighbour's address is a member's. The neighbour may be an impostor, and what it gets is
-//! not sealed. Direct messages wait here until the mesh had time to find the member.
+//! Finds out whether a v1 neighbour uses the address of a member. The neighbour may be an impostor, and
+//! messages to it are not end-to-end encrypted. Direct messages therefore wait here until the mesh has had
+//! time to look for such a member.
 
 use std::time::Duration;
 
@@ -10,13 +11,13 @@ use easypeers_proto::PeerId;
 use crate::driver::command::Reply;
 use crate::model::{Data, Receipt, SendError};
 
-/// Direct messages that wait.
+/// How many direct messages can wait for lookups. Further ones fail with `Busy`.
 const MAX_WAITING_MESSAGES: usize = 64;
 
 /// How long a member has to answer to its address. It includes a second for the signed lookup, in case WHO is dropped.
 pub(super) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Addresses to which no member answered, and how long that counts.
+/// How many addresses are remembered for which no member has answered, and for how long.
 const MAX_UNCLAIMED_ADDRESSES: u32 = 64;
 const UNCLAIMED_LIFETIME: Duration = Duration::from_secs(60);
 
