@@ -120,7 +120,7 @@ pub enum Invocation {
         settings: Settings,
         /// How long it is valid.
         days: u32,
-        /// What it is for. Empty: any.
+        /// The infohashes for which the token is valid. An empty list allows all.
         infohashes: Vec<InfoHash>,
     },
     /// Write a new private key to the first file, and its public key to the second.
@@ -158,7 +158,7 @@ fn command() -> clap::Command {
 pub struct Parsed {
     /// What to do.
     pub invocation: Invocation,
-    /// One for each setting that has no effect, or another one than people expect.
+    /// A warning for each setting that has no effect, or a different effect than people expect.
     pub warnings: Vec<String>,
     /// For a later look at what has changed.
     pub written: Written,

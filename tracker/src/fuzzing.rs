@@ -48,7 +48,8 @@ pub fn removal(text: &str) -> Option<(String, Option<InfoHash>, u64)> {
     Removal::parse(text).map(|removal| (removal.user, removal.room, removal.issued_ms))
 }
 
-/// The same for a user token, with its right to write.
+/// Reads a user token without checking its signature. Returns its user, its room, its time in milliseconds
+/// and its right to write.
 pub fn user_token(text: &str) -> Option<(String, InfoHash, u64, bool)> {
     User::parse(text).map(|user| (user.id, user.room, user.issued_ms, user.can_write))
 }

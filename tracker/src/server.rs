@@ -266,7 +266,7 @@ impl Server {
         sender
     }
 
-    /// Where it serves, with the ports that the system chose.
+    /// The addresses on which the server listens, with the ports that the system chose.
     #[must_use]
     pub fn listens(&self) -> &[Listen] {
         &self.listens
@@ -278,19 +278,19 @@ impl Server {
         &self.addresses
     }
 
-    /// Where it serves the operator, if `--admin-listen` asks for it.
+    /// The address of the operator's routes, if `--admin-listen` is set.
     #[must_use]
     pub fn admin(&self) -> Option<&Listen> {
         self.admin.as_ref().map(|(_, listen)| listen)
     }
 
-    /// Whether it serves an application at `/`, and its own page at `/easypeers/`.
+    /// Whether the server has an application at `/`, and its own page at `/easypeers/`.
     #[must_use]
     pub fn has_site(&self) -> bool {
         self.state.settings.site.is_some()
     }
 
-    /// Where it keeps documents.
+    /// Where the server stores documents, if `--store` is set.
     #[must_use]
     pub fn store(&self) -> Option<&StoreAddress> {
         self.state.settings.store.store.as_ref()
@@ -314,7 +314,7 @@ impl Server {
         self.state.settings.domain.as_deref()
     }
 
-    /// Whether it serves https and wss.
+    /// Whether the server uses TLS, and so serves https and wss.
     #[must_use]
     pub fn is_tls(&self) -> bool {
         self.tls.is_some()

@@ -41,7 +41,7 @@ pub(crate) type Entries = Vec<(NodeId, Counts)>;
 pub(crate) struct Exchanged {
     /// OfferAllocation of the writes that were refused, such as for want of memory.
     pub(crate) refused: Vec<usize>,
-    /// One for each read; nothing where it was refused.
+    /// The result of each read, or `None` where the read was refused.
     pub(crate) views: Vec<Option<Entries>>,
     /// Entries that are none of ours.
     pub(crate) foreign: usize,
@@ -70,7 +70,8 @@ pub(crate) struct LossTotals {
 pub(crate) struct Heartbeat {
     /// The engine still remembered the one before.
     pub(crate) lease_was_valid: bool,
-    /// It remembers this one; not so when it is out of memory and the last one had expired.
+    /// The engine has stored this heartbeat. That fails if it is out of memory and the previous one had
+    /// expired.
     pub(crate) stored: bool,
     /// The directory's clock.
     pub(crate) now_s: u64,

@@ -173,11 +173,11 @@ impl<H> Client<H> {
 /// What is known about the holder of a peer id that another client claims.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Claim {
-    /// It was heard since it was pinged: the newcomer is refused.
+    /// The holder was heard from since it was pinged, so the newcomer is refused.
     Alive,
-    /// It still has time to answer.
+    /// The holder still has time to answer.
     Waiting,
-    /// It is dead: the newcomer gets the id.
+    /// The holder is dead, so the newcomer gets the id.
     Dead,
 }
 

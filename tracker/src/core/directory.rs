@@ -65,7 +65,7 @@ pub(crate) enum Verdict<H> {
 pub(crate) enum Posted<H> {
     /// The caller sends it to this connection.
     To(H),
-    /// It waits. With `is_first`, no other waits for the same id.
+    /// The message is queued. `is_first` means that no other message waits for the same id.
     Waits {
         is_first: bool,
     },

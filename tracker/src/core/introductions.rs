@@ -38,11 +38,11 @@ pub(crate) struct Room {
     swarm: InfoHash,
     entered_ms: u64,
     steered_until_ms: u64,
-    /// Its latest offer that was steered to a peer, and when.
+    /// The client's latest offer that was steered to a peer, and when.
     handed: Option<(OfferId, u64)>,
-    /// Its latest offer that was steered more than once.
+    /// The client's latest offer that was steered more than once.
     reused: Option<OfferId>,
-    /// Its latest offer that got an answer.
+    /// The client's latest offer that got an answer.
     answered: Option<OfferId>,
     /// Oldest first.
     others: Vec<Other>,

@@ -26,7 +26,8 @@ pub(crate) trait Handle: Clone + PartialEq {
     /// Whether the connection has ended, so that another one may take over its peer ids.
     fn has_ended(&self) -> bool;
 
-    /// Whether its peer stays in the swarm for as long as it is open, even without announces.
+    /// Whether the connection's peer stays in the swarm for as long as the connection is open, even without
+    /// announces.
     fn keeps_peer(&self) -> bool;
 
     /// The site that the connection comes from.

@@ -34,7 +34,7 @@ pub(crate) enum Pushed {
     Written,
     /// The frame is the first to be queued, so the connection's task must be woken to write the rest.
     Started,
-    /// It waits behind other frames.
+    /// The frame waits behind other frames.
     Queued,
     /// No room.
     Full,

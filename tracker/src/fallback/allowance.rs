@@ -60,7 +60,7 @@ pub(super) struct Rates {
     pub(super) link_burst: f64,
     address: Refill,
     total: Refill,
-    /// That of one address.
+    /// The bytes of reserve that one address has.
     reserve: f64,
 }
 
@@ -134,7 +134,7 @@ struct Debt {
     paused_by: Option<Limit>,
 }
 
-/// See the module.
+/// The fallback's budget of bytes, with the debt of each IP address.
 #[derive(Debug)]
 pub(super) struct Allowance {
     pub(super) rates: Rates,

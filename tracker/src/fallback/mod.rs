@@ -50,7 +50,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// See the module.
+/// The state of the WebSocket fallback: its quotas, its spliced sockets and the nodes that carry links.
 #[derive(Debug)]
 pub(crate) struct Fallback {
     shared: Arc<Shared>,

@@ -74,7 +74,7 @@ fn vouched((info_hash, name): Name, client: &str) -> Vec<u8> {
     [&info_hash.as_bytes()[..], &name, client.as_bytes()].concat()
 }
 
-/// See the module. A tracker that is not in a cluster knows no other nodes.
+/// This node's list of the nodes that carry links. A tracker that is not in a cluster knows no other nodes.
 #[derive(Debug)]
 pub(crate) struct Nodes {
     /// Identifies the tracker to peers. A node adopts the name that its cluster has.

@@ -51,7 +51,7 @@ pub(super) struct Bucket {
 #[derive(Debug, Default)]
 struct Sockets {
     open: usize,
-    /// Those that wait for their partner.
+    /// The number of sockets that wait for their partner.
     waiting: usize,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Throttled {
     pub(super) wait: Duration,
 }
 
-/// See the module.
+/// Counts the fallback's open sockets, and decides how much each may send.
 #[derive(Debug)]
 pub(super) struct Quota {
     /// `None` for an unlimited budget.

@@ -52,7 +52,7 @@ pub(super) enum Read {
     Throttled(Limit),
 }
 
-/// See the module.
+/// The WebSocket of one end of a link, with its queue of outgoing frames.
 pub(super) struct Socket {
     io: Box<dyn Io>,
     websocket: WebSocket,

@@ -113,7 +113,7 @@ struct Stats {
     offers_relayed_total: u64,
     answers_relayed_total: u64,
     draining: bool,
-    /// Whether it keeps documents.
+    /// Whether the tracker stores documents.
     store: bool,
     torrents: usize,
     #[serde(rename = "activeTorrents")]

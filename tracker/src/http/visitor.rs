@@ -26,7 +26,7 @@ pub(super) struct Visitor {
     pub(super) address: IpAddr,
     /// Printable ASCII. It is empty for a program.
     origin: String,
-    /// Whether it is a page of another website.
+    /// Whether the request comes from a page of another website.
     is_cross_origin: bool,
 }
 
@@ -36,7 +36,7 @@ impl Visitor {
         Self::at(client_address(&state.addresses, peer, headers), headers)
     }
 
-    /// The same for a client whose address is known.
+    /// Describes the sender of a request whose IP address is already known.
     pub(super) fn at(address: IpAddr, headers: &HeaderMap) -> Self {
         let origin = headers.get(header::ORIGIN);
         let bytes = origin.into_iter().flat_map(|origin| origin.as_bytes());

@@ -37,12 +37,12 @@ const AUTHORITY_VALIDITY_DAYS: u32 = 3650;
 /// Browsers accept no longer validity for a server's certificate.
 const SERVER_VALIDITY_DAYS: u32 = 397;
 
-/// What people need to trust it.
+/// What people need in order to trust the certificate authority.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trust {
     /// The authority's certificate, PEM.
     pub pem: String,
-    /// Its SHA-256, in hex pairs with colons, as browsers show it.
+    /// The SHA-256 of the authority's certificate, in hex pairs with colons, as browsers show it.
     pub fingerprint: String,
 }
 

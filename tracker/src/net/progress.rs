@@ -15,7 +15,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 /// Bytes that a client has to take in a second, on average. The worst mobile links bring more.
 const MIN_BYTES_PER_SECOND: u32 = 4 * 1024;
 
-/// See the module.
+/// A stream whose writes time out if the other end stops reading.
 #[derive(Debug)]
 pub(crate) struct Progress<S> {
     stream: S,

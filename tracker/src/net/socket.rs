@@ -87,7 +87,7 @@ pub(crate) enum Stream {
     Memory(DuplexStream),
 }
 
-/// Its halves, for a reader and many writers.
+/// The reading half of a socket, which is split for one reader and many writers.
 #[derive(Debug)]
 pub(crate) enum ReadHalf {
     Tcp(tcp::OwnedReadHalf),

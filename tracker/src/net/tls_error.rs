@@ -121,7 +121,7 @@ pub enum TlsError {
     /// There is no key for session tickets.
     #[error("cannot make a key for TLS session tickets: {0}")]
     Tickets(rustls::Error),
-    /// They do not fit together.
+    /// The certificate and the key do not fit together.
     #[error("certificate and key do not make a TLS server: {0}")]
     Config(#[from] rustls::Error),
 }

@@ -24,7 +24,7 @@ pub(super) enum Reach {
 pub(super) enum Owner {
     /// An allocation has it as its relayed address.
     Relay,
-    /// It is another address of this host.
+    /// The address belongs to this host, but not to an allocation.
     Host,
     Other,
 }

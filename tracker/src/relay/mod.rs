@@ -104,7 +104,7 @@ impl Relay {
         Ok(relay)
     }
 
-    /// Where it listens, with the ports that the system chose.
+    /// The addresses on which the relay listens, with the ports that the system chose.
     pub(crate) fn listens(&self) -> &[SocketAddr] {
         &self.places.listens
     }

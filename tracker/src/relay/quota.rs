@@ -39,7 +39,7 @@ struct Use {
     trickle: TokenBucket,
     /// Bytes of payload.
     relayed: u64,
-    /// Those of them that [`Quota::take_unreported`] has not returned yet.
+    /// The part of `relayed` that [`Quota::take_unreported`] has not returned yet.
     unreported: u64,
 }
 

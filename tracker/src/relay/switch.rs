@@ -138,7 +138,7 @@ impl Allocation {
     }
 }
 
-/// See the module.
+/// The relay's clients and allocations. It routes datagrams, and sends them through `network`.
 pub(super) struct Switch<N> {
     pub(super) network: N,
     pub(super) secrets: Vec<Vec<u8>>,

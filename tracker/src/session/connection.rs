@@ -42,7 +42,7 @@ pub struct Connection {
     pinged_ms: AtomicU64,
     /// Since when a message is on its way that has not arrived in full, or [`NO_UNFINISHED_MESSAGE`].
     unfinished_ms: AtomicU64,
-    /// When it was last pinged because of a claim, on the same clock, or 0.
+    /// When the connection was last pinged because another one claimed its peer id, on the same clock, or 0.
     claimed_us: AtomicU64,
     /// The [`ClosedBy`] that another task asked for, or [`NO_REQUEST`].
     close_request: AtomicU8,
@@ -62,10 +62,11 @@ pub(crate) struct Identity {
     /// Unique within the server.
     pub(crate) id: u64,
     pub(crate) visit: Visit,
-    /// What it keeps in memory.
+    /// The memory that the connection holds.
     pub(crate) account: Account,
     pub(crate) grant: Grant,
-    /// Its place among the connections of its address, until it is dropped. Loopback has none.
+    /// The connection's slot among those of its IP address, which is freed when it is dropped. Loopback has
+    /// none.
     pub(crate) slot: Option<Slot>,
 }
 
@@ -197,7 +198,7 @@ impl Connection {
         slot.is_none_or(|slot| slot.may_send(now_ms, messages))
     }
 
-    /// The same for offers that are to be relayed.
+    /// Whether this many more offers may be relayed for all connections of the client's address together.
     pub(super) fn address_may_relay(&self, now_ms: u64, offers: f32) -> bool {
         let slot = self.identity.slot.as_ref();
         slot.is_none_or(|slot| slot.may_relay(now_ms, offers))

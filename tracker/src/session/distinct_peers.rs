@@ -13,7 +13,7 @@ use crate::core::swarms::Swarms;
 /// millisecond for each of this many peers, which keeps counting below a few percent of a core.
 const PEERS_PER_MS: u64 = 100;
 
-/// See the module.
+/// Counts of peers in which each peer id counts once, however many swarms it is in.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct DistinctPeers {
     pub(crate) all: usize,

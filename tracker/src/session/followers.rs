@@ -24,7 +24,7 @@ const DELAY_PER_HINT: Duration = Duration::from_millis(1);
 /// The most documents that one hint names. If more have changed, the hint says that any document may have.
 const MAX_DOCUMENTS_PER_HINT: usize = 64;
 
-/// See the module.
+/// For each swarm, the connections that want hints when the swarm's documents change.
 #[derive(Debug, Default)]
 pub(crate) struct Followers(Mutex<Swarms>);
 

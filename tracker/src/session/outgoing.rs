@@ -77,7 +77,8 @@ impl TrackerState {
     }
 }
 
-/// The same for many clients, with the text framed and compressed only once. Returns how many get it.
+/// Sends a text to many clients like `send_text`, but frames and compresses it only once. Returns how many
+/// clients get it.
 pub(super) fn send_to_all(receivers: &[Arc<Connection>], text: &str, metrics: &Metrics) -> usize {
     let mut plain = Vec::with_capacity(HEADER_ROOM + text.len());
     frame::write(&mut plain, OpCode::Data(Data::Text), text.as_bytes());

@@ -42,7 +42,7 @@ impl TrackerState {
         );
     }
 
-    /// The same for the client of an open connection.
+    /// Lists and logs the refusal of a client that has an open connection.
     pub(super) fn on_refusal_of(&self, connection: &Connection, refusal: &Refusal<'_>) {
         let visit = connection.visit();
         self.on_refusal(visit.address(), Some(visit.origin()), refusal);

@@ -18,7 +18,7 @@ use crate::settings::token::accounts::Removal;
 /// How long the log keeps an entry. A removal may be dated [`MAX_CLOCK_SKEW_MS`] after its arrival.
 const LOG_RETENTION_MS: u64 = REMOVAL_RETENTION_MS + MAX_CLOCK_SKEW_MS;
 
-/// See the module.
+/// Reads and appends to the cluster's log of removals.
 #[derive(Debug, Default)]
 pub(crate) struct RemovalLog {
     /// Posts take turns, so each sees the table with all earlier ones.

@@ -24,7 +24,7 @@ use crate::telemetry::metrics::{ClosedBy, Metrics, UserRefused};
 /// Bytes of removals after which a message takes no further one. The whole message stays below 16 KiB.
 const MAX_BATCH_BYTES: usize = 16_000 - MAX_REMOVAL_BYTES;
 
-/// See the module.
+/// This node's table of removals, with the connections that are told of new ones.
 #[derive(Debug)]
 pub(crate) struct Removals {
     table: Mutex<Table>,

@@ -42,7 +42,7 @@ impl Socket for WriteHalf {
     }
 }
 
-/// See the module.
+/// The sending half of a connection's socket, with its outbox. Any task can write to it.
 pub(super) struct Sending<S> {
     socket: S,
     inner: Mutex<Inner>,

@@ -46,7 +46,7 @@ use crate::telemetry::usage;
 /// `/readyz`. The others are closed before TLS, which costs far more than all the rest.
 const ACCEPT_RATE_WHEN_FULL: Rate = Rate::new(20.0, 40.0);
 
-/// See the module.
+/// The state that all sessions of one tracker share.
 #[derive(Debug)]
 pub(crate) struct TrackerState {
     pub(crate) settings: Settings,
@@ -305,7 +305,7 @@ impl TrackerState {
         self.metrics.render()
     }
 
-    /// The same, but up to a second old.
+    /// The text of [`render_metrics`](Self::render_metrics), cached for up to a second.
     pub(crate) fn recent_metrics(&self) -> String {
         let now = self.clock.elapsed();
         let mut rendered = self.rendered.lock().unwrap_or_else(PoisonError::into_inner);

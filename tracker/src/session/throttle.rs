@@ -9,7 +9,7 @@ use crate::session::connection::Connection;
 use crate::session::state::TrackerState;
 use crate::ws::{Close, CloseCode};
 
-/// See the module.
+/// Applies the rate limits to the messages of one connection.
 #[derive(Debug)]
 pub(crate) struct Throttle {
     allowance: Allowance,

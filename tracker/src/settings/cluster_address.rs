@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-/// See the module.
+/// The URL of `--cluster-url`, at which the nodes of a cluster meet. A password in it is never shown.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterAddress(String);
 

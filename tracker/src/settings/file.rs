@@ -20,7 +20,7 @@ pub enum FileError {
         /// What the system said.
         error: io::Error,
     },
-    /// It is not TOML.
+    /// The file is not valid TOML.
     #[error(
         "{path}:{line}: {reason}; a line is KEY = \"TEXT\", KEY = NUMBER or KEY = [\"TEXT\", \"TEXT\"]"
     )]
@@ -32,7 +32,7 @@ pub enum FileError {
         /// What the parser expected.
         reason: String,
     },
-    /// It has a key that is no setting.
+    /// The file has a key that is not a setting.
     #[error("{path}:{line}: unknown key {key:?}{}", did_you_mean(meant))]
     UnknownKey {
         /// Which file.

@@ -569,7 +569,7 @@ impl Settings {
         listen::drop_covered(&mut self.relay.turn_listen);
     }
 
-    /// Whether it speaks https and wss.
+    /// Whether the tracker uses TLS, and so serves https and wss.
     #[must_use]
     pub fn is_tls(&self) -> bool {
         self.tls_cert.is_some() || self.tls_self_signed.is_some() || self.domain.is_some()

@@ -105,7 +105,7 @@ impl<'a> Order<'a> {
     }
 }
 
-/// See the module.
+/// Answers clients' requests for documents from the database, within the quotas.
 #[derive(Debug)]
 pub(crate) struct Store {
     database: Box<dyn Database>,

@@ -20,7 +20,7 @@ pub(super) const VERSION: u32 = 1;
 /// What a record counts in addition to its bytes. Otherwise tiny ones would fill a disk below any limit.
 pub(super) const RECORD_OVERHEAD: u64 = 64;
 
-/// The same for a document, in the size of the store.
+/// The bytes that each document adds to the size of the store, besides its records.
 pub(super) const DOCUMENT_OVERHEAD: u64 = 256;
 
 /// Records at which a snapshot is due. A client decrypts and applies this many within milliseconds.
@@ -38,7 +38,8 @@ pub(crate) type Id = [u8; 16];
 /// A document, and the proof that a client may use it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Key {
-    /// It depends on the infohash, so a token for one topic reaches no document of another.
+    /// The document's id. It depends on the infohash, so a token for one topic reaches no document of
+    /// another.
     pub(super) id: Id,
     pub(super) info_hash: [u8; 20],
     /// The hash of the client's secret. A stolen database does not let anybody write.
@@ -241,7 +242,7 @@ pub(super) fn later_version(version: impl fmt::Display) -> String {
     )
 }
 
-/// See the module.
+/// The operations that the store needs from its database, which is SQLite or Redis.
 pub(super) trait Database: fmt::Debug + Send + Sync {
     fn load(&self, load: Load) -> Later<'_, Loaded>;
 

@@ -31,7 +31,7 @@ const MEMORY_WAIT_TIMEOUT: Duration = Duration::from_secs(25);
 /// Sites whose bytes are remembered, in about 10 MB. Further ones may not write until there is room.
 const MAX_SITES: usize = 200_000;
 
-/// See the module.
+/// Tracks and limits each site's daily bytes and its memory for requests in flight.
 #[derive(Debug)]
 pub(super) struct SiteQuotas {
     per_day: u64,

@@ -54,7 +54,7 @@ pub(crate) const SERIES: [Series; 8] = [
     }),
 ];
 
-/// See the module.
+/// One sample for each minute of the last 24 hours.
 #[derive(Debug)]
 pub(crate) struct History {
     /// The oldest first.

@@ -88,16 +88,16 @@ pub(crate) fn setting(reason: &str) -> Option<&'static str> {
 /// An entry of the list.
 #[derive(Debug, Clone)]
 pub(crate) struct Listed {
-    /// When it happened last, on the server's clock.
+    /// When the refusal last happened, on the server's clock.
     pub(crate) at_ms: u64,
     pub(crate) count: u64,
     pub(crate) address: IpAddr,
-    /// It is empty for a program, and for a socket that was refused before its request.
+    /// The web origin. It is empty for a program, and for a socket that was refused before its request.
     pub(crate) origin: Box<str>,
     pub(crate) refusal: Refusal<'static>,
 }
 
-/// See the module.
+/// The list of recent refusals, and the state that limits their lines in the log.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
     /// The latest is first.

@@ -136,7 +136,7 @@ impl<K: Hash + Eq + Clone> Table<K> {
     }
 }
 
-/// See the module.
+/// The tables of the tracker's use by IP address and by web origin.
 #[derive(Debug)]
 pub(crate) struct Usage {
     /// Only if the operator can look at it.

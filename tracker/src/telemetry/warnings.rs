@@ -12,7 +12,7 @@ use crate::settings::LogAddresses;
 /// The shortest time between two warnings with the same text.
 const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
-/// See the module.
+/// Logs the warnings about clients that have reached a limit, each text at a limited rate.
 #[derive(Debug)]
 pub(crate) struct Warnings {
     addresses: LogAddresses,

@@ -111,7 +111,7 @@ impl ProtocolError {
         }
     }
 
-    /// Its name as a metric label.
+    /// The error's name as a metric label.
     pub const fn label(self) -> &'static str {
         match self {
             Self::UnmaskedFrame => "unmasked_frame",

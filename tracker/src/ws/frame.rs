@@ -191,7 +191,7 @@ pub fn finish(buf: &mut [u8], opcode: OpCode) -> &[u8] {
     &buf[start..]
 }
 
-/// The same for a payload that is compressed.
+/// Like [`finish`], for a payload that is compressed.
 pub(super) fn finish_deflated(buf: &mut [u8], kind: Data) -> &[u8] {
     let start = put_header(buf, OpCode::Data(kind));
     buf[start] |= DEFLATED;

@@ -69,7 +69,7 @@ impl Written {
         }
     }
 
-    /// One that was written before `before_ms` and not since.
+    /// Returns a swarm that was written before `before_ms` and not since, and removes it from the queue.
     pub(crate) fn pop_older(&mut self, before_ms: u64) -> Option<InfoHash> {
         while self.order.front().is_some_and(|(ms, _)| *ms < before_ms) {
             let (ms, info_hash) = self.order.pop_front()?;

@@ -24,7 +24,7 @@ pub(crate) struct Response {
 #[derive(Debug)]
 struct Held {
     response: Response,
-    /// Its place in the order of arrival. Only a read that begins later can answer it.
+    /// The response's place in the order of arrival. Only a read that begins later can answer it.
     number: u64,
     since_ms: u64,
 }

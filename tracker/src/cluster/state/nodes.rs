@@ -17,7 +17,7 @@ enum State {
     Leaving,
 }
 
-/// See the module.
+/// The last known state of each other node.
 #[derive(Debug, Default)]
 pub(crate) struct Nodes {
     known: HashMap<NodeId, (State, u64)>,
@@ -74,7 +74,7 @@ impl Nodes {
         }
     }
 
-    /// It takes no more offers.
+    /// Records that a node is leaving, and takes no more offers.
     pub(crate) fn leave(&mut self, node: NodeId) {
         if self.known.len() < 4 * MAX_NODES {
             self.known.insert(node, (State::Leaving, u64::MAX));

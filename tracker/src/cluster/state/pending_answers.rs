@@ -8,7 +8,7 @@ use crate::core::solicited::ANSWER_TIMEOUT_MS;
 /// them for others, has 375,000 in flight at most; the oldest go first.
 const MAX_ENTRIES: usize = 1 << 20;
 
-/// See the module.
+/// A map from the hash of each offer that may still be answered to a value.
 #[derive(Debug)]
 pub(crate) struct PendingAnswers<T> {
     /// The value, when it was added, and how often it may be taken.

@@ -12,7 +12,7 @@ pub(crate) enum Class {
     Needed,
 }
 
-/// See the module.
+/// A queue of frames with a limit in bytes, which drops the oldest offers first.
 #[derive(Debug)]
 pub(crate) struct Queue<T> {
     offers: VecDeque<(T, usize)>,

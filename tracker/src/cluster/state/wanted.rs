@@ -29,7 +29,8 @@ pub(crate) struct WaitingOffers {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Those for which offers or responses wait. They are read first. A client can scrape any number of swarms that do not exist.
+    /// The swarms for which offers or responses wait. They are read first, because a client can scrape any
+    /// number of swarms that do not exist.
     urgent: VecDeque<InfoHash>,
     /// The others, and some that have become urgent since.
     scraped: VecDeque<InfoHash>,

@@ -106,7 +106,7 @@ fn unless_empty(origin: &str) -> Option<String> {
 
 #[derive(Debug, Serialize)]
 pub(super) struct Refusal {
-    /// When it happened last, in seconds since 1970.
+    /// When the refusal last happened, in seconds since 1970.
     time: u64,
     count: u64,
     address: IpAddr,

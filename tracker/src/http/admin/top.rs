@@ -11,7 +11,7 @@ const DEFAULT_TOP_ENTRIES: usize = 50;
 /// An answer then has 100 to 300 KB.
 const MAX_TOP_ENTRIES: usize = 1_000;
 
-/// See the module.
+/// The query parameter `top=N`, which says how many entries a list has.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Top(pub(super) usize);
 

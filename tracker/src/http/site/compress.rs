@@ -33,7 +33,7 @@ const EVICTABLE_AFTER: Duration = Duration::from_secs(600);
 /// Up to this size a file gets brotli's best quality, which takes a few seconds for a megabyte.
 const MAX_BEST_QUALITY_BYTES: usize = 4 << 20;
 
-/// See the module.
+/// Compresses the site's files, and caches the results.
 #[derive(Debug, Default)]
 pub(super) struct Compressor {
     kept: Mutex<Kept>,

@@ -27,11 +27,11 @@ pub(super) struct Content {
     pub(super) source: Source,
     pub(super) length: u64,
     pub(super) version: u64,
-    /// When it was put there, between 1970 and now.
+    /// When the file's status last changed, clamped to the range from 1970 until now.
     pub(super) changed: SystemTime,
     pub(super) media_type: String,
     pub(super) coding: Option<&'static str>,
-    /// What it is, if no application means to publish it.
+    /// What kind of secret the file holds, if it is one that no application means to publish.
     pub(super) secret: Option<&'static str>,
     /// The time that the file states, in seconds since 1970.
     built_s: u64,

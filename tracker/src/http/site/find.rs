@@ -21,7 +21,7 @@ const ERROR_PAGE: &str = "404.html";
 pub(super) enum Found {
     File(PathBuf),
     ErrorPage(PathBuf),
-    /// Its address lacks the slash that relative links need.
+    /// The URL names a folder, but lacks the trailing slash that relative links need.
     Folder,
     /// `NAME.html` as `NAME/`, from where its relative links would lead astray.
     Page,

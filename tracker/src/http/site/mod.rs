@@ -39,7 +39,7 @@ const MAX_WORKER_BYTES: u64 = 1 << 20;
 /// Content codings, smallest first, and the extension of a file that a build has compressed.
 const PRECOMPRESSED: [(&str, &str); 3] = [("br", ".br"), ("zstd", ".zst"), ("gzip", ".gz")];
 
-/// See the module.
+/// Serves the static files in the folder of `--site`.
 #[derive(Debug)]
 pub(super) struct Site {
     folder: PathBuf,

@@ -79,14 +79,14 @@ struct Fields<'a> {
     payload: Option<&'a RawValue>,
 }
 
-/// See the module.
+/// The session of one PeerJS client.
 #[derive(Debug)]
 pub(super) struct Session {
     state: Arc<TrackerState>,
     throttle: Throttle,
     /// The scope of its ids.
     realm: Name,
-    /// Its id as a JSON string.
+    /// The client's id as a JSON string.
     src: Box<str>,
     sender: Sender,
     phase: Phase,
@@ -234,7 +234,8 @@ impl Session {
         close
     }
 
-    /// The same outside of a message, where a handler cannot return a Close.
+    /// Sends an ERROR and requests the close. This is for use outside of a message, where a handler cannot
+    /// return a `Close`.
     fn dismiss(&mut self, connection: &Connection, fault: Fault) {
         self.fail(connection, fault);
         connection.request_close(ClosedBy::Protocol);

@@ -8,7 +8,7 @@ pub(super) enum Request<'a> {
     Subscribe(Vec<Cow<'a, str>>),
     Unsubscribe(Vec<Cow<'a, str>>),
     Publish(Publish<'a>),
-    /// It only needs this reply.
+    /// The request needs nothing but this reply.
     Reply(&'static str),
     /// A type that a later version may have, or a topic that nobody can subscribe to. It is ignored, as by the libraries' own servers.
     Unknown,

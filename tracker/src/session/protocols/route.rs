@@ -8,7 +8,7 @@ use crate::session::state::TrackerState;
 use crate::settings::Protocol;
 use crate::settings::token::Grant;
 
-/// See the module.
+/// The protocol that a request for a WebSocket asks for.
 #[derive(Debug)]
 pub(crate) enum Route {
     WebTorrent,

@@ -27,7 +27,8 @@ const CLOSE_DELAY: Duration = Duration::from_secs(1);
 /// Seconds between two warnings for one protocol.
 const MIN_WARNING_INTERVAL_S: u64 = 600;
 
-/// See the module.
+/// The session of a client that has used the wrong path. It only closes the connection, with a reason that
+/// names the right path.
 #[derive(Debug)]
 pub(super) struct Session {
     reason: &'static str,

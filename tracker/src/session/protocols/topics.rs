@@ -67,7 +67,7 @@ impl Dialect {
     }
 }
 
-/// See the module.
+/// The session of one y-webrtc or Trystero client, with its subscriptions.
 #[derive(Debug)]
 pub(super) struct Session {
     state: Arc<TrackerState>,

@@ -24,7 +24,7 @@ fn passage(database: u64) -> u64 {
     (database / 8).clamp(64 << 10, 4 << 20)
 }
 
-/// See the module.
+/// The file that sets disk space aside, so that deletes and restarts still work on a full disk.
 #[derive(Debug)]
 pub(super) struct Reserve {
     store: PathBuf,

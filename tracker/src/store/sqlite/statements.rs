@@ -5,7 +5,7 @@ use std::collections::hash_map::Entry;
 
 use rusqlite::{Connection, Params, Result, Statement};
 
-/// See the module.
+/// An SQLite connection with a cache of its prepared statements.
 pub(super) struct Statements<'c> {
     pub(super) connection: &'c Connection,
     prepared: HashMap<&'static str, Statement<'c>>,

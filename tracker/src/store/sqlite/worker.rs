@@ -36,9 +36,9 @@ pub(super) struct Disk {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Read,
-    /// It must leave the reserve alone.
+    /// The job adds data, and must not use the reserve.
     Write,
-    /// It adds nothing, and may use the reserve.
+    /// The job adds no data, and may use the reserve.
     Upkeep,
 }
 
@@ -82,7 +82,7 @@ enum Message {
     Stop(oneshot::Sender<()>),
 }
 
-/// See the module.
+/// The handle through which jobs are sent to the thread that owns an SQLite connection.
 #[derive(Debug)]
 pub(super) struct Worker(SyncSender<Message>);
 

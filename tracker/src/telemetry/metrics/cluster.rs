@@ -20,7 +20,8 @@ labels! {
         NoReceiver = "no_receiver", Draining = "draining", Outbox = "outbox_full",
         Gone = "receiver_gone",
     }
-    /// The same for an answer; the last three are told by the node of the peer that waits for it.
+    /// Why an answer did not get from one node to a client of another. The last three reasons are counted by
+    /// the node of the peer that waits for the answer.
     ClusterAnswerDropped {
         Engine = "engine_away", Node = "node_gone", Queue = "queue_full", TooLarge = "too_large",
         Unsolicited = "unsolicited", Outbox = "outbox_full", Gone = "receiver_gone",
@@ -58,7 +59,7 @@ impl FrameDropped {
     }
 }
 
-/// See the module.
+/// The metrics of this node's part in a cluster.
 #[derive(Debug)]
 pub(crate) struct ClusterMetrics {
     pub(crate) configured: IntGauge,

@@ -7,7 +7,7 @@ use crate::telemetry::metrics::family::{Builder, Counters, Label, labels};
 labels! {
     /// What the store did for a client.
     StoreAction { Load = "load", Append = "append", Compact = "compact", Erase = "erase" }
-    /// Why it did not. Clients get the label as the refusal's code.
+    /// Why the store refused a request. Clients get the label as the refusal's code.
     StoreRefused {
         BadRequest = "bad_request", BadToken = "bad_token", Forbidden = "forbidden",
         WrongSecret = "wrong_secret", ReadOnly = "read_only",

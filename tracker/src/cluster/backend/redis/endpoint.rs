@@ -47,7 +47,7 @@ enum Place {
         name: String,
         /// Scheme and credentials of the master's URL.
         head: String,
-        /// Its database.
+        /// The end of the master's URL, which selects the database.
         tail: String,
     },
 }

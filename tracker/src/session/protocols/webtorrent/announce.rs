@@ -48,7 +48,7 @@ struct Granted {
 struct Accepted {
     /// Seeders and leechers on this node.
     counts: (u32, u32),
-    /// Its peer is new in the swarm.
+    /// The announcing peer is new in the swarm.
     joined: bool,
     /// In a cluster: which offers are for peers here.
     allocation: Option<OfferAllocation>,
