@@ -85,9 +85,9 @@ struct Queue {
     /// Events that were dropped and not reported yet.
     lost: u64,
     is_closed: bool,
-    /// It was read since `active` was set.
+    /// The queue was read since `active` was set.
     was_read: bool,
-    /// When it was last seen to be read, or to have no direct messages.
+    /// When the queue was last seen to be read, or to have no direct messages.
     active: Duration,
 }
 

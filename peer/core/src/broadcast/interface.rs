@@ -34,17 +34,17 @@ pub struct Headline {
     pub hops: u8,
     /// Why the neighbour sent it.
     pub pushed: Pushed,
-    /// Its kind.
+    /// The kind of the message.
     pub kind: Kind,
-    /// Its id.
+    /// The id of the message.
     pub id: MessageId,
-    /// Its author.
+    /// The author of the message.
     pub origin: PeerId,
-    /// When its author started.
+    /// When the author started.
     pub epoch: u64,
-    /// Its sequence number among the author's messages of this epoch.
+    /// The sequence number among the author's messages of this epoch.
     pub sequence: u64,
-    /// When its author sent it, in milliseconds since 1970.
+    /// When the author sent the message, in milliseconds since 1970.
     pub time_ms: u64,
 }
 
@@ -69,15 +69,15 @@ impl Headline {
 /// Why a broadcast is not accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
-    /// Its timestamp is too far from our clock. Either it is a replay, or a clock is wrong.
+    /// The message's timestamp is too far from our clock. Either it is a replay, or a clock is wrong.
     OtherTime,
-    /// Its sequence number has been seen before, or is too old to tell.
+    /// The message's sequence number has been seen before, or is too old to tell.
     Repeated,
-    /// Its author exceeds the rate limit.
+    /// The author exceeds the rate limit.
     OverRate,
-    /// Its author is new to us, and the rate limit for new authors is reached.
+    /// The author is new to us, and the rate limit for new authors is reached.
     Stranger,
-    /// It is large, and other large messages use up the memory budget.
+    /// The message is large, and other large messages use up the memory budget.
     NoRoom,
 }
 
@@ -170,7 +170,7 @@ pub enum Output {
         links: Vec<LinkId>,
         /// The frame.
         frame: Frame,
-        /// Its priority in the send queue.
+        /// The frame's priority in the send queue.
         class: Class,
     },
     /// Send a broadcast along these links.
@@ -179,13 +179,13 @@ pub enum Output {
         links: Vec<LinkId>,
         /// The number of links that it has crossed.
         hops: u8,
-        /// Why it is sent.
+        /// Why the broadcast is sent.
         pushed: Pushed,
         /// Members that have already been sent a copy.
         has: Vec<PeerId>,
         /// The message.
         message: Arc<Signed>,
-        /// Its priority in the send queue.
+        /// The broadcast's priority in the send queue.
         class: Class,
     },
     /// A broadcast for the application.
@@ -197,7 +197,7 @@ pub enum Output {
     },
     /// A complete large broadcast for the application.
     DeliverLarge {
-        /// Its manifest.
+        /// The manifest of the broadcast.
         message: Arc<Signed>,
         /// The number of links that the manifest crossed.
         hops: u8,
@@ -219,7 +219,7 @@ pub enum Output {
     Lookup(Arc<Signed>),
     /// A message has revealed its author's keys, and a link that leads towards the author.
     AuthorSeen {
-        /// Its message.
+        /// The message that has revealed the keys.
         message: Arc<Signed>,
         /// The link.
         link: LinkId,

@@ -89,7 +89,7 @@ const MAX_REFUSED_PULLS: usize = 1024;
 pub(super) struct Context {
     /// We pulled the message.
     pub(super) asked: bool,
-    /// Its author is the neighbour that sent it.
+    /// The message's author is the neighbour that sent it.
     pub(super) is_from_author: bool,
     /// Another neighbour has announced it.
     pub(super) announced: bool,

@@ -21,7 +21,7 @@ const MAX_COUNTED_CHANNELS: usize = 256;
 
 #[derive(Debug)]
 struct Entry {
-    /// Its place among direct messages and broadcasts together.
+    /// The message's position among direct messages and broadcasts together.
     number: u64,
     arrived: Duration,
     event: Event,

@@ -192,7 +192,7 @@ impl State {
         self.chunks = Vec::new();
     }
 
-    /// It has ended, and the other side knows or is gone.
+    /// Whether the transfer has ended, and the other side knows that or is gone.
     pub(super) fn is_over(&mut self) -> bool {
         self.outcome.is_some() && self.post.unconfirmed() == 0
     }

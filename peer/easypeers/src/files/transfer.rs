@@ -35,7 +35,7 @@ pub(super) struct Inner {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Transferred {
-    /// Its BLAKE3 hash, 64 hex digits.
+    /// The file's BLAKE3 hash, as 64 hex digits.
     pub hash: String,
     /// Bytes that the receiver had from an earlier transfer.
     pub resumed: u64,
@@ -229,7 +229,7 @@ impl FileOffer {
         &self.transfer().0.media_type
     }
 
-    /// Its transfer, which also fails if the sender gives up before the offer is answered.
+    /// The transfer of the offered file. It also fails if the sender gives up before the offer is answered.
     #[must_use]
     pub fn transfer(&self) -> &Transfer {
         &self.0.transfer

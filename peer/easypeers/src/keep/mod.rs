@@ -125,9 +125,9 @@ struct Handle {
     id: u64,
     url: TrackerUrl,
     keys: Arc<Keys>,
-    /// How it has ended.
+    /// The keeper's last status, which is reported once the keeper has ended.
     last: Mutex<Status>,
-    /// Whether its last changes were saved, once it is closed.
+    /// Whether the document's last changes were saved, once it is closed.
     outcome: Mutex<Option<Result<(), KeepError>>>,
 }
 

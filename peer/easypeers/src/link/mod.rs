@@ -124,7 +124,7 @@ pub enum LinkEvent {
     Data(Vec<u8>),
     /// The other side stopped answering. It may be gone.
     Suspect,
-    /// It answers again.
+    /// The other side answers again.
     Recovered,
 }
 
@@ -135,11 +135,11 @@ pub(crate) enum Incoming {
     Data(Vec<u8>),
     /// The other side has stopped answering the connection's own checks.
     Suspect,
-    /// It answers them again.
+    /// The other side answers the checks again.
     Recovered,
     /// The tracker that carries the connection has something to say about it.
     Notice(Notice),
-    /// That tracker asks for a pause of bulk data, or ends one.
+    /// The tracker that carries the connection asks for a pause of bulk data, or ends one.
     Pause(Pause),
     /// A record did not decrypt or broke the rules. The connection ends after this.
     Altered,

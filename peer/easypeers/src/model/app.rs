@@ -23,10 +23,11 @@ const MAX_DEPTH: usize = 127;
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Member {
-    /// Its address, which is proven.
+    /// The member's peer address, which is authenticated.
     #[serde(serialize_with = "write_address")]
     pub address: PeerId,
-    /// What it calls itself, or else the [`Nickname`] of its address. Any member can take any name.
+    /// The name that the member has chosen, or else the [`Nickname`] of its address. Any member can take any
+    /// name.
     pub name: String,
     /// What else it says about itself. `null` if it says nothing, or something that is not JSON.
     pub profile: serde_json::Value,
@@ -264,17 +265,17 @@ impl ChannelOptions {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Received<T> {
-    /// Its value.
+    /// The value that was sent.
     pub value: T,
-    /// Its sender, which is proven.
+    /// The sender, which is authenticated.
     pub from: PeerId,
-    /// Its sender [can write](Member::can_write).
+    /// Whether the sender [can write](Member::can_write).
     pub can_write: bool,
     /// The user that has sent it, in a room with passes. It is proven.
     pub user: Option<User>,
     /// The JSON text that was sent with it.
     pub meta: Option<String>,
-    /// It was sent to this peer alone.
+    /// Whether the value was sent to this peer alone.
     pub direct: bool,
     /// A later message of its sender on this channel was delivered first.
     pub late: bool,
@@ -301,7 +302,7 @@ pub struct ChannelBatch {
 pub struct Request {
     /// The member that asks, which is proven.
     pub from: PeerId,
-    /// That member [can write](Member::can_write).
+    /// Whether the member that asks [can write](Member::can_write).
     pub can_write: bool,
     pub(crate) is_for_host: bool,
     pub(crate) user: InlineUser,
@@ -350,9 +351,9 @@ pub enum AppError {
     #[error("{what} has {bytes} bytes, and may have {most} at most")]
     #[non_exhaustive]
     TooLong {
-        /// What it is.
+        /// What is too long, such as a name or a profile.
         what: &'static str,
-        /// Its bytes.
+        /// The actual size in bytes.
         bytes: usize,
         /// The limit in bytes.
         most: usize,
@@ -433,7 +434,7 @@ impl AppError {
         Self::BadValue { from: None, reason }
     }
 
-    /// The same error, about what this member sent.
+    /// Adds the member that sent the bad value to the error.
     pub(crate) fn sent_by(mut self, member: PeerId) -> Self {
         if let Self::BadValue { from, .. } = &mut self {
             *from = Some(member);

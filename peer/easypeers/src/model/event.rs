@@ -81,13 +81,13 @@ impl From<Vec<u8>> for Data {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Message {
-    /// Its id, the same for every receiver.
+    /// The id of the message, which is the same for every receiver.
     pub id: MessageId,
-    /// Its author. Proven when `verified`.
+    /// The author, which is authenticated if `verified` is true.
     pub from: PeerId,
     /// The user that has sent it, in a room with passes. It is proven.
     pub user: Option<User>,
-    /// Its content.
+    /// The content.
     pub data: Data,
     /// Sent to this peer alone, and encrypted for it. Not proven if `verified` is `false`: then a neighbour of
     /// Easypeers 1 sent it.
@@ -97,11 +97,11 @@ pub struct Message {
     pub verified: bool,
     /// How many links it travelled along; 1 from a neighbour.
     pub hops: u32,
-    /// When it was sent, in milliseconds since 1970 by its author's clock. A message of Easypeers 1
-    /// does not say; for it, when it arrived.
+    /// When the message was sent, in milliseconds since 1970 by its author's clock. A message of Easypeers 1
+    /// has no timestamp, so it gets the time of its arrival.
     pub time_ms: u64,
-    /// It is out of order: a message that its author sent after it was delivered first, because this one was missing for
-    /// too long.
+    /// Whether the message is out of order. It was missing for too long, so a later message of its author was
+    /// delivered first.
     pub late: bool,
 }
 

@@ -9,7 +9,7 @@ use serde::{Serialize, Serializer};
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PeerInfo {
-    /// Its address.
+    /// The neighbour's peer address.
     pub address: PeerId,
     /// How long the link has been up.
     pub up: Duration,
@@ -17,9 +17,9 @@ pub struct PeerInfo {
     pub rtt: Option<Duration>,
     /// Whether this peer made the offer.
     pub offered: bool,
-    /// Whether it is a peer of Easypeers 1.
+    /// Whether the neighbour is a peer of Easypeers 1.
     pub compat: bool,
-    /// Whether it says that it runs in a browser.
+    /// Whether the neighbour says that it runs in a browser.
     pub browser: bool,
     /// Whether the link goes through a TURN server. A browser may find a direct way later.
     pub relayed: bool,
@@ -31,13 +31,13 @@ pub struct PeerInfo {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TrackerInfo {
-    /// Its address, without the value of an access token.
+    /// The tracker's URL, without the value of an access token.
     pub url: String,
-    /// Whether it is connected.
+    /// Whether the tracker is connected.
     pub connected: bool,
     /// Members of the swarm that it counts, this peer included.
     pub members: Option<u32>,
-    /// Why it is not connected and when the next attempt is, or what it refused.
+    /// Why the tracker is not connected and when the next attempt is, or what it has refused.
     pub trouble: Option<String>,
 }
 

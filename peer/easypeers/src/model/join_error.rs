@@ -19,7 +19,7 @@ pub enum JoinError {
     Limit {
         /// The field of [`Limits`](crate::Limits), such as `author.per_second`.
         name: &'static str,
-        /// Its value.
+        /// The value that was given.
         value: f32,
         /// The lowest that is allowed.
         least: f32,

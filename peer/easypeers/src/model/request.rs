@@ -25,7 +25,7 @@ impl From<PeerId> for Target {
 #[error("{error}")]
 #[non_exhaustive]
 pub struct RequestError {
-    /// How it failed.
+    /// Why the request failed.
     pub error: AppError,
     /// What a handler says for programs, or `null`. JavaScript has it as `error.cause`, with the fields `code` and `data`.
     /// Above 4 KiB of JSON, only `code` arrives.

@@ -57,7 +57,7 @@ pub(crate) struct Shared {
     state: Arc<Mutex<AppState>>,
     allow: Option<Allow>,
     pub(crate) files: Files,
-    /// Its lock is taken before that of `state`.
+    /// The peer's documents. Their lock is taken before that of `state`.
     pub(crate) states: Arc<States>,
 }
 

@@ -13,7 +13,8 @@ use crate::rt::{Clock, Spawner};
 #[derive(Debug)]
 pub(crate) struct States {
     pub(crate) documents: SharedDocuments,
-    /// It is held while the application computes an update, when the documents must not be locked.
+    /// A lock that is held while the application computes an update, during which the documents must not be
+    /// locked.
     pub(crate) updates: Mutex<()>,
     pub(crate) spawner: Spawner,
     changed: Notify,
@@ -47,7 +48,7 @@ impl States {
         self.clock_offset_ms.store(offset_ms, Ordering::Relaxed);
     }
 
-    /// The same clock, with the wall time that this peer goes by.
+    /// Returns `clock` with this peer's correction of the wall time.
     pub(crate) fn corrected(&self, mut clock: Clock) -> Clock {
         clock.offset_ms = self.clock_offset();
         clock
@@ -80,7 +81,7 @@ impl States {
         }
     }
 
-    /// The same, but `None` if the peer ends first.
+    /// Waits like [`wait`](Self::wait), but returns `None` if the peer ends first.
     pub(crate) async fn until<T>(
         &self,
         mut look: impl FnMut(&Documents) -> Option<T>,

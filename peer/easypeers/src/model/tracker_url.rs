@@ -23,13 +23,13 @@ pub struct TrackerUrlError {
 }
 
 impl TrackerUrl {
-    /// Whether it is reached over TLS.
+    /// Whether the tracker is reached over TLS.
     #[must_use]
     pub const fn is_secure(&self) -> bool {
         self.secure
     }
 
-    /// Whether it is on this host. Then so may be the peers that it introduces.
+    /// Whether the tracker is on this machine, in which case the peers that it introduces may be too.
     #[must_use]
     pub fn is_loopback(&self) -> bool {
         let host = self.host();
@@ -39,7 +39,8 @@ impl TrackerUrl {
         }
     }
 
-    /// Whether it is on this host or in a private network. Then so are the peers that it introduces.
+    /// Whether the tracker is on this machine or in a private network, in which case so are the peers that it
+    /// introduces.
     #[must_use]
     pub fn is_local(&self) -> bool {
         let host = self.host();
@@ -158,8 +159,8 @@ fn split_port(authority: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// The same URL in ASCII, with a host such as `bücher.example` as the DNS has it (RFC 5891), and without a fragment. `None` if
-/// it is not a URL.
+/// Converts a URL to ASCII, with a host such as `bücher.example` in its DNS form (RFC 5891), and removes its
+/// fragment. Returns `None` if the text is not a URL.
 #[cfg(not(target_family = "wasm"))]
 fn normalized(text: &str) -> Option<String> {
     let uri: http::Uri = if text.is_ascii() {

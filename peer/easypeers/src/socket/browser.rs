@@ -265,7 +265,7 @@ struct Inbox {
     /// Each message, and what it counts towards `unread`.
     messages: VecDeque<(Received, usize)>,
     unread: usize,
-    /// Why it ended.
+    /// Why the connection has ended.
     closed: Option<String>,
     close_code: Option<u16>,
 }

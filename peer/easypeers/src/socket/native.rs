@@ -247,7 +247,7 @@ async fn exchange_with<T>(
 /// A connection to a tracker.
 pub(crate) struct Socket {
     stream: WebSocketStream<Box<dyn Stream>>,
-    /// Its address here.
+    /// The local IP address of the connection.
     address: IpAddr,
 }
 

@@ -24,7 +24,8 @@ const MAX_SEND_BUFFER: usize = 256 << 10;
 /// The buffer grows if half of it is sent within this time, and shrinks if that takes four times as long.
 const FAST_DRAIN_TIME: Duration = Duration::from_millis(20);
 
-/// If it takes this long, the path is slow, whatever the buffer looks like afterwards. The buffer then holds one message.
+/// If sending half of the buffer takes this long, the path is slow, whatever the buffer looks like
+/// afterwards. The buffer then holds one message.
 const SLOW_DRAIN_TIME: Duration = Duration::from_millis(500);
 
 /// Shared by both halves. Dropping the last one closes the connection.
@@ -106,7 +107,7 @@ pub struct LinkSender {
 #[derive(Debug, Clone, Copy, Default)]
 struct Progress {
     sent: u64,
-    /// When it had last sent more, or everything.
+    /// When the browser was last seen to have sent more, or everything.
     moved: Mono,
     looked: Mono,
 }

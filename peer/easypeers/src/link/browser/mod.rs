@@ -96,7 +96,8 @@ impl IceServer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Urls {
     All,
-    /// Those that mean the same without `?transport=`, for which some builds of WebKit throw (WebKit bug 320931).
+    /// Only the URLs that mean the same without `?transport=`, because some builds of WebKit throw on that
+    /// query (WebKit bug 320931).
     WithoutQuery,
     Stun,
     /// STUN, and TURN over UDP.

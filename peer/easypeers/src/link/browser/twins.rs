@@ -38,7 +38,8 @@ impl Twins {
         twins
     }
 
-    /// Those of the offer with this fingerprint, if this page made it and it has room for another.
+    /// The twins of the offer with this fingerprint, if this page made the offer and it has room for another
+    /// twin.
     pub(super) fn of(offer: [u8; 32]) -> Option<Rc<Self>> {
         let fits =
             |it: &Rc<Self>| it.offer == offer && it.answered.borrow().len() < MAX_TWINS_PER_OFFER;

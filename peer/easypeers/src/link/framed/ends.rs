@@ -29,7 +29,7 @@ pub(crate) enum FromLink {
     },
     Frame(Vec<u8>),
     V1Message(Vec<u8>),
-    /// Whether it goes through a TURN server. It does not until this says so.
+    /// Whether the link goes through a TURN server. Until this event says so, it does not.
     Relayed(bool),
     /// Whether the checks of its connection go unanswered.
     Suspect(bool),
@@ -37,7 +37,7 @@ pub(crate) enum FromLink {
     Progress,
     /// What the tracker that carries the link says about it.
     Notice(Notice),
-    /// That tracker has paused bulk data on the link, or has ended the pause.
+    /// The tracker that carries the link has paused bulk data on it, or has ended the pause.
     Pause(Pause),
     /// A record was altered on its way through the tracker. The link ends after this.
     Altered,

@@ -107,7 +107,7 @@ struct Queue {
     /// What is written last.
     goodbye: Option<Arc<Vec<u8>>>,
     closed: bool,
-    /// It was closed with a goodbye, whether or not that has been written yet.
+    /// The outbox was closed with a goodbye, whether or not that has been written yet.
     has_goodbye: bool,
     /// Somebody waits for [`Outbox::has_room`].
     awaited: bool,
@@ -162,7 +162,8 @@ impl Outbox {
         self.enqueue(class, source, frame, false)
     }
 
-    /// The same for a small frame that waits for the next one that is pushed, or for [`release`](Self::release).
+    /// Queues a small frame like [`push`](Self::push), but holds it back until the next frame is pushed, or
+    /// until [`release`](Self::release).
     #[must_use]
     pub(crate) fn hold(&self, class: Class, frame: Arc<Vec<u8>>) -> u64 {
         self.enqueue(class, None, frame, true)

@@ -69,7 +69,7 @@ pub(super) trait Lanes {
     /// How many of our frames the other side has confirmed.
     fn taken(&mut self) -> Result<Counts, Self::Error>;
 
-    /// Those that were new among them had this many bytes.
+    /// Reports the bytes of the frames that the other side has newly confirmed.
     fn on_confirmed(&mut self, ends: &Ends, bytes: usize);
 
     /// Frames that have arrived, about `most` bytes of each lane. `after` is how many the data channel has brought.
@@ -86,7 +86,7 @@ pub(super) trait Lanes {
 #[derive(Default)]
 struct Kept {
     frames: VecDeque<Taken>,
-    /// Their bytes, at least [`MIN_FRAME_COST`] for each.
+    /// The bytes of `frames`, counting at least [`MIN_FRAME_COST`] for each.
     cost: usize,
     confirmed: u64,
 }

@@ -42,14 +42,15 @@ type Found = (IpAddr, String);
 /// The addresses of one peer.
 #[derive(Debug)]
 pub(super) struct Addresses {
-    /// Those that the user asked for. Empty: all.
+    /// The addresses that the application asked for. An empty list allows all.
     asked: Vec<IpAddr>,
     wants_loopback: bool,
-    /// Those that reached a tracker, the latest first.
+    /// The addresses that have reached a tracker, the latest first.
     reached: Vec<IpAddr>,
-    /// Those of the latest connection.
+    /// The addresses of the latest connection.
     latest: Vec<IpAddr>,
-    /// Those that all connections had since offers were last outdated. `None` without a connection.
+    /// The addresses that all connections have had since the offers were last outdated, or `None` without a
+    /// connection.
     common: Option<Vec<IpAddr>>,
 }
 
@@ -73,7 +74,7 @@ impl Addresses {
         Ok(now)
     }
 
-    /// Those of the latest connection.
+    /// The addresses of the latest connection.
     pub(super) fn latest(&self) -> &[IpAddr] {
         &self.latest
     }

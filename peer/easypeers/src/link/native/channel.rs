@@ -45,7 +45,7 @@ impl fmt::Debug for Open {
 pub struct Link {
     pub(super) open: Arc<Open>,
     terms: Terms,
-    /// It is an extra connection of another link, and needs each slice in one message.
+    /// This link is an extra connection of another link, and needs each slice in one message.
     pub(super) is_extra: bool,
     /// QUIC on the same path.
     #[cfg(quic)]

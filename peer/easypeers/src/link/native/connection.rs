@@ -156,7 +156,7 @@ pub(super) struct Connection {
     setup: Arc<Setup>,
     /// The cookie of our DTLS server, if sockets help with it.
     pub(super) cookie: Option<Cookie>,
-    /// Its ways to TURN servers over TCP and TLS, if it has any.
+    /// The connection's streams to TURN servers over TCP and TLS, if it has any.
     pub(super) streams: Option<Arc<Streams>>,
     closed: AtomicBool,
 }

@@ -26,7 +26,7 @@ enum Use {
 #[derive(Clone)]
 pub(super) struct StreamServer {
     pub(super) url: String,
-    /// Its host and port, in the form for which a proxy is chosen.
+    /// The server's host and port, in the form for which a proxy is chosen.
     pub(super) host: TrackerUrl,
     pub(super) is_tls: bool,
     pub(super) username: String,
@@ -77,7 +77,7 @@ impl IceServer {
 /// The servers that links use.
 #[derive(Clone, Default)]
 pub(super) struct Usable {
-    /// Those over UDP, as the stack wants them.
+    /// The servers that are reached over UDP, in the form that the WebRTC stack takes.
     pub(super) udp: Vec<RTCIceServer>,
     pub(super) streams: Vec<StreamServer>,
 }

@@ -22,9 +22,9 @@ use super::udp::Udp;
 /// What the sockets and timers of a connection need to know of it.
 #[derive(Debug, Default)]
 pub(super) struct Setup {
-    /// Whether its channel is open.
+    /// Whether the connection's data channel is open.
     pub(super) is_open: AtomicBool,
-    /// Whether it is being closed.
+    /// Whether the connection is being closed.
     pub(super) is_closing: AtomicBool,
     /// Whether the driver has read a datagram since it was last idle.
     has_read: AtomicBool,

@@ -58,7 +58,7 @@ pub struct Transport {
     inner: Arc<Inner>,
     /// Whether connections ask TURN servers.
     uses_relays: bool,
-    /// Whether it makes the extra connections of a link.
+    /// Whether this transport makes the extra connections of a link.
     pub(super) is_extra: bool,
 }
 
@@ -83,7 +83,7 @@ type Ports = Arc<[Arc<SharedPort>]>;
 /// The sockets of one port.
 #[derive(Debug, Default)]
 pub(super) struct SharedPorts {
-    /// Those of the addresses that this machine has now.
+    /// The sockets for the addresses that this machine has now.
     pub(super) current: Ports,
     /// All that links may still use. An address may come back.
     known: Vec<Weak<SharedPort>>,

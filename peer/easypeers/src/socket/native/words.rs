@@ -47,7 +47,7 @@ pub(super) fn websocket_words(error: &tungstenite::Error) -> String {
     }
 }
 
-/// The same advice for a TURN server.
+/// Rewords an error text about a tracker so that it applies to a TURN server.
 pub(super) fn for_relay(words: &str) -> String {
     let words = words.replace("needs ws://", "needs turn: with ?transport=tcp");
     words.replace("the tracker", "the server")

@@ -41,7 +41,7 @@ struct Neighbor {
     outbox: Arc<Outbox>,
     /// Only the link's offerer makes offers, so two never cross.
     role: Role,
-    /// Its EXTRA and PROGRESS frames.
+    /// The EXTRA and PROGRESS frames that the neighbour sends.
     signals: mpsc::Receiver<Addition>,
     round: u64,
     clock: Clock,

@@ -34,7 +34,7 @@ pub(in crate::link::framed) struct Taken {
 #[derive(Debug, Default)]
 pub(super) struct Diverted {
     is_on: bool,
-    /// Whether it takes small frames as well.
+    /// Whether the side channel takes small frames as well.
     takes_all: bool,
     /// Bytes that the side channel has taken and the neighbour has not confirmed.
     unconfirmed: usize,
@@ -45,7 +45,8 @@ pub(super) struct Diverted {
     bytes: u64,
     /// How many of them there were up to the last one that a side channel could have carried.
     undiverted: u64,
-    /// Those of them that QUIC could carry, while they are not acknowledged. On a lossy path, waiting for them takes seconds.
+    /// The unacknowledged frames on the data channel that QUIC could carry. On a lossy path, waiting for them
+    /// takes seconds.
     on_channel: VecDeque<OnChannel>,
     /// The sources with unacknowledged frames on the data channel, and the value of `bytes` after their last one.
     ends: Vec<([u8; 20], u64)>,
@@ -151,7 +152,7 @@ impl Diverted {
 }
 
 impl Bulk {
-    /// Its next frame, if a side channel can carry that.
+    /// The next frame, if a side channel can carry it.
     fn for_side(&self) -> Option<&[u8]> {
         let (_, frame) = self.frames.front()?;
         lanes::carries(frame).then_some(frame)

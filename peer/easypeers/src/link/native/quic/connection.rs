@@ -32,7 +32,7 @@ const INITIAL_RTT: Duration = Duration::from_millis(100);
 /// Bytes of one stream that may be in flight or unread. Enough for 1 Gbit/s at 50 ms.
 pub(super) const STREAM_WINDOW: u32 = 8 << 20;
 
-/// The same for all streams together.
+/// Bytes of all streams together that may be in flight or unread.
 pub(super) const CONNECTION_WINDOW: u32 = 12 << 20;
 
 /// Streams of each side: two lanes, and the confirmations.

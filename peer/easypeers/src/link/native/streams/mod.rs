@@ -49,7 +49,7 @@ enum Way {
 /// What the connections of one peer learn from each other.
 #[derive(Debug, Default)]
 pub(super) struct Experience {
-    /// One for all streams, so they resume TLS sessions.
+    /// All streams share this connector, so that they resume TLS sessions.
     connector: OnceLock<Connector>,
     last_winner: Mutex<Option<Way>>,
     trouble: Mutex<Option<String>>,
