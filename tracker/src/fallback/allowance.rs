@@ -106,15 +106,15 @@ impl Rates {
 /// The sockets that share the quotas of one address. An IPv6 /48 counts as one address, and `None`
 /// is loopback, which has no quota by address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Site(Option<IpAddr>);
+pub(super) struct QuotaAddress(Option<IpAddr>);
 
-impl Site {
+impl QuotaAddress {
     pub(super) const fn is_loopback(self) -> bool {
         self.0.is_none()
     }
 }
 
-impl From<IpAddr> for Site {
+impl From<IpAddr> for QuotaAddress {
     fn from(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
             address if address.is_loopback() => None,
@@ -139,7 +139,7 @@ struct Debt {
 pub(super) struct Allowance {
     pub(super) rates: Rates,
     /// An address is forgotten when its debt is paid.
-    debts: HashMap<Site, Debt>,
+    debts: HashMap<QuotaAddress, Debt>,
     /// The sum of all debts.
     used: f64,
     paid_at: Duration,
@@ -186,7 +186,7 @@ impl Allowance {
     }
 
     /// The bytes that an address may send now, and the limit that decides it.
-    pub(super) fn room(&self, site: Site) -> (f64, Limit) {
+    pub(super) fn room(&self, site: QuotaAddress) -> (f64, Limit) {
         let debt = self.debts.get(&site).copied().unwrap_or_default();
         // No address may borrow more than stays free, so there is always something left for the next.
         let total = (self.left() - debt.borrowed).max(debt.credit.min(self.left()));
@@ -198,7 +198,7 @@ impl Allowance {
     }
 
     /// Counts bytes for which there is [`room`](Self::room).
-    pub(super) fn charge(&mut self, site: Site, bytes: f64) {
+    pub(super) fn charge(&mut self, site: QuotaAddress, bytes: f64) {
         self.used += bytes;
         let (rates, left) = (self.rates, self.left());
         let debt = self.debts.entry(site).or_default();
@@ -215,7 +215,7 @@ impl Allowance {
     }
 
     /// The limit because of which the peers of this address are to pause their bulk data.
-    pub(super) fn paused_by(&self, site: Site) -> Option<Limit> {
+    pub(super) fn paused_by(&self, site: QuotaAddress) -> Option<Limit> {
         self.debts.get(&site)?.paused_by
     }
 
@@ -229,7 +229,7 @@ impl Allowance {
     }
 }
 
-fn address_room(rates: Rates, site: Site, debt: &Debt) -> f64 {
+fn address_room(rates: Rates, site: QuotaAddress, debt: &Debt) -> f64 {
     match site.is_loopback() {
         true => f64::INFINITY,
         false => rates.address.most - debt.bytes,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use easypeers_proto::tracker::fallback::Limit;
 
-use super::allowance::{Allowance, Rates, Site};
+use super::allowance::{Allowance, QuotaAddress, Rates};
 use crate::core::address_limits::LINKS_PER_CLIENT;
 use crate::settings::Settings;
 use crate::telemetry::metrics::LinkRefused;
@@ -71,7 +71,7 @@ pub(super) struct Quota {
     max_per_address: usize,
     sockets: usize,
     /// Has no entry for loopback.
-    sites: HashMap<Site, Sockets>,
+    sites: HashMap<QuotaAddress, Sockets>,
 }
 
 impl Quota {
@@ -94,7 +94,11 @@ impl Quota {
     }
 
     /// Counts one more socket, and returns the bucket that limits its own rate.
-    pub(super) fn open(&mut self, now: Duration, site: Site) -> Result<Bucket, LinkRefused> {
+    pub(super) fn open(
+        &mut self,
+        now: Duration,
+        site: QuotaAddress,
+    ) -> Result<Bucket, LinkRefused> {
         let free = self.max_sockets - self.sockets;
         let open = self.sites.get(&site).map_or(0, |it| it.open);
         if open >= self.max_per_address {
@@ -119,7 +123,7 @@ impl Quota {
     }
 
     /// Undoes one [`open`](Self::open).
-    pub(super) fn close(&mut self, site: Site) {
+    pub(super) fn close(&mut self, site: QuotaAddress) {
         self.sockets -= 1;
         if let Some(sockets) = self.sites.get_mut(&site) {
             sockets.open -= 1;
@@ -131,7 +135,7 @@ impl Quota {
 
     /// Counts an open socket as waiting for its partner. Returns false if too many wait already. When
     /// all links of an address are made at once, one end of each waits, which is half of its sockets.
-    pub(super) fn start_waiting(&mut self, site: Site) -> bool {
+    pub(super) fn start_waiting(&mut self, site: QuotaAddress) -> bool {
         self.sites.get_mut(&site).is_none_or(|sockets| {
             let has_room = sockets.waiting < self.max_per_address / 2;
             sockets.waiting += usize::from(has_room);
@@ -140,7 +144,7 @@ impl Quota {
     }
 
     /// Undoes one [`start_waiting`](Self::start_waiting).
-    pub(super) fn stop_waiting(&mut self, site: Site) {
+    pub(super) fn stop_waiting(&mut self, site: QuotaAddress) {
         if let Some(sockets) = self.sites.get_mut(&site) {
             sockets.waiting -= 1;
         }
@@ -150,7 +154,7 @@ impl Quota {
     pub(super) fn pay(
         &mut self,
         now: Duration,
-        site: Site,
+        site: QuotaAddress,
         own: &mut Bucket,
         wanted: usize,
     ) -> Result<usize, Throttled> {
@@ -181,7 +185,7 @@ impl Quota {
     }
 
     /// The limit because of which the peers of this address are to pause their bulk data.
-    pub(super) fn paused_by(&mut self, now: Duration, site: Site) -> Option<Limit> {
+    pub(super) fn paused_by(&mut self, now: Duration, site: QuotaAddress) -> Option<Limit> {
         self.allowance(now)?.paused_by(site)
     }
 

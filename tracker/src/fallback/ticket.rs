@@ -8,7 +8,7 @@ use easypeers_proto::tracker::fallback::Limit;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::allowance::Site;
+use super::allowance::QuotaAddress;
 use super::lock;
 use super::quota::{Bucket, Quota, Throttled};
 use crate::clock::Clock;
@@ -47,7 +47,7 @@ pub(crate) struct Ticket {
     recheck: Option<watch::Receiver<()>>,
     /// The reason that the metrics will show. A socket to another node has none.
     pub(super) closed: Option<LinkClosed>,
-    site: Site,
+    site: QuotaAddress,
     bucket: Bucket,
     is_waiting: bool,
 }
@@ -58,7 +58,7 @@ impl Ticket {
         client: IpAddr,
         is_allowed: IsAllowed,
     ) -> Result<Self, LinkRefused> {
-        let site = Site::from(client);
+        let site = QuotaAddress::from(client);
         let bucket = lock(&shared.quota).open(shared.clock.elapsed(), site)?;
         shared.metrics.sockets.inc();
         Ok(Self {

@@ -17,7 +17,7 @@ use super::client_address::{Peer, client_address};
 use super::ice::ice_json;
 use super::ready::readyz;
 use super::scrape::scrape;
-use super::site::{self, Site};
+use super::site::{self, StaticSite};
 use super::{peerjs, removals, store, trust};
 use crate::core::swarms::Totals;
 use crate::net::tls::Tls;
@@ -65,7 +65,7 @@ pub(crate) fn router(state: Arc<TrackerState>, tls: Option<Tls>) -> Router {
             .into_iter()
             .chain([(format!("{OWN_ROUTES_PREFIX}/metrics"), metrics)]);
         let names = routes.iter().map(|(path, _)| &path[1..]);
-        site = Some(Arc::new(Site::new(folder, names, state.clock)));
+        site = Some(Arc::new(StaticSite::new(folder, names, state.clock)));
         routes.extend(below);
     }
     let add = |router: Router<_>, (path, handler): (String, _)| router.route(&path, handler);
@@ -297,7 +297,7 @@ async fn metrics(
 
 /// PeerJS puts its key into the path, and the store and removals take any prefix. So these have no routes of their own.
 async fn fallback(
-    site: Option<Arc<Site>>,
+    site: Option<Arc<StaticSite>>,
     State(state): State<Arc<TrackerState>>,
     Extension(Peer(peer)): Extension<Peer>,
     request: Request,

@@ -11,7 +11,7 @@ const GIB: usize = 1024 * MIB;
 /// Bytes that the default budget regains in a second.
 const REFILL: usize = 72 * GIB / (30 * 86_400);
 
-fn site(address: &str) -> Site {
+fn site(address: &str) -> QuotaAddress {
     address.parse::<IpAddr>().unwrap().into()
 }
 
@@ -29,7 +29,7 @@ fn default_quota() -> Quota {
 
 /// A socket of a simulated client.
 struct Sender {
-    site: Site,
+    site: QuotaAddress,
     bucket: Bucket,
     sent: usize,
     throttled: Option<Limit>,

@@ -41,7 +41,7 @@ const PRECOMPRESSED: [(&str, &str); 3] = [("br", ".br"), ("zstd", ".zst"), ("gzi
 
 /// Serves the static files in the folder of `--site`.
 #[derive(Debug)]
-pub(super) struct Site {
+pub(super) struct StaticSite {
     folder: PathBuf,
     clock: Clock,
     compressor: Arc<Compressor>,
@@ -84,7 +84,7 @@ fn not_found() -> Response {
     (StatusCode::NOT_FOUND, "Not found.\n").into_response()
 }
 
-impl Site {
+impl StaticSite {
     /// Warns of a home page that cannot be served, and of files that have the names of our `routes`.
     pub(super) fn new<'a>(
         folder: &Path,
