@@ -6,6 +6,7 @@ use std::time::Duration;
 use turn_server_proto::types::stun::attribute::ErrorCode;
 
 use super::session::Refusal;
+use crate::telemetry::log_limiter::{LogLimiter, Retention};
 use crate::telemetry::metrics::TurnRefused;
 
 /// Time between two warnings of one kind. Clients can cause thousands of refusals in it.
@@ -46,18 +47,9 @@ impl Shortage {
     }
 }
 
-/// The kinds that were logged lately, and when.
-#[derive(Debug, Default)]
-pub(super) struct Warnings(Vec<(TurnRefused, Duration)>);
-
-impl Warnings {
-    /// Whether to log this one.
-    pub(super) fn is_due(&mut self, now: Duration, shortage: &Shortage) -> bool {
-        self.0.retain(|(_, at)| now < *at + MIN_WARNING_INTERVAL);
-        let is_due = self.0.iter().all(|(kind, _)| *kind != shortage.label());
-        self.0.extend(is_due.then_some((shortage.label(), now)));
-        is_due
-    }
+/// Creates the limiter for warnings about shortages, whose keys are their [labels](Shortage::label).
+pub(super) const fn warning_limiter() -> LogLimiter<TurnRefused> {
+    LogLimiter::new(MIN_WARNING_INTERVAL, Retention::All)
 }
 
 #[cfg(test)]
@@ -66,8 +58,8 @@ mod tests {
 
     #[test]
     fn each_kind_is_logged_once_in_a_while() {
-        let mut warnings = Warnings::default();
-        let mut is_due = |now, shortage| warnings.is_due(now, &shortage);
+        let limiter = warning_limiter();
+        let is_due = |now, shortage: Shortage| limiter.is_due(now, &shortage.label());
         assert!(is_due(Duration::ZERO, Shortage::Limit));
         assert!(!is_due(MIN_WARNING_INTERVAL / 2, Shortage::Limit));
         assert!(is_due(MIN_WARNING_INTERVAL / 2, Shortage::AddressLimit));

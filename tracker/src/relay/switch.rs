@@ -22,9 +22,10 @@ use turn_server_proto::types::stun::prelude::{Attribute, AttributeFromRaw, Attri
 use super::destinations::{Owner, Reach, reach};
 use super::quota::{Held, Quota};
 use super::session::{self, Refusal, Session};
-use super::shortage::{Shortage, Warnings};
+use super::shortage::{Shortage, warning_limiter};
 use crate::settings::RelaySettings;
 use crate::settings::networks::Networks;
+use crate::telemetry::log_limiter::LogLimiter;
 use crate::telemetry::metrics::{RelayMetrics, Transport, TurnDropped, TurnRefused};
 
 /// Bytes of a message or a datagram. WebRTC stays below 1,500.
@@ -146,7 +147,7 @@ pub(super) struct Switch<N> {
     /// Clients that get no answer.
     denied: Networks,
     pub(super) quota: Quota,
-    warnings: Warnings,
+    warnings: LogLimiter<TurnRefused>,
     metrics: Arc<RelayMetrics>,
     waiting: HashMap<Client, Session>,
     /// When clients on UDP were challenged, oldest first. Those on a connection are forgotten with it.
@@ -170,7 +171,7 @@ impl<N: Network> Switch<N> {
             allowed: Networks::new(&settings.turn_allow),
             denied: Networks::default(),
             quota: Quota::new(settings),
-            warnings: Warnings::default(),
+            warnings: warning_limiter(),
             metrics,
             waiting: HashMap::new(),
             challenged: VecDeque::new(),
@@ -436,7 +437,7 @@ impl<N: Network> Switch<N> {
             }
         };
         self.metrics.refused.inc(shortage.label());
-        if self.warnings.is_due(now, &shortage) {
+        if self.warnings.is_due(now, &shortage.label()) {
             tracing::warn!("the relay refuses allocations: {shortage}");
         }
         Err(shortage.refusal())

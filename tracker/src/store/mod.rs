@@ -18,8 +18,8 @@ mod sqlite;
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Bytes;
@@ -34,6 +34,7 @@ use self::model::{
 use self::quotas::{SiteQuotas, UNMETERED_REQUEST_BYTES, site_of};
 use crate::clock::{Clock, unix_s};
 use crate::settings::{StoreAddress, StoreSettings};
+use crate::telemetry::log_limiter::{LogLimiter, Retention};
 use crate::telemetry::metrics::{StoreAction, StoreMetrics};
 
 pub(crate) use self::model::{Failure, Id, Summary};
@@ -61,7 +62,7 @@ const EXPIRY_BATCH_SIZE: usize = 1000;
 /// A load notes the use of a document at most this often, because that costs a write.
 const MIN_TOUCH_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The log says the same fault at most this often.
+/// A fault is logged at most this often, unless a different fault was logged in between.
 const FAULT_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 #[cfg(not(feature = "sqlite"))]
@@ -113,8 +114,7 @@ pub(crate) struct Store {
     quotas: Arc<SiteQuotas>,
     metrics: Arc<StoreMetrics>,
     clock: Clock,
-    /// The last fault in the log, and when it was written.
-    logged: Mutex<(String, Duration)>,
+    log_limiter: LogLimiter<String>,
     is_answering: AtomicBool,
 }
 
@@ -219,7 +219,7 @@ impl Store {
             quotas: Arc::new(quotas),
             metrics: Arc::clone(metrics),
             clock,
-            logged: Mutex::default(),
+            log_limiter: LogLimiter::new(FAULT_LOG_INTERVAL, Retention::Last),
             is_answering: AtomicBool::new(true),
         }))
     }
@@ -453,11 +453,8 @@ impl Store {
             .unwrap_or_else(late);
         if let Some(cause) = answer.as_ref().err().and_then(Failure::cause) {
             self.metrics.faults.inc();
-            let now = self.clock.elapsed();
-            let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-            if logged.0 != cause || now >= logged.1 + FAULT_LOG_INTERVAL {
+            if self.log_limiter.is_due(self.clock.elapsed(), cause) {
                 tracing::error!("--store: {cause}");
-                *logged = (cause.to_owned(), now);
             }
         }
         answer

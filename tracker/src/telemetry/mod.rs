@@ -2,6 +2,7 @@
 
 pub(crate) mod history;
 pub mod log;
+pub(crate) mod log_limiter;
 pub(crate) mod metrics;
 pub(crate) mod refusals;
 pub(crate) mod usage;

@@ -3,9 +3,9 @@
 //! Clients can reach a limit thousands of times a second, so each text is logged at a limited rate.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use super::log_limiter::{LogLimiter, Retention};
 use crate::clock::Clock;
 use crate::settings::LogAddresses;
 
@@ -17,8 +17,7 @@ const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(600);
 pub(crate) struct Warnings {
     addresses: LogAddresses,
     clock: Clock,
-    /// The texts that were logged lately, and when.
-    logged: Mutex<Vec<(&'static str, Duration)>>,
+    limiter: LogLimiter<&'static str>,
 }
 
 impl Warnings {
@@ -26,18 +25,14 @@ impl Warnings {
         Self {
             addresses,
             clock,
-            logged: Mutex::new(Vec::new()),
+            limiter: LogLimiter::new(MIN_WARNING_INTERVAL, Retention::All),
         }
     }
 
     /// `text` names the limit and the flag that raises it. Returns whether it was logged.
     pub(crate) fn warn(&self, client: IpAddr, text: &'static str) -> bool {
-        let now = self.clock.elapsed();
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-        logged.retain(|(_, at)| now < *at + MIN_WARNING_INTERVAL);
-        let is_due = logged.iter().all(|(other, _)| *other != text);
+        let is_due = self.limiter.is_due(self.clock.elapsed(), &text);
         if is_due {
-            logged.push((text, now));
             tracing::warn!(client = self.addresses.show(client), "{text}");
         }
         is_due

@@ -14,7 +14,7 @@ mod send;
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -26,6 +26,7 @@ use self::content::Content;
 use self::find::{Found, Problem, Root};
 use super::assets::accepts;
 use crate::clock::Clock;
+use crate::telemetry::log_limiter::{LogLimiter, Retention};
 
 /// The log has the same problem at most this often, and at most [`MAX_LOGGED_PROBLEMS`] in that time.
 const PROBLEM_LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -45,8 +46,7 @@ pub(super) struct StaticSite {
     folder: PathBuf,
     clock: Clock,
     compressor: Arc<Compressor>,
-    /// The problems in the log, and when each was written.
-    logged: Mutex<Vec<(String, Duration)>>,
+    log_limiter: LogLimiter<String>,
     service_worker: Once,
 }
 
@@ -95,7 +95,10 @@ impl StaticSite {
             folder: folder.to_owned(),
             clock,
             compressor: Arc::default(),
-            logged: Mutex::default(),
+            log_limiter: LogLimiter::new(
+                PROBLEM_LOG_INTERVAL,
+                Retention::AtMost(MAX_LOGGED_PROBLEMS),
+            ),
             service_worker: Once::new(),
         };
         site.open(&Uri::from_static("/"), &HeaderMap::new());
@@ -200,12 +203,9 @@ impl StaticSite {
     }
 
     fn log(&self, problem: &Problem) {
-        let (text, now) = (problem.to_string(), self.clock.elapsed());
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-        logged.retain(|(_, at)| now < *at + PROBLEM_LOG_INTERVAL);
-        if logged.len() < MAX_LOGGED_PROBLEMS && logged.iter().all(|(known, _)| *known != text) {
+        let text = problem.to_string();
+        if self.log_limiter.is_due(self.clock.elapsed(), &text) {
             tracing::warn!("--site: {text}");
-            logged.push((text, now));
         }
     }
 }
