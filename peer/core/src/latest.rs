@@ -117,17 +117,18 @@ struct Key<C> {
     is_waiting: bool,
     /// Two deadlines, the earlier of which triggers the reliable copy: when the key counts as paused, and
     /// when the periodic copy is due. `None` if the value has already been sent reliably.
-    copy: Option<(Mono, Mono)>,
+    copy_deadlines: Option<(Mono, Mono)>,
 }
 
 impl<C> Key<C> {
     fn due(&self) -> Option<Mono> {
-        self.copy.map(|(paused, refresh)| paused.min(refresh))
+        self.copy_deadlines
+            .map(|(paused, refresh)| paused.min(refresh))
     }
 
-    fn into_copy(self) -> Option<Output<C>> {
+    fn into_reliable_copy(self) -> Option<Output<C>> {
         let callers = self.calls.into_iter().map(|call| call.caller);
-        self.copy
+        self.copy_deadlines
             .map(|_| Output::Reliable(self.value, callers.collect()))
     }
 }
@@ -147,7 +148,7 @@ pub struct Values<C> {
     number: u64,
     /// The active keys. Those that wait for a datagram are in the order in which they began to wait.
     keys: Vec<Key<C>>,
-    allowances: Map<LinkId, TokenBucket>,
+    rate_limits: Map<LinkId, TokenBucket>,
     /// When waiting values are tried again.
     retry: Option<Mono>,
     /// The tracker has paused the bulk data of all links.
@@ -163,7 +164,7 @@ impl<C> Values<C> {
             ids: FixedState::with_seed(seed),
             number: 0,
             keys: Vec::new(),
-            allowances: Map::default(),
+            rate_limits: Map::default(),
             retry: None,
             is_slowed: false,
             out: VecDeque::new(),
@@ -183,7 +184,9 @@ impl<C> Values<C> {
         let has_room = old.is_some()
             || (self.keys.len() < MAX_DATAGRAM_KEYS && around.backlog < MAX_RELIABLE_BACKLOG);
         let place = at.filter(|_| old.as_ref().is_some_and(|old| old.is_waiting));
-        let (mut calls, copy) = old.map(|old| (old.calls, old.copy)).unwrap_or_default();
+        let (mut calls, copy_deadlines) = old
+            .map(|old| (old.calls, old.copy_deadlines))
+            .unwrap_or_default();
         calls.push(Call {
             number: self.number,
             at: now,
@@ -191,14 +194,14 @@ impl<C> Values<C> {
         });
 
         if self.is_slowed && has_room {
-            let due =
-                copy.map_or_else(|| now.saturating_add(THROTTLED_SEND_INTERVAL), |(_, at)| at);
+            let due = copy_deadlines
+                .map_or_else(|| now.saturating_add(THROTTLED_SEND_INTERVAL), |(_, at)| at);
             return self.keys.push(Key {
                 id,
                 value,
                 calls,
                 is_waiting: false,
-                copy: Some((due, due)),
+                copy_deadlines: Some((due, due)),
             });
         }
         let near = receivers(value.to, around.near).count();
@@ -206,12 +209,12 @@ impl<C> Values<C> {
         // If most members are not neighbours, datagrams would add much work and benefit only a few.
         let takes_datagram =
             has_room && value.item.len() <= Latest::MAX_ITEMS && near >= far.max(1);
-        let copy = if takes_datagram && far == 0 {
+        let copy_deadlines = if takes_datagram && far == 0 {
             let receiver = around.near.iter().find(|it| Some(it.peer) == value.to);
             let pause =
                 KEY_PAUSED_AFTER.saturating_add(receiver.map_or(Duration::ZERO, |it| it.rtt));
-            let refresh =
-                copy.map_or_else(|| now.saturating_add(RELIABLE_COPY_INTERVAL), |(_, at)| at);
+            let refresh = copy_deadlines
+                .map_or_else(|| now.saturating_add(RELIABLE_COPY_INTERVAL), |(_, at)| at);
             Some((now.saturating_add(pause), refresh))
         } else {
             let callers = calls.drain(..).map(|call| call.caller).collect();
@@ -224,7 +227,7 @@ impl<C> Values<C> {
                 value,
                 calls,
                 is_waiting: true,
-                copy,
+                copy_deadlines,
             };
             self.keys.insert(place.unwrap_or(self.keys.len()), key);
             self.retry = Some(now);
@@ -244,15 +247,15 @@ impl<C> Values<C> {
                 self.out.push_back(Output::Delivered(call.caller, rtt));
             }
             // The datagrams get through, so the periodic reliable copy can be postponed.
-            key.copy =
-                (key.copy).map(|(paused, _)| (paused, now.saturating_add(RELIABLE_COPY_INTERVAL)));
+            key.copy_deadlines = (key.copy_deadlines)
+                .map(|(paused, _)| (paused, now.saturating_add(RELIABLE_COPY_INTERVAL)));
             !key.calls.is_empty()
         });
     }
 
     /// Sends the datagrams that wait, and the last values of keys that have paused. Call it at [`poll_timeout`](Self::poll_timeout).
     pub fn advance(&mut self, now: Mono, near: &[Near]) {
-        (self.allowances).retain(|link, _| near.iter().any(|it| it.link == *link));
+        (self.rate_limits).retain(|link, _| near.iter().any(|it| it.link == *link));
         self.retry = None;
         let mut packets = Vec::new();
         for mut key in std::mem::take(&mut self.keys) {
@@ -265,7 +268,7 @@ impl<C> Values<C> {
                 }
             }
             if !is_reachable || key.due().map_or(!key.is_waiting, |due| due <= now) {
-                self.out.extend(key.into_copy());
+                self.out.extend(key.into_reliable_copy());
                 continue;
             }
             if key.is_waiting {
@@ -293,7 +296,7 @@ impl<C> Values<C> {
                 && packet.items.len().saturating_add(value.item.len()) <= Latest::MAX_ITEMS
         };
         let is_allowed = |to: &Near| {
-            (self.allowances.get(&to.link)).is_none_or(|it| it.has(now, SEND_RATE))
+            (self.rate_limits.get(&to.link)).is_none_or(|it| it.has(now, SEND_RATE))
                 || packets.iter().any(|packet| fits(packet, to.link))
         };
         if !receivers(value.to, near).all(is_allowed) {
@@ -305,8 +308,8 @@ impl<C> Values<C> {
                 continue;
             }
             let full = || TokenBucket::full(now, SEND_RATE);
-            if let Some(allowance) = self.allowances.get_or_insert_with(link, full) {
-                allowance.take(now, SEND_RATE);
+            if let Some(bucket) = self.rate_limits.get_or_insert_with(link, full) {
+                bucket.take(now, SEND_RATE);
             }
             packets.push(Packet {
                 link,
@@ -321,7 +324,7 @@ impl<C> Values<C> {
     pub fn flush(&mut self) {
         self.retry = None;
         self.out
-            .extend(self.keys.drain(..).filter_map(Key::into_copy));
+            .extend(self.keys.drain(..).filter_map(Key::into_reliable_copy));
     }
 
     /// Returns the next output, if there is one.

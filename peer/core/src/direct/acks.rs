@@ -49,11 +49,11 @@ pub(super) struct Acks {
     held: VecDeque<(Mono, Ack)>,
     /// The unread bytes at the last check, and the time of that check.
     unread: usize,
-    looked: Mono,
+    checked_at: Mono,
     /// Whether the application has read something since the last keepalive acknowledgement, and when that was
     /// sent.
     has_read: bool,
-    trickled: Mono,
+    keepalive_sent_at: Mono,
 }
 
 impl Acks {
@@ -80,7 +80,7 @@ impl Acks {
             return self.make_due(ack);
         }
         if self.held.is_empty() {
-            self.trickled = now;
+            self.keepalive_sent_at = now;
         }
         self.held.push_back((now, ack));
     }
@@ -98,21 +98,21 @@ impl Acks {
     }
 
     pub(super) fn deadline(&self) -> Option<Mono> {
-        (!self.held.is_empty()).then_some(self.looked + READ_CHECK_INTERVAL)
+        (!self.held.is_empty()).then_some(self.checked_at + READ_CHECK_INTERVAL)
     }
 
     /// Sends the acknowledgements that need not be held back any longer.
     pub(super) fn advance(&mut self, now: Mono, unread: usize, out: &mut Outputs) {
         self.has_read |= unread < self.unread;
-        (self.unread, self.looked) = (unread, now);
+        (self.unread, self.checked_at) = (unread, now);
         let stale = self
             .held
             .partition_point(|(since, _)| *since + HELD_ACK_LIFETIME <= now);
         self.held.drain(..stale);
         if unread <= MAX_UNREAD_FOR_LARGE_PARTS {
             self.release(usize::MAX);
-        } else if self.has_read && now >= self.trickled + KEEPALIVE_ACK_INTERVAL {
-            (self.has_read, self.trickled) = (false, now);
+        } else if self.has_read && now >= self.keepalive_sent_at + KEEPALIVE_ACK_INTERVAL {
+            (self.has_read, self.keepalive_sent_at) = (false, now);
             self.release(1);
         }
         self.send(out);

@@ -115,11 +115,11 @@ pub(super) struct Conversation {
     /// The link that carries the DIRECT frames.
     link: Option<LinkId>,
     /// When the oldest part in flight became the oldest. The timeouts count from then.
-    moved: Mono,
+    progress_at: Mono,
     /// When DIRECT frames were last found overdue.
-    resent: Mono,
+    resent_at: Mono,
     /// When the receiver last acknowledged something.
-    heard: Mono,
+    acknowledged_at: Mono,
 }
 
 impl Conversation {
@@ -136,9 +136,9 @@ impl Conversation {
             next: first,
             unsent: first,
             link: None,
-            moved: Mono::ZERO,
-            resent: Mono::ZERO,
-            heard: Mono::ZERO,
+            progress_at: Mono::ZERO,
+            resent_at: Mono::ZERO,
+            acknowledged_at: Mono::ZERO,
         }
     }
 
@@ -200,7 +200,7 @@ impl Conversation {
     ) -> Option<Direct> {
         let at = self.flight_at(sequence);
         if self.flights.is_empty() {
-            self.moved = now.mono;
+            self.progress_at = now.mono;
         }
         let time_ms = self.flights.get(at).map_or(now.wall_ms, |it| it.time_ms);
         let flight = Flight {
@@ -250,13 +250,14 @@ impl Conversation {
 
     pub(super) fn deadline(&self) -> Option<Mono> {
         let oldest = self.flights.front()?;
-        let due = (self.moved.max(self.resent) + RESEND_TIMEOUT).min(self.moved + STALL_TIMEOUT);
+        let due = (self.progress_at.max(self.resent_at) + RESEND_TIMEOUT)
+            .min(self.progress_at + STALL_TIMEOUT);
         (oldest.way == Some(Way::Link)).then_some(due)
     }
 
     /// Restarts the timeouts, because the frames are only waiting for the tracker to resume bulk data.
     pub(super) const fn on_paused(&mut self, now: Mono) {
-        self.moved = now;
+        self.progress_at = now;
     }
 
     /// Extends the timeouts while the link is still transmitting our frames. A part of a large message can
@@ -267,7 +268,7 @@ impl Conversation {
             .front()
             .is_some_and(|it| it.data.len() > MAX_CHEAP_RESEND_BYTES);
         if is_large && self.deadline().is_some_and(|due| due <= now) {
-            self.moved = now;
+            self.progress_at = now;
         }
     }
 
@@ -279,12 +280,12 @@ impl Conversation {
         if self.deadline().is_none_or(|due| now < due) {
             return;
         }
-        if now < self.moved + STALL_TIMEOUT {
-            self.resent = now;
+        if now < self.progress_at + STALL_TIMEOUT {
+            self.resent_at = now;
             return self.repeat(|it| it.way == Some(Way::Link) && !is_queued);
         }
-        let moved = std::mem::replace(&mut self.moved, now);
-        self.end_those(&|it| it.accepted <= moved, Outcome::Timeout, ended);
+        let progress_at = std::mem::replace(&mut self.progress_at, now);
+        self.end_those(&|it| it.accepted <= progress_at, Outcome::Timeout, ended);
     }
 
     pub(super) fn on_receipt(&mut self, now: Mono, receipt: Receipt, ended: &mut Ended) {
@@ -303,7 +304,7 @@ impl Conversation {
         (hops, is_whole): (u8, bool),
         ended: &mut Ended,
     ) {
-        self.heard = now;
+        self.acknowledged_at = now;
         let at = self.flight_at(sequence);
         let is_there = self
             .flights
@@ -313,7 +314,7 @@ impl Conversation {
             return;
         };
         if at == 0 {
-            self.moved = now;
+            self.progress_at = now;
         }
         let took = now.saturating_sub(flight.sent).as_secs_f32();
         self.window.on_ack(flight.cost, self.in_flight, took);
@@ -356,12 +357,12 @@ impl Conversation {
         }
         // If the receiver has acknowledged nothing since, we assume that it is gone and also fail the
         // messages that were already queued. Trying each of them would take minutes.
-        let is_gone = self.heard <= sent;
+        let is_gone = self.acknowledged_at <= sent;
         // The mesh waits longer for the parts of a large message than for a short one.
         let (ticket, was_large) = (failed.ticket, failed.count > 1);
-        let goes_too =
+        let also_fails =
             |it: &Message| is_gone && it.accepted <= sent && (was_large || it.count == 1);
-        self.end_those(&|it| it.ticket == ticket || goes_too(it), outcome, ended);
+        self.end_those(&|it| it.ticket == ticket || also_fails(it), outcome, ended);
     }
 
     /// Fails every message, because the receiver cannot be reached or this peer leaves.

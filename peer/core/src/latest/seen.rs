@@ -81,11 +81,11 @@ impl Seen {
     }
 
     fn forget_one(&mut self) {
-        let worth = |(_, sender): &(&PeerId, &Sender)| {
+        let eviction_order = |(_, sender): &(&PeerId, &Sender)| {
             let Numbers { newer, older } = &sender.by_datagram;
             (!newer.is_empty() || !older.is_empty(), sender.heard)
         };
-        if let Some((&peer, _)) = self.senders.iter().min_by_key(worth) {
+        if let Some((&peer, _)) = self.senders.iter().min_by_key(eviction_order) {
             self.senders.remove(&peer);
         }
     }

@@ -118,18 +118,18 @@ struct Partner {
     /// The link to the partner, if it is a neighbour.
     link: Option<LinkId>,
     /// The partner has chosen us although we are not neighbours. See [`NAME_FROM_AFAR`].
-    is_guest: bool,
+    is_subscribed: bool,
     /// Whether the partner is loaded, or `None` if it has not said.
     is_loaded: Option<bool>,
     /// The partner needs no `KIND_WAITING`, because it has heard from us since its last question, or is
     /// loaded itself.
     is_informed: bool,
     /// The digest that we last sent to the partner.
-    told: Option<u64>,
+    sent_digest: Option<u64>,
     /// The partner has answered since we began to load or to resynchronise.
     has_answered: bool,
     /// The partner's digest, until we have compared it with ours.
-    theirs: Option<u64>,
+    their_digest: Option<u64>,
     /// The fingerprints in the partner's question, until we have answered it.
     question: Option<Vec<u64>>,
     /// How many of our messages to the partner have no receipt yet. We answer a question only when this is 0,
@@ -148,12 +148,12 @@ pub struct Exchange {
     /// At least one partner has entered the room before us.
     has_earlier: bool,
     /// Whether we poll our neighbours if we are the earliest member, and the deadline of that poll.
-    polls: bool,
+    should_poll: bool,
     poll_end: Option<Mono>,
     /// If we are not the earliest member: when our poll counts as failed, and whether it has. We then take a
     /// partner that is not a neighbour.
     search_at: Option<Mono>,
-    searches: bool,
+    is_searching: bool,
     pub(crate) stretch: Stretch,
     /// Our own rank.
     own: Option<Rank>,
@@ -166,16 +166,16 @@ pub struct Exchange {
     /// The member list's digest at the last call of `advance`, and when the list will count as stable.
     list: (Roster, Option<Mono>),
     /// When the member list was last stable, it had members that run an older release.
-    has_older: bool,
+    has_older_release: bool,
     /// The partner that we asked, and when we stop waiting.
     asked: Option<(PeerId, Mono)>,
     /// The last partner that failed to answer.
     silent: Option<PeerId>,
     /// After a failed message, nothing is sent before this time.
-    pause: Option<Mono>,
+    retry_at: Option<Mono>,
     digest: u64,
     /// When we send our changed digest, and the limit up to which further changes can postpone that.
-    tell: Option<(Mono, Mono)>,
+    digest_due: Option<(Mono, Mono)>,
     /// An answer or a store has brought writes since the last call of `advance`.
     pub(crate) was_repaired: bool,
     /// Our own writes up to this version have been broadcast.
@@ -208,12 +208,12 @@ impl Exchange {
 
     /// Starts loading again, because the tables may be out of date.
     pub(crate) fn catch_up(&mut self) {
-        (self.is_loaded, self.polls, self.poll_end) = (false, true, None);
-        (self.asked, self.chosen_for, self.pause, self.tell) = (None, None, None, None);
-        (self.search_at, self.searches) = (None, false);
+        (self.is_loaded, self.should_poll, self.poll_end) = (false, true, None);
+        (self.asked, self.chosen_for, self.retry_at, self.digest_due) = (None, None, None, None);
+        (self.search_at, self.is_searching) = (None, false);
         self.audience.catch_up();
         for partner in self.partners.values_mut() {
-            (partner.has_answered, partner.told) = (false, None);
+            (partner.has_answered, partner.sent_digest) = (false, None);
         }
     }
 
@@ -280,7 +280,7 @@ impl Exchange {
                 let Some(partner) = self.partners.get_or_insert_with(from, Partner::default) else {
                     return false;
                 };
-                partner.is_guest |= item.name == NAME_FROM_AFAR;
+                partner.is_subscribed |= item.name == NAME_FROM_AFAR;
                 // The partner's link may have closed since it sent this item.
                 self.chosen_for.take_if(|_| partner.link.is_none());
                 match item.number {
@@ -289,7 +289,7 @@ impl Exchange {
                             (Some(fingerprints(item.body)), false)
                     }
                     KIND_DIGEST => {
-                        partner.theirs = Some(item.id);
+                        partner.their_digest = Some(item.id);
                         (partner.is_loaded, partner.is_informed) = (Some(true), true);
                     }
                     _ => partner.is_loaded = Some(false),
@@ -308,8 +308,8 @@ impl Exchange {
         };
         partner.in_flight = partner.in_flight.saturating_sub(1);
         if !is_delivered {
-            partner.told = None;
-            self.pause = Some(now + RETRY_INTERVAL);
+            partner.sent_digest = None;
+            self.retry_at = Some(now + RETRY_INTERVAL);
             if let Some((_, end)) = self.asked.as_mut().filter(|(asked, _)| *asked == to) {
                 *end = now;
             }
@@ -320,7 +320,7 @@ impl Exchange {
     pub fn advance(&mut self, now: Mono, tables: &Tables, around: Around<'_>) {
         self.is_active |= tables.digest() != 0;
         // A message can fail before this peer has finished joining, so the pause must also expire then.
-        self.pause.take_if(|end| *end <= now);
+        self.retry_at.take_if(|end| *end <= now);
         if !self.is_active {
             return;
         }
@@ -332,7 +332,7 @@ impl Exchange {
         if let Some((silent, _)) = self.asked.take_if(|(_, end)| *end <= now) {
             (self.silent, self.chosen_for) = (Some(silent), None);
             if let Some(partner) = self.partners.get_mut(&silent) {
-                partner.theirs.get_or_insert_with(|| !tables.digest());
+                partner.their_digest.get_or_insert_with(|| !tables.digest());
                 partner.is_loaded = None;
             }
         }
@@ -341,31 +341,32 @@ impl Exchange {
         }
         // A search for a distant partner costs every member work, and a large room may only be slow because
         // it is overloaded. So we wait longer in a large room.
-        let patience = self.stretch.crossing();
-        self.note_list(now, around.members, patience);
+        let search_delay = self.stretch.crossing();
+        self.note_list(now, around.members, search_delay);
         if self.search_at.take_if(|at| *at <= now).is_some() {
-            (self.searches, self.chosen_for) = (true, None);
+            (self.is_searching, self.chosen_for) = (true, None);
         }
         self.choose_partners(own, around);
-        let is_polling = !(self.is_loaded || self.is_first || self.has_earlier || self.searches);
-        self.search_at = is_polling.then(|| self.search_at.unwrap_or(now + patience));
+        let is_polling =
+            !(self.is_loaded || self.is_first || self.has_earlier || self.is_searching);
+        self.search_at = is_polling.then(|| self.search_at.unwrap_or(now + search_delay));
         self.poll(now, around);
         self.note_digest(now, tables.digest());
-        if self.pause.is_some() {
+        if self.retry_at.is_some() {
             return;
         }
         self.ask(now, own, tables);
-        self.answer_and_tell(own, tables);
+        self.send_answers_and_digests(own, tables);
     }
 
-    fn note_list(&mut self, now: Mono, members: &Members, patience: Duration) {
+    fn note_list(&mut self, now: Mono, members: &Members, search_delay: Duration) {
         if self.list.0 != members.digest() {
             self.list = (
                 members.digest(),
-                Some(now + ASSUME_OLDER_RELEASE_AFTER + patience),
+                Some(now + ASSUME_OLDER_RELEASE_AFTER + search_delay),
             );
         } else if self.list.1.take_if(|due| *due <= now).is_some() {
-            self.has_older = members.list().any(|it| rank::of(it).is_none());
+            self.has_older_release = members.list().any(|it| rank::of(it).is_none());
             self.chosen_for = None;
         }
     }
@@ -397,7 +398,7 @@ impl Exchange {
             {
                 (silent.has_answered, self.asked, *end) = (true, None, now + POLL_TIMEOUT);
             }
-            self.is_loaded = !self.polls || now >= *end;
+            self.is_loaded = !self.should_poll || now >= *end;
         }
         self.poll_end.take_if(|_| self.is_loaded || !self.is_first);
     }
@@ -409,12 +410,12 @@ impl Exchange {
             allows,
         } = around;
         let mix = |sum: u64, it: &Neighbor| sum.wrapping_mul(1_000_003) ^ it.link.0.wrapping_add(1);
-        let now_for = Some((
+        let inputs = Some((
             members.digest(),
             neighbors.iter().fold(0, mix),
             self.is_loaded,
         ));
-        if std::mem::replace(&mut self.chosen_for, now_for) == now_for {
+        if std::mem::replace(&mut self.chosen_for, inputs) == inputs {
             return;
         }
         let ranks = neighbors
@@ -427,10 +428,11 @@ impl Exchange {
             let earlier = ranks.filter(|it| *it < own && allows(it.1));
             let afar = earlier.max_by_key(|it| (Some(it.1) != self.silent, *it));
             self.is_first = afar.is_none();
-            let has_gaps = self.has_older || members.writers().count() < members.list().count();
-            let is_needed = has_gaps || (self.searches && !self.is_loaded);
+            let has_gaps =
+                self.has_older_release || members.writers().count() < members.list().count();
+            let is_needed = has_gaps || (self.is_searching && !self.is_loaded);
             // The earliest writer learns nothing from a poll of viewers, so it polls the next writer instead.
-            let polls_afar = self.polls && !self.is_loaded && chosen.is_empty();
+            let polls_afar = self.should_poll && !self.is_loaded && chosen.is_empty();
             let later = members.writers().filter_map(|it| rank::of(it));
             let afar = afar.or_else(|| later.filter(|it| polls_afar && allows(it.1)).min());
             chosen.extend(afar.filter(|_| is_needed && !neighbors.is_empty()));
@@ -446,17 +448,17 @@ impl Exchange {
             // When we become the earliest member, we poll everybody again. The last writes of the member that
             // we were waiting for may have reached a partner after that partner's answer.
             partner.has_answered &= was_first || !self.is_first;
-            let has_business = partner.question.is_some() || partner.theirs.is_some();
-            let is_guest = partner.is_guest && members.get(*address).is_some();
+            let has_pending_work = partner.question.is_some() || partner.their_digest.is_some();
+            let is_subscribed = partner.is_subscribed && members.get(*address).is_some();
             // A neighbour that returns may ask before its new record has put it back on the list.
-            let is_wanted = is_guest || (has_business && link.is_some());
+            let is_wanted = is_subscribed || (has_pending_work && link.is_some());
             let stays = rank.is_some() || (is_wanted && allows(*address));
             // A partner that has lost its link to us drops our question and withdraws its answer.
             if !stays || (partner.link.is_some() && link != partner.link) {
                 self.asked.take_if(|(asked, _)| asked == address);
             }
             if (rank, link) != (partner.rank, partner.link) {
-                (partner.rank, partner.link, partner.told) = (rank, link, None);
+                (partner.rank, partner.link, partner.sent_digest) = (rank, link, None);
             }
             if !stays && partner.in_flight > 0 {
                 self.dropped.push(*address);
@@ -469,15 +471,15 @@ impl Exchange {
         let was_repaired = std::mem::take(&mut self.was_repaired);
         if std::mem::replace(&mut self.digest, digest) != digest {
             let mut latest = self
-                .tell
+                .digest_due
                 .map_or(now + MAX_DIGEST_DELAY, |(_, latest)| latest);
             if was_repaired {
                 latest = latest.min(now + DIGEST_DELAY_AFTER_REPAIR);
             }
             let quiet = DIGEST_DELAY.max(self.stretch.spreading());
-            self.tell = Some((latest.min(now + quiet), latest));
+            self.digest_due = Some((latest.min(now + quiet), latest));
         }
-        self.tell.take_if(|(due, _)| *due <= now);
+        self.digest_due.take_if(|(due, _)| *due <= now);
     }
 
     fn ask(&mut self, now: Mono, own: Rank, tables: &Tables) {
@@ -492,9 +494,11 @@ impl Exchange {
         }
         let mut next: Option<(_, _, &mut Partner)> = None;
         for (address, partner) in self.partners.iter_mut() {
-            partner.theirs.take_if(|it| *it == self.digest || *it == 0);
+            partner
+                .their_digest
+                .take_if(|it| *it == self.digest || *it == 0);
             let is_worth_asking = if self.is_loaded {
-                partner.theirs.is_some()
+                partner.their_digest.is_some()
             } else if can_load(partner) {
                 true
             } else if !self.has_earlier {
@@ -503,7 +507,7 @@ impl Exchange {
                 // Waiting only for earlier members cannot deadlock. A partner that has sent its digest is
                 // loaded and waits for nobody, so we can ask it if the earlier one does not answer.
                 partner.rank.is_some_and(|rank| rank < own)
-                    || (self.silent.is_some() && partner.theirs.is_some())
+                    || (self.silent.is_some() && partner.their_digest.is_some())
             };
             // Prefer neighbours, because only they accept messages from a member whose clock is far off.
             let is_near = partner.rank.is_some() && partner.link.is_some();
@@ -513,14 +517,14 @@ impl Exchange {
             }
         }
         if let Some((_, to, partner)) = next {
-            partner.theirs = None;
+            partner.their_digest = None;
             self.asked = Some((to, now + ANSWER_TIMEOUT));
             let items = partner.item(KIND_ASK, 0, &tables.fingerprints());
             self.out.push_back(partner.send(to, items));
         }
     }
 
-    fn answer_and_tell(&mut self, own: Rank, tables: &Tables) {
+    fn send_answers_and_digests(&mut self, own: Rank, tables: &Tables) {
         let is_serving = self.is_loaded && !self.is_held;
         for (to, partner) in self.partners.iter_mut() {
             let is_polled = !self.is_loaded && partner.rank.is_some_and(|rank| rank < own);
@@ -531,10 +535,10 @@ impl Exchange {
                 self.out.push_back(partner.send(*to, items));
             }
             let is_due = partner
-                .told
-                .is_none_or(|it| it != self.digest && self.tell.is_none());
-            if is_serving && is_due && (partner.rank.is_some() || partner.is_guest) {
-                partner.told = Some(self.digest);
+                .sent_digest
+                .is_none_or(|it| it != self.digest && self.digest_due.is_none());
+            if is_serving && is_due && (partner.rank.is_some() || partner.is_subscribed) {
+                partner.sent_digest = Some(self.digest);
                 let items = partner.item(KIND_DIGEST, self.digest, &[]);
                 self.out.push_back(partner.send(*to, items));
             } else if !self.is_loaded && !partner.is_informed {
@@ -560,8 +564,8 @@ impl Exchange {
     pub fn poll_timeout(&self) -> Option<Mono> {
         let deadlines = [
             self.asked.map(|it| it.1),
-            self.tell.map(|it| it.0),
-            self.pause,
+            self.digest_due.map(|it| it.0),
+            self.retry_at,
             self.poll_end,
             self.search_at,
             self.list.1,

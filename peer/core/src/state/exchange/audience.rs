@@ -59,7 +59,7 @@ impl Audience {
     }
 
     /// Whether `time` has been reached. If not, it becomes the next deadline.
-    fn has_come(&mut self, now: Mono, time: Mono) -> bool {
+    fn is_reached(&mut self, now: Mono, time: Mono) -> bool {
         self.due = (now < time).then_some(time);
         now >= time
     }
@@ -115,9 +115,9 @@ impl Exchange {
             self.out.push_back(Partner::default().send(to, items));
         }
         let is_news = audience.announced.is_none_or(|(list, digest)| {
-            list != members.digest() || (digest != self.digest && self.tell.is_none())
+            list != members.digest() || (digest != self.digest && self.digest_due.is_none())
         });
-        if !self.is_first || !is_news || !audience.has_come(now, audience.next_announce) {
+        if !self.is_first || !is_news || !audience.is_reached(now, audience.next_announce) {
             return Vec::new();
         }
         audience.announced = Some((members.digest(), self.digest));
@@ -174,13 +174,13 @@ impl Exchange {
     ) {
         let members = around.members;
         self.audience.due = None;
-        self.pause.take_if(|end| *end <= now);
+        self.retry_at.take_if(|end| *end <= now);
         let is_over = |(to, end): &mut (PeerId, Mono)| *end <= now || members.get(*to).is_none();
         if let Some((silent, _)) = self.asked.take_if(is_over) {
-            (self.silent, self.pause) = (Some(silent), Some(now + RETRY_INTERVAL));
+            (self.silent, self.retry_at) = (Some(silent), Some(now + RETRY_INTERVAL));
             self.audience.asks_again = true;
         }
-        if !self.is_active || !members.is_in() || self.asked.is_some() || self.pause.is_some() {
+        if !self.is_active || !members.is_in() || self.asked.is_some() || self.retry_at.is_some() {
             return;
         }
         if is_reading {
@@ -202,7 +202,7 @@ impl Exchange {
         // we first wait for a digest.
         let may_listen = heard.is_none() && near.is_none() && !self.is_loaded;
         let listen_end = *audience.listen_end.get_or_insert(now + WAIT_FOR_DIGEST);
-        if may_listen && tables.digest() != 0 && !audience.has_come(now, listen_end) {
+        if may_listen && tables.digest() != 0 && !audience.is_reached(now, listen_end) {
             return;
         }
         (audience.asked_for, audience.asks_again) = (heard.map(|it| it.1), false);
