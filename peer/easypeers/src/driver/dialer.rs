@@ -15,7 +15,7 @@ use easypeers_proto::PeerId;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::action::Action;
-use super::keyed::{DialError, KeyedAnswer, KeyedOffer, Opening, Ways};
+use super::keyed::{DialError, KeyedAnswer, KeyedOffer, Opening, Transports};
 use super::pair::KeyedLink;
 use crate::link::carrier::Direct;
 use crate::link::framed::Extras;
@@ -70,7 +70,7 @@ pub(super) enum Job {
 
 /// What is known of the STUN and TURN servers that trackers name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Named {
+enum IceState {
     /// The trackers are being asked.
     Asking,
     /// The trackers have named no servers so far.
@@ -84,8 +84,8 @@ enum Named {
 #[derive(Debug)]
 pub(super) struct Dialer {
     transport: Arc<Transport>,
-    ways: Ways,
-    /// The tracker of each entry of `transports.fallbacks`.
+    usable_transports: Transports,
+    /// The tracker of each entry of `usable_transports.fallbacks`.
     fallback_trackers: Vec<TrackerId>,
     /// The sender of the last offer that a tracker has brought, and that tracker.
     last_offer: Option<(PeerId, TrackerId)>,
@@ -99,7 +99,7 @@ pub(super) struct Dialer {
     obstacle: Option<String>,
     /// The STUN and TURN servers that a tracker named.
     ice_urls: Vec<String>,
-    named: watch::Sender<Named>,
+    named: watch::Sender<IceState>,
     /// The public STUN server, if this peer may need one. It must never be contacted if a tracker names other
     /// servers or says that there are none, however slow that tracker is.
     default: Vec<IceServer>,
@@ -128,7 +128,7 @@ impl Dialer {
     ) -> Self {
         Self {
             extras: Extras::new(Arc::clone(&transport)),
-            ways: Ways {
+            usable_transports: Transports {
                 direct: Some(Direct::WebRtc(Arc::clone(&transport))),
                 fallbacks: None,
             },
@@ -141,7 +141,7 @@ impl Dialer {
             offers: HashMap::new(),
             obstacle: None,
             ice_urls: Vec::new(),
-            named: watch::Sender::new(Named::Nothing),
+            named: watch::Sender::new(IceState::Nothing),
             default: Vec::new(),
             is_left_to_peer: false,
             trackers: Vec::new(),
@@ -158,10 +158,10 @@ impl Dialer {
         let allows = |transport| options.transports.contains(&transport);
         #[cfg(test)]
         if let Some(host) = crate::simulation::Host::of(options.trackers[0].host()) {
-            self.ways.direct = Some(Direct::Simulated(host));
+            self.usable_transports.direct = Some(Direct::Simulated(host));
         }
-        (self.ways.direct).take_if(|_| !allows(model::Transport::WebRtc));
-        self.ways.fallbacks = allows(model::Transport::WebSocket).then(Vec::new);
+        (self.usable_transports.direct).take_if(|_| !allows(model::Transport::WebRtc));
+        self.usable_transports.fallbacks = allows(model::Transport::WebSocket).then(Vec::new);
     }
 
     /// Whether the application has chosen the UDP ports.
@@ -174,7 +174,7 @@ impl Dialer {
 
     /// The factory for WebRTC connections, or `None` if WebRTC is switched off.
     pub(super) fn direct(&self) -> Option<Direct> {
-        self.ways.direct.clone()
+        self.usable_transports.direct.clone()
     }
 
     /// Records whether a tracker offers the WebSocket fallback, as its response to an announce has said.
@@ -183,7 +183,7 @@ impl Dialer {
         tracker: TrackerId,
         fallback: Option<Fallback>,
     ) -> Option<Action> {
-        let fallbacks = self.ways.fallbacks.as_mut()?;
+        let fallbacks = self.usable_transports.fallbacks.as_mut()?;
         if let Some(at) = self.fallback_trackers.iter().position(|it| *it == tracker) {
             self.fallback_trackers.remove(at);
             fallbacks.remove(at);
@@ -194,7 +194,7 @@ impl Dialer {
             fallbacks.insert(0, fallback);
         }
         let obstacle = fallbacks.is_empty().then(|| NO_FALLBACK.to_owned());
-        (self.ways.direct.is_none()).then(|| self.report_obstacle(obstacle))?
+        (self.usable_transports.direct.is_none()).then(|| self.report_obstacle(obstacle))?
     }
 
     /// Remembers which tracker has delivered an offer. If the signalling wants to answer the offer, that is
@@ -211,7 +211,7 @@ impl Dialer {
             .fallback_trackers
             .iter()
             .position(|it| *it == tracker)?;
-        Some(self.ways.fallbacks.as_ref()?.get(at)?.id)
+        Some(self.usable_transports.fallbacks.as_ref()?.get(at)?.id)
     }
 
     /// Observes an input for the signalling. When an attempt has ended, its dial through the tracker is
@@ -227,7 +227,7 @@ impl Dialer {
 
     /// Counts a WebRTC connection that is being made.
     pub(super) fn count_connection(&mut self) {
-        self.connections += u64::from(self.ways.direct.is_some());
+        self.connections += u64::from(self.usable_transports.direct.is_some());
     }
 
     /// Starts to ask the trackers for STUN and TURN servers periodically, unless the application has named
@@ -236,7 +236,7 @@ impl Dialer {
         if options.ice_servers != IceServers::Auto {
             return;
         }
-        if self.ways.direct.is_some() {
+        if self.usable_transports.direct.is_some() {
             self.default = default_ice_servers(&options.trackers);
         }
         if !self.default.is_empty() {
@@ -255,7 +255,7 @@ impl Dialer {
     fn ask_now(&mut self) {
         self.asked.1 = Duration::ZERO;
         self.is_left_to_peer = false;
-        self.named.send_replace(Named::Asking);
+        self.named.send_replace(IceState::Asking);
         let late = self.jobs.clone();
         rt::spawn(async move {
             rt::sleep(ICE_SERVERS_TIMEOUT).await;
@@ -271,7 +271,7 @@ impl Dialer {
         let starts_anew = was_lost
             && is_first
             && !self.trackers.is_empty()
-            && *self.named.borrow() != Named::Servers;
+            && *self.named.borrow() != IceState::Servers;
         if starts_anew {
             self.ask_now();
         } else if was_lost {
@@ -287,7 +287,7 @@ impl Dialer {
     /// once a tracker is connected, because a browser cannot tell a tracker without a list from one that is
     /// down. Returns whether the offers for trackers must be made again.
     fn use_default(&mut self) -> bool {
-        if !self.is_left_to_peer || *self.named.borrow() == Named::Servers {
+        if !self.is_left_to_peer || *self.named.borrow() == IceState::Servers {
             return false;
         }
         if self.default.is_empty() {
@@ -299,8 +299,8 @@ impl Dialer {
 
     /// Lets descriptions be made without the trackers' servers.
     fn stop_waiting(&self) {
-        if *self.named.borrow() == Named::Asking {
-            self.named.send_replace(Named::Nothing);
+        if *self.named.borrow() == IceState::Asking {
+            self.named.send_replace(IceState::Nothing);
         }
     }
 
@@ -310,7 +310,7 @@ impl Dialer {
             .flat_map(|server| server.urls.iter().cloned())
             .collect();
         self.transport.set_ice_servers(servers);
-        let was_asking = self.named.send_replace(Named::Servers) == Named::Asking;
+        let was_asking = self.named.send_replace(IceState::Servers) == IceState::Asking;
         // Compare only the URLs. Credentials change often, and the old ones outlive the offers that use them.
         let changed = std::mem::replace(&mut self.ice_urls, urls) != self.ice_urls;
         // Offers that are still waiting for the servers restart by themselves.
@@ -396,14 +396,14 @@ impl Dialer {
         match output {
             Output::MakeOffer { attempt } => {
                 self.count_connection();
-                let ways = self.ways.clone();
+                let usable_transports = self.usable_transports.clone();
                 let credentials = Arc::clone(&self.credentials);
                 let named = self.named.subscribe();
                 let has_default = !self.default.is_empty();
                 self.start(async move {
-                    let make = || Box::pin(KeyedOffer::make(&ways, &credentials));
+                    let make = || Box::pin(KeyedOffer::make(&usable_transports, &credentials));
                     let (mut offer, mut made) = (make(), None);
-                    let is_asking = *named.borrow() == Named::Asking;
+                    let is_asking = *named.borrow() == IceState::Asking;
                     if is_asking {
                         // Start the offer while we wait. Most trackers name no server, and then the offer is
                         // ready when the tracker is. With a default server there will be servers either way,
@@ -416,7 +416,7 @@ impl Dialer {
                                 settled.await
                             }
                         };
-                        if named == Named::Servers {
+                        if named == IceState::Servers {
                             // Start again with the new servers, because the previous ones may never answer.
                             (offer, made) = (make(), None);
                         }
@@ -434,7 +434,7 @@ impl Dialer {
                 let Some(offer) = self.offers.remove(&attempt) else {
                     return Some(Action::Signal(Input::AttemptFailed { attempt }));
                 };
-                match offer.accept(&self.ways, peer, sdp) {
+                match offer.accept(&self.usable_transports, peer, sdp) {
                     Ok(opening) => self.open(attempt, opening),
                     Err(error) => self.start(async move {
                         let result = Err(error);
@@ -445,12 +445,14 @@ impl Dialer {
             }
             Output::MakeAnswer { attempt, peer, sdp } => {
                 self.count_connection();
-                let (ways, from) = (self.ways.clone(), (peer, self.via(peer)));
+                let (usable_transports, from) =
+                    (self.usable_transports.clone(), (peer, self.via(peer)));
                 let credentials = Arc::clone(&self.credentials);
                 let named = self.named.subscribe();
                 self.start(async move {
                     settled(named).await;
-                    let result = KeyedAnswer::make(&ways, &credentials, from, sdp).await;
+                    let result =
+                        KeyedAnswer::make(&usable_transports, &credentials, from, sdp).await;
                     Job::Answered { attempt, result }
                 });
                 None
@@ -607,7 +609,7 @@ impl Dialer {
 
     /// Notes why WebRTC can make no description, or that it can.
     fn note_obstacle(&mut self, obstacle: Option<String>) -> impl Iterator<Item = Action> + use<> {
-        let uses_webrtc = self.ways.direct.is_some();
+        let uses_webrtc = self.usable_transports.direct.is_some();
         (uses_webrtc
             .then(|| self.report_obstacle(obstacle))
             .flatten())
@@ -642,9 +644,9 @@ impl Dialer {
 }
 
 /// Waits until the trackers have named their servers, or the wait for them has ended.
-async fn settled(mut named: watch::Receiver<Named>) -> Named {
-    let known = named.wait_for(|named| *named != Named::Asking).await;
-    known.map_or(Named::Nothing, |named| *named)
+async fn settled(mut named: watch::Receiver<IceState>) -> IceState {
+    let known = named.wait_for(|named| *named != IceState::Asking).await;
+    known.map_or(IceState::Nothing, |named| *named)
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ pub(super) enum DialError {
 
 /// The transports that this peer can use now.
 #[derive(Debug, Clone)]
-pub(super) struct Ways {
+pub(super) struct Transports {
     /// `None` if the application has switched WebRTC off.
     pub(super) direct: Option<Direct>,
     /// The trackers that offer the WebSocket fallback, best first. `None` if the application has switched the
@@ -67,7 +67,7 @@ pub(super) struct Ways {
 
 /// The values behind the lines that we add to our session description.
 #[derive(Debug)]
-struct Ours {
+struct OwnLines {
     credentials: Arc<Credentials>,
     nonce: [u8; 32],
     exchange: KeyExchange,
@@ -75,15 +75,15 @@ struct Ours {
     line: Option<Line>,
 }
 
-impl Ours {
-    fn new(credentials: &Arc<Credentials>, ways: &Ways, trackers: &[Fallback]) -> Self {
-        let takes_fallback = ways.fallbacks.is_some() && credentials.are_provable();
+impl OwnLines {
+    fn new(credentials: &Arc<Credentials>, transports: &Transports, trackers: &[Fallback]) -> Self {
+        let takes_fallback = transports.fallbacks.is_some() && credentials.are_provable();
         Self {
             credentials: Arc::clone(credentials),
             nonce: rt::random(),
             exchange: credentials.secret.start(rt::random()),
             line: takes_fallback.then(|| Line {
-                has_webrtc: ways.direct.is_some(),
+                has_webrtc: transports.direct.is_some(),
                 trackers: trackers.iter().map(|it| it.id).collect(),
             }),
         }
@@ -130,12 +130,12 @@ fn has_webrtc(sdp: &str) -> bool {
 
 /// The WebRTC part of our description, if there is one, and its head start over the fallback.
 #[derive(Debug)]
-struct Described {
+struct WebRtcPart {
     pending: Option<Pending>,
     head_start: Duration,
 }
 
-impl Described {
+impl WebRtcPart {
     /// Makes an offer, or an answer to `offer`. If there is a fallback, a failure of WebRTC is not an error,
     /// unless the other peer's description is invalid.
     async fn make(
@@ -175,39 +175,39 @@ impl Described {
 /// An offer that waits for its answer. Dropping it closes it.
 #[derive(Debug)]
 pub(super) struct KeyedOffer {
-    described: Described,
-    ours: Ours,
+    webrtc: WebRtcPart,
+    ours: OwnLines,
 }
 
 impl KeyedOffer {
     pub(super) async fn make(
-        ways: &Ways,
+        transports: &Transports,
         credentials: &Arc<Credentials>,
     ) -> Result<Self, DialError> {
-        let trackers = ways.fallbacks.as_deref().unwrap_or_default();
-        let ours = Ours::new(credentials, ways, trackers);
+        let trackers = transports.fallbacks.as_deref().unwrap_or_default();
+        let ours = OwnLines::new(credentials, transports, trackers);
         let has_fallback = ours.line.is_some() && !trackers.is_empty();
-        let described = Described::make(ways.direct.as_ref(), None, has_fallback).await?;
-        Ok(Self { described, ours })
+        let webrtc = WebRtcPart::make(transports.direct.as_ref(), None, has_fallback).await?;
+        Ok(Self { webrtc, ours })
     }
 
     /// The description to send.
     pub(super) fn sdp(&self) -> String {
-        self.described.sdp(&self.ours.lines())
+        self.webrtc.sdp(&self.ours.lines())
     }
 
     /// Applies the answer of `peer`. `transports` may list more trackers than when the offer was made.
     pub(super) fn accept(
         self,
-        ways: &Ways,
+        transports: &Transports,
         peer: PeerId,
         answer: String,
     ) -> Result<Opening, DialError> {
         let chosen = Line::read(&answer).and_then(|line| line.trackers.first().copied());
-        let mut trackers = ways.fallbacks.iter().flatten();
+        let mut trackers = transports.fallbacks.iter().flatten();
         let fallback = trackers.find(|it| Some(it.id) == chosen).cloned();
         let pair = self.ours.agree(Role::Offerer, peer, &answer, fallback)?;
-        Opening::new(pair, self.described, answer)
+        Opening::new(pair, self.webrtc, answer)
     }
 }
 
@@ -224,24 +224,29 @@ impl KeyedAnswer {
     /// has one. A peer makes its first offers before it knows which trackers have the fallback, so those
     /// offers do not list it.
     pub(super) async fn make(
-        ways: &Ways,
+        transports: &Transports,
         credentials: &Arc<Credentials>,
         (peer, via): (PeerId, Option<[u8; 8]>),
         offer: String,
     ) -> Result<Self, DialError> {
         let fallback = Line::read(&offer).and_then(|line| {
             let is_shared = |it: &&Fallback| Some(it.id) == via || line.trackers.contains(&it.id);
-            ways.fallbacks.iter().flatten().find(is_shared).cloned()
+            transports
+                .fallbacks
+                .iter()
+                .flatten()
+                .find(is_shared)
+                .cloned()
         });
-        let ours = Ours::new(credentials, ways, fallback.as_slice());
+        let ours = OwnLines::new(credentials, transports, fallback.as_slice());
         let lines = ours.lines();
         // Check the description first, because making a connection is more expensive.
         let pair = ours.agree(Role::Answerer, peer, &offer, fallback)?;
-        let direct = ways.direct.as_ref().filter(|_| has_webrtc(&offer));
-        let described = Described::make(direct, Some(&offer), pair.fallback.is_some()).await?;
+        let direct = transports.direct.as_ref().filter(|_| has_webrtc(&offer));
+        let webrtc = WebRtcPart::make(direct, Some(&offer), pair.fallback.is_some()).await?;
         Ok(Self {
-            sdp: described.sdp(&lines),
-            opening: Opening::new(pair, described, offer)?,
+            sdp: webrtc.sdp(&lines),
+            opening: Opening::new(pair, webrtc, offer)?,
         })
     }
 }
@@ -250,21 +255,21 @@ impl KeyedAnswer {
 #[derive(Debug)]
 pub(super) struct Opening {
     pair: Arc<Pair>,
-    described: Described,
+    webrtc: WebRtcPart,
     /// The other side's description.
     theirs: String,
 }
 
 impl Opening {
-    fn new(pair: Arc<Pair>, mut described: Described, theirs: String) -> Result<Self, DialError> {
-        described.pending.take_if(|_| !has_webrtc(&theirs));
-        if described.pending.is_none() {
+    fn new(pair: Arc<Pair>, mut webrtc: WebRtcPart, theirs: String) -> Result<Self, DialError> {
+        webrtc.pending.take_if(|_| !has_webrtc(&theirs));
+        if webrtc.pending.is_none() {
             pair.fallback.as_ref().ok_or(DialError::NoTransport)?;
-            described.head_start = Duration::ZERO;
+            webrtc.head_start = Duration::ZERO;
         }
         Ok(Self {
             pair,
-            described,
+            webrtc,
             theirs,
         })
     }
@@ -276,7 +281,7 @@ impl Opening {
 
     /// Waits for the WebRTC connection.
     pub(super) async fn direct(self) -> Result<KeyedLink, DialError> {
-        let pending = self.described.pending.ok_or(LinkError::Timeout)?;
+        let pending = self.webrtc.pending.ok_or(LinkError::Timeout)?;
         let link = pending.open(&self.theirs).await?;
         Ok(Origin::new(&self.pair, FIRST_WEBRTC_RANK).with(link))
     }
@@ -285,7 +290,7 @@ impl Opening {
     /// matter whether the WebRTC connection is open by then, because an open one may carry nothing.
     pub(super) fn through_tracker(&self) -> impl Future<Output = Option<KeyedLink>> + use<> {
         let origin = Origin::new(&self.pair, FIRST_WEBSOCKET_RANK);
-        let head_start = self.described.head_start;
+        let head_start = self.webrtc.head_start;
         async move {
             origin.pair.fallback.as_ref()?;
             rt::sleep(head_start).await;

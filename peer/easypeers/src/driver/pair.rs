@@ -73,7 +73,7 @@ impl Origin {
         Self::new(&self.pair, self.rank | 1)
     }
 
-    pub(super) fn is_same_line(&self, other: &Self) -> bool {
+    pub(super) fn is_same_series(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.pair, &other.pair)
     }
 

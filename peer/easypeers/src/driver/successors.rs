@@ -157,7 +157,7 @@ impl Successors {
     pub(super) fn on_goodbye(&mut self, link: LinkId) {
         if let Some(origin) = self.get(link).map(|it| it.origin.clone()) {
             self.links.retain(|it| {
-                let is_earlier = it.origin.is_same_line(&origin) && it.origin.rank < origin.rank;
+                let is_earlier = it.origin.is_same_series(&origin) && it.origin.rank < origin.rank;
                 it.link != link && !(is_earlier && it.lost.is_some())
             });
         }
@@ -210,7 +210,7 @@ impl Successors {
     /// because the tracker would join them to each other.
     fn has_room_for(&self, origin: &Origin) -> bool {
         let running = self.links.iter().filter(|it| it.rescue.is_some());
-        let mut running = running.filter(|it| it.origin.is_same_line(origin));
+        let mut running = running.filter(|it| it.origin.is_same_series(origin));
         running.clone().count() < MAX_RESCUES_PER_PAIR
             && running.all(|it| it.origin.rank | 1 != origin.rank | 1)
     }

@@ -16,7 +16,7 @@ const REFUSALS_UNTIL_REDUNDANT: u8 = 2;
 
 /// What is known of one tracker.
 #[derive(Debug, Default)]
-struct Known {
+struct TrackerState {
     url: String,
     connected: bool,
     /// Why the tracker is not connected, and the delay until the next attempt.
@@ -39,7 +39,7 @@ struct Known {
 /// What is known of all trackers, and of the links that they led to.
 #[derive(Debug)]
 pub(super) struct TrackerStatus {
-    all: Vec<Known>,
+    all: Vec<TrackerState>,
     /// Why the last attempt to link has failed. It is cleared when a link is up.
     failed: Option<String>,
     /// Since the last link, a peer was refused for its password.
@@ -61,9 +61,9 @@ pub(super) struct TrackerStatus {
 
 impl TrackerStatus {
     pub(super) fn new(urls: &[TrackerUrl]) -> Self {
-        let known = urls.iter().map(|url| Known {
+        let known = urls.iter().map(|url| TrackerState {
             url: url.shown(),
-            ..Known::default()
+            ..TrackerState::default()
         });
         Self {
             all: known.collect(),
@@ -140,8 +140,9 @@ impl TrackerStatus {
     /// The next tracker that has become redundant, or that is needed again. A tracker is redundant if it
     /// already has this peer, as happens when two URLs lead to it, and another tracker works.
     pub(super) fn next_redundant(&mut self) -> Option<(TrackerId, bool)> {
-        let works =
-            |known: &Known| known.connected && known.members.is_some() && known.id_refusals == 0;
+        let works = |known: &TrackerState| {
+            known.connected && known.members.is_some() && known.id_refusals == 0
+        };
         let working = self.all.iter().filter(|known| works(known)).count();
         let mut all = self.all.iter_mut().enumerate();
         all.find_map(|(index, known)| {
@@ -210,7 +211,7 @@ impl TrackerStatus {
 
     /// The state of each tracker, for the application.
     pub(super) fn list(&self) -> Vec<TrackerInfo> {
-        let info = |known: &Known| TrackerInfo {
+        let info = |known: &TrackerState| TrackerInfo {
             url: known.url.clone(),
             connected: known.connected,
             members: known.members,
@@ -236,7 +237,7 @@ impl TrackerStatus {
 
     pub(super) fn count(&self) -> Count {
         let fresh = || self.all.iter().filter(|it| it.is_fresh);
-        let has_ended = |it: &Known| {
+        let has_ended = |it: &TrackerState| {
             let has_said = it.members.is_some() || it.lost.is_some() || it.failure.is_some();
             it.is_redundant || (it.is_fresh && has_said)
         };

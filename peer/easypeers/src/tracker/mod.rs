@@ -177,7 +177,7 @@ type Wishes = watch::Receiver<Wish>;
 
 /// The driver's side of a tracker's task.
 #[derive(Debug)]
-struct Remote {
+struct TaskHandle {
     url: TrackerUrl,
     commands: mpsc::Sender<Command>,
     wish: watch::Sender<Wish>,
@@ -187,7 +187,7 @@ struct Remote {
     follows: bool,
 }
 
-impl Remote {
+impl TaskHandle {
     fn update_wish(&self, are_used: bool) {
         self.wish.send_replace(match self.is_redundant {
             _ if !are_used => Wish::Rest(SWITCHED_OFF),
@@ -200,7 +200,7 @@ impl Remote {
 /// All trackers of a peer. When it is dropped, its tasks end without leaving the swarm.
 #[derive(Debug)]
 pub(crate) struct Trackers {
-    tasks: Vec<Remote>,
+    tasks: Vec<TaskHandle>,
     /// Closed when all tasks have ended.
     ended: mpsc::Receiver<()>,
     are_used: bool,
@@ -232,11 +232,11 @@ impl Trackers {
                 is_eager: false,
                 follows: false,
                 is_stale: false,
-                patience: CONNECT_TIMEOUT,
+                connect_timeout: CONNECT_TIMEOUT,
                 connect_time: Duration::ZERO,
                 timeouts: None,
                 may_be_starting: true,
-                started_at: None,
+                recount_at: None,
                 info_hash,
                 peer_id,
                 connector: connector.clone(),
@@ -252,14 +252,14 @@ impl Trackers {
                 is_evicting: false,
                 reply_by: None,
                 unanswered: 0,
-                next_reason: Mono::ZERO,
+                next_failure_at: Mono::ZERO,
             };
             let alive = alive.clone();
             rt::spawn(async move {
                 task.run(&mut wishes).await;
                 drop(alive);
             });
-            Remote {
+            TaskHandle {
                 url: url.clone(),
                 commands: sender,
                 wish,

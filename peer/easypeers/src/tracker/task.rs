@@ -40,14 +40,14 @@ pub(super) struct Task {
     /// The connection is from before a sleep, or its token has expired. That is no failure, so the next one follows at once.
     pub(super) is_stale: bool,
     /// The timeout for opening the next connection, and the time that the last successful one took to open.
-    pub(super) patience: Duration,
+    pub(super) connect_timeout: Duration,
     pub(super) connect_time: Duration,
     /// How many attempts in a row have timed out. It is `None` until a connection has opened.
     pub(super) timeouts: Option<u32>,
     /// Whether the tracker may still be in its starting phase as far as this connection knows, and when to
     /// announce again for a complete count.
     pub(super) may_be_starting: bool,
-    pub(super) started_at: Option<Mono>,
+    pub(super) recount_at: Option<Mono>,
     pub(super) info_hash: InfoHash,
     pub(super) peer_id: PeerId,
     pub(super) connector: Connector,
@@ -72,7 +72,7 @@ pub(super) struct Task {
     /// an event.
     pub(super) unanswered: u8,
     /// Failure messages that arrive before this time are ignored.
-    pub(super) next_reason: Mono,
+    pub(super) next_failure_at: Mono,
 }
 
 /// The handle is gone or told the task to leave.

@@ -174,7 +174,7 @@ async fn the_first_offers_wait_for_the_servers_that_trackers_name() {
     };
     for (servers, asked) in [(None, false), (Some(vec![server]), true)] {
         let (mut dialer, mut results) = dialer().await;
-        dialer.named.send_replace(Named::Asking);
+        dialer.named.send_replace(IceState::Asking);
         let attempt = attempt();
         dialer.on_output(Output::MakeOffer { attempt });
         let actions = dialer.on_job(Job::IceServers(servers));
@@ -279,7 +279,7 @@ async fn the_default_server_is_asked_only_if_the_trackers_leave_it_to_the_peer()
             username: None,
             credential: None,
         }];
-        dialer.named.send_replace(Named::Asking);
+        dialer.named.send_replace(IceState::Asking);
         if is_connected {
             dialer.on_connected(false, None);
         }

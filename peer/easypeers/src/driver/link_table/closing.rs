@@ -92,7 +92,7 @@ impl LinkTable {
         let admitted = self.links.values().filter(|it| it.member);
         let mut admitted = admitted.filter_map(|it| it.origin.as_ref());
         origin.is_some_and(|ours| {
-            ours.rank > FIRST_WEBRTC_RANK || admitted.any(|other| other.is_same_line(ours))
+            ours.rank > FIRST_WEBRTC_RANK || admitted.any(|other| other.is_same_series(ours))
         })
     }
 
@@ -107,20 +107,20 @@ impl LinkTable {
 
     /// Says goodbye on every link.
     pub(in crate::driver) fn leave(&self) {
-        self.leave_those(|_| true);
+        self.leave_where(|_| true);
     }
 
     /// Says goodbye on every link but those to peers of Easypeers 1, which may have to wait for their last messages.
     pub(in crate::driver) fn leave_members(&self) {
-        self.leave_those(|entry| !entry.v1);
+        self.leave_where(|entry| !entry.v1);
     }
 
-    fn leave_those(&self, are_meant: impl Fn(&Entry) -> bool) {
+    fn leave_where(&self, is_selected: impl Fn(&Entry) -> bool) {
         let goodbye = Goodbye {
             reason: Reason::Leaving,
             peers: Vec::new(),
         };
-        for (link, _) in self.links.iter().filter(|(_, entry)| are_meant(entry)) {
+        for (link, _) in self.links.iter().filter(|(_, entry)| is_selected(entry)) {
             self.say_goodbye(*link, Some(&goodbye));
         }
     }

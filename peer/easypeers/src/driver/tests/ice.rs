@@ -5,7 +5,7 @@ use std::time::Duration;
 use easypeers_proto::OfferId;
 use tokio::net::UdpSocket;
 
-use super::{Honest, Tracker, member, ways};
+use super::{Honest, Tracker, member, transports};
 use crate::IceServers;
 use crate::driver::keyed::KeyedOffer;
 
@@ -17,11 +17,11 @@ async fn servers_that_the_tracker_names_are_asked() {
     let tracker = Tracker::bind().await;
     let peer = Honest::with(&tracker, |options| options.ice_servers = IceServers::Auto);
     let (peer, mut client) = tokio::join!(peer, tracker.accept_naming(&ice));
-    let ways = ways().await;
+    let transports = transports().await;
     // The first answers may be made before the peer has read what the tracker names.
     for number in 1..=6 {
         let from = member(number);
-        let offer = KeyedOffer::make(&ways, &from).await.unwrap();
+        let offer = KeyedOffer::make(&transports, &from).await.unwrap();
         let id = OfferId::new([number; 20]);
         client.offer(id, from.address, &offer.sdp()).await;
         let mut request = [0; 20];

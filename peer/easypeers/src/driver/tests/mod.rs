@@ -26,7 +26,7 @@ use easypeers_proto::crypto::{Identity, TopicKey};
 use easypeers_proto::wire::description::PeerKind;
 use easypeers_proto::{InfoHash, PeerId};
 
-use super::keyed::{KeyedAnswer, Ways};
+use super::keyed::{KeyedAnswer, Transports};
 use crate::link::carrier::{Carrier, Direct};
 use crate::link::{Link, LinkOptions, Transport, UdpPorts};
 use crate::{Easypeers, Event, Events, IceServers, Limits, Message, Options};
@@ -65,8 +65,8 @@ async fn transport() -> Transport {
 }
 
 /// The transports of a peer that has only WebRTC.
-async fn ways() -> Ways {
-    Ways {
+async fn transports() -> Transports {
+    Transports {
         direct: Some(Direct::WebRtc(Arc::new(transport().await))),
         fallbacks: None,
     }
@@ -75,8 +75,8 @@ async fn ways() -> Ways {
 /// Answers the offer of a tracker's client, and waits for the WebRTC connection.
 async fn answer(client: &mut tracker::Client, credentials: &Arc<Credentials>) -> (Link, Channel) {
     let (offer_id, sdp) = client.offers.pop().unwrap();
-    let ways = ways().await;
-    let answer = KeyedAnswer::make(&ways, credentials, (client.peer_id, None), sdp);
+    let transports = transports().await;
+    let answer = KeyedAnswer::make(&transports, credentials, (client.peer_id, None), sdp);
     let KeyedAnswer { sdp, opening } = answer.await.unwrap();
     client.answer(offer_id, credentials.address, &sdp).await;
     let open = opening.direct().await.unwrap();

@@ -9,7 +9,7 @@ use easypeers_proto::tracker::refusal::RefusalCode;
 use easypeers_proto::tracker::{Event, ServerMessage};
 use easypeers_proto::wire::sdp::own_hosts;
 
-use super::liveness::{Signs, URGENT_REPLY_TIMEOUT};
+use super::liveness::{Liveness, URGENT_REPLY_TIMEOUT};
 use super::{Left, Task};
 use crate::rt;
 use crate::socket::{ACCESS_REFUSED, Ended, Received, Socket};
@@ -40,21 +40,21 @@ impl Task {
         self.unanswered = 0;
         self.is_evicting = false;
         self.reply_by = None;
-        (self.may_be_starting, self.started_at) = (true, None);
+        (self.may_be_starting, self.recount_at) = (true, None);
         let now = self.clock.now();
         self.schedule.connected(now);
         if self.is_prepared {
             self.schedule.asked(now);
         }
         self.tell(TrackerEvent::Connected(self.id)).await?;
-        let (mut signs, mut was_served) = (Signs::new(now, self.connect_time), false);
+        let (mut liveness, mut was_served) = (Liveness::new(now, self.connect_time), false);
         loop {
             let deficit = self.schedule.deficit();
             let wake = (self.schedule.due())
-                .min(signs.ping_at(deficit))
-                .min(signs.ends_at(deficit))
+                .min(liveness.ping_at(deficit))
+                .min(liveness.ends_at(deficit))
                 .min(self.reply_by.unwrap_or(Mono::MAX))
-                .min(self.started_at.unwrap_or(Mono::MAX))
+                .min(self.recount_at.unwrap_or(Mono::MAX))
                 .saturating_sub(self.clock.now());
             let watches_address = deficit == Deficit::Alone && socket.local_address().is_some();
             let wake = wake.min(if watches_address {
@@ -65,7 +65,7 @@ impl Task {
             let (mut ping, mut before) = (false, None);
             let message = tokio::select! {
                 received = socket.receive() => {
-                    signs.hear(self.clock.now());
+                    liveness.hear(self.clock.now());
                     match received {
                         Received::Text(text) => {
                             let message = TrackerMessage::decode(&text);
@@ -111,22 +111,22 @@ impl Task {
                         before = self.prepare_joining();
                     }
                     self.note(&command);
-                    signs.note_sent(self.clock.now(), &command);
+                    liveness.note_sent(self.clock.now(), &command);
                     self.message(command)
                 }
                 () = rt::sleep(wake) => {
                     let now = self.clock.now();
-                    if now >= signs.ends_at(deficit) {
+                    if now >= liveness.ends_at(deficit) {
                         return Ok(self.cut_off("it fell silent"));
                     }
                     if self.reply_by.is_some_and(|by| now >= by) {
                         return Ok(self.cut_off("it ignores this peer's announce"));
                     }
-                    if self.started_at.take_if(|at| *at <= now).is_some() || now >= self.schedule.due() {
+                    if self.recount_at.take_if(|at| *at <= now).is_some() || now >= self.schedule.due() {
                         self.schedule.asked(now);
                         self.tell(TrackerEvent::Due(self.id)).await?;
                     }
-                    ping = now >= signs.ping_at(deficit);
+                    ping = now >= liveness.ping_at(deficit);
                     None
                 }
             };
@@ -137,7 +137,7 @@ impl Task {
             }
             let sent = async {
                 if ping {
-                    signs.pinged = self.clock.now();
+                    liveness.pinged = self.clock.now();
                     socket.ping(|| self.scrape()).await?;
                 }
                 for message in [before, message].into_iter().flatten() {
@@ -171,12 +171,12 @@ impl Task {
     /// until that id has stopped.
     fn prepare_joining(&mut self) -> Option<String> {
         self.is_evicting = std::mem::take(&mut self.was_cut_off);
-        let patience = if self.is_evicting {
+        let reply_timeout = if self.is_evicting {
             URGENT_REPLY_TIMEOUT
         } else {
             FIRST_REPLY_TIMEOUT
         };
-        self.reply_by = Some(self.clock.now() + patience);
+        self.reply_by = Some(self.clock.now() + reply_timeout);
         self.unanswered = self.is_evicting.into();
         self.is_evicting.then(|| self.announce(Event::Stopped, &[]))
     }

@@ -75,12 +75,12 @@ impl Task {
                 if is_evicting {
                     // The reply to `stopped` does not count this peer, so a room of two would look empty. Some trackers
                     // send no such reply, and then this was the only one. Announce again unless a second one follows.
-                    self.started_at = Some(self.clock.now() + SECOND_REPLY_TIMEOUT);
+                    self.recount_at = Some(self.clock.now() + SECOND_REPLY_TIMEOUT);
                     return None;
                 }
                 let left = extensions.starting_ms.filter(|_| self.may_be_starting);
                 self.may_be_starting = left.is_some();
-                self.started_at = left.map(|it| self.clock.now() + Duration::from_millis(it));
+                self.recount_at = left.map(|it| self.clock.now() + Duration::from_millis(it));
                 TrackerEvent::Announced {
                     tracker,
                     is_starting: left.is_some(),
@@ -137,10 +137,10 @@ impl Task {
         let is_expected =
             std::mem::take(&mut self.is_evicting) && code == Some(RefusalCode::PeerIdInUse);
         let now = self.clock.now();
-        if is_expected || now < self.next_reason {
+        if is_expected || now < self.next_failure_at {
             return None;
         }
-        self.next_reason = now + MIN_FAILURE_INTERVAL;
+        self.next_failure_at = now + MIN_FAILURE_INTERVAL;
         Some(TrackerEvent::Failure {
             tracker: self.id,
             reason: printable(reason),

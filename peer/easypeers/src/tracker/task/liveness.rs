@@ -22,7 +22,7 @@ const SUSPECT_REPLY_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// The latest signs of life of one connection.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Signs {
+pub(super) struct Liveness {
     heard: Mono,
     pub(super) pinged: Mono,
     /// The first announce since something was heard.
@@ -32,7 +32,7 @@ pub(super) struct Signs {
     connect_time: Duration,
 }
 
-impl Signs {
+impl Liveness {
     pub(super) const fn new(now: Mono, connect_time: Duration) -> Self {
         Self {
             heard: now,
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_peer_without_links_soon_gives_up_a_tracker_that_does_not_answer() {
-        let mut signs = Signs::new(s(0), s(0));
+        let mut signs = Liveness::new(s(0), s(0));
         assert_eq!(signs.ping_at(Deficit::Isolated), s(50));
         let answer = Command::Answer {
             to: PeerId::new([1; 20]),

@@ -113,18 +113,17 @@ impl Task {
                 .get(self.signed.as_ref(), MAX_REUSED_TOKEN_AGE)
                 .await?;
             let url = Arc::clone(&self.signed.insert(signed).url);
-            let (clock, patience) = (Clock::start(), self.next_patience());
-            let connected = self.connector.connect(&url, patience).await;
+            let (clock, connect_timeout) = (Clock::start(), self.next_connect_timeout());
+            let connected = self.connector.connect(&url, connect_timeout).await;
             let took = clock.now();
-            self.patience = (2 * took).clamp(CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT);
+            self.connect_timeout = (2 * took).clamp(CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT);
             self.timeouts = match connected {
                 Ok(_) => {
                     self.connect_time = took;
                     Some(0)
                 }
-                Err(_) => {
-                    (self.timeouts).map(|it| it.saturating_add(1) * u32::from(took >= patience))
-                }
+                Err(_) => (self.timeouts)
+                    .map(|it| it.saturating_add(1) * u32::from(took >= connect_timeout)),
             };
             if let Err(ended) = connected {
                 return Err(self.connector.explain(&url, ended).await);
@@ -157,9 +156,9 @@ impl Task {
     }
 
     /// The timeout for opening the next connection.
-    fn next_patience(&self) -> Duration {
+    fn next_connect_timeout(&self) -> Duration {
         let Some(timeouts) = self.timeouts.filter(|_| self.is_eager) else {
-            return self.patience;
+            return self.connect_timeout;
         };
         let is_turn = |every: u32| timeouts % every == every - 1;
         let doublings = u32::from(is_turn(ATTEMPTS_PER_PATIENT_ATTEMPT))
