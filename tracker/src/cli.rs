@@ -118,7 +118,7 @@ pub enum Invocation {
     Token {
         /// Has the key.
         settings: Settings,
-        /// How long it is valid.
+        /// How many days the token is valid.
         days: u32,
         /// The infohashes for which the token is valid. An empty list allows all.
         infohashes: Vec<InfoHash>,

@@ -76,7 +76,7 @@ pub enum ServerError {
         least = MIN_FDS
     )]
     Descriptors {
-        /// How many it may have.
+        /// How many open files the process may have.
         limit: usize,
     },
 }
@@ -320,7 +320,7 @@ impl Server {
         self.tls.is_some()
     }
 
-    /// Most connections it takes, after the file descriptor limit.
+    /// The most connections that the server accepts, taking the limit on file descriptors into account.
     #[must_use]
     pub fn max_connections(&self) -> usize {
         self.state.settings.max_connections

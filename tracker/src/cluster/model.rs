@@ -61,7 +61,7 @@ pub(crate) struct Losses {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LossTotals {
     pub(crate) evicted_keys: u64,
-    /// Commands that it refused for lack of memory.
+    /// The commands that the engine has refused for lack of memory.
     pub(crate) refused_commands: u64,
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct Heartbeat {
 pub(crate) struct FallbackView {
     /// The name by which peers know the cluster.
     pub(crate) name: Option<[u8; 8]>,
-    /// The entries of those nodes that have one.
+    /// The entry of each node that has published one.
     pub(crate) entries: Vec<(NodeId, Vec<u8>)>,
 }
 

@@ -13,9 +13,9 @@ const MAX_EXPLAINED_REFUSALS: f32 = 10.0;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Permit {
     Granted,
-    /// Refuse it with a failure.
+    /// Refuse the message with a failure.
     Refused,
-    /// Ignore it.
+    /// Ignore the message.
     Ignored,
     /// Close the connection. The client went on after a whole burst of refused messages.
     Abusive,

@@ -63,7 +63,7 @@ pub(crate) enum Verdict<H> {
 /// What became of a message.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Posted<H> {
-    /// The caller sends it to this connection.
+    /// The caller sends the message to this connection.
     To(H),
     /// The message is queued. `is_first` means that no other message waits for the same id.
     Waits {

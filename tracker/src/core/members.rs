@@ -59,7 +59,7 @@ pub(crate) struct Swarm<C> {
     /// The peers that are never drawn. They are boxed because few swarms have any.
     spare: Option<Box<Spare<C>>>,
     downloaded: u32,
-    /// Who announced it first.
+    /// The site that announced the swarm first.
     founder: Site,
 }
 

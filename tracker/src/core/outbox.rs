@@ -30,7 +30,7 @@ pub(crate) enum Class {
 /// What became of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pushed {
-    /// The socket has it.
+    /// The socket has taken the frame.
     Written,
     /// The frame is the first to be queued, so the connection's task must be woken to write the rest.
     Started,

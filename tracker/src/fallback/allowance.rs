@@ -28,8 +28,8 @@ const BURST_SHARE: f64 = 1.0 / 10.0;
 /// Bytes a second that one socket may send under a budget.
 const LINK_RATE: f64 = 1024.0 * 1024.0;
 
-/// Bytes that it may send at once. All photos that a class posts together may cross one link, and this
-/// is five times as much.
+/// Bytes that one socket may send in a burst. All photos that a class posts together may cross one link, and
+/// this is five times as much.
 const LINK_BURST: f64 = 64.0 * 1024.0 * 1024.0;
 
 /// With `--turn`, an allowance holds this many seconds of its rate.
@@ -127,7 +127,7 @@ impl From<IpAddr> for QuotaAddress {
 #[derive(Debug, Clone, Copy, Default)]
 struct Debt {
     bytes: f64,
-    /// The part of it that came from the tracker's reserve. It is paid off first.
+    /// The part of the debt that came from the tracker's reserve. It is paid off first.
     borrowed: f64,
     /// Recent payments, which the address may spend again however much the others have borrowed.
     credit: f64,

@@ -85,7 +85,7 @@ enum Passed {
 }
 
 impl Inherited {
-    /// Takes them from the environment; call it while the process has one thread.
+    /// Takes the inherited sockets from the environment. Call this while the process has only one thread.
     ///
     /// # Errors
     /// A descriptor that is no listening stream socket.

@@ -72,7 +72,7 @@ impl Tls {
         }))
     }
 
-    /// Reads them again; open connections keep what they have.
+    /// Reads the certificate and the key again. Open connections keep the ones that they have.
     pub(crate) fn reload(&self, settings: &Settings) -> Result<(), TlsError> {
         if let Some(acme) = &self.acme {
             acme.retry.notify_one();

@@ -112,7 +112,7 @@ pub enum TlsError {
     StateVersion {
         /// Which file.
         path: PathBuf,
-        /// The version in it.
+        /// The version that the file names.
         version: u64,
     },
     /// No certificate can be made of it.

@@ -22,7 +22,7 @@ pub(super) enum Reach {
 /// What an address is to this host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Owner {
-    /// An allocation has it as its relayed address.
+    /// The address is the relayed address of an allocation.
     Relay,
     /// The address belongs to this host, but not to an allocation.
     Host,

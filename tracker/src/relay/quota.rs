@@ -49,7 +49,7 @@ pub(crate) struct Usage {
     /// For IPv6, the first of its /48.
     pub(crate) address: IpAddr,
     pub(super) allocations: usize,
-    /// Since it last had nothing open.
+    /// The bytes that were relayed since the address last had nothing open.
     pub(crate) relayed_bytes: u64,
 }
 

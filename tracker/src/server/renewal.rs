@@ -23,7 +23,7 @@ const DEFAULT_ADVICE_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 const MIN_ADVICE_INTERVAL: Duration = Duration::from_secs(60);
 const MAX_ADVICE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
-/// Runs until it is dropped.
+/// Keeps the certificate current, until the future is dropped.
 pub(super) async fn run(metrics: Arc<Metrics>, acme: Arc<Acme>) {
     let (domain, directory) = (&acme.domain, &acme.directory);
     show_expiry(&metrics, &acme);

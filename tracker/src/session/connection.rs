@@ -56,7 +56,7 @@ pub struct Connection {
     introductions: OnceLock<Box<Mutex<Introductions>>>,
 }
 
-/// Which connection it is, and whose.
+/// Identifies a connection and its client.
 #[derive(Debug)]
 pub(crate) struct Identity {
     /// Unique within the server.
@@ -146,7 +146,7 @@ impl Connection {
         self.identity.id
     }
 
-    /// Whose connection it is, for limits on all that one client has.
+    /// The client that the connection belongs to, for limits on everything that one client has.
     pub(crate) fn source(&self) -> Source {
         Source::new(self.visit().address(), self.id())
     }

@@ -65,7 +65,7 @@ pub(crate) struct TrackerState {
     pub(crate) offers: RandomState,
     access: RwLock<Arc<Access>>,
     ice: RwLock<Arc<IcePool>>,
-    /// Unless it is switched off, from the start.
+    /// The WebSocket fallback. It is set at the start, unless it is switched off.
     pub(crate) fallback: OnceLock<Fallback>,
     /// With `--turn`, from the start.
     pub(crate) relay: OnceLock<Relay>,
@@ -79,7 +79,7 @@ pub(crate) struct TrackerState {
     pub(crate) removal_log: RemovalLog,
     pub(crate) usage: usage::Usage,
     pub(super) refusals: Mutex<Refusals>,
-    /// As they were counted last.
+    /// The result of the last count of distinct peers.
     pub(super) distinct_peers: Arc<tokio::sync::Mutex<DistinctPeers>>,
     next_connection: AtomicU64,
     /// `/readyz` fails. In a cluster, this begins before the draining does.

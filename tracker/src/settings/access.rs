@@ -31,7 +31,7 @@ pub enum AccessError {
         /// What the system said.
         error: std::io::Error,
     },
-    /// A line of it.
+    /// A line of the file is not an infohash.
     #[error("{path}:{line}: an infohash has 40 hexadecimal digits, got {text:?}", path = path.display())]
     Line {
         /// Which file.

@@ -66,7 +66,7 @@ pub(super) fn open(address: &ClusterAddress) -> Result<Box<dyn Database>, String
     Ok(Box::new(Redis::new(address, true)?))
 }
 
-/// Uses it once. Returns warnings.
+/// Tries the Redis once, and returns warnings.
 pub(super) async fn check(address: &ClusterAddress) -> Result<Vec<String>, String> {
     let redis = Redis::new(address, false)?;
     let link = redis.totals().await.and(redis.link().await);

@@ -26,7 +26,7 @@ pub(crate) struct Counts {
     pub(crate) refusals: u64,
     /// Bytes that its WebSockets for signalling have sent.
     pub(crate) signalling_bytes: u64,
-    /// Bytes that it has sent through the tracker to other peers.
+    /// Bytes that the address or origin has sent through the tracker to other peers.
     pub(crate) relayed_bytes: u64,
     /// HTTP requests that were neither health checks nor for a WebSocket.
     pub(crate) requests: u64,

@@ -35,7 +35,7 @@ impl Assembly {
         self.bytes.len()
     }
 
-    /// How much memory it takes.
+    /// The bytes of memory that the buffer takes.
     pub(super) fn capacity(&self) -> usize {
         self.bytes.capacity()
     }

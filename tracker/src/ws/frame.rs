@@ -198,7 +198,7 @@ pub(super) fn finish_deflated(buf: &mut [u8], kind: Data) -> &[u8] {
     &buf[start..]
 }
 
-/// Returns where it begins.
+/// Writes the header in front of the payload, and returns the offset at which the frame begins.
 fn put_header(buf: &mut [u8], opcode: OpCode) -> usize {
     let (bytes, start) = header(opcode, buf.len() - HEADER_ROOM);
     buf[start..HEADER_ROOM].copy_from_slice(&bytes[start..]);

@@ -24,7 +24,7 @@ pub(crate) struct Nodes {
 }
 
 impl Nodes {
-    /// The list as it is now. Returns whether some node came or went.
+    /// Updates the nodes from the current list. Returns whether any node has come or gone.
     pub(crate) fn look(&mut self, listed: &[(NodeId, NodeStatus)]) -> bool {
         let mut changed = false;
         for &(node, status) in listed.iter().take(MAX_NODES) {

@@ -19,7 +19,7 @@ pub(crate) struct OutboundFrame {
     pub(crate) to: NodeId,
     pub(crate) bytes: Arc<[u8]>,
     pub(crate) kind: Kind,
-    /// Offers in it.
+    /// The number of offers in the frame.
     pub(crate) count: usize,
     /// How often its offers were sent to other nodes before.
     pub(crate) tries: u8,

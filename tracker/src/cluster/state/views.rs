@@ -24,7 +24,7 @@ pub(crate) struct Part {
     pub(crate) node: NodeId,
     pub(crate) complete: u32,
     pub(crate) incomplete: u32,
-    /// How many of them count when offers are shared out among nodes.
+    /// How many of the node's peers count when offers are shared out among nodes.
     pub(crate) weights: DrawWeights,
 }
 

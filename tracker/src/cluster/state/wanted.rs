@@ -20,7 +20,7 @@ const MAX_BYTES: usize = 16 << 20;
 /// Offers of one announce.
 #[derive(Debug)]
 pub(crate) struct WaitingOffers {
-    /// As they would be sent.
+    /// The offers, encoded as the frame in which they would be sent.
     pub(crate) frame: Vec<u8>,
     pub(crate) count: usize,
     /// The connection that made them.

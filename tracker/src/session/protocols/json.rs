@@ -27,7 +27,7 @@ pub(super) const TOO_FAST: Fault = Fault::Limit(Refused::RateLimit, "too many me
 const NO_OBJECT: Fault = Fault::Malformed("a message must be a JSON object with a string `type`");
 
 impl Fault {
-    /// Counts it, and returns how to close.
+    /// Counts the fault, and returns how to close the connection.
     pub(super) fn report(self, state: &TrackerState, connection: &Connection) -> Close {
         tracing::debug!(connection = connection.id(), fault = ?self);
         match self {

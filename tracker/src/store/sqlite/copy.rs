@@ -27,7 +27,7 @@ impl Draft {
         Ok((Self(path), file))
     }
 
-    /// Checks all of it, and counts its documents.
+    /// Checks the whole copy, and counts its documents.
     fn check(&self) -> Result<u64, String> {
         let db = inspect(&self.0, true)?;
         let count = db.query_row("SELECT count(*) FROM documents", [], |row| row.get(0));
@@ -162,7 +162,7 @@ fn lock(path: &Path) -> Result<Option<Connection>, String> {
     }
 }
 
-/// Renames those of the store's files that are there.
+/// Renames each of the store's files that exists, and returns the first new name.
 fn put_aside(path: &Path) -> io::Result<Option<PathBuf>> {
     let files = FILE_SUFFIXES.map(|end| beside(path, end));
     let names = |number| FILE_SUFFIXES.map(|end| beside(path, &format!(".replaced-{number}{end}")));
