@@ -62,7 +62,7 @@ promtool test rules tests/deploy/alerts.test.yml
 # An alert without a test, or without a word on what to do, is not finished.
 sed -n 's/.*- alert: //p' deploy/prometheus/alerts.yml | while read -r alert; do
   grep -q "alertname: $alert\$" tests/deploy/alerts.test.yml || { echo "no test of $alert"; exit 1; }
-  grep -q "$alert" docs/operations.md || { echo "docs/operations.md does not name $alert"; exit 1; }
+  sed -n "/- alert: $alert\$/,/^\$/p" deploy/prometheus/alerts.yml | grep 'description: ' >/dev/null || { echo "$alert has no description"; exit 1; }
 done
 
 check 'systemd'
