@@ -8,7 +8,7 @@ export const topicOf = example => decodeURIComponent(location.hash.slice(1)) || 
 /** @param {string} id */
 export const byId = id => /** @type {HTMLElement} */ (document.getElementById(id))
 
-// The examples import the package with `import()`, so they paint while its WebAssembly is on its way. That download may fail.
+// Most examples import the package with `import()`, so they paint while its WebAssembly is on its way. That download may fail.
 addEventListener('easypeers:loaderror', event => {
   event.preventDefault()
   const button = Object.assign(document.createElement('button'), { textContent: 'The download has failed. Try again', title: event.error.message })

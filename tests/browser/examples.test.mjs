@@ -65,6 +65,23 @@ test('cursors: names and pointers of those who are here', { skip, timeout: 240_0
   assert.equal(await one.locator('.cursor').count(), 0)
 })
 
+test('notes: a viewer follows but cannot type, the text outlasts both, and a cut link is noticed', { skip, timeout: 360_000 }, async () => {
+  const editor = await open('notes', '')
+  await editor.locator('.cm-content').pressSequentially('Agenda')
+  await says(editor, '[role=status]', /^Saved$/)
+  const [edit, view] = [await editor.getAttribute('#edit', 'href'), await editor.getAttribute('#view', 'href')].map(link => link.slice(1))
+  const viewer = await open('notes', view)
+  await says(viewer, '[role=status]', /^Read-only$/)
+  await viewer.locator('.cm-content').pressSequentially('Graffiti')
+  await editor.locator('.cm-content').pressSequentially(' two')
+  await says(viewer, '.cm-content', /Agenda two/)
+  assert.doesNotMatch(await viewer.innerText('body'), /Graffiti|Link to edit/)
+  await says(editor, '[role=status]', /^Saved$/)
+  for (const page of [editor, viewer]) await page.goto('about:blank')
+  await says(await open('notes', edit), '.cm-content', /^Agenda two/)
+  await says(await open('notes', view.slice(0, -9)), '[role=status]', /This link is incomplete/)
+})
+
 test('editor: two pages type, and the tracker has the text when both are gone', { skip, timeout: 360_000 }, async () => {
   const topic = hex20()
   const shows = (page, expected) => until(`the editor has ${expected}`, async () => expected === await page.locator('.cm-line').evaluate(line => {

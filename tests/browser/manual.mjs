@@ -24,6 +24,12 @@ export function blocks (page) {
 }
 
 /**
+ * The text of a file in the folder `examples`, where the manual's longer programs are.
+ * @param {string} file
+ */
+export const example = file => readFileSync(new URL(`examples/${file}`, root), 'utf8')
+
+/**
  * Makes code name this tracker in place of the manual's.
  * @param {string} code
  * @param {{ ws: string }} tracker

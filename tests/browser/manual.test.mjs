@@ -1,4 +1,4 @@
-// Runs every whole JavaScript program of the manual as it stands there. tests/js/fragments.mjs checks the types of the shorter blocks,
+// Runs every whole JavaScript program of the manual as it stands there, and the Node programs in examples/. tests/js/fragments.mjs checks the types of the shorter blocks,
 // and tests/it/manual.rs runs the Rust.
 //
 // A Node program needs nothing here if its page has a `console` block: the commands in it are run, and must print what it shows, where
@@ -6,7 +6,8 @@
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { readdirSync } from 'node:fs'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import path from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
@@ -15,7 +16,7 @@ import { build } from 'esbuild'
 import { serveJsx } from './bundled.mjs'
 import { metric } from './clients.mjs'
 import { Lab, hex20, standIn, startTracker, trackerProgram, until } from './harness.mjs'
-import { blocks, pages, snippet, withTracker } from './manual.mjs'
+import { blocks, example, pages, snippet, withTracker } from './manual.mjs'
 import { refusedRequest } from './page-errors.mjs'
 import { project } from './project.mjs'
 
@@ -90,21 +91,15 @@ const SCENARIOS = {
     await two.locator('.cm-ySelectionCaret').waitFor({ state: 'attached' })
   },
 
-  async 'docs/keys.md notes.html' ({ open }) {
+  async 'docs/keys.md note.html' ({ open }) {
     const editor = await open()
-    await editor.locator('.cm-content').pressSequentially('Agenda')
-    await shows(editor, /^Saved$/, '[role=status]')
-    const [edit, view] = [await editor.getAttribute('#edit', 'href'), await editor.getAttribute('#view', 'href')]
-    const viewer = await open(view)
-    await shows(viewer, /^Read-only$/, '[role=status]')
-    await viewer.locator('.cm-content').pressSequentially('Graffiti')
-    await editor.locator('.cm-content').pressSequentially(' two')
-    await shows(viewer, /Agenda two/, '.cm-content')
-    assert.doesNotMatch(await viewer.innerText('body'), /Graffiti|Link to edit/)
-    await shows(editor, /^Saved$/, '[role=status]')
-    for (const page of [editor, viewer]) await page.goto('about:blank')
-    await shows(await open(edit), /^Agenda two/, '.cm-content')
-    await shows(await open(view.slice(0, -9)), /This link is incomplete/)
+    await editor.fill('input', 'Agenda')
+    const viewer = await open(await editor.getAttribute('a', 'href'))
+    const reads = text => until(`the viewer reads ${text}`, async () => await viewer.inputValue('input') === text, 60_000)
+    await reads('Agenda')
+    await editor.fill('input', 'Agenda two')
+    await reads('Agenda two')
+    assert.ok(await viewer.isDisabled('input'))
   },
 
   async 'docs/files.md drop.html' ({ open }) {
@@ -195,7 +190,7 @@ async function startWithKeys (t, cwd) {
 }
 
 /** These need other tools. The tests in tests/packages and tests/install run them. */
-const RUN_ELSEWHERE = ['shopping.jsx', 'vite.config.mjs', 'Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js', 'app/pass/route.js']
+const RUN_ELSEWHERE = ['Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js', 'app/pass/route.js']
 const programsOf = page => blocks(page).filter(({ file, language }) => file && language !== 'rust' && !RUN_ELSEWHERE.includes(file))
 const transcriptsOf = page => blocks(page).filter(({ language, code }) => language === 'console' && code.startsWith('$ node ')).map(({ code }) => code)
 
@@ -205,6 +200,9 @@ test('every program is run, and every scenario has its program', () => {
     return programsOf(page).filter(({ file }) => !users.includes(file)).map(({ file }) => `${page} ${file}`)
   })
   assert.deepEqual(others.sort(), Object.keys(SCENARIOS).sort())
+  for (const file of readdirSync(new URL('../../examples', import.meta.url)).filter(name => name.endsWith('.mjs'))) {
+    assert.ok(transcriptsOf('examples/README.md').join('').includes(`$ node ${file}\n`), `examples/README.md does not run ${file}`)
+  }
 })
 
 for (const page of pages) {
@@ -236,11 +234,19 @@ for (const page of pages) {
   }
 }
 
+for (const transcript of transcriptsOf('examples/README.md').flatMap(block => block.split(/^(?=\$ )/m))) {
+  const [, file] = /^\$ node (.*)/.exec(transcript)
+  test(`examples/${file} prints what examples/README.md shows`, { skip, timeout }, async () => {
+    await writeFile(path.join(folder, file), withTracker(example(file), lab))
+    await replay(transcript, folder)
+  })
+}
+
 test('examples/passes.py: Python admits a writer and a viewer, and removes one', { skip, timeout }, async t => {
   const cwd = path.join(folder, 'python')
   await mkdir(cwd)
   const tracker = await startWithKeys(t, cwd)
-  await writeFile(path.join(cwd, 'passes.py'), withTracker(await readFile(new URL('../../examples/passes.py', import.meta.url), 'utf8'), tracker))
+  await writeFile(path.join(cwd, 'passes.py'), withTracker(example('passes.py'), tracker))
   async function python (name, ...args) {
     const program = `import json, passes, sys; print(passes.${name}(*json.loads(sys.argv[1])), end="")`
     // Only Debian's own Python finds Debian's packages.
@@ -264,8 +270,8 @@ test('examples/passes.py: Python admits a writer and a viewer, and removes one',
   await until('Zoë is removed', () => anna.members().length === 0 && zoe.status().code === 'removed')
 })
 
-test('docs/pictures.md: a picture counts as unsaved while the store is out of reach, and can be erased', { skip, timeout }, async () => {
-  const [functions] = snippet('docs/pictures.md', '// pictures.mjs').split('const options')
+test('examples/pictures.mjs: a picture counts as unsaved while the store is out of reach, and can be erased', { skip, timeout }, async () => {
+  const [functions] = example('pictures.mjs').split('const options')
   const url = await serveJsx(lab, folder, 'pictures', `${functions}
     const peer = new Easypeers('${hex20()}', { trackers: '${lab.ws}' })
     let id
@@ -273,7 +279,7 @@ test('docs/pictures.md: a picture counts as unsaved while the store is out of re
       peer,
       save: () => { id = savePicture(peer, new Blob(['A rose'])) },
       load: async () => loadPicture(peer, await id).then(blob => blob.text(), error => error.code),
-      erase: async () => withPicture(peer, await id, (_, provider) => provider.erase())
+      erase: async () => erasePicture(peer, await id)
     }`)
   const { page } = await lab.openUrl(url, {}, 'manual')
   const app = await page.waitForFunction(() => globalThis.app)

@@ -15,7 +15,7 @@ done
 
 mapfile -t files < <(
   find . \( -name node_modules -o -name target -o -name '.?*' -o -path ./tracker/web/pkg -o -path ./tracker/web/dist \) -prune -o \
-    \( -name '*.js' -o -name '*.mjs' -o -name '*.cjs' \) -printf '%P\n' | grep -vxFf "$here/exempt.txt" | sort
+    \( -name '*.js' -o -name '*.jsx' -o -name '*.mjs' -o -name '*.cjs' \) -printf '%P\n' | grep -vxFf "$here/exempt.txt" | sort
 )
 mapfile -t sources < <(printf '%s\n' "${files[@]}" | grep -v '^tests/')
 
@@ -31,7 +31,7 @@ done
 # The compiler also reports on exempt files that a source imports. Those reports are left out.
 project=$here/node_modules/.tsconfig.json
 node -p 'JSON.stringify({ extends: "../tsconfig.json", files: process.argv.slice(1).map(file => "../../../" + file) })' \
-  peer/js/easypeers.d.ts "${sources[@]}" >"$project"
+  peer/js/easypeers.d.ts "$here/untyped.d.ts" "${sources[@]}" >"$project"
 if ! reports=$("$here/node_modules/.bin/tsc" --project "$project" --pretty false 2>&1); then
   [ -n "$reports" ] || reports='tsc failed without a report'
   awk -F '(' 'NR == FNR { exempt[$0]; next } !/^ / { shown = !($1 in exempt) } shown { print; found = 1 } END { exit found }' \

@@ -8,6 +8,7 @@ export default [
   // Tests pass functions to pages, and the package runs in both pages and Node.
   { languageOptions: { globals: globals.browser } },
   { ignores: ['tracker/web/**'], languageOptions: { globals: globals.nodeBuiltin } },
+  { files: ['**/*.jsx'], languageOptions: { parserOptions: { ecmaFeatures: { jsx: true } } } },
   // The three modules are bundled as CommonJS.
   { files: ['**/*.cjs', 'peer/js/{node-wasm,node-thread,testing}.js'], languageOptions: { globals: globals.node } }
 ]

@@ -1,4 +1,4 @@
-// The program of "Work offline" in docs/keep.md, built with Vite, in Chromium and in WebKit.
+// The application in examples/shopping, built with Vite, in Chromium and in WebKit.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { symlink, writeFile } from 'node:fs/promises'
@@ -11,7 +11,7 @@ import { test } from 'node:test'
 import { build } from 'vite'
 import { makeKeys } from '../browser/accounts.mjs'
 import { Lab, until } from '../browser/harness.mjs'
-import { snippet } from '../browser/manual.mjs'
+import { example, withTracker } from '../browser/manual.mjs'
 import { TRACKER_OUTAGE, failedDownload } from '../browser/page-errors.mjs'
 import { project } from '../browser/project.mjs'
 import { serveFolder } from '../browser/sites.mjs'
@@ -47,8 +47,7 @@ async function deploy (t, lab, network) {
   const { args, issuers } = makeKeys(root)
   await lab.start({ args: [...args, '--no-stun', '--store', path.join(root, 'documents.db')] })
   const tracker = { ws: await network.route(lab.ws) }
-  for (const name of ['shopping.jsx', 'vite.config.mjs']) await writeFile(path.join(root, name), snippet('docs/keep.md', `// ${name}`, tracker))
-  await writeFile(path.join(root, 'index.html'), '<head><script type="module" src="shopping.jsx"></script></head><main></main>')
+  for (const name of ['index.html', 'shopping.jsx', 'vite.config.mjs']) await writeFile(path.join(root, name), withTracker(example(`shopping/${name}`), tracker))
   await symlink(path.join(import.meta.dirname, 'node_modules/vite-plugin-pwa'), path.join(root, 'node_modules/vite-plugin-pwa'))
   await build({ root, logLevel: 'warn' })
 
@@ -59,10 +58,10 @@ async function deploy (t, lab, network) {
     if (request.url === '/logout') return response.end(session.id = '')
     if (request.url !== '/pass') return
     if (!session.id) return response.writeHead(401).end('Please log in')
-    response.end(await issuer.pass({ user: { id: session.id }, key, canWrite: true, ...await json(request) }))
+    response.end(await issuer.pass({ user: { id: session.id }, key, canWrite: true, ttl: session.ttl, ...await json(request) }))
   })
   t.after(site.stop)
-  return { url: await network.route(site.url), session }
+  return { url: await network.route(site.url), session, issuer }
 }
 
 /** What a user does, by `page.evaluate` alone. */
@@ -102,7 +101,7 @@ for (const browser of ['Chromium', 'WebKit']) {
       await webkit?.stop()
       await lab.stop()
     })
-    const { url, session } = await deploy(t, lab, network)
+    const { url, session, issuer } = await deploy(t, lab, network)
     const { page } = await (webkit ? webkit.open(url, () => true) : lab.openUrl(url, {}, 'offline'))
     const user = userOf(page)
     await until('the service worker is installed', () => page.evaluate(async () => !!(await navigator.serviceWorker.getRegistration())?.active))
@@ -133,6 +132,19 @@ for (const browser of ['Chromium', 'WebKit']) {
     await user.logOut()
     assert.deepEqual(await user.copies(), ['shopping anna'])
     await user.logIn('anna')
+    await user.sees(/^MilkEggsTeaSaved/)
+
+    // The session ends while the page is open, first by a logout elsewhere, and then by expiring. The login form comes without a reload.
+    session.id = ''
+    await issuer.remove({ userId: 'anna' })
+    await user.sees(/Log in/)
+    session.ttl = 20
+    await user.logIn('anna')
+    await user.sees(/^MilkEggsTeaSaved/)
+    Object.assign(session, { id: '', ttl: undefined })
+    await user.sees(/Log in/)
+    // Anna logs in again in another tab, and this one goes on by itself.
+    session.id = 'anna'
     await user.sees(/^MilkEggsTeaSaved/)
     await user.logOut()
     assert.deepEqual(await user.copies(), [])
