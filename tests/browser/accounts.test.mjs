@@ -460,12 +460,18 @@ test('a peer that closes while it fetches the pass for its new role still saves'
   await has(edit(await room.login('ann')), ['one'])
 })
 
-test("the manual's logout saves, ends the session's other tab, and keeps the user's other device", async () => {
+test("the manual's logout saves, ends the session's other tab, and lets the user's other device leave and return", async () => {
   const room = await openRoom()
   let hasSession = true
   const pass = request => hasSession ? room.pass('bea', request) : Promise.reject(new Error('status 401'))
   const [tab, otherTab, phone] = [edit(await room.login('bea', { pass })), await room.login('bea', { pass }), await room.login('bea')]
-  await Promise.all([meet(tab.peer, otherTab, phone), tab.loaded()])
+  const ann = await room.login('ann')
+  await Promise.all([meet(tab.peer, otherTab, phone, ann), tab.loaded()])
+  const [annSees, phoneSees] = [[], []]
+  for (const event of ['leave', 'join']) {
+    ann.on(event, ({ address }) => address === phone.address && annSees.push(event))
+    phone.on(event, ({ address }) => address === ann.address && phoneSees.push(event))
+  }
   function route () {
     hasSession = false
     return new Issuer({ ...keys.issuers[0], tracker: lab.ws }).remove({ userId: 'bea' })
@@ -474,6 +480,8 @@ test("the manual's logout saves, ends the session's other tab, and keeps the use
   await new Function('peer', 'fetch', 'alert', `return ${snippet('docs/authentication.md', 'function logOut')}`)(tab.peer, route, assert.fail)()
   await until('the other tab is out', () => otherTab.errors.includes('removed'))
   await has(edit(phone), ['last words'])
+  await until('the phone is back', () => annSees.includes('join') && phone.members().length === 1)
+  assert.deepEqual([annSees, phoneSees], [['leave', 'join'], ['leave', 'join']])
   assert.deepEqual(phone.errors, [])
 })
 
