@@ -1,5 +1,5 @@
 // The tracker of a test network. It introduces the members of a swarm, joins their sockets into links, and tells them when a stored
-// document changes or a user is removed. Its only access check is whether a user has been removed. docs/internals/protocol.md describes the
+// document changes or a user is removed. Its only access check is whether a user has been removed. docs/spec/protocol.md describes the
 // messages.
 import { claimsOf, concerns, userOf, voids } from './testing-users.js'
 

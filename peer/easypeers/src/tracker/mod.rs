@@ -3,7 +3,7 @@
 //!
 //! The driver passes in announces with offers, answers, and the number of missing links, and gets
 //! `TrackerEvent`s back. Each task reconnects with exponential backoff, and says when it is time to announce.
-//! The messages are those of docs/internals/protocol.md.
+//! The messages are those of docs/spec/protocol.md.
 //!
 //! - `task` makes one connection after another to one tracker.
 //! - `routes` records which trackers are connected, and from which local IP address.

@@ -1,5 +1,5 @@
 // The client for the protocol of `peer send`. It requests the sender's list of files, and yields the files in order, at most a few
-// megabytes ahead of the reader. docs/peer-protocol.md describes the requests.
+// megabytes ahead of the reader. docs/spec/peer-protocol.md describes the requests.
 
 /** @typedef {import('easypeers').Easypeers} Peer */
 /** @typedef {import('easypeers').FileOffer} FileOffer */
