@@ -5,7 +5,7 @@
 //!   [`routing`].
 //! - [`direct`]: direct messages in order, once and with a receipt.
 //! - [`latest`]: values of which only the newest counts, as datagrams.
-//! - [`members`]: who is in the topic, and who is its host.
+//! - [`members`]: who is in the topic. The private module `election` chooses the host among them.
 //! - [`state`]: maps that all members share.
 //! - [`budget`]: what frames cost the neighbour that sends them.
 //! - [`signal`]: offers and answers, from and to trackers and members.
@@ -25,6 +25,7 @@ pub mod broadcast;
 pub mod budget;
 mod count;
 pub mod direct;
+mod election;
 pub mod expiring_map;
 pub mod latest;
 pub mod map;
@@ -42,6 +43,8 @@ pub mod random {
     pub use rand::rngs::StdRng as Random;
 }
 pub mod rate;
+#[doc(hidden)]
+pub mod reasons;
 pub mod routing;
 pub mod schedule;
 pub mod session;

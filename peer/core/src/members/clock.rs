@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::list::REFUTE_TIMEOUT;
+use crate::election::REFUTE_TIMEOUT;
 use crate::time::{Mono, ms};
 
 /// The clock runs at most this many times slower than real time, so a member that has crashed is gone within
@@ -64,7 +64,7 @@ impl Clock {
     /// Advances the clock to the real time `now`, and returns the time that it shows.
     pub(super) fn read(&mut self, now: Mono) -> Mono {
         let passed = now.saturating_sub(self.real);
-        let counted = passed.checked_div(self.extra_slowdown.saturating_add(1));
+        let counted = passed.checked_div(self.slowdown());
         self.own = self.own.saturating_add(counted.unwrap_or(passed));
         self.real = self.real.max(now);
         if self.extra_slowdown > 0 {
@@ -79,10 +79,15 @@ impl Clock {
         self.real < self.out_of_step_until
     }
 
+    /// How many real seconds one second on this clock takes.
+    pub(super) const fn slowdown(&self) -> u32 {
+        self.extra_slowdown.saturating_add(1)
+    }
+
     /// The real time at which the clock will show `own`, if it keeps its current speed.
     pub(super) fn real_time_of(&self, own: Mono) -> Mono {
         let left = own.saturating_sub(self.own);
-        (self.real).saturating_add(left.saturating_mul(self.extra_slowdown.saturating_add(1)))
+        (self.real).saturating_add(left.saturating_mul(self.slowdown()))
     }
 }
 

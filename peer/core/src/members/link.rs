@@ -44,7 +44,7 @@ pub(super) struct Link {
     pub(super) index_sent_at: Option<Mono>,
     /// We have sent an index, and the last frame of the reply has not arrived yet.
     pub(super) awaits_reply: bool,
-    /// The reply is complete, and `fetch_list` has not seen that yet.
+    /// The reply is complete, and `ask_neighbors` has not seen that yet.
     pub(super) has_reply_ended: bool,
     /// Whether the neighbour was in when it replied. Our list cannot tell us, because the record with which
     /// the neighbour entered may overtake an earlier reply.

@@ -11,12 +11,10 @@ use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame::{MAX_MEMBERS, Roster};
 
 use super::{Output, Outputs};
+use crate::election::REFUTE_TIMEOUT;
 use crate::time::Mono;
 
-/// How long a suspect has to refute a report before it is removed.
-pub(crate) const REFUTE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The same for a suspect that a tracker says is gone. A refutation follows a report through the room, so it needs
+/// Replaces [`REFUTE_TIMEOUT`] for a suspect that a tracker says is gone. A refutation follows a report through the room, so it needs
 /// only the time of its detour to the suspect.
 const HINTED_REFUTE_TIMEOUT: Duration = Duration::from_millis(1300);
 

@@ -1,4 +1,4 @@
-//! Keeps the list of a room's members, and the order that decides which of them is the host.
+//! Keeps the list of a room's members, and the order in which they have entered.
 //!
 //! A member is linked to only a few others, its *neighbours*, and no server has the list. Yet every member has
 //! to learn who joins, leaves or crashes. This module spreads those changes by gossip, and sends nothing while
@@ -18,7 +18,7 @@
 //! - A *digest* ([`Roster`]) is the length and the hash of a list. If the digests of two neighbours differ, one
 //!   sends an *index* of its records, and the *reply* contains those that it lacks (`compare`).
 //! - A *newcomer* *enters* once it has the list, and is then *in* (`entering`). Its *rank* is its place in the
-//!   order of entry (`rank`). The *host* is the first in that order among the members that can write.
+//!   order of entry. The crate's `election` decides when it enters, and who the host is.
 //! - A record may carry a *proof* of the right to write (`writers`), and a *pass* that names a user (`users`).
 //!
 //! # Example: a link breaks
@@ -52,7 +52,6 @@ mod hints;
 mod incoming;
 mod link;
 mod list;
-pub(crate) mod rank;
 mod roll_call;
 #[cfg(test)]
 mod tests;
@@ -70,6 +69,8 @@ use easypeers_proto::crypto::{Identity, Signature};
 use easypeers_proto::wire::frame::{Addition, Present, Roster};
 use easypeers_proto::{InfoHash, PeerId};
 
+pub use crate::election::Census;
+use crate::election::rank;
 use crate::map::Map;
 use crate::mesh::{LinkId, Neighbor};
 use crate::passes::Passes;
@@ -77,11 +78,9 @@ use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 use batches::Batches;
 use clock::Clock;
-pub use entering::Census;
 use entering::Entering;
 use exodus::Exodus;
 use link::{Link, send_members};
-pub(crate) use list::REFUTE_TIMEOUT;
 use list::{Entry, List, Status};
 use roll_call::{DUPLICATE_ANSWER_WINDOW, RollCall};
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use easypeers_proto::wire::frame::MAX_MEMBERS;
 
 use super::*;
+use crate::election::REFUTE_TIMEOUT;
 use crate::testing::clocks;
 
 const STEP: Duration = Duration::from_millis(20);
@@ -429,7 +430,8 @@ fn a_member_that_resynchronises_does_not_wait_for_a_host_that_has_been_reported(
     let start = graph.now;
     let host = first_host(&mut graph, |graph| {
         if graph.now == start + STEP {
-            graph.nodes[3].go_out(Some(SECOND));
+            graph.nodes[3].go_out();
+            graph.nodes[3].entering.entry = crate::election::Entry::new(Some(SECOND));
         }
     });
     assert_eq!(host, Some(identity(1).address()));

@@ -152,6 +152,14 @@ impl Mesh {
         neighbors.collect()
     }
 
+    /// How many neighbours keep no member list.
+    pub(crate) fn listless_neighbors(&self) -> usize {
+        let links = self.neighbors.up_links();
+        links
+            .filter(|(_, it)| !it.can(Capabilities::MEMBERS))
+            .count()
+    }
+
     /// The neighbours that take datagrams.
     #[must_use]
     pub fn near(&self) -> Vec<Near> {

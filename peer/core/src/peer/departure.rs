@@ -78,26 +78,28 @@ impl Peer {
 
     /// Tells the mesh which members cannot vouch for a message.
     fn update_unreliable(&mut self, also: Option<PeerId>) {
-        let mut members = self.members.unreliable_neighbors(self.misses_members());
+        let mut members = self
+            .members
+            .unreliable_neighbors(self.room.election.misses_members());
         members.extend(also);
         self.is_sending |= self.mesh.set_unreliable(self.now, members);
     }
 
     /// Whether all other members have said goodbye.
     pub(super) fn is_deserted(&self) -> bool {
-        self.has_last_member_left && !self.misses_members()
+        self.has_last_member_left && !self.room.election.misses_members()
     }
 
     /// Asks the trackers for fresh counts while only their last one keeps our broadcasts waiting. It may include visitors that left
     /// before we met them.
     fn advance_recount(&mut self) {
         let is_in_doubt = self.has_last_member_left
-            && self.misses_members()
+            && self.room.election.misses_members()
             && self.mesh.awaited(false).next().is_some();
         let (now, due) = (self.now.mono, self.departure.recount_at);
         let is_due = due.is_some_and(|due| due <= now);
         // Without a count, the answer to the last question is still on its way.
-        if is_in_doubt && is_due && self.room.count.others.is_some() {
+        if is_in_doubt && is_due && self.room.election.count.others.is_some() {
             (self.out).push_back(Output::AskTrackers { reconnects: false });
         }
         let next = due.filter(|_| !is_due).unwrap_or(now + RECOUNT_INTERVAL);
@@ -107,7 +109,8 @@ impl Peer {
     pub(super) fn advance_departure(&mut self) {
         self.update_unreliable(None);
         self.advance_recount();
-        if self.is_deserted() || (!self.is_linked() && self.is_counted_alone()) {
+        let count = self.room.election.count;
+        if self.is_deserted() || (!self.is_linked() && count.others == Some(0) && count.is_sure()) {
             self.is_sending |= self.mesh.release_received();
         }
         let Some((call, began)) = self.departure.waiting else {

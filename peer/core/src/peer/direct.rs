@@ -143,7 +143,7 @@ impl Peer {
                 let has_left = |to| self.members.is_gone(to);
                 self.requests.on_unreachable(id, has_left, &mut self.out);
             }
-            (Waiter::HandOver, _) => self.on_handed_over(),
+            (Waiter::HandOver, _) => self.room.election.on_handed_over(self.now.mono),
             (Waiter::Request(_) | Waiter::Nobody, _) => {}
         }
     }

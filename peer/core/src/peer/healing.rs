@@ -19,6 +19,7 @@ use super::{Outgoing, Output, Peer, Turn};
 use crate::members::Members;
 use crate::mesh::{Input, LinkId};
 use crate::message::Class;
+use crate::reasons::ResyncReason;
 use crate::time::{Mono, Now};
 
 /// How long a member that a tracker has named is watched. Its report has run out well before.
@@ -102,7 +103,7 @@ impl Peer {
         if times.is_some_and(|(removed, lost)| removed.abs_diff(lost) < REMOVAL_WINDOW) {
             (self.removed_at, self.tracker_lost_at) = (None, None);
             if self.members.is_in() {
-                self.resynchronize(false);
+                self.resynchronize(ResyncReason::TakenForCrashed);
             }
         }
     }

@@ -88,26 +88,6 @@ pub trait Surroundings {
     }
 }
 
-/// The combined reports of all trackers on the size of the swarm.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Count {
-    /// The highest number of other members that a tracker has reported since the last [`Output::AskTrackers`].
-    pub others: Option<usize>,
-    /// Every tracker has answered or failed since that request.
-    pub is_complete: bool,
-    /// A tracker has just started, so its count may lack members that are still reconnecting.
-    pub is_starting: bool,
-    /// The application has switched the trackers off.
-    pub is_off: bool,
-}
-
-impl Count {
-    /// Whether every tracker has failed.
-    pub(super) const fn is_lost(self) -> bool {
-        self.is_complete && self.others.is_none()
-    }
-}
-
 /// Identifies one call of the application. The driver chooses the number, and gets one [`Output::Answer`] for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Call(pub u64);

@@ -196,7 +196,7 @@ impl Peer {
                 self.has_last_member_left = is_linked && self.members.list().all(is_blocked);
                 self.blocked.retain(|it| *it != record.address());
                 if self.members.is_lost(record.address()) {
-                    self.room.on_vanished();
+                    self.room.election.on_vanished();
                     match self.members.has_crashed(record.address()) {
                         true => self.search.on_left(record.address()),
                         false => self.search.on_vanished(self.now.mono, record.address()),

@@ -45,7 +45,7 @@
 //! - Direct messages, requests and `latest` values: `direct`, `callers`, `requests`, `latest`.
 //! - Delivering to the application: `items`, `early`.
 //! - Access control with passes: `gate`, `renewal`.
-//! - Resynchronising, the host and shared states: `life`, `sleep`, `room`, `documents`.
+//! - Resynchronising, the host and shared states: `sleep`, `room`, `documents`. The crate's `election` decides.
 //! - Recovering from crashes and splits: `healing`, `search`.
 //! - Persistence: `keep`.
 //! - Leaving without losing messages: `departure`.
@@ -64,7 +64,6 @@ mod interface;
 mod items;
 pub mod keep;
 mod latest;
-mod life;
 mod pacer;
 mod renewal;
 mod requests;
@@ -95,8 +94,8 @@ pub use self::documents::{Documents, SharedDocuments, Standing};
 use self::early::EarlyMessages;
 use self::healing::Watched;
 pub use self::interface::{
-    Answer, Body, Call, Count, Data, Encoded, Failure, Origin, Outgoing, Output, Settings,
-    Surroundings, Turn,
+    Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Settings, Surroundings,
+    Turn,
 };
 use self::pacer::Pacer;
 use self::renewal::Renewal;
@@ -108,6 +107,7 @@ pub use self::sender::{CHANNEL, Pieces};
 use self::sender::{Event, Sender};
 pub use self::signer::{Crypto, Ed25519, Signer};
 use crate::direct::Directs;
+pub use crate::election::Count;
 use crate::latest::{Seen, Value, Values};
 use crate::members::Members;
 use crate::mesh::{Delivered, Input, LinkId, Mesh};
@@ -193,7 +193,7 @@ impl Peer {
         mesh.resume(delivered);
         let mut members = Members::new(now, Arc::clone(&identity), topic, name, profile);
         let key = settings.documents.lock().key.clone();
-        let mut room = Room::new(settings.documents, settings.generation);
+        let mut room = Room::new(me, settings.documents, settings.generation);
         if let Some(key) = key {
             room.set_key(&key, &topic);
             members.set_key(key);
@@ -583,12 +583,11 @@ impl Peer {
 
     /// Hands the application's next broadcast to the mesh. Returns whether the sender should run again.
     fn send_next(&mut self, around: &dyn Surroundings) -> bool {
-        let mesh = &self.mesh;
+        let (is_alone, mesh) = (self.is_alone(), &self.mesh);
         let has_room = |size| {
             let room = mesh.up_links().map(|(link, _)| around.has_room(link, size));
             room.reduce(|some, other| some || other)
         };
-        let is_alone = self.is_alone();
         self.sender.is_deserted = self.is_deserted();
         (self.sender).next(self.now, mesh, has_room, is_alone, &mut self.signer)
     }

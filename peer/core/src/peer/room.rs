@@ -1,40 +1,29 @@
-//! Enters the room, and resynchronises after a sleep or an outage.
+//! Keeps this peer's place in its room through sleeps and changes of its pass, and publishes the application's
+//! [`Standing`](super::Standing).
 //!
-//! [`Life`] makes the decisions. This module gathers the facts for it from the links, the trackers and the member
-//! list, carries out its actions, and publishes the result as the application's [`Standing`](super::Standing).
-//!
-//! - `headcount` keeps a group of newcomers from mistaking itself for the whole room.
-//! - `host` determines the host, and hands the role over.
+//! - `host` connects the [`Election`], which makes the decisions.
 //! - `states` carries the messages of the [`Exchange`], which synchronises shared states.
 
-mod headcount;
 mod host;
 mod states;
 #[cfg(test)]
 mod tests;
-
-use std::time::Duration;
 
 use easypeers_proto::crypto::key::Key;
 use easypeers_proto::wire::frame::Roster;
 use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{InfoHash, PeerId};
 
-use self::headcount::Headcount;
-use self::host::Resignation;
-use super::life::{Action, Facts, Life};
 use super::sleep::{SleepDetector, TurnEnd};
 use super::{Call, Count, Output, Peer, SharedDocuments, Surroundings};
 use crate::direct::Ticket;
-use crate::members::{Census, rank};
+use crate::election::Election;
+use crate::election::rank::{self, Rank};
 use crate::mesh::Input;
+use crate::reasons::ResyncReason;
 use crate::signal;
 use crate::state::Exchange;
 use crate::time::{Mono, Now};
-
-/// If all links are silent for this long, this peer considers itself cut off. The mesh may keep a silent link for
-/// minutes if the neighbour's timers have run late, which is too long for a host.
-const LINK_SILENCE_TIMEOUT: Duration = Duration::from_secs(9);
 
 /// A reserved call for broadcasts of state writes. Its answers do not go to the driver.
 pub(super) const STATE_WRITES_CALL: Call = Call(u64::MAX);
@@ -51,24 +40,17 @@ pub(super) struct Room {
     /// another topic.
     pub(super) mark: Vec<u8>,
     is_viewer: bool,
-    life: Life,
+    pub(super) election: Election,
     sleep: SleepDetector,
-    pub(super) count: Count,
-    headcount: Headcount,
     /// Every tracker has failed since the last count.
     has_lost_trackers: bool,
     /// The trackers' connections are being replaced, and no count has arrived since.
     pub(super) is_reconnecting: bool,
-    has_been_in: bool,
     exchange: Exchange,
-    host: Option<PeerId>,
-    /// This peer is a writer that is in, and at most one other writer has an earlier rank.
-    is_host_or_successor: bool,
-    /// This peer is next in line, and compares its states before it becomes the host.
-    is_taking_over: bool,
-    resignation: Option<Resignation>,
-    /// The inputs from which [`Peer::check_host`] last determined the host. `None` forces it to do so again.
-    host_inputs: Option<(Roster, [bool; 4])>,
+    /// The two earliest ranks of the other candidates, and the list in which they were found.
+    line: [Option<Rank>; 2],
+    line_of: Option<Roster>,
+    resign_call: Option<Call>,
     /// The exchange's direct messages in flight, with their receivers. `close` does not wait for them.
     exchange_tickets: Vec<(Ticket, PeerId)>,
     /// The number of unsent broadcasts of writes. Further writes wait for them, and only the newest per map key is
@@ -86,7 +68,7 @@ pub(super) struct Room {
 }
 
 impl Room {
-    pub(super) fn new(documents: SharedDocuments, generation: u64) -> Self {
+    pub(super) fn new(me: PeerId, documents: SharedDocuments, generation: u64) -> Self {
         documents.lock().join(generation);
         let mut exchange = Exchange::default();
         exchange.catch_up();
@@ -95,19 +77,14 @@ impl Room {
             generation,
             mark: Vec::new(),
             is_viewer: false,
-            life: Life::default(),
+            election: Election::new(me),
             sleep: SleepDetector::default(),
-            count: Count::default(),
-            headcount: Headcount::default(),
             has_lost_trackers: false,
             is_reconnecting: false,
-            has_been_in: false,
             exchange,
-            host: None,
-            is_host_or_successor: false,
-            is_taking_over: false,
-            resignation: None,
-            host_inputs: None,
+            line: [None; 2],
+            line_of: None,
+            resign_call: None,
             exchange_tickets: Vec::new(),
             queued_broadcasts: 0,
             next_broadcast: Mono::ZERO,
@@ -142,22 +119,15 @@ impl Room {
         let deadlines = [
             writes,
             self.exchange.poll_timeout(),
-            self.life.poll_timeout(),
+            self.election.poll_timeout(),
             self.sleep.poll_timeout(),
-            self.headcount.deadline,
-            self.resignation.map(|it| it.deadline),
         ];
         deadlines.into_iter().flatten().min()
     }
 
-    /// Notes that a member has left the list without a goodbye.
-    pub(super) const fn on_vanished(&mut self) {
-        self.life.on_vanished();
-    }
-
     /// Makes the peer choose the host and the exchange's partners again, because a member was blocked or unblocked.
     pub(super) const fn on_allowed_changed(&mut self) {
-        self.host_inputs = None;
+        self.line_of = None;
         self.exchange.choose_again();
     }
 
@@ -177,17 +147,10 @@ impl Room {
 }
 
 impl Peer {
-    /// Whether this peer should reconnect quickly to a restarted tracker, which would otherwise tell newcomers that
-    /// the room is empty. The host does so, and also its successor in case the host has crashed.
-    #[must_use]
-    pub const fn speaks_for_room(&self) -> bool {
-        self.room.has_documents && (self.room.host.is_none() || self.room.is_host_or_successor)
-    }
-
     /// Updates the trackers' count. When a fresh count arrives, the keepers retry the stores that have failed.
     pub fn set_count(&mut self, count: Count) {
         let room = &mut self.room;
-        let old = std::mem::replace(&mut room.count, count);
+        let old = std::mem::replace(&mut room.election.count, count);
         room.has_lost_trackers |= count.is_lost();
         room.is_reconnecting &= count.others.is_none();
         if old.others.is_none() && count.others.is_some() {
@@ -219,7 +182,7 @@ impl Peer {
             (self.signal).handle(now.mono, signal::Input::OffersOutdated, |_| false);
         }
         self.ask_trackers(is_long);
-        self.resynchronize(true);
+        self.resynchronize(ResyncReason::Slept);
     }
 
     fn forget_room(&mut self) {
@@ -232,16 +195,16 @@ impl Peer {
     pub(super) fn go_offline(&mut self) {
         self.forget_room();
         self.ask_trackers(true);
-        self.resynchronize(false);
+        self.resynchronize(ResyncReason::PassLost);
     }
 
     /// Resynchronises with a new pass. `expects_others` says that other members are probably about to return too.
     pub(super) fn come_online(&mut self, expects_others: bool) {
         if expects_others {
-            self.room.life.expect_others(self.now);
+            self.room.election.expect_others(self.now.wall_ms);
         }
         self.ask_trackers(false);
-        self.resynchronize(false);
+        self.resynchronize(ResyncReason::NewPass);
     }
 
     /// A new pass may make a writer a viewer, or a viewer a writer. The member then enters the room anew.
@@ -249,7 +212,7 @@ impl Peer {
         if std::mem::replace(&mut self.room.is_viewer, !can_write) == can_write {
             self.room.exchange = Exchange::default();
             self.ask_trackers(false);
-            self.resynchronize(false);
+            self.resynchronize(ResyncReason::NewPass);
         }
     }
 
@@ -260,157 +223,35 @@ impl Peer {
         }
     }
 
-    fn ask_trackers(&mut self, reconnects: bool) {
-        self.room.count = Count {
-            is_off: self.room.count.is_off,
-            ..Count::default()
-        };
-        self.room.is_reconnecting |= reconnects;
-        self.out.push_back(Output::AskTrackers { reconnects });
-    }
-
-    /// Begins a new round: gives up our rank, and marks all documents as not current.
-    pub(super) fn resynchronize(&mut self, has_slept: bool) {
-        let room = &mut self.room;
-        let entry_delay =
-            (room.life).begin_round(self.now.mono, room.host == Some(self.me), has_slept);
-        self.members.go_out(room.has_been_in.then_some(entry_delay));
-        room.exchange.catch_up();
-        let mut documents = room.documents.lock();
-        if documents.is_for(room.generation) {
-            documents.begin_round();
-            documents.standing.is_host = false;
-        }
-        drop(documents);
-        self.find_host();
-        self.out.push_back(Output::Documents);
-    }
-
     /// Handles the digest of a neighbour's member list, which may show that the room went on without us.
     pub(super) fn on_roster(&mut self, from: PeerId, roster: Roster) {
         let is_in = (self.members.get(from)).is_some_and(|it| rank::of(it).is_some());
         // A neighbour that lists only us and itself proves nothing. It may have entered through us, over a link
         // that was replaced before we read from it.
         let lists_only_us = roster == self.members.digest() && roster.count == 2;
-        if (self.room.life).on_neighbor_met(is_in && roster.count > 1 && !lists_only_us) {
-            self.resynchronize(false);
+        if (self.room.election).on_neighbor_met(is_in && roster.count > 1 && !lists_only_us) {
+            self.resynchronize(ResyncReason::RoomWentOn);
         }
     }
 
-    /// The number of other members according to the trackers. With trackers switched off, it is 1 if any member is
-    /// listed, and otherwise 0.
-    fn others(&self) -> Option<usize> {
-        match self.room.count.is_off && self.room.has_been_in {
-            _ if self.lacks_pass() => None,
-            true => Some(self.members.list().take(1).count()),
-            false => self.room.count.others,
-        }
-    }
-
-    /// Whether any link has received data within [`LINK_SILENCE_TIMEOUT`].
-    pub(super) fn is_linked(&self) -> bool {
-        self.mesh.last_heard() >= Some(self.now.mono.saturating_sub(LINK_SILENCE_TIMEOUT))
-    }
-
-    /// Whether the room is known to have no other member. That takes a tracker's count of zero.
-    pub(super) fn is_alone(&self) -> bool {
-        self.seems_alone() && (self.room.count.is_complete || self.members.is_in())
-    }
-
-    /// Like [`is_alone`](Self::is_alone), but without waiting for the trackers that have not answered yet.
-    fn seems_alone(&self) -> bool {
-        self.room.count.others == Some(0) && self.room.life.is_alone(self.now, self.facts())
-    }
-
-    fn facts(&self) -> Facts {
-        let (others, count) = (self.others(), self.room.count);
-        Facts {
-            is_linked: self.is_linked(),
-            is_in: self.members.is_in(),
-            knows_others: self.members.list().next().is_some(),
-            listed: self.members.digest().count.saturating_sub(1) as usize,
-            introduced_at: self.introduced_at,
-            others,
-            is_empty: others == Some(0) && !count.is_starting,
-            is_offline: count.is_complete && others.is_none(),
-            stretch: self.stretch,
-        }
-    }
-
-    /// Carries out the actions of [`Life`]. If this peer is not in yet, the member list then decides whether it may
-    /// enter.
-    pub(super) fn enter(&mut self) {
-        let now = self.now.mono;
-        if let Some(woke) = self.room.sleep.take_link_check(now) {
+    /// Closes the links that have stayed silent since a sleep.
+    fn check_links_after_sleep(&mut self) {
+        if let Some(woke) = self.room.sleep.take_link_check(self.now.mono) {
             self.close_links(woke);
             // What has killed every link has probably stalled a tracker's connection that is still silent too.
-            if !self.is_linked()
-                && self.room.count == Count::default()
-                && !self.room.is_reconnecting
-            {
+            let is_uncounted = self.room.election.count == Count::default();
+            if !self.is_linked() && is_uncounted && !self.room.is_reconnecting {
                 self.ask_trackers(true);
             }
-        }
-        self.advance_headcount();
-        let mut facts = self.facts();
-        let knew_others = facts.knows_others;
-        while let Some(action) = self.room.life.poll_action(self.now, facts) {
-            match action {
-                Action::AskTrackers => self.ask_trackers(false),
-                Action::Resynchronize => self.resynchronize(false),
-                Action::CloseSilentLinks => {
-                    self.close_links(now.saturating_sub(LINK_SILENCE_TIMEOUT));
-                    self.members.advance(now, &self.mesh.member_neighbors());
-                }
-                Action::ForgetMembers => self.members.forget_others(now),
-                Action::EnterAlone => {
-                    self.members.rank_last(self.now);
-                    (self.out).extend((!facts.is_empty).then_some(Output::Unreached));
-                    self.on_entered(facts);
-                }
-            }
-            facts = self.facts();
-        }
-        if facts.is_in {
-            return;
-        }
-        if knew_others && !facts.knows_others {
-            // The member list reports the forgotten members only after this step, which is too late for the check
-            // below.
-            self.room.life.on_vanished();
-        }
-        let count = self.room.count;
-        // With the trackers switched off, there is nobody to wait for.
-        let is_alone = self.seems_alone() || (count.is_off && facts.is_empty);
-        let census = Census {
-            others: match self.has_met_only_newcomers() {
-                true => Some(usize::MAX),
-                false => facts.others.filter(|it| *it > 0 || is_alone),
-            },
-            is_complete: count.is_complete || count.is_off,
-            is_linked: facts.is_linked,
-        };
-        (self.members).enter_expecting(self.now, census, self.signal.expects_link());
-        if self.members.is_in() {
-            self.on_entered(facts);
-        }
-    }
-
-    fn on_entered(&mut self, facts: Facts) {
-        // Broadcasts that wait for a link may now turn out to need none.
-        (self.room.has_been_in, self.is_sending) = (true, true);
-        if !facts.is_linked {
-            self.members.forget_others(self.now.mono);
         }
     }
 
     /// Updates the host, the shared states and the standing. Call it after the member list has advanced.
     pub(super) fn advance_room(&mut self, around: &dyn Surroundings) {
         self.release_early(self.now.mono, around);
-        self.check_host();
+        self.find_host();
         self.advance_exchange();
-        self.check_host();
-        self.advance_resignation();
+        self.find_host();
         self.update_standing();
         self.send_host_requests();
     }
@@ -424,13 +265,13 @@ impl Peer {
         let old = documents.standing;
         let new = &mut documents.standing;
         new.is_in = self.members.is_in();
-        new.is_current = room.life.is_current();
+        new.is_current = room.election.is_current();
         new.has_loaded |= new.is_current;
         new.serial = (old.serial).saturating_add((new.is_current && !old.is_current).into());
         new.is_linked = self.mesh.up_links().next().is_some();
-        new.is_stranded = room.life.is_stranded(now);
-        new.lacks_tracker = room.count.is_lost();
-        new.is_host = room.host == Some(self.me);
+        new.is_stranded = room.election.is_stranded(now);
+        new.lacks_tracker = room.election.count.is_lost();
+        new.is_host = room.election.is_host();
         if *new != old {
             documents.note_loaded();
             self.out.push_back(Output::Documents);
@@ -441,16 +282,14 @@ impl Peer {
     pub(super) fn end_turn(&mut self, around: &dyn Surroundings) {
         let room = &self.room;
         let turn_end = TurnEnd {
-            due: (self
-                .deadline_without_room()
-                .into_iter()
-                .chain(room.life.poll_timeout()))
-            .min(),
+            due: (self.deadline_without_room().into_iter())
+                .chain(room.election.poll_timeout())
+                .min(),
             has_documents: room.has_documents,
             hidden_tab_lateness: (around.is_throttled())
                 .then(|| self.mesh.lateness().longest(self.now.mono)),
             is_linked: self.is_linked(),
-            is_host: room.host == Some(self.me),
+            is_host: room.election.is_host(),
             stretch: self.stretch,
         };
         let room = &mut self.room;

@@ -5,16 +5,21 @@
 
 use std::time::Duration;
 
+use crate::election::{REFUTE_TIMEOUT, RESYNC_TIMEOUT};
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now, ms};
 
 /// If a timer fires this late, we assume that the device was asleep.
-pub(super) const SLEEP_THRESHOLD: Duration = Duration::from_secs(4);
+const SLEEP_THRESHOLD: Duration = Duration::from_secs(4);
 
 /// In a hidden browser tab, the threshold varies between this value and the next. Chromium fires the timers of such
 /// a tab once a second, or once a minute if it has no link. WebKit spaces them ever further apart.
-pub(super) const MIN_HIDDEN_SLEEP_THRESHOLD: Duration = Duration::from_secs(10);
+const MIN_HIDDEN_SLEEP_THRESHOLD: Duration = Duration::from_secs(10);
 const MAX_HIDDEN_SLEEP_THRESHOLD: Duration = Duration::from_secs(65);
+
+// A host must notice its sleep before the other members replace it, or before a newcomer stops waiting for it.
+const _: () = assert!(ms(SLEEP_THRESHOLD) < ms(REFUTE_TIMEOUT));
+const _: () = assert!(ms(MIN_HIDDEN_SLEEP_THRESHOLD) < ms(RESYNC_TIMEOUT));
 
 /// After a sleep this long, the neighbours have closed their links.
 const LONG_SLEEP_THRESHOLD: Duration = Duration::from_secs(20);

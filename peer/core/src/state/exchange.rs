@@ -31,9 +31,9 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 
 use self::audience::Audience;
 use super::Tables;
+use crate::election::rank::{self, Rank};
 use crate::map::Map;
 use crate::members::Members;
-use crate::members::rank::{self, Rank};
 use crate::mesh::{LinkId, Neighbor};
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now};

@@ -1,200 +1,212 @@
-//! Determines the host, which is the writer with the earliest rank, and hands the role over. Three rules keep a
-//! successor from undoing what its predecessor did:
-//!
-//! 1. A host that loses its links steps down before it is replaced. [`Life`](crate::peer::life::Life) ensures that.
-//! 2. A successor compares its states with its neighbours before it becomes the host.
-//! 3. A host that resigns refuses new requests, lets its handlers finish, and sends its last writes to the
-//!    successor. It gives up its rank only when they have arrived.
+//! Gathers the facts for the [`Election`], and carries out its actions.
 
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
 
-use crate::members::rank::{self, Rank};
+use crate::election::{Action, Election, Facts, rank};
 use crate::peer::callers::Waiter;
 use crate::peer::{Answer, Call, Encoded, Failure, Output, Peer};
+use crate::reasons::ResyncReason;
 use crate::state::Exchange;
-use crate::time::{Mono, Now};
+use crate::time::Now;
 
-/// How long a resigning host waits for its request handlers. The wait is limited because a handler may itself be
-/// waiting for `resign`. Slower handlers can still answer afterwards.
-const HANDLER_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How long a resigning host waits for the successor's receipt. Together with [`HANDLER_TIMEOUT`], this is half of
-/// a request's default timeout.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// A call of `resign` that is under way.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Resignation {
-    call: Call,
-    /// The handlers have finished or timed out, and the last writes are in flight.
-    has_stepped_down: bool,
-    /// When the present step ends at the latest.
-    pub(super) deadline: Mono,
-}
+/// If all links are silent for this long, this peer considers itself cut off. The mesh may keep a silent link for
+/// minutes if the neighbour's timers have run late, which is too long for a host.
+const LINK_SILENCE_TIMEOUT: Duration = Duration::from_secs(9);
 
 impl Peer {
     /// The writer that has been in the room longest. It is `None` if there is no writer, before this peer has
-    /// entered, and while it must resynchronise to find out. A successor reports its predecessor until it has
-    /// compared its states.
+    /// entered, and while it must resynchronise to find out.
     #[must_use]
-    pub const fn host(&self) -> Option<PeerId> {
-        self.room.host
+    pub fn host(&self) -> Option<PeerId> {
+        self.room.election.host()
     }
 
-    /// Whether this peer is the host and is not resigning.
-    fn holds_role(&self) -> bool {
-        self.room.host == Some(self.me) && self.room.resignation.is_none()
+    /// Whether this peer should reconnect quickly to a restarted tracker, which would otherwise tell newcomers that
+    /// the room is empty. The host does so, and also its successor in case the host has crashed.
+    #[must_use]
+    pub fn speaks_for_room(&self) -> bool {
+        let own = self.members.rank().filter(|_| !self.room.is_viewer);
+        let is_next = own.is_some_and(|own| self.room.line[1].is_none_or(|it| own < it));
+        self.room.has_documents && (self.host().is_none() || is_next)
     }
 
     /// Whether this peer runs requests that are meant for the host.
     pub(in crate::peer) fn takes_host_requests(&self) -> bool {
-        self.holds_role()
-            && self
-                .room
-                .documents
-                .lock()
-                .are_states_current(self.now.wall_ms)
+        self.room.election.holds_role()
+            && (self.room.documents.lock()).are_states_current(self.now.wall_ms)
     }
 
     /// Hands the role of the host to the next writer. This peer takes the last rank.
     pub fn resign(&mut self, now: Now, call: Call) {
         self.set_time(now);
-        if !self.holds_role() {
-            return (self.out).push_back(Output::Answer(call, Err(Failure::NotHost)));
-        }
-        self.room.resignation = Some(Resignation {
-            call,
-            has_stepped_down: false,
-            deadline: now.mono + HANDLER_TIMEOUT,
-        });
-    }
-
-    /// Ends the wait for the successor, which has received the last writes or is unreachable.
-    pub(in crate::peer) fn on_handed_over(&mut self) {
-        if let Some(it) = (self.room.resignation.as_mut()).filter(|it| it.has_stepped_down) {
-            it.deadline = self.now.mono;
+        match self.room.election.resign(now.mono) {
+            true => self.room.resign_call = Some(call),
+            false => (self.out).push_back(Output::Answer(call, Err(Failure::NotHost))),
         }
     }
 
-    pub(super) fn advance_resignation(&mut self) {
-        let Some(resignation) = self.room.resignation else {
-            return;
-        };
-        let is_due = self.now.mono >= resignation.deadline;
-        if resignation.has_stepped_down {
-            if is_due {
+    /// Whether any link has received data within [`LINK_SILENCE_TIMEOUT`].
+    pub(in crate::peer) fn is_linked(&self) -> bool {
+        self.mesh.last_heard() >= Some(self.now.mono.saturating_sub(LINK_SILENCE_TIMEOUT))
+    }
+
+    /// Whether the room is known to have no other member. Values on a channel then need no receiver.
+    pub(in crate::peer) fn is_alone(&mut self) -> bool {
+        let (facts, election) = (self.facts(), &self.room.election);
+        election.seems_alone(self.now, &facts)
+            && (election.count.is_complete || self.members.is_in())
+    }
+
+    fn facts(&mut self) -> Facts {
+        let digest = self.members.digest();
+        if self.room.line_of.replace(digest) != Some(digest) {
+            self.scan_list();
+        }
+        Facts {
+            rank: self.members.rank(),
+            is_candidate: !self.room.is_viewer,
+            has_left: self.members.has_left(),
+            lacks_pass: self.lacks_pass(),
+            listed: digest.count.saturating_sub(1) as usize,
+            is_anybody_in: self.members.is_anybody_in(),
+            line: self.room.line,
+            is_host_listed: self
+                .host()
+                .is_some_and(|it| it == self.me || self.is_shown(it)),
+            is_linked: self.is_linked(),
+            listless_neighbors: self.mesh.listless_neighbors(),
+            introduced_at: self.introduced_at,
+            is_compared: self.room.exchange.progress(),
+            is_handling: self.requests.is_running_for_host(),
+            stretch: self.stretch,
+        }
+    }
+
+    /// Finds the two earliest ranks, and tells the documents which writers came before this peer.
+    fn scan_list(&mut self) {
+        let writers =
+            || (self.members.writers()).filter(|it| !self.blocked.contains(&it.address()));
+        let ranks = || writers().filter_map(|it| rank::of(it));
+        let (room, first) = (&mut self.room, ranks().min());
+        room.line = [first, ranks().filter(|it| Some(*it) != first).min()];
+        let mut documents = room.documents.lock();
+        if room.has_documents && documents.is_for(room.generation) {
+            let own = self.members.rank().filter(|_| !room.is_viewer);
+            let earlier = writers().filter(|it| own.is_none() || rank::of(it) < own);
+            let earlier: Vec<_> = earlier.map(|it| it.address()).collect();
+            if std::mem::replace(&mut documents.earlier, earlier) != documents.earlier {
+                self.out.push_back(Output::Documents);
+            }
+        }
+    }
+
+    /// Carries out what the links and trackers call for, and enters the room if this peer may.
+    pub(in crate::peer) fn enter(&mut self) {
+        self.check_links_after_sleep();
+        let facts = self.follow(Election::poll_links);
+        if facts.rank.is_none() {
+            let list = self
+                .members
+                .fetch_list(self.now, self.signal.expects_link());
+            if self.room.election.may_enter(self.now, &facts, &list) {
+                self.take_rank();
+            }
+        }
+    }
+
+    pub(in crate::peer) fn find_host(&mut self) {
+        self.follow(Election::poll_host);
+    }
+
+    /// Carries out the actions of `poll` until there is none, and returns the facts that hold then.
+    fn follow(&mut self, poll: fn(&mut Election, Now, &Facts) -> Option<Action>) -> Facts {
+        loop {
+            let facts = self.facts();
+            match poll(&mut self.room.election, self.now, &facts) {
+                Some(action) => self.carry_out(action),
+                None => return facts,
+            }
+        }
+    }
+
+    fn carry_out(&mut self, action: Action) {
+        let now = self.now.mono;
+        match action {
+            Action::AskTrackers => self.ask_trackers(false),
+            Action::Recount => (self.out).push_back(Output::AskTrackers { reconnects: false }),
+            Action::Resynchronize(reason) => self.resynchronize(reason),
+            Action::CloseSilentLinks => {
+                self.close_links(now.saturating_sub(LINK_SILENCE_TIMEOUT));
+                self.members.advance(now, &self.mesh.member_neighbors());
+            }
+            Action::ForgetMembers => self.members.forget_others(now),
+            Action::EnterAlone(is_unreached) => {
+                self.out.extend(is_unreached.then_some(Output::Unreached));
+                self.take_rank();
+            }
+            Action::Compare => self.room.exchange.catch_up(),
+            Action::ReportHost(old, _) => {
+                // The old host's leave is reported only now, so that the application's listener sees the new host.
+                let has_left = |it: &PeerId| *it != self.me && !self.is_shown(*it);
+                self.out.extend(old.filter(has_left).map(Output::Unlisted));
+                self.out.push_back(Output::Host);
+            }
+            Action::HandOver(successor) => {
+                self.broadcast_writes();
+                let (stream, item) = (Exchange::STREAM, [].into());
+                let writes = self.prepend_recent_writes(successor, Encoded { stream, item });
+                match writes.item.is_empty() {
+                    true => self.room.election.on_handed_over(now),
+                    false => self.send_item(successor, writes, Waiter::HandOver),
+                }
+            }
+            Action::Resign => {
                 // A member that has begun to resynchronise meanwhile has no rank to give up.
                 if self.members.is_in() {
                     self.members.rank_last(self.now);
                 }
-                self.end_resignation(Ok(Answer::Flushed));
+                self.answer_resign(Ok(Answer::Flushed));
             }
-            return;
-        }
-        let Some((_, successor)) = self.ranks().min() else {
-            return self.end_resignation(Err(Failure::Alone));
-        };
-        if is_due || !self.requests.is_running_for_host() {
-            self.room.resignation = Some(Resignation {
-                has_stepped_down: true,
-                deadline: self.now.mono + HANDOVER_TIMEOUT,
-                ..resignation
-            });
-            self.find_host();
-            self.hand_over(successor);
+            Action::RefuseResignation => self.answer_resign(Err(Failure::Alone)),
         }
     }
 
-    fn hand_over(&mut self, successor: PeerId) {
-        self.broadcast_writes();
-        let (stream, item) = (Exchange::STREAM, [].into());
-        let writes = self.prepend_recent_writes(successor, Encoded { stream, item });
-        match writes.item.is_empty() {
-            true => self.on_handed_over(),
-            false => self.send_item(successor, writes, Waiter::HandOver),
+    fn answer_resign(&mut self, result: Result<Answer, Failure>) {
+        let call = self.room.resign_call.take();
+        self.out.extend(call.map(|it| Output::Answer(it, result)));
+    }
+
+    fn take_rank(&mut self) {
+        self.members.rank_last(self.now);
+        // Broadcasts that wait for a link may now turn out to need none.
+        self.is_sending = true;
+        if !self.is_linked() {
+            self.members.forget_others(self.now.mono);
         }
     }
 
-    fn end_resignation(&mut self, result: Result<Answer, Failure>) {
-        if let Some(Resignation { call, .. }) = self.room.resignation.take() {
-            self.find_host();
-            self.out.push_back(Output::Answer(call, result));
-        }
+    pub(super) fn ask_trackers(&mut self, reconnects: bool) {
+        let count = &mut self.room.election.count;
+        (count.others, count.is_complete, count.is_starting) = (None, false, false);
+        self.room.is_reconnecting |= reconnects;
+        self.out.push_back(Output::AskTrackers { reconnects });
     }
 
-    /// Calls [`find_host`](Self::find_host), which scans the member list, only if its inputs have changed.
-    pub(super) fn check_host(&mut self) {
-        let is_out_of_reach = !self.members.is_in() && !self.is_linked();
+    /// Begins a new round: gives up our rank, and marks all documents as not current.
+    pub(in crate::peer) fn resynchronize(&mut self, reason: ResyncReason) {
         let room = &mut self.room;
-        let flags = [
-            self.members.is_in(),
-            is_out_of_reach,
-            room.life.may_host(),
-            room.is_taking_over && room.exchange.is_loaded(),
-        ];
-        let facts = Some((self.members.digest(), flags));
-        if std::mem::replace(&mut room.host_inputs, facts) != facts {
-            self.find_host();
+        room.election.begin_round(self.now.mono, reason);
+        self.members.go_out();
+        room.exchange.catch_up();
+        let mut documents = room.documents.lock();
+        if documents.is_for(room.generation) {
+            documents.begin_round();
+            documents.standing.is_host = false;
         }
-    }
-
-    /// The ranks of the other writers that are in and allowed.
-    fn ranks(&self) -> impl Iterator<Item = Rank> {
-        let ranks = self.members.writers().filter_map(|it| rank::of(it));
-        ranks.filter(|it| !self.blocked.contains(&it.1))
-    }
-
-    /// Determines the host, and reports a change. If this peer is the successor, it starts to compare its states
-    /// first.
-    pub(in crate::peer) fn find_host(&mut self) {
-        let has_stepped_down = self.room.resignation.is_some_and(|it| it.has_stepped_down);
-        let own = (self.members.rank()).filter(|_| !self.room.is_viewer && !has_stepped_down);
-        let earlier = || self.ranks().filter(|it| own.is_none_or(|own| *it < own));
-        let (first, old) = (earlier().min(), self.room.host);
-        let is_host_or_successor = own.is_some() && earlier().nth(1).is_none();
-        self.room.is_host_or_successor = is_host_or_successor;
-        // A member that has lost its links cannot tell who has taken over. The next in line may be the one that is
-        // asleep.
-        let knows_room = self.members.is_in() || self.is_linked();
-        let was_taking_over = std::mem::take(&mut self.room.is_taking_over);
-        let host = match first {
-            _ if self.members.has_left() => None,
-            Some((_, first)) if !knows_room && old != Some(first) => None,
-            Some((_, first)) => self.room.has_been_in.then_some(first),
-            None if own.is_none() || !self.room.life.may_host() => None,
-            None if old.is_none_or(|it| it == self.me) => Some(self.me),
-            None => {
-                if !was_taking_over {
-                    self.room.exchange.catch_up();
-                    self.room.host_inputs = None;
-                }
-                self.room.is_taking_over = self.room.exchange.progress() == Some(false);
-                old.filter(|_| self.room.is_taking_over).or(Some(self.me))
-            }
-        };
-        self.note_earlier_writers(own);
-        if host != old {
-            self.room.host = host;
-            // The old host's leave is reported only now, so that the application's listener already sees the new
-            // host.
-            let has_left = |it: &PeerId| *it != self.me && !self.is_shown(*it);
-            self.out.extend(old.filter(has_left).map(Output::Unlisted));
-            self.out.push_back(Output::Host);
-        }
-    }
-
-    fn note_earlier_writers(&mut self, own: Option<Rank>) {
-        let mut documents = self.room.documents.lock();
-        if self.room.has_documents && documents.is_for(self.room.generation) {
-            let listed = (self.members.writers()).filter(|it| own.is_none() || rank::of(it) < own);
-            let listed = listed.map(|it| it.address());
-            let earlier: Vec<_> = listed.filter(|it| !self.blocked.contains(it)).collect();
-            if documents.earlier != earlier {
-                documents.earlier = earlier;
-                self.out.push_back(Output::Documents);
-            }
-        }
+        drop(documents);
+        self.find_host();
+        self.out.push_back(Output::Documents);
     }
 }

@@ -10,7 +10,6 @@ use easypeers_proto::wire::item::Item;
 
 use super::STATE_WRITES_CALL;
 use crate::direct::MAX_MESSAGE;
-use crate::peer::life::Progress;
 use crate::peer::{CHANNEL, Encoded, Origin, Output, Peer};
 use crate::state::{Around, Exchange};
 
@@ -22,7 +21,7 @@ const MIN_BROADCAST_INTERVAL: Duration = Duration::from_millis(33);
 const RECENT_WRITE_WINDOW: Duration = Duration::from_secs(1);
 
 impl Peer {
-    /// Runs the exchange, reports its progress to `Life`, and sends its messages.
+    /// Runs the exchange, reports its progress to the election, and sends its messages.
     pub(super) fn advance_exchange(&mut self) {
         self.room.exchange.stretch = self.stretch;
         let (now, room) = (self.now.mono, &mut self.room);
@@ -32,25 +31,21 @@ impl Peer {
             room.exchange.activate();
         }
         if std::mem::replace(&mut room.has_documents, documents.is_used) != documents.is_used {
-            room.host_inputs = None;
+            room.line_of = None;
         }
         let is_ours = documents.is_for(room.generation);
         let is_store_empty = is_ours && std::mem::take(&mut documents.is_store_empty);
-        if is_store_empty && room.life.is_current() {
-            room.life.compare_again();
+        if is_store_empty && room.election.is_current() {
+            room.election.compare_again();
             room.exchange.catch_up();
         }
-        let is_in = self.members.is_in();
-        let is_reading = is_in && is_ours && documents.keepers().any(|it| it.is_awaited);
-        let mut progress = Progress {
-            is_in,
-            is_compared: None,
-            is_reading: room.life.awaits_stores(now, is_reading),
-            has_listened: (documents.listened).is_none_or(|it| it >= documents.standing.serial),
-        };
+        let is_reading =
+            self.members.is_in() && is_ours && documents.keepers().any(|it| it.is_awaited);
+        let is_reading = room.election.awaits_stores(now, is_reading);
+        let has_listened = (documents.listened).is_none_or(|it| it >= documents.standing.serial);
         let tables = documents.tables_of(room.generation);
         room.exchange.was_repaired |= std::mem::take(&mut tables.has_news_from_store);
-        room.exchange.hold(!room.life.is_serving(now));
+        room.exchange.hold(!room.election.is_serving(now));
         let mut digest = Vec::new();
         // Skip the work in rooms without states, because this code runs for every message.
         if room.exchange.progress().is_some() || tables.version() > 0 {
@@ -60,7 +55,7 @@ impl Peer {
                 allows: &|it| !self.blocked.contains(&it),
             };
             if room.is_viewer {
-                (room.exchange).follow(now, tables, around, room.host, progress.is_reading);
+                (room.exchange).follow(now, tables, around, room.election.host(), is_reading);
             } else {
                 room.exchange.advance(now, tables, around);
                 if !room.mark.is_empty() {
@@ -68,8 +63,12 @@ impl Peer {
                 }
             }
         }
-        progress.is_compared = room.exchange.progress();
-        if room.life.advance(now, progress) {
+        if (room.election).advance(
+            now,
+            self.members.is_in(),
+            room.exchange.progress(),
+            has_listened,
+        ) {
             room.exchange.give_up();
         }
         room.has_writes = room.exchange.has_writes(tables);
@@ -96,7 +95,7 @@ impl Peer {
         {
             self.broadcast_writes_and(&digest);
         }
-        if is_store_empty && self.room.count.is_lost() {
+        if is_store_empty && self.room.election.count.is_lost() {
             // The store answers, so the tracker may be back too.
             self.ask_trackers(false);
         }

@@ -263,7 +263,11 @@ fn what_a_writer_has_signed_for_another_topic_changes_nothing() {
     let (mut world, [writer, changed, viewer]) = line();
     world.set(changed, "question", "0");
     let items = answer_of(&world, changed);
-    let mut elsewhere = Room::new(world.nodes[changed].documents.clone(), 0);
+    let mut elsewhere = Room::new(
+        world.nodes[changed].me,
+        world.nodes[changed].documents.clone(),
+        0,
+    );
     broadcast(&mut world, writer, elsewhere.marked(items.clone()));
     elsewhere.set_key(&key(true), &InfoHash::of_topic("elsewhere"));
     broadcast(&mut world, writer, elsewhere.marked(items.clone()));

@@ -86,7 +86,7 @@ fn the_last_two_members_close_quickly_although_a_visitor_was_counted_that_they_n
         // A real tracker is asked much less often than that of this world.
         world.nodes[writer].client.announces_at = world.now + 120 * SECOND;
         world.crash(visitor);
-        assert!(world.nodes[writer].peer.misses_members());
+        assert!(world.nodes[writer].peer.room.election.misses_members());
         let began = world.now;
         world.broadcast(writer, b"bye");
         assert_eq!(world.close(&[0, writer], |_| {}), [0, 0]);

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::room::LINK_SETUP_TIME;
-use crate::members::rank;
+use crate::election::rank;
 use crate::mesh::LinkId;
 use crate::peer::world::World;
 use crate::time::Mono;

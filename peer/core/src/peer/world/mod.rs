@@ -356,8 +356,8 @@ impl World {
                 }
             }
             // The count that the test has given still holds, unless the peer has discarded it.
-            Output::AskTrackers { .. } if node.peer.room.count.others.is_some() => {
-                node.peer.room.count.is_complete = true
+            Output::AskTrackers { .. } if node.peer.room.election.count.others.is_some() => {
+                node.peer.room.election.count.is_complete = true
             }
             Output::Signal(output) if self.makes_links => self.connect(at, &output),
             Output::AskPass => self.ask_for_pass(at),

@@ -30,7 +30,7 @@ pub(crate) fn of(record: &Record) -> Option<Rank> {
     of_incarnation(record.address(), record.incarnation())
 }
 
-pub(super) fn of_incarnation(address: PeerId, incarnation: u64) -> Option<Rank> {
+pub(crate) fn of_incarnation(address: PeerId, incarnation: u64) -> Option<Rank> {
     is_ranked(incarnation).then_some((incarnation >> ENTRY_TIME_SHIFT, address))
 }
 
@@ -40,7 +40,7 @@ const fn is_ranked(incarnation: u64) -> bool {
 
 /// An incarnation whose entry time is `wall_ms`, or later if that is needed to rank after the incarnation
 /// `highest`.
-pub(super) fn after(highest: u64, wall_ms: u64) -> u64 {
+pub(crate) fn after(highest: u64, wall_ms: u64) -> u64 {
     let next = (highest >> ENTRY_TIME_SHIFT).saturating_add(1);
     wall_ms
         .clamp(MIN_ENTRY_TIME_MS, MAX_WALL_CLOCK_MS)
@@ -50,7 +50,7 @@ pub(super) fn after(highest: u64, wall_ms: u64) -> u64 {
 }
 
 /// The incarnation that follows `last`. It has a rank only if the member is in.
-pub(super) const fn next(last: u64, is_in: bool) -> u64 {
+pub(crate) const fn next(last: u64, is_in: bool) -> u64 {
     let next = (if is_in { last | UNRANKED_MASK } else { last }).saturating_add(1);
     if !is_in && is_ranked(next) {
         next | 1

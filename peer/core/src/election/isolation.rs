@@ -1,0 +1,193 @@
+//! Decides what a member without links does: when it steps down, and when it may assume that it is alone.
+//!
+//! That assumption takes [`RESYNC_TIMEOUT`] at a tracker, and time offline never counts. A member skips the wait only if
+//! the tracker counts nobody else and no member has recently *vanished*, that is, left without a goodbye.
+//!
+//! A member that loses the last links of a small room waits only for [`REFUTE_TIMEOUT`], as it would in a larger room,
+//! if its tracker answers and none of the others reacts to its offers. They are then frozen or offline.
+
+use std::time::Duration;
+
+use super::{Action, Election, Facts, RESYNC_TIMEOUT, Stage, Timer, since};
+use crate::reasons::ResyncReason;
+use crate::time::{Mono, Now, ms};
+
+/// A host without links steps down after this time.
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a member whose link has broken has to refute the report of that, before the others remove and replace it.
+pub(crate) const REFUTE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a member without links stays current while no tracker answers. It is enough for a tracker to restart.
+const TRACKER_OUTAGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+// A host must step down before the other members replace it, or before a newcomer stops waiting for it.
+const _: () = assert!(ms(STEP_DOWN_TIMEOUT) < ms(REFUTE_TIMEOUT));
+const _: () = assert!(ms(TRACKER_OUTAGE_TIMEOUT) < ms(RESYNC_TIMEOUT));
+
+/// In a room with at most this many other members, an offer soon reaches each of them.
+const MAX_OTHERS_IN_SMALL_ROOM: usize = 6;
+
+/// For this long after a member has vanished, a count of zero may be wrong, or about to change.
+const ZERO_COUNT_DISTRUST_PERIOD: Duration = Duration::from_secs(60);
+
+/// The wait for a link, after which the member enters alone.
+#[derive(Debug, Clone, Copy)]
+#[cfg_attr(test, derive(Hash))]
+pub(super) struct LinkWait {
+    end: Mono,
+    /// The time is up, but only a fresh count proves that the connection to the tracker has lasted.
+    is_confirming: bool,
+}
+
+/// The next step after the last link has broken while other members are listed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(test, derive(Hash))]
+enum LinkLoss {
+    StepDown,
+    CloseLinks,
+    ForgetMembers,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Isolation {
+    /// This member is in, and has met nobody since its list became empty.
+    has_met_nobody: bool,
+    unlinked_since: Option<Mono>,
+    /// Since when it has had neither a link nor a tracker's count.
+    uncounted_since: Option<Mono>,
+    loss: Option<LinkLoss>,
+    /// When the last link of a small room broke, and how many others it had. It is `None` once one of them may be alive.
+    silent_room: Option<(Mono, usize)>,
+    /// This field and the next use the wall clock, which keeps running during a sleep.
+    last_linked_ms: u64,
+    distrusts_zero_until_ms: u64,
+}
+
+impl Isolation {
+    pub(super) const fn begin_round(&mut self, has_slept: bool) {
+        self.has_met_nobody = false;
+        if has_slept {
+            (self.silent_room, self.unlinked_since, self.uncounted_since) = (None, None, None);
+        }
+    }
+}
+
+impl Election {
+    /// The number of other members according to the trackers. With trackers switched off, it is 1 if any member is
+    /// listed, and otherwise 0.
+    pub(super) fn others(&self, facts: &Facts) -> Option<usize> {
+        match self.count.is_off && self.has_been_in {
+            _ if facts.lacks_pass => None,
+            true => Some(facts.listed.min(1)),
+            false => self.count.others,
+        }
+    }
+
+    pub(super) fn is_counted_empty(&self, facts: &Facts) -> bool {
+        self.others(facts) == Some(0) && !self.count.is_starting
+    }
+
+    /// Whether this member may assume that the room has no other member, going by the trackers that have answered.
+    /// Shortly after a member has vanished, this holds only once we are in.
+    pub(crate) fn seems_alone(&self, now: Now, facts: &Facts) -> bool {
+        self.count.others == Some(0)
+            && self.is_counted_empty(facts)
+            && facts.listed == 0
+            && (facts.rank.is_some() || now.wall_ms >= self.isolation.distrusts_zero_until_ms)
+    }
+
+    /// Whether this member has had no link for a while, so that a store is its only source of data.
+    pub(crate) fn is_stranded(&self, now: Mono) -> bool {
+        (self.isolation.unlinked_since)
+            .is_some_and(|since| now >= since.max(self.round_began) + STEP_DOWN_TIMEOUT)
+    }
+
+    /// Notes that a member has left the list without a goodbye. It vanished no later than our last link did.
+    pub(crate) const fn on_vanished(&mut self) {
+        self.expect_others(self.isolation.last_linked_ms);
+    }
+
+    /// Distrusts a count of zero for a while from this time on, because other members may be about to return.
+    pub(crate) const fn expect_others(&mut self, wall_ms: u64) {
+        self.isolation.distrusts_zero_until_ms =
+            wall_ms.saturating_add(ms(ZERO_COUNT_DISTRUST_PERIOD));
+    }
+
+    /// Returns whether this member must resynchronise, because the room went on while it believed itself alone.
+    /// `has_company` says that the neighbour is in and lists further members.
+    pub(crate) fn on_neighbor_met(&mut self, has_company: bool) -> bool {
+        std::mem::take(&mut self.isolation.has_met_nobody) && has_company
+    }
+
+    /// Returns the next action that the state of the links and trackers calls for.
+    pub(crate) fn poll_links(&mut self, clocks: Now, facts: &Facts) -> Option<Action> {
+        self.timer = Timer::default();
+        if self.advance_headcount(clocks.mono, facts) {
+            return Some(Action::Recount);
+        }
+        let (now, is_in, others) = (clocks.mono, facts.rank.is_some(), self.others(facts));
+        let is_offline = self.count.is_complete && others.is_none();
+        let (is_empty, state) = (self.is_counted_empty(facts), &mut self.isolation);
+        if let Stage::Waiting(wait) = &mut self.stage {
+            wait.take_if(|_| facts.is_linked || is_offline);
+        }
+        if facts.is_linked {
+            (state.unlinked_since, state.uncounted_since, state.loss) = (None, None, None);
+            (state.last_linked_ms, state.silent_room) = (clocks.wall_ms, None);
+            return None;
+        }
+        if state.unlinked_since.is_none() && facts.listed > 0 {
+            (state.unlinked_since, state.loss) = (Some(now), Some(LinkLoss::StepDown));
+            let is_small = is_in && facts.listed <= MAX_OTHERS_IN_SMALL_ROOM;
+            state.silent_room = is_small.then_some((now, facts.listed));
+            return Some(Action::AskTrackers);
+        }
+        state.silent_room.take_if(|(since, listed)| {
+            is_offline || others > Some(*listed) || facts.introduced_at >= Some(*since)
+        });
+        let unlinked = *state.unlinked_since.get_or_insert(now);
+        state.has_met_nobody |= is_in && facts.listed == 0;
+        let mut is_after = |wait| self.timer.has_passed(now, unlinked + wait);
+        if state.loss == Some(LinkLoss::StepDown) && is_after(STEP_DOWN_TIMEOUT) {
+            state.loss = Some(LinkLoss::CloseLinks);
+            state.silent_room.take_if(|_| others.is_none());
+            if is_in && !is_empty {
+                return Some(Action::Resynchronize(ResyncReason::LinksLost));
+            }
+        }
+        if state.loss == Some(LinkLoss::CloseLinks) && is_after(REFUTE_TIMEOUT) {
+            state.loss = Some(LinkLoss::ForgetMembers);
+            return Some(Action::CloseSilentLinks);
+        }
+        let relinking = facts.stretch.relinking();
+        if state.loss == Some(LinkLoss::ForgetMembers) && is_after(REFUTE_TIMEOUT + relinking) {
+            state.loss = None;
+            if facts.listed > 0 {
+                self.on_vanished();
+            }
+            return Some(Action::ForgetMembers);
+        }
+        // Set the timer, so that the application learns when `is_stranded` changes.
+        is_after(self.round_began.saturating_sub(unlinked) + STEP_DOWN_TIMEOUT);
+        let uncounted = since(&mut state.uncounted_since, now, others.is_none());
+        let (Stage::Waiting(wait), false) = (&mut self.stage, is_in) else {
+            return (self
+                .timer
+                .has_passed(now, uncounted? + TRACKER_OUTAGE_TIMEOUT))
+            .then_some(Action::Resynchronize(ResyncReason::TrackersLost));
+        };
+        let (end, is_confirming) = (now + RESYNC_TIMEOUT + relinking, false);
+        *wait = wait.or_else(|| others.map(|_| LinkWait { end, is_confirming }));
+        let wait = wait.as_mut()?;
+        let end = (state.silent_room).map_or(wait.end, |(since, _)| since + REFUTE_TIMEOUT);
+        let was_confirming = std::mem::replace(&mut wait.is_confirming, now >= end);
+        match self.timer.has_passed(now, end) {
+            true if was_confirming => {
+                self.has_been_in |= others.is_some();
+                others.map(|_| Action::EnterAlone(!is_empty))
+            }
+            has_passed => has_passed.then_some(Action::AskTrackers),
+        }
+    }
+}
