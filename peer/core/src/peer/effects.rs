@@ -182,8 +182,12 @@ impl Peer {
         self.send(held, frame, class, Turn::Held);
     }
 
-    /// Ends a link to a member that the application does not allow, or that has no valid pass.
+    /// Ends a link to a member that the application does not allow, or that has no valid pass. The member is
+    /// reported, so that it leaves the list, and is no longer the host, unless it has another link to the room.
     pub(super) fn refuse(&mut self, link: LinkId) {
+        if let Some(member) = self.mesh.up_peer(link) {
+            self.members.report_member(self.now.mono, member);
+        }
         self.members.on_goodbye(link);
         let goodbye = Goodbye {
             reason: Reason::Full,

@@ -194,10 +194,11 @@ impl Peer {
                 let is_linked = self.mesh.neighbors().next().is_some();
                 let is_blocked = |it: &Arc<Record>| self.blocked.contains(&it.address());
                 self.has_last_member_left = is_linked && self.members.list().all(is_blocked);
+                let was_blocked = is_blocked(&record);
                 self.blocked.retain(|it| *it != record.address());
                 if self.members.is_lost(record.address()) {
                     self.room.election.on_vanished();
-                    match self.members.has_crashed(record.address()) {
+                    match was_blocked || self.members.has_crashed(record.address()) {
                         true => self.search.on_left(record.address()),
                         false => self.search.on_vanished(self.now.mono, record.address()),
                     }
@@ -238,7 +239,7 @@ impl Peer {
 
     fn hide(&mut self, address: PeerId) {
         self.requests.on_left(address, &mut self.out);
-        match self.host() == Some(address) {
+        match self.host() == Some(address) && self.members.get(address).is_none() {
             // `find_host` reports the leave together with the new host.
             true => self.find_host(),
             false => self.out.push_back(Output::Unlisted(address)),

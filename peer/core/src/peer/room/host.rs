@@ -74,7 +74,7 @@ impl Peer {
             line: self.room.line,
             is_host_listed: self
                 .host()
-                .is_some_and(|it| it == self.me || self.is_shown(it)),
+                .is_some_and(|it| it == self.me || self.members.get(it).is_some()),
             is_linked: self.is_linked(),
             listless_neighbors: self.mesh.listless_neighbors(),
             introduced_at: self.introduced_at,
@@ -84,18 +84,18 @@ impl Peer {
         }
     }
 
-    /// Finds the two earliest ranks, and tells the documents which writers came before this peer.
+    /// Finds the two earliest ranks, and tells the documents which writers came before this peer. Blocked members
+    /// keep their place in the line, because all members have to agree on the host.
     fn scan_list(&mut self) {
-        let writers =
-            || (self.members.writers()).filter(|it| !self.blocked.contains(&it.address()));
-        let ranks = || writers().filter_map(|it| rank::of(it));
+        let ranks = || self.members.writers().filter_map(|it| rank::of(it));
         let (room, first) = (&mut self.room, ranks().min());
         room.line = [first, ranks().filter(|it| Some(*it) != first).min()];
         let mut documents = room.documents.lock();
         if room.has_documents && documents.is_for(room.generation) {
             let own = self.members.rank().filter(|_| !room.is_viewer);
-            let earlier = writers().filter(|it| own.is_none() || rank::of(it) < own);
-            let earlier: Vec<_> = earlier.map(|it| it.address()).collect();
+            let earlier = (self.members.writers()).filter(|it| own.is_none() || rank::of(it) < own);
+            let mut earlier: Vec<_> = earlier.map(|it| it.address()).collect();
+            earlier.retain(|it| !self.blocked.contains(it));
             if std::mem::replace(&mut documents.earlier, earlier) != documents.earlier {
                 self.out.push_back(Output::Documents);
             }

@@ -55,7 +55,14 @@ impl Peer {
                 allows: &|it| !self.blocked.contains(&it),
             };
             if room.is_viewer {
-                (room.exchange).follow(now, tables, around, room.election.host(), is_reading);
+                // A viewer that has blocked the host follows another writer.
+                let mut writers = (room.election.host().into_iter())
+                    .chain(self.members.writers().map(|it| it.address()));
+                let source = room
+                    .election
+                    .host()
+                    .and(writers.find(|it| (around.allows)(*it)));
+                (room.exchange).follow(now, tables, around, source, is_reading);
             } else {
                 room.exchange.advance(now, tables, around);
                 if !room.mark.is_empty() {

@@ -48,9 +48,19 @@ impl Surroundings for Plain {
     }
 }
 
-/// Like [`Plain`], but in a browser tab that may be hidden.
+/// Like [`Plain`], but in a browser tab that may be hidden, and whose application may have blocked a member.
 struct Tab {
     is_hidden: bool,
+    blocked: Option<PeerId>,
+}
+
+impl Tab {
+    const fn of(node: &Node) -> Self {
+        Self {
+            is_hidden: node.is_hidden,
+            blocked: node.blocked,
+        }
+    }
 }
 
 impl Surroundings for Tab {
@@ -60,6 +70,10 @@ impl Surroundings for Tab {
 
     fn is_throttled(&self) -> bool {
         self.is_hidden
+    }
+
+    fn allows(&self, member: PeerId) -> bool {
+        self.blocked != Some(member)
     }
 }
 
@@ -286,6 +300,12 @@ impl World {
         assert!(self.degree(at) <= most, "more links than are allowed");
     }
 
+    pub(crate) fn block(&mut self, at: usize, other: usize) {
+        self.nodes[at].blocked = Some(self.nodes[other].me);
+        let tab = Tab::of(&self.nodes[at]);
+        self.act(at, |peer, now| peer.check_members(now, &tab));
+    }
+
     pub(crate) fn input(&mut self, at: usize, input: Input) {
         self.act(at, |peer, now| peer.handle(now, input));
     }
@@ -322,8 +342,8 @@ impl World {
             node.has_met_own_mesh |= matches!(effect, Effect::Output(mesh::Output::SameMesh));
             node.peer.on_effect(effect, &Plain);
         }
-        let is_hidden = node.is_hidden;
-        while let Some(output) = self.nodes[at].peer.poll_output(&Tab { is_hidden }) {
+        let tab = Tab::of(node);
+        while let Some(output) = self.nodes[at].peer.poll_output(&tab) {
             self.on_output(at, output);
         }
     }

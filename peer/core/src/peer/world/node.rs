@@ -84,6 +84,7 @@ pub(crate) struct Node {
     pub(crate) is_asleep: bool,
     /// It runs in a hidden browser tab.
     pub(crate) is_hidden: bool,
+    pub(super) blocked: Option<PeerId>,
     /// What has arrived during its sleep.
     pub(crate) unread: Vec<(LinkId, Arrival)>,
     pub(super) last_read: LinkId,
@@ -147,6 +148,7 @@ impl Node {
             is_alive: true,
             is_asleep: false,
             is_hidden: false,
+            blocked: None,
             unread: Vec::new(),
             last_read: LinkId(0),
             is_online: true,
