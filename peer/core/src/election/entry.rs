@@ -4,6 +4,9 @@
 //! fetched the list of a member that is in, or until the trackers say that the room is empty. Timeouts cover the
 //! remaining cases, such as a room in which everybody is a newcomer.
 //!
+//! While no candidate is in, the next to enter becomes the host. Members then enter in the order of their addresses,
+//! so that two of them do not take that step at the same moment.
+//!
 //! The [`Headcount`] keeps a group of newcomers from mistaking itself for the whole room. While the trackers count more
 //! members than a newcomer has met, the host may be among the rest.
 
@@ -73,14 +76,19 @@ pub(crate) struct ListFacts {
     pub(crate) lacks_reported_host: bool,
     /// A neighbour ranks first, or has been in for [`ESTABLISHED_AFTER`], or no offer of ours may bring another.
     pub(crate) has_lasting_path: bool,
+    /// How many listed writers have a lower address than ours. It is zero once a candidate is in.
+    pub(crate) place: u32,
+    /// No listed member has ever been in.
+    pub(crate) is_room_new: bool,
 }
 
 /// The waits before a member enters. They run on the list's clock.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Hash)]
 pub(crate) struct Entry {
     alone_since: Option<Mono>,
     linked_since: Option<Mono>,
     fetched_since: Option<Mono>,
+    ready_since: Option<Mono>,
     /// Replaces [`WAIT_FOR_RANKED_MEMBER`] after the first link while we resynchronise. It is `None` for a newcomer.
     resync_wait: Option<Duration>,
 }
@@ -130,11 +138,15 @@ impl Entry {
             linked.map(|it| it + link_wait.max(tracker_wait * u32::from(is_newcomer)) + crowd_wait),
             fetched.map(|it| it + WAIT_FOR_RANKED_MEMBER + crowd_wait),
         ];
-        Some(ends.into_iter().flatten().min()?.saturating_sub(now))
+        let end = ends.into_iter().flatten().min();
+        let ready = since(&mut self.ready_since, now, end.is_some_and(|it| it <= now));
+        // Two places take less time than separates the groups of members that resynchronise.
+        let stagger = self.resync_wait.unwrap_or(WAIT_FOR_RANKED_MEMBER) / 6 * list.place.min(2);
+        Some(ready.map_or(end?, |it| it + stagger).saturating_sub(now))
     }
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Hash)]
 pub(super) struct Headcount {
     /// When the first tracker gave its count.
     began: Option<Mono>,
@@ -203,7 +215,14 @@ impl Election {
         };
         let wait = self.entry.wait(census, list, facts.stretch);
         let end = wait.map(|wait| now.mono + wait * list.clock.1);
-        let enters = end.is_some_and(|end| self.timer.has_passed(now.mono, end));
+        // Two counts in a row have shown that the room consists of these newcomers, so the first need not wait.
+        let is_founder = self.headcount.has_ended
+            && count.is_sure()
+            && count
+                .others
+                .is_some_and(|it| it > 0 && Some(it) == list.listed)
+            && (list.is_room_new && !self.has_been_in && list.place == 0);
+        let enters = is_founder || end.is_some_and(|end| self.timer.has_passed(now.mono, end));
         self.has_been_in |= enters;
         enters
     }

@@ -34,8 +34,12 @@ pub(crate) fn of_incarnation(address: PeerId, incarnation: u64) -> Option<Rank> 
     is_ranked(incarnation).then_some((incarnation >> ENTRY_TIME_SHIFT, address))
 }
 
+pub(crate) const fn has_been_in(incarnation: u64) -> bool {
+    incarnation >> ENTRY_TIME_SHIFT >= MIN_ENTRY_TIME_MS
+}
+
 const fn is_ranked(incarnation: u64) -> bool {
-    incarnation >> ENTRY_TIME_SHIFT >= MIN_ENTRY_TIME_MS && incarnation & UNRANKED_MASK == 0
+    has_been_in(incarnation) && incarnation & UNRANKED_MASK == 0
 }
 
 /// An incarnation whose entry time is `wall_ms`, or later if that is needed to rank after the incarnation

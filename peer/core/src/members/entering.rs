@@ -47,7 +47,13 @@ impl Members {
             fetched == Fetched::NotYet && self.links.values().any(|it| it.needs_index());
         self.entering.due = needs_index.then_some(self.may_send_index_at);
         let has_all = self.links.values().all(|it| it.fetched.is_some());
+        let lower = self
+            .writers()
+            .take_while(|it| it.address() < self.own.address());
+        let has_host = self.writers().any(|it| rank::of(it).is_some());
         ListFacts {
+            place: if has_host { 0 } else { lower.count() as u32 },
+            is_room_new: !self.list().any(|it| rank::has_been_in(it.incarnation())),
             clock: (time, self.clock.slowdown()),
             fetched,
             listed: has_all.then_some(self.list.digest.count as usize),

@@ -6,8 +6,9 @@ use easypeers_proto::PeerId;
 use easypeers_proto::wire::item::{Item, ItemKind};
 
 use super::room::Room;
-use crate::peer::world::{SECOND, STEP, Tracker};
-use crate::peer::{Answer, Call, Failure, Output};
+use super::takeover::until;
+use crate::peer::world::{SECOND, STEP, Tracker, World};
+use crate::peer::{Answer, Call, Count, Failure, Output};
 
 /// The number that the host has answered with.
 #[track_caller]
@@ -134,5 +135,37 @@ fn a_neighbour_that_has_just_fallen_asleep_does_not_keep_the_successor_from_aski
         room.is_counting = false;
         room.until(|it| it.world.is_host(line[1]));
         assert_eq!(room.count(line[1]), count);
+    }
+}
+
+/// The members use no state, whose comparison would keep each from becoming the host at once.
+#[test]
+fn of_newcomers_that_enter_a_new_room_together_one_is_the_host_at_once() {
+    for (seed, members) in (0..12).zip([2, 3].into_iter().cycle()) {
+        let mut world = World::room(8, seed);
+        for _ in 0..members {
+            world.add(0);
+        }
+        for at in 0..members {
+            let count = Count {
+                others: Some(members - 1),
+                is_complete: true,
+                ..Count::default()
+            };
+            world.nodes[at].peer.set_count(count);
+            for other in 0..at {
+                world.link(at, other);
+            }
+        }
+        let took = until(&mut world, |it| {
+            (0..members).all(|at| it.host(at).is_some())
+        });
+        world.run(5 * SECOND);
+        let host = world.nodes[0].hosts[0];
+        assert!(
+            world.nodes.iter().all(|it| it.hosts == [host]),
+            "seed {seed}"
+        );
+        assert!(took < SECOND, "{took:?}");
     }
 }
