@@ -5,8 +5,7 @@ use std::fmt;
 macro_rules! reasons {
     ($($(#[$doc:meta])* $name:ident { $($variant:ident => $text:literal,)* })*) => {$(
         $(#[$doc])*
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[cfg_attr(test, derive(Hash))]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         pub enum $name {
             $(#[doc = $text] $variant,)*
         }

@@ -37,8 +37,7 @@ pub(crate) struct Facts {
 }
 
 /// The combined reports of all trackers on the size of the swarm.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[cfg_attr(test, derive(Hash))]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Count {
     /// The highest number of other members that a tracker has reported since the peer last asked.
     pub others: Option<usize>,
@@ -81,6 +80,8 @@ pub(crate) enum Action {
     Compare,
     /// Tell the application that the host has changed. This names the previous one.
     ReportHost(Option<PeerId>, HostReason),
+    /// Send an empty message to this successor, and report its receipt.
+    Ask(PeerId),
     /// Send our last writes to this successor, and report its receipt.
     HandOver(PeerId),
     /// Take the last rank, and answer the call of `resign`.

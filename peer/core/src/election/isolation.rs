@@ -32,8 +32,7 @@ const MAX_OTHERS_IN_SMALL_ROOM: usize = 6;
 const ZERO_COUNT_DISTRUST_PERIOD: Duration = Duration::from_secs(60);
 
 /// The wait for a link, after which the member enters alone.
-#[derive(Debug, Clone, Copy)]
-#[cfg_attr(test, derive(Hash))]
+#[derive(Debug, Clone, Copy, Hash)]
 pub(super) struct LinkWait {
     end: Mono,
     /// The time is up, but only a fresh count proves that the connection to the tracker has lasted.
@@ -41,15 +40,14 @@ pub(super) struct LinkWait {
 }
 
 /// The next step after the last link has broken while other members are listed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(test, derive(Hash))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum LinkLoss {
     StepDown,
     CloseLinks,
     ForgetMembers,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Hash)]
 pub(super) struct Isolation {
     /// This member is in, and has met nobody since its list became empty.
     has_met_nobody: bool,

@@ -14,7 +14,7 @@
 //! | TAKING OVER | HOST | It has the writes of its neighbours. The first host of a room skips this state. | `succession` |
 //! | HOST | CURRENT | It learns of an earlier rank, as when two parts of a room meet. | `succession` |
 //! | HOST | RESIGNING | The application calls `resign`. | `succession` |
-//! | RESIGNING | CURRENT | The successor has its last writes. It takes the last rank. | `succession` |
+//! | RESIGNING | CURRENT | The successor is awake and has its last writes. It takes the last rank. | `succession` |
 //! | RESIGNING | HOST | No other candidate is left. | `succession` |
 //! | any | WAITING | For a [`ResyncReason`]. It gives up its rank, and begins a new *round*. | `isolation`, here |
 //!
@@ -59,8 +59,7 @@ const SERVING_DELAY: Duration = Duration::from_millis(200);
 const ENTRY_STAGGER: Duration = Duration::from_millis(450);
 
 /// How far the present round has come.
-#[derive(Debug, Clone, Copy)]
-#[cfg_attr(test, derive(Hash))]
+#[derive(Debug, Clone, Copy, Hash)]
 enum Stage {
     /// The [`LinkWait`] runs while the member has a tracker but no link.
     Waiting(Option<LinkWait>),
@@ -71,7 +70,7 @@ enum Stage {
 }
 
 /// The end of the earliest wait in this turn.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, Hash)]
 struct Timer(Option<Mono>);
 
 impl Timer {
@@ -90,7 +89,7 @@ fn since(start: &mut Option<Mono>, now: Mono, holds: bool) -> Option<Mono> {
     *start
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Hash)]
 pub(crate) struct Election {
     me: PeerId,
     pub(crate) count: Count,

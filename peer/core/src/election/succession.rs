@@ -4,7 +4,7 @@
 //! 1. A host that loses its links steps down before it is replaced. See `isolation`.
 //! 2. A successor compares its states with its neighbours before it becomes the host.
 //! 3. A host that resigns refuses new requests, lets its handlers finish, and sends its last writes to the successor.
-//!    It gives up its rank only when they have arrived.
+//!    It gives up its rank only when they have arrived. While the successor is asleep, it goes on as the host.
 
 use std::time::Duration;
 
@@ -23,21 +23,29 @@ const HANDLER_TIMEOUT: Duration = Duration::from_secs(2);
 /// request's default timeout.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The steps of RESIGNING, each with the time at which it ends at the latest.
-#[derive(Debug, Clone, Copy)]
-#[cfg_attr(test, derive(Hash))]
-enum Resignation {
+/// How long a resigning host goes on for a successor that does not answer. One that is asleep has left the list by then.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The steps of RESIGNING.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Step {
+    /// The successor has yet to confirm a message.
+    Asking,
+    /// That takes too long, so the host runs requests again meanwhile.
+    Serving,
     /// The handlers are finishing.
-    Draining(Mono),
+    Draining,
     /// The host has stepped down, and its last writes are in flight.
-    HandingOver(Mono),
+    HandingOver,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Hash)]
 pub(super) struct Succession {
     host: Option<Rank>,
     is_taking_over: bool,
-    resignation: Option<Resignation>,
+    /// The present step, and when it ends at the latest.
+    resignation: Option<(Step, Mono)>,
+    successor: Option<PeerId>,
 }
 
 impl Election {
@@ -50,25 +58,37 @@ impl Election {
         self.host() == Some(self.me)
     }
 
-    /// Whether this member is the host and is not resigning.
+    /// Whether this member runs the requests that are meant for the host.
     pub(crate) fn holds_role(&self) -> bool {
-        self.is_host() && self.succession.resignation.is_none()
+        self.is_host()
+            && self
+                .succession
+                .resignation
+                .is_none_or(|it| it.0 == Step::Serving)
     }
 
-    /// Begins to resign, if this member holds the role. Returns whether it does.
+    /// Begins to resign. Returns `false` if this member is not the host, or is resigning already.
     pub(crate) fn resign(&mut self, now: Mono) -> bool {
-        let holds_role = self.holds_role();
-        if holds_role {
-            self.succession.resignation = Some(Resignation::Draining(now + HANDLER_TIMEOUT));
+        let may_resign = self.is_host() && self.succession.resignation.is_none();
+        if may_resign {
+            self.succession.resignation = Some((Step::Asking, now + HANDLER_TIMEOUT));
+            self.succession.successor = None;
         }
-        holds_role
+        may_resign
     }
 
-    /// Ends the wait for the successor, which has received the last writes or is unreachable.
-    pub(crate) const fn on_handed_over(&mut self, now: Mono) {
-        if let Some(Resignation::HandingOver(end)) = &mut self.succession.resignation {
-            *end = now;
-        }
+    /// A message of [`Action::Ask`] or [`Action::HandOver`] has arrived, or has failed.
+    pub(crate) fn on_receipt(&mut self, now: Mono, from: PeerId, has_arrived: bool) {
+        let state = &mut self.succession;
+        state.resignation = match state.resignation {
+            other if state.successor != Some(from) => other,
+            Some((Step::Asking, end)) if has_arrived => Some((Step::Draining, end)),
+            Some((Step::Serving, _)) if has_arrived => {
+                Some((Step::Draining, now + HANDLER_TIMEOUT))
+            }
+            Some((Step::HandingOver, _)) => Some((Step::HandingOver, now)),
+            other => other,
+        };
     }
 
     /// Returns the next action that the ranks or a resignation call for.
@@ -79,7 +99,7 @@ impl Election {
     fn choose_host(&mut self, facts: &Facts) -> Option<Action> {
         let (old, is_host, may_host) = (self.host(), self.is_host(), self.may_host());
         let state = &mut self.succession;
-        let has_stepped_down = matches!(state.resignation, Some(Resignation::HandingOver(_)));
+        let has_stepped_down = matches!(state.resignation, Some((Step::HandingOver, _)));
         let own = (facts.rank).filter(|_| facts.is_candidate && !has_stepped_down);
         let was_taking_over = std::mem::take(&mut state.is_taking_over);
         let host = match facts.line[0].filter(|it| own.is_none_or(|own| *it < own)) {
@@ -108,21 +128,38 @@ impl Election {
     }
 
     fn advance_resignation(&mut self, now: Mono, facts: &Facts) -> Option<Action> {
-        let resignation = &mut self.succession.resignation;
-        let (next, action) = match ((*resignation)?, facts.line[0]) {
-            (Resignation::HandingOver(end), _) if self.timer.has_passed(now, end) => {
-                (None, Action::Resign)
+        let (is_host, state) = (self.is_host(), &mut self.succession);
+        let (step, end) = state.resignation?;
+        let is_due = self.timer.has_passed(now, end);
+        let (next, timeout, action) = match (step, facts.line[0].map(|it| it.1)) {
+            (Step::HandingOver, _) if is_due => {
+                return state.resignation.take().and(Some(Action::Resign));
             }
-            (Resignation::Draining(_), None) => (None, Action::RefuseResignation),
-            (Resignation::Draining(end), Some((_, successor)))
-                if !facts.is_handling || self.timer.has_passed(now, end) =>
-            {
-                let next = Resignation::HandingOver(now + HANDOVER_TIMEOUT);
-                (Some(next), Action::HandOver(successor))
+            (Step::HandingOver, _) => return None,
+            (_, None) => {
+                return state
+                    .resignation
+                    .take()
+                    .and(Some(Action::RefuseResignation));
             }
-            _ => return None,
+            (Step::Draining, Some(successor)) if is_due || !facts.is_handling => {
+                state.successor = Some(successor);
+                (
+                    Step::HandingOver,
+                    HANDOVER_TIMEOUT,
+                    Some(Action::HandOver(successor)),
+                )
+            }
+            (Step::Draining, _) => return None,
+            _ if !is_host => (Step::Draining, HANDLER_TIMEOUT, None),
+            (_, Some(successor)) if state.successor.replace(successor) != Some(successor) => {
+                return Some(Action::Ask(successor));
+            }
+            _ if !is_due => return None,
+            (Step::Asking, _) => (Step::Serving, SUCCESSOR_TIMEOUT, None),
+            (Step::Serving, _) => (Step::Draining, HANDLER_TIMEOUT, None),
         };
-        *resignation = next;
-        Some(action)
+        state.resignation = Some((next, now + timeout));
+        action.or_else(|| self.advance_resignation(now, facts))
     }
 }

@@ -35,8 +35,8 @@ pub(super) enum Waiter {
     Latest(LatestKey, Vec<Call>),
     /// The request with this id.
     Request(u64),
-    /// The resigning host, which sends its last writes to its successor in this message.
-    HandOver,
+    /// The resigning host, which has sent this message to its successor.
+    Successor(PeerId),
 }
 
 #[derive(Debug)]

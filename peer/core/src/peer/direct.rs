@@ -143,7 +143,10 @@ impl Peer {
                 let has_left = |to| self.members.is_gone(to);
                 self.requests.on_unreachable(id, has_left, &mut self.out);
             }
-            (Waiter::HandOver, _) => self.room.election.on_handed_over(self.now.mono),
+            (Waiter::Successor(successor), _) => {
+                let has_arrived = matches!(result, Ok(Outcome::Delivered { .. }));
+                (self.room.election).on_receipt(self.now.mono, successor, has_arrived);
+            }
             (Waiter::Request(_) | Waiter::Nobody, _) => {}
         }
     }

@@ -132,7 +132,11 @@ impl Peer {
     }
 
     fn carry_out(&mut self, action: Action) {
-        let now = self.now.mono;
+        let (now, stream) = (self.now.mono, Exchange::STREAM);
+        let empty = || Encoded {
+            stream,
+            item: [].into(),
+        };
         match action {
             Action::AskTrackers => self.ask_trackers(false),
             Action::Recount => (self.out).push_back(Output::AskTrackers { reconnects: false }),
@@ -153,13 +157,15 @@ impl Peer {
                 self.out.extend(old.filter(has_left).map(Output::Unlisted));
                 self.out.push_back(Output::Host);
             }
+            Action::Ask(successor) => {
+                self.send_item(successor, empty(), Waiter::Successor(successor))
+            }
             Action::HandOver(successor) => {
                 self.broadcast_writes();
-                let (stream, item) = (Exchange::STREAM, [].into());
-                let writes = self.prepend_recent_writes(successor, Encoded { stream, item });
+                let writes = self.prepend_recent_writes(successor, empty());
                 match writes.item.is_empty() {
-                    true => self.room.election.on_handed_over(now),
-                    false => self.send_item(successor, writes, Waiter::HandOver),
+                    true => self.room.election.on_receipt(now, successor, true),
+                    false => self.send_item(successor, writes, Waiter::Successor(successor)),
                 }
             }
             Action::Resign => {

@@ -82,8 +82,8 @@ fn a_resignation_ends_although_the_successor_has_crashed() {
     room.run(SECOND);
     room.crash(line[1]);
     let call = room.resign(line[0]);
-    assert!(room.until(|it| it.world.answer(line[0], call).is_some()) <= 3 * SECOND);
-    room.until(|it| it.world.is_host(line[2]));
+    room.until(|it| it.world.answer(line[0], call).is_some());
+    assert!(room.until(|it| it.world.is_host(line[2])) < SECOND);
     assert_eq!(room.at_risk, 0);
 }
 
@@ -135,6 +135,43 @@ fn a_neighbour_that_has_just_fallen_asleep_does_not_keep_the_successor_from_aski
         room.is_counting = false;
         room.until(|it| it.world.is_host(line[1]));
         assert_eq!(room.count(line[1]), count);
+    }
+}
+
+#[test]
+fn a_host_goes_on_serving_while_its_successor_is_asleep() {
+    for members in [2, 3] {
+        let mut room = Room::new(1, members, false);
+        let line = room.line();
+        room.world.sleep(line[1]);
+        let call = room.resign(line[0]);
+        let request = room.ask(line[0]);
+        let mut without_host = Duration::ZERO;
+        for _ in 0..160 {
+            room.run(STEP);
+            without_host += STEP * u32::from(room.hosts() == 0);
+        }
+        assert_eq!(without_host, Duration::ZERO);
+        assert!(number(&room, line[0], request) > 0);
+        room.until(|it| it.world.answer(line[0], call).is_some());
+        if members == 3 {
+            assert!(room.until(|it| it.world.is_host(line[2])) < SECOND);
+            assert_eq!(room.world.answer(line[0], call), Some(&Ok(Answer::Flushed)));
+        }
+    }
+}
+
+#[test]
+fn a_successor_that_wakes_from_a_short_sleep_takes_over() {
+    for sleep in [SECOND, 2 * SECOND - STEP, 2 * SECOND + STEP, 3 * SECOND] {
+        let mut room = Room::new(1, 3, false);
+        let line = room.line();
+        room.world.sleep(line[1]);
+        room.resign(line[0]);
+        room.run(sleep);
+        room.world.wake(line[1], Duration::ZERO);
+        assert!(room.until(|it| it.world.is_host(line[1])) < SECOND);
+        assert_eq!(room.at_risk, 0);
     }
 }
 
