@@ -26,6 +26,7 @@ reasons! {
         Slept => "this peer has been asleep or stalled",
         LinksLost => "this peer has lost all its links",
         TrackersLost => "this peer has neither a link nor a tracker",
+        Unanswered => "no neighbour has answered within this peer's host timeout",
         RoomWentOn => "the room went on while this peer was alone",
         TakenForCrashed => "the other members took this peer for crashed",
         PassLost => "this peer has lost its pass",

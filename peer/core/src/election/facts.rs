@@ -12,6 +12,7 @@ use crate::time::Mono;
 pub(crate) struct Facts {
     /// Our own rank, if we are in.
     pub(crate) rank: Option<Rank>,
+    /// We are a writer, and the application lets us be the host.
     pub(crate) is_candidate: bool,
     /// We have said goodbye.
     pub(crate) has_left: bool,
@@ -25,6 +26,8 @@ pub(crate) struct Facts {
     pub(crate) is_host_listed: bool,
     /// A link has recently brought something.
     pub(crate) is_linked: bool,
+    /// When we sent the last heartbeat that a neighbour has answered.
+    pub(crate) answered_at: Mono,
     /// How many neighbours run a release without member lists.
     pub(crate) listless_neighbors: usize,
     /// When a tracker last brought an offer or an answer.

@@ -51,6 +51,8 @@ enum LinkLoss {
 pub(super) struct Isolation {
     /// This member is in, and has met nobody since its list became empty.
     has_met_nobody: bool,
+    /// This round began at the end of a lease, and so before the silent links were closed.
+    was_unanswered: bool,
     unlinked_since: Option<Mono>,
     /// Since when it has had neither a link nor a tracker's count.
     uncounted_since: Option<Mono>,
@@ -63,9 +65,9 @@ pub(super) struct Isolation {
 }
 
 impl Isolation {
-    pub(super) const fn begin_round(&mut self, has_slept: bool) {
-        self.has_met_nobody = false;
-        if has_slept {
+    pub(super) fn begin_round(&mut self, reason: ResyncReason) {
+        (self.has_met_nobody, self.was_unanswered) = (false, reason == ResyncReason::Unanswered);
+        if reason == ResyncReason::Slept {
             (self.silent_room, self.unlinked_since, self.uncounted_since) = (None, None, None);
         }
     }
@@ -137,7 +139,8 @@ impl Election {
         }
         if state.unlinked_since.is_none() && facts.listed > 0 {
             (state.unlinked_since, state.loss) = (Some(now), Some(LinkLoss::StepDown));
-            let is_small = is_in && facts.listed <= MAX_OTHERS_IN_SMALL_ROOM;
+            let is_small =
+                (is_in || state.was_unanswered) && facts.listed <= MAX_OTHERS_IN_SMALL_ROOM;
             state.silent_room = is_small.then_some((now, facts.listed));
             return Some(Action::AskTrackers);
         }

@@ -16,7 +16,7 @@
 //! | HOST | RESIGNING | The application calls `resign`. | `succession` |
 //! | RESIGNING | CURRENT | The successor is awake and has its last writes. It takes the last rank. | `succession` |
 //! | RESIGNING | HOST | No other candidate is left. | `succession` |
-//! | any | WAITING | For a [`ResyncReason`]. It gives up its rank, and begins a new *round*. | `isolation`, here |
+//! | any | WAITING | For a [`ResyncReason`]. It gives up its rank, and begins a new *round*. | `isolation`, `lease`, here |
 //!
 //! If nobody uses states, there is nothing to compare, and a member may be the host while it is COMPARING.
 //!
@@ -26,8 +26,11 @@
 mod entry;
 mod facts;
 mod isolation;
+mod lease;
 pub(crate) mod rank;
 mod succession;
+#[cfg(test)]
+mod tests;
 
 use std::time::Duration;
 
@@ -40,6 +43,9 @@ pub use self::facts::Count;
 pub(crate) use self::facts::{Action, Facts};
 pub(crate) use self::isolation::REFUTE_TIMEOUT;
 use self::isolation::{Isolation, LinkWait};
+pub use self::lease::HOST_TIMEOUTS;
+pub(crate) use self::lease::LEASE_MARGIN;
+use self::lease::Lease;
 use self::succession::Succession;
 use crate::reasons::ResyncReason;
 use crate::time::Mono;
@@ -104,6 +110,7 @@ pub(crate) struct Election {
     headcount: Headcount,
     isolation: Isolation,
     succession: Succession,
+    lease: Lease,
     timer: Timer,
 }
 
@@ -122,6 +129,7 @@ impl Election {
             headcount: Headcount::default(),
             isolation: Isolation::default(),
             succession: Succession::default(),
+            lease: Lease::default(),
             timer: Timer::default(),
         }
     }
@@ -143,10 +151,9 @@ impl Election {
         self.was_host = self.is_host() || (self.was_host && !self.may_host());
         (self.stage, self.round_began) = (Stage::Waiting(None), now);
         (self.reading_since, self.comparing_since) = (None, None);
-        let has_slept = reason == ResyncReason::Slept;
-        self.isolation.begin_round(has_slept);
+        self.isolation.begin_round(reason);
         let group = match self.was_host {
-            _ if has_slept => 3,
+            _ if reason == ResyncReason::Slept => 3,
             true => 1,
             false => 2,
         };

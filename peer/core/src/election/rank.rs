@@ -7,13 +7,14 @@
 //! | --- | --- |
 //! | 44 | The entry time in milliseconds since 1970, raised if needed to follow every known writer. |
 //! | 16 | A counter of the records that the member has signed since it entered. |
-//! | 4 | Zero if the member is in. An older release that reuses the identity adds 1, and so has no rank. |
+//! | 4 | 0 if the member is in, and 14 if it is in but cannot host. Older releases take the latter for not being in. |
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
 
 const ENTRY_TIME_SHIFT: u32 = 20;
-const UNRANKED_MASK: u64 = 15;
+const STANDING_MASK: u64 = 15;
+const CANNOT_HOST: u64 = 14;
 
 /// A time in 2004. Once shifted, it is far above the plain timestamps that newcomers use as incarnations.
 const MIN_ENTRY_TIME_MS: u64 = 1 << 40;
@@ -22,7 +23,7 @@ const MIN_ENTRY_TIME_MS: u64 = 1 << 40;
 const MAX_WALL_CLOCK_MS: u64 = 1 << 43;
 const MAX_ENTRY_TIME_MS: u64 = (1 << 44) - 2;
 
-/// A member's entry time, with its peer address to break ties. The writer with the lowest rank is the host.
+/// A member's entry time, with its peer address to break ties. The candidate with the lowest rank is the host.
 pub(crate) type Rank = (u64, PeerId);
 
 /// The rank in a record, or `None` if its member is not in or runs an older release.
@@ -39,7 +40,12 @@ pub(crate) const fn has_been_in(incarnation: u64) -> bool {
 }
 
 const fn is_ranked(incarnation: u64) -> bool {
-    has_been_in(incarnation) && incarnation & UNRANKED_MASK == 0
+    has_been_in(incarnation) && matches!(incarnation & STANDING_MASK, 0 | CANNOT_HOST)
+}
+
+/// Like [`of_incarnation`], but `None` for a member that cannot host.
+pub(crate) fn of_candidate(address: PeerId, incarnation: u64) -> Option<Rank> {
+    of_incarnation(address, incarnation).filter(|_| incarnation & STANDING_MASK == 0)
 }
 
 /// An incarnation whose entry time is `wall_ms`, or later if that is needed to rank after the incarnation
@@ -54,11 +60,11 @@ pub(crate) fn after(highest: u64, wall_ms: u64) -> u64 {
 }
 
 /// The incarnation that follows `last`. It has a rank only if the member is in.
-pub(crate) const fn next(last: u64, is_in: bool) -> u64 {
-    let next = (if is_in { last | UNRANKED_MASK } else { last }).saturating_add(1);
-    if !is_in && is_ranked(next) {
-        next | 1
-    } else {
-        next
+pub(crate) const fn next(last: u64, is_in: bool, can_host: bool) -> u64 {
+    let next = (if is_in { last | STANDING_MASK } else { last }).saturating_add(1);
+    match is_in {
+        true if !can_host => next | CANNOT_HOST,
+        false if is_ranked(next) => next | 1,
+        _ => next,
     }
 }

@@ -58,6 +58,10 @@ impl Election {
         self.host() == Some(self.me)
     }
 
+    pub(crate) const fn is_taking_over(&self) -> bool {
+        self.succession.is_taking_over
+    }
+
     /// Whether this member runs the requests that are meant for the host.
     pub(crate) fn holds_role(&self) -> bool {
         self.is_host()
@@ -93,7 +97,9 @@ impl Election {
 
     /// Returns the next action that the ranks or a resignation call for.
     pub(crate) fn poll_host(&mut self, now: Now, facts: &Facts) -> Option<Action> {
-        (self.choose_host(facts)).or_else(|| self.advance_resignation(now.mono, facts))
+        (self.choose_host(facts))
+            .or_else(|| self.advance_lease(now.mono, facts))
+            .or_else(|| self.advance_resignation(now.mono, facts))
     }
 
     fn choose_host(&mut self, facts: &Facts) -> Option<Action> {

@@ -50,7 +50,7 @@ impl Members {
         let lower = self
             .writers()
             .take_while(|it| it.address() < self.own.address());
-        let has_host = self.writers().any(|it| rank::of(it).is_some());
+        let has_host = self.candidates().next().is_some();
         ListFacts {
             place: if has_host { 0 } else { lower.count() as u32 },
             is_room_new: !self.list().any(|it| rank::has_been_in(it.incarnation())),
@@ -93,10 +93,10 @@ impl Members {
     }
 
     fn lacks_reported_host(&self) -> bool {
-        let first = self.writers().filter_map(|it| rank::of(it)).min();
+        let first = self.candidates().min();
         let mut reported = self.links.values().flat_map(|it| &it.early_reports);
         reported.any(|&(address, incarnation)| {
-            rank::of_incarnation(address, incarnation).is_some_and(|it| Some(it) < first)
+            rank::of_candidate(address, incarnation).is_some_and(|it| Some(it) < first)
         })
     }
 

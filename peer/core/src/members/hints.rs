@@ -31,10 +31,18 @@ impl Members {
         }
     }
 
-    /// Whether a hinted member has not refuted a report in time.
-    pub(crate) fn is_due_for_removal(&mut self, now: Mono, address: PeerId) -> bool {
+    /// Whether a member has not refuted a report in time, and a hint or its own timeout allows to remove it. The timeout
+    /// counts only if this peer `is_online`, because the silence may otherwise be its own outage.
+    pub(crate) fn is_due_for_removal(
+        &mut self,
+        now: Mono,
+        address: PeerId,
+        is_online: bool,
+    ) -> bool {
         let now = self.clock.read(now);
-        (self.list.get(address)).is_some_and(|it| it.is_hinted && it.expires_at <= now)
+        (self.list.get(address)).is_some_and(|it| {
+            (it.is_hinted || (is_online && it.host_timeout_ms.is_some())) && it.expires_at <= now
+        })
     }
 
     /// The frame that tells a member that it has been removed as crashed.

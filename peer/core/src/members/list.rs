@@ -11,7 +11,7 @@ use easypeers_proto::crypto::record::Record;
 use easypeers_proto::wire::frame::{MAX_MEMBERS, Roster};
 
 use super::{Output, Outputs};
-use crate::election::REFUTE_TIMEOUT;
+use crate::election::{REFUTE_TIMEOUT, rank};
 use crate::time::Mono;
 
 /// Replaces [`REFUTE_TIMEOUT`] for a suspect that a tracker says is gone. A refutation follows a report through the room, so it needs
@@ -55,6 +55,8 @@ pub(super) struct Entry {
     hinted_at: Option<Mono>,
     /// The member has shown no sign of life since that hint.
     pub(super) is_hinted: bool,
+    /// The timeout that the member has as the host, if it has told one since it took its rank.
+    pub(super) host_timeout_ms: Option<u32>,
     /// When the record arrived.
     pub(super) received_at: Mono,
     /// When the member last answered a roll call.
@@ -98,7 +100,7 @@ impl List {
         self.entries.get(self.find(address).ok()?)
     }
 
-    fn get_mut(&mut self, address: PeerId) -> Option<&mut Entry> {
+    pub(super) fn get_mut(&mut self, address: PeerId) -> Option<&mut Entry> {
         let at = self.find(address).ok()?;
         self.entries.get_mut(at)
     }
@@ -145,6 +147,10 @@ impl List {
         let answered_at = old.and_then(|old| old.answered_at);
         let old = old.filter(|old| old.is_listed());
         let hinted_at = old.and_then(|old| old.hinted_at);
+        let has_same_rank = |old: &&Entry| rank::of(&old.record) == rank::of(record);
+        let host_timeout_ms = old
+            .filter(has_same_rank)
+            .and_then(|old| old.host_timeout_ms);
         let was_suspect = old.is_some_and(|old| old.status == Status::Suspect);
         let old = old.map(|old| Arc::clone(&old.record));
         self.suspects = self.suspects.saturating_sub(was_suspect.into());
@@ -154,6 +160,7 @@ impl List {
             expires_at: Mono::MAX,
             hinted_at,
             is_hinted: false,
+            host_timeout_ms,
             received_at: now,
             answered_at,
         };
@@ -188,9 +195,10 @@ impl List {
             return false;
         };
         entry.is_hinted &= entry.hinted_at.is_some_and(|at| now < at + HINT_LIFETIME);
-        let timeout = match entry.is_hinted {
-            true => HINTED_REFUTE_TIMEOUT,
-            false => REFUTE_TIMEOUT,
+        let timeout = match entry.host_timeout_ms {
+            _ if entry.is_hinted => HINTED_REFUTE_TIMEOUT,
+            Some(ms) => Duration::from_millis(ms.into()).min(REFUTE_TIMEOUT),
+            None => REFUTE_TIMEOUT,
         };
         (entry.status, entry.expires_at) = (Status::Suspect, now + timeout);
         (self.has_suspects, self.suspects) = (true, self.suspects.saturating_add(1));

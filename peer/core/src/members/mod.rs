@@ -10,7 +10,8 @@
 //!   highest one wins (`list`). A *goodbye* is a record which says that the member has left.
 //! - A *report* says that a member's link broke unannounced. The member is then a *suspect*. It is removed as
 //!   *lost* unless it *refutes* the report by signing a newer record (`incoming`).
-//! - A *hint* is a tracker's claim that a member is gone. It shortens the time for a refutation (`hints`).
+//! - A *hint* is a tracker's claim that a member is gone. It shortens the time for a refutation (`hints`). So
+//!   does a host that has a timeout of its own (`host_timeout`).
 //! - In a *roll call*, every member has to *answer*. This finds members that vanished together with all their
 //!   neighbours, so that nobody reported them (`roll_call`, and `exodus` for a faster special case).
 //! - *News* is what each member forwards to its neighbours: new records, reports, roll calls and answers. It is
@@ -49,6 +50,7 @@ mod compare;
 mod entering;
 mod exodus;
 mod hints;
+mod host_timeout;
 mod incoming;
 mod link;
 mod list;
@@ -141,6 +143,8 @@ pub struct Members {
     pub(crate) passes: Option<Box<Passes>>,
     /// Our own pass, which goes into each of our records.
     pass: Option<Arc<Pass>>,
+    /// Whether our ranks say that we may become the host.
+    pub(crate) can_host: bool,
     /// Our name and profile, which may be newer than `own`.
     name_and_profile: (String, String),
     /// If this is set, we have to sign a new record whose incarnation is higher than this one.
@@ -186,6 +190,7 @@ impl Members {
             proof: None,
             passes: None,
             pass: None,
+            can_host: true,
             name_and_profile: (name.to_owned(), profile.to_owned()),
             outdated: None,
             may_sign_at: Mono::ZERO,
@@ -263,7 +268,9 @@ impl Members {
     #[must_use]
     pub fn host(&self, allows: impl Fn(PeerId) -> bool) -> Option<PeerId> {
         let mut first = self.rank()?;
-        for other in self.list().filter_map(|it| rank::of(it)) {
+        for other in
+            (self.list()).filter_map(|it| rank::of_candidate(it.address(), it.incarnation()))
+        {
             if other < first && allows(other.1) {
                 first = other;
             }
@@ -330,6 +337,7 @@ impl Members {
     /// Makes a member a suspect, and forwards the report if it is new. `from` is `None` for our own reports.
     fn report(&mut self, now: Mono, from: Option<LinkId>, address: PeerId, incarnation: u64) {
         if self.list.suspect(now, address, incarnation) {
+            self.forward_host_timeout(from, address);
             self.batches.is_urgent = true;
             self.queue_news(from, |link| link.lost.push((address, incarnation)));
         }
@@ -533,7 +541,11 @@ impl Members {
             self.name_and_profile.0.as_str(),
             self.name_and_profile.1.as_str(),
         ));
-        let incarnation = rank::next(outdated.max(self.own.incarnation()), self.entering.is_in);
+        let incarnation = rank::next(
+            outdated.max(self.own.incarnation()),
+            self.entering.is_in,
+            self.can_host,
+        );
         let own = Arc::new(Record::sign_with_pass(
             &self.identity,
             &self.topic,

@@ -37,16 +37,22 @@ impl Members {
         (self.list()).filter(|it| self.key.is_none() || it.has_proof())
     }
 
+    /// The ranks of the other members that may be the host.
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = rank::Rank> {
+        (self.writers()).filter_map(|it| rank::of_candidate(it.address(), it.incarnation()))
+    }
+
+    /// Our own rank, if we may be the host.
+    pub(crate) fn candidacy(&self) -> Option<rank::Rank> {
+        self.rank()
+            .filter(|_| self.can_host && self.can_write(self.own.address()))
+    }
+
     /// Reports the host if it is not a neighbour and has answered no roll call since `cutoff`. Removing it
     /// silently is not enough: neighbours whose roll calls end at different times could fetch its record from
     /// each other for ever, and the room would get no new host.
     pub(super) fn report_silent_host(&mut self, now: Mono, cutoff: Mono) {
-        let own = self.rank().filter(|_| self.can_write(self.own.address()));
-        let first = self
-            .writers()
-            .filter_map(|it| rank::of(it))
-            .chain(own)
-            .min();
+        let first = self.candidates().chain(self.candidacy()).min();
         let host = first.and_then(|(_, address)| self.list.get(address));
         if let Some(host) = host.filter(|it| it.answered_at < Some(cutoff))
             && self

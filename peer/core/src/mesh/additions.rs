@@ -103,6 +103,17 @@ impl Mesh {
         timeout
     }
 
+    /// Sends a PING to every neighbour. See [`answered_at`](Self::answered_at).
+    pub(crate) fn ping_all(&mut self, now: Now) {
+        self.neighbors.ping_all(now);
+        self.route_neighbors(now);
+    }
+
+    /// When the last [`ping_all`](Self::ping_all) that a neighbour has answered was sent.
+    pub(crate) const fn answered_at(&self) -> Mono {
+        self.neighbors.answered_at
+    }
+
     /// The link to a neighbour, and when something last arrived on it.
     pub(crate) fn last_heard_from(&self, member: PeerId) -> Option<(LinkId, Mono)> {
         let id = self.neighbors.link_to(member)?;
@@ -197,6 +208,7 @@ impl Mesh {
             Addition::Members(_)
                 | Addition::Roster(_)
                 | Addition::Present(_)
+                | Addition::HostTimeout(_)
                 | Addition::Tree(_)
                 | Addition::Summary(_)
         );
@@ -227,6 +239,7 @@ impl Mesh {
             Addition::Members(_)
             | Addition::Roster(_)
             | Addition::Index(_)
+            | Addition::HostTimeout(_)
             | Addition::Present(_) => match self.neighbor_with(Capabilities::MEMBERS, link) {
                 Some(neighbor) => self.out.push_back(Effect::Members(neighbor, frame)),
                 None => add(&mut self.rejected, 1),

@@ -189,6 +189,8 @@ pub struct Neighbors {
     /// For the link that is admitted next.
     next_succession: Option<Succession>,
     survey: Option<Survey>,
+    /// When the last PING to all neighbours that one of them has answered was sent.
+    pub(crate) answered_at: Mono,
     out: Vec<Output>,
 }
 
@@ -208,6 +210,7 @@ impl Neighbors {
             opened: 0,
             next_succession: None,
             survey: None,
+            answered_at: Mono::ZERO,
             out: Vec::new(),
         }
     }

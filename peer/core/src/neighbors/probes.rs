@@ -23,6 +23,10 @@ const OVERLOAD_LATENESS: Duration = Duration::from_millis(500);
 /// The least time for the answer of a neighbour that a tracker says is gone. Otherwise it gets three round trips.
 const MIN_HINTED_PING_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// The token of a PING to all neighbours is this plus its time in milliseconds. That keeps it apart from the small tokens
+/// which confirm broadcasts.
+const TIMED_TOKENS: u64 = 1 << 62;
+
 impl Neighbors {
     /// The link's own heartbeat takes the place of probes. A young link gets more of them: the pause doubles with its age.
     pub(crate) fn note_heartbeat(&mut self, since: Mono, id: LinkId) {
@@ -74,6 +78,10 @@ impl Neighbors {
 
     pub(super) fn on_pong(&mut self, now: Now, id: LinkId, pong: Pong) {
         self.note_answer(now.mono, pong.token);
+        let sent_at = Duration::from_millis(pong.token.wrapping_sub(TIMED_TOKENS));
+        if (self.answered_at..=now.mono).contains(&sent_at) {
+            self.answered_at = sent_at;
+        }
         if let Some(link) = self.links.get_mut(&id) {
             let asked = link
                 .probe
@@ -187,6 +195,12 @@ impl Neighbors {
         let round_trips = link.rtt().map_or(PROBE_TIMEOUT_BOUNDS.1, |rtt| rtt * 3);
         let lateness = Duration::from_millis(link.lateness_ms.into());
         Some(round_trips.max(MIN_HINTED_PING_TIMEOUT) + lateness.min(MAX_LATENESS_ALLOWANCE))
+    }
+
+    /// Sends a PING to every neighbour, without affecting the probes.
+    pub(crate) fn ping_all(&mut self, now: Now) {
+        let ping = self.ping(now, TIMED_TOKENS.saturating_add(ms(now.mono)));
+        self.out.push(Output::Send(self.others(None), ping.into()));
     }
 
     /// A PING with this token.

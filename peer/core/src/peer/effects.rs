@@ -29,6 +29,9 @@ impl Peer {
                     self.send(links, Outgoing::Addition(frame), class, Turn::First);
                 }
             }
+            Effect::Members(from, Addition::HostTimeout(frame)) => {
+                self.on_host_timeout(from.peer, frame)
+            }
             Effect::Members(from, frame) => {
                 if let Addition::Roster(roster) = frame {
                     self.on_roster(from.peer, roster);

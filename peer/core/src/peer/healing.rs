@@ -28,10 +28,10 @@ const WATCH_TIME: Duration = Duration::from_secs(10);
 /// A member believes that others took it for crashed only if it loses a tracker within this time of hearing that.
 const REMOVAL_WINDOW: Duration = Duration::from_secs(60);
 
-/// A neighbour that a tracker has named, and that has been silent since.
+/// A neighbour that a tracker has named, or a host that has missed a heartbeat. It has been silent since.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Watched {
-    member: PeerId,
+    pub(super) member: PeerId,
     since: Mono,
     /// `None` once it has been reported.
     pub(super) report_at: Option<Mono>,
@@ -46,16 +46,20 @@ impl Peer {
             return;
         }
         for &member in peers {
-            if self.members.note_hint(now.mono, member)
-                && let Some(timeout) = self.mesh.ping_member(now, member)
-            {
-                self.watched.push(Watched {
-                    member,
-                    since: now.mono,
-                    report_at: Some(now.mono + timeout),
-                });
+            if self.members.note_hint(now.mono, member) {
+                self.watch(member);
             }
         }
+    }
+
+    /// Sends a PING to a member if it is a neighbour, and reports it unless it answers.
+    pub(super) fn watch(&mut self, member: PeerId) {
+        let (since, timeout) = (self.now.mono, self.mesh.ping_member(self.now, member));
+        self.watched.extend(timeout.map(|timeout| Watched {
+            member,
+            since,
+            report_at: Some(since + timeout),
+        }));
     }
 
     /// Whatever has cut this peer off from a tracker may have cut the hinted members off just before.
@@ -74,9 +78,15 @@ impl Peer {
             let Some((link, heard_at)) = self.mesh.last_heard_from(it.member) else {
                 continue;
             };
+            // In a room of two, only a tracker can show that the silence is not this peer's own outage.
+            let is_pair = self.members.digest().count == 2;
+            let is_online = match is_pair {
+                true => self.room.election.count.others.is_some(),
+                false => self.mesh.answered_at() > it.since,
+            };
             if heard_at > it.since || now >= it.since + WATCH_TIME {
                 self.members.void_hints(|member| member == it.member);
-            } else if self.members.is_due_for_removal(now, it.member) {
+            } else if self.members.is_due_for_removal(now, it.member, is_online) {
                 // A member that is only stalled will read this after the report, which it would otherwise refute.
                 let notice = Outgoing::Addition(Members::removal_notice(it.member));
                 self.send(vec![link], notice, Class::Control, Turn::First);
@@ -85,6 +95,11 @@ impl Peer {
             } else {
                 if it.report_at.take_if(|at| *at <= now).is_some() {
                     self.members.report_member(now, it.member);
+                    match is_pair {
+                        _ if !self.members.has_host_timeout(it.member) => {}
+                        true => self.ask_trackers(false),
+                        false => self.mesh.ping_all(self.now),
+                    }
                 }
                 self.watched.push(it);
             }

@@ -46,7 +46,7 @@
 //! - Delivering to the application: `items`, `early`.
 //! - Access control with passes: `gate`, `renewal`.
 //! - Resynchronising, the host and shared states: `sleep`, `room`, `documents`. The crate's `election` decides.
-//! - Recovering from crashes and splits: `healing`, `search`.
+//! - Recovering from crashes and splits: `healing`, `search`, `host_timeout`.
 //! - Persistence: `keep`.
 //! - Leaving without losing messages: `departure`.
 
@@ -60,6 +60,7 @@ mod effects;
 pub mod frames;
 mod gate;
 mod healing;
+mod host_timeout;
 mod interface;
 mod items;
 pub mod keep;
@@ -93,6 +94,7 @@ use self::departure::Departure;
 pub use self::documents::{Documents, SharedDocuments, Standing};
 use self::early::EarlyMessages;
 use self::healing::Watched;
+use self::host_timeout::Heartbeats;
 pub use self::interface::{
     Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Settings, Surroundings,
     Turn,
@@ -107,7 +109,7 @@ pub use self::sender::{CHANNEL, Pieces};
 use self::sender::{Event, Sender};
 pub use self::signer::{Crypto, Ed25519, Signer};
 use crate::direct::Directs;
-pub use crate::election::Count;
+pub use crate::election::{Count, HOST_TIMEOUTS};
 use crate::latest::{Seen, Value, Values};
 use crate::members::Members;
 use crate::mesh::{Delivered, Input, LinkId, Mesh};
@@ -149,6 +151,7 @@ pub struct Peer {
     room: Room,
     search: Search,
     watched: Vec<Watched>,
+    heartbeats: Heartbeats,
     /// When the connection to a tracker last ended.
     tracker_lost_at: Option<Mono>,
     /// When a neighbour last said that it had taken this peer for crashed.
@@ -221,6 +224,7 @@ impl Peer {
             room,
             search: Search::new(),
             watched: Vec::new(),
+            heartbeats: Heartbeats::default(),
             tracker_lost_at: None,
             removed_at: None,
             introduced_at: None,
@@ -636,6 +640,7 @@ impl Peer {
             self.search.deadline(),
             self.watched.iter().filter_map(|it| it.report_at).min(),
             self.departure.recount_at,
+            self.heartbeats.deadline,
         ];
         deadlines.into_iter().flatten().min()
     }

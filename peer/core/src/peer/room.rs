@@ -252,6 +252,7 @@ impl Peer {
         self.find_host();
         self.advance_exchange();
         self.find_host();
+        self.advance_heartbeats();
         self.update_standing();
         self.send_host_requests();
     }
@@ -290,6 +291,7 @@ impl Peer {
                 .then(|| self.mesh.lateness().longest(self.now.mono)),
             is_linked: self.is_linked(),
             is_host: room.election.is_host(),
+            lease_end: room.election.lease().map(|it| it.1),
             stretch: self.stretch,
         };
         let room = &mut self.room;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::election::{REFUTE_TIMEOUT, RESYNC_TIMEOUT};
+use crate::election::{LEASE_MARGIN, REFUTE_TIMEOUT, RESYNC_TIMEOUT};
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now, ms};
 
@@ -40,6 +40,8 @@ pub(super) struct TurnEnd {
     pub(super) hidden_tab_lateness: Option<Duration>,
     pub(super) is_linked: bool,
     pub(super) is_host: bool,
+    /// When a host with a timeout of its own has to step down, unless a neighbour answers before.
+    pub(super) lease_end: Option<Mono>,
     pub(super) stretch: Stretch,
 }
 
@@ -79,6 +81,11 @@ impl SleepDetector {
             Some(_) => MAX_HIDDEN_SLEEP_THRESHOLD,
         };
         let due = turn_end.due.into_iter().chain(self.poll_timeout()).min();
+        if let Some((due, end)) = due.zip(turn_end.lease_end) {
+            self.tolerance = self
+                .tolerance
+                .min((end + LEASE_MARGIN / 2).saturating_sub(due));
+        }
         self.due = due.map(|due| after(now, due.saturating_sub(now.mono)));
     }
 
@@ -105,8 +112,13 @@ impl SleepDetector {
             return None;
         }
         self.due = None;
-        self.woke = Some((now.mono, now.mono + LINK_CHECK_DELAY + self.overload_slack));
+        self.check_links(now.mono);
         Some(late + SLEEP_THRESHOLD >= LONG_SLEEP_THRESHOLD + self.overload_slack)
+    }
+
+    /// Gives each link a moment to deliver something.
+    pub(super) fn check_links(&mut self, now: Mono) {
+        self.woke = Some((now, now + LINK_CHECK_DELAY + self.overload_slack));
     }
 
     /// Returns the time of waking once, when the links are due to be checked. Links that have been silent since

@@ -155,6 +155,8 @@ pub struct Exchange {
     search_at: Option<Mono>,
     is_searching: bool,
     pub(crate) stretch: Stretch,
+    /// This peer is about to become the host. It polls as the first does, even if members that cannot host came before it.
+    pub(crate) is_successor: bool,
     /// Our own rank.
     own: Option<Rank>,
     /// We send no answers or digests for now, even if we are loaded.
@@ -336,6 +338,7 @@ impl Exchange {
                 partner.is_loaded = None;
             }
         }
+        let own = if self.is_successor { (0, own.1) } else { own };
         if self.own.replace(own) != Some(own) {
             self.chosen_for = None;
         }

@@ -6,8 +6,8 @@
 use std::ops::BitOr;
 
 use super::{
-    Direct, FrameError, FrameFields, HEADER_LEN, Index, Latest, Members, Missed, Mute, Passes,
-    Present, Receipt, Roster, Summary, Tree, U64_LEN, write_numbers,
+    Direct, FrameError, FrameFields, HEADER_LEN, HostTimeout, Index, Latest, Members, Missed, Mute,
+    Passes, Present, Receipt, Roster, Summary, Tree, U64_LEN, write_numbers,
 };
 use crate::varint::Reader;
 use crate::wire::frame::extra::{Extra, Progress};
@@ -115,6 +115,9 @@ additions! {
     /// 0x64: the sender's pass, and removals of users.
     #[doc(hidden)]
     Passes,
+    /// 0x65: how soon a silent host may be replaced.
+    #[doc(hidden)]
+    HostTimeout,
 }
 
 /// CAPABILITIES: what a peer can do, one bit each. Unknown bits mean nothing. A peer that never sends this frame has
@@ -266,6 +269,7 @@ mod tests {
                 }
                 .into(),
             ),
+            ("host_timeout", HostTimeout::new(author, 3000).into()),
         ]
     }
 

@@ -1,4 +1,4 @@
-//! Frames of the member list: its changes, the comparison of two lists, roll calls, and passes.
+//! Frames of the member list: its changes, the comparison of two lists, roll calls, passes, and the host's timeout.
 
 use std::sync::Arc;
 
@@ -150,6 +150,40 @@ impl FrameFields for Present {
     fn encode(&self, out: &mut Vec<u8>) {
         write_numbers(&[self.prefixes.len() as u64], out);
         out.extend_from_slice(self.prefixes.as_flattened());
+    }
+}
+
+/// HOST_TIMEOUT: how soon the host may be replaced after a report. The host sends it to its neighbours as a heartbeat,
+/// and any member sends it ahead of a report about the host.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HostTimeout {
+    /// The host's address.
+    pub host: PeerId,
+    /// The timeout in milliseconds.
+    pub timeout_ms: u64,
+}
+
+impl HostTimeout {
+    /// The frame for this host and timeout.
+    #[must_use]
+    pub const fn new(host: PeerId, timeout_ms: u64) -> Self {
+        Self { host, timeout_ms }
+    }
+}
+
+impl FrameFields for HostTimeout {
+    const KIND: u8 = 0x65;
+    const MAX_LEN: usize = HEADER_LEN + ID_LEN + U64_LEN;
+
+    fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
+        Ok(Self::new(reader.peer_id()?, reader.u64()?))
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(self.host.as_bytes());
+        write_numbers(&[self.timeout_ms], out);
     }
 }
 

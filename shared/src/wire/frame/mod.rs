@@ -36,7 +36,7 @@ pub use direct::{Direct, Receipt};
 pub use extra::{Extra, ExtraStep, Progress};
 pub use latest::Latest;
 pub use link::{Auth, Goodbye, GoodbyeReason, Neighbor, Ping, Pong};
-pub use members::{Index, MAX_MEMBERS, MAX_RECORDS, Members, Passes, Present, Roster};
+pub use members::{HostTimeout, Index, MAX_MEMBERS, MAX_RECORDS, Members, Passes, Present, Roster};
 pub use routing::{Ack, Keys, Route, RouteError, Sealed, Who};
 pub use topology::{
     Beacons, Flip, FlipStep, LinkRequest, Purpose, Shuffle, ShuffleReply, Signal, SignalKind,

@@ -16,7 +16,7 @@ use crate::time::Now;
 const LINK_SILENCE_TIMEOUT: Duration = Duration::from_secs(9);
 
 impl Peer {
-    /// The writer that has been in the room longest. It is `None` if there is no writer, before this peer has
+    /// The candidate that has been in the room longest. It is `None` if there is none, before this peer has
     /// entered, and while it must resynchronise to find out.
     #[must_use]
     pub fn host(&self) -> Option<PeerId> {
@@ -27,7 +27,7 @@ impl Peer {
     /// the room is empty. The host does so, and also its successor in case the host has crashed.
     #[must_use]
     pub fn speaks_for_room(&self) -> bool {
-        let own = self.members.rank().filter(|_| !self.room.is_viewer);
+        let own = self.members.candidacy();
         let is_next = own.is_some_and(|own| self.room.line[1].is_none_or(|it| own < it));
         self.room.has_documents && (self.host().is_none() || is_next)
     }
@@ -66,7 +66,7 @@ impl Peer {
         }
         Facts {
             rank: self.members.rank(),
-            is_candidate: !self.room.is_viewer,
+            is_candidate: self.members.can_host && !self.room.is_viewer,
             has_left: self.members.has_left(),
             lacks_pass: self.lacks_pass(),
             listed: digest.count.saturating_sub(1) as usize,
@@ -76,6 +76,7 @@ impl Peer {
                 .host()
                 .is_some_and(|it| it == self.me || self.members.get(it).is_some()),
             is_linked: self.is_linked(),
+            answered_at: self.mesh.answered_at(),
             listless_neighbors: self.mesh.listless_neighbors(),
             introduced_at: self.introduced_at,
             is_compared: self.room.exchange.progress(),
@@ -87,7 +88,7 @@ impl Peer {
     /// Finds the two earliest ranks, and tells the documents which writers came before this peer. Blocked members
     /// keep their place in the line, because all members have to agree on the host.
     fn scan_list(&mut self) {
-        let ranks = || self.members.writers().filter_map(|it| rank::of(it));
+        let ranks = || self.members.candidates();
         let (room, first) = (&mut self.room, ranks().min());
         room.line = [first, ranks().filter(|it| Some(*it) != first).min()];
         let mut documents = room.documents.lock();
@@ -193,7 +194,7 @@ impl Peer {
         }
     }
 
-    pub(super) fn ask_trackers(&mut self, reconnects: bool) {
+    pub(in crate::peer) fn ask_trackers(&mut self, reconnects: bool) {
         let count = &mut self.room.election.count;
         (count.others, count.is_complete, count.is_starting) = (None, false, false);
         self.room.is_reconnecting |= reconnects;
@@ -204,6 +205,9 @@ impl Peer {
     pub(in crate::peer) fn resynchronize(&mut self, reason: ResyncReason) {
         let room = &mut self.room;
         room.election.begin_round(self.now.mono, reason);
+        if reason == ResyncReason::Unanswered {
+            room.sleep.check_links(self.now.mono);
+        }
         self.members.go_out();
         room.exchange.catch_up();
         let mut documents = room.documents.lock();

@@ -10,6 +10,7 @@ use easypeers_proto::wire::item::Item;
 
 use super::STATE_WRITES_CALL;
 use crate::direct::MAX_MESSAGE;
+use crate::election::rank;
 use crate::peer::{CHANNEL, Encoded, Origin, Output, Peer};
 use crate::state::{Around, Exchange};
 
@@ -24,6 +25,7 @@ impl Peer {
     /// Runs the exchange, reports its progress to the election, and sends its messages.
     pub(super) fn advance_exchange(&mut self) {
         self.room.exchange.stretch = self.stretch;
+        self.room.exchange.is_successor = self.room.election.is_taking_over();
         let (now, room) = (self.now.mono, &mut self.room);
         let mut documents = room.documents.lock();
         documents.is_peer_called = false;
@@ -55,13 +57,14 @@ impl Peer {
                 allows: &|it| !self.blocked.contains(&it),
             };
             if room.is_viewer {
-                // A viewer that has blocked the host follows another writer.
-                let mut writers = (room.election.host().into_iter())
-                    .chain(self.members.writers().map(|it| it.address()));
-                let source = room
+                // If the host is blocked or no writer can host, a viewer follows another writer.
+                let writers = self.members.writers().filter_map(|it| rank::of(it));
+                let mut writers = room
                     .election
                     .host()
-                    .and(writers.find(|it| (around.allows)(*it)));
+                    .into_iter()
+                    .chain(writers.map(|it| it.1));
+                let source = writers.find(|it| (around.allows)(*it));
                 (room.exchange).follow(now, tables, around, source, is_reading);
             } else {
                 room.exchange.advance(now, tables, around);

@@ -7,7 +7,7 @@
 //! - `room` has the application and its invariants, and `tally` and `successor` add two more.
 //! - `parts` detects the one case in which a stale host is tolerated, or *excused*.
 //! - `mishaps` injects the faults.
-//! - The scripted tests cover changes of the host (`host`, `takeover`, `blocking`), partitions that heal (`healing`), members with
+//! - The scripted tests cover changes of the host (`host`, `takeover`, `blocking`, `options`), partitions that heal (`healing`), members with
 //!   old data (`stale`), large and overloaded rooms (`crowds`), authentication (`passes`) and the last messages before a
 //!   close (`leaving`).
 
@@ -17,6 +17,7 @@ mod healing;
 mod host;
 mod leaving;
 mod mishaps;
+mod options;
 mod parts;
 mod passes;
 mod room;

@@ -6,7 +6,7 @@ use crate::peer::Count;
 use crate::peer::world::{SECOND, STEP, World, key};
 
 /// Links a new member to `neighbor`. Without one, its tracker says that the room is empty.
-fn introduce(world: &mut World, at: usize, neighbor: Option<usize>) {
+pub(super) fn introduce(world: &mut World, at: usize, neighbor: Option<usize>) {
     world.nodes[at].peer.set_count(Count {
         others: Some(neighbor.map_or(0, |_| at)),
         is_complete: true,

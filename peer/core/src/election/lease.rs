@@ -1,0 +1,53 @@
+//! Lets a host promise to step down sooner than usual, so that the room can replace it sooner.
+//!
+//! A host with a *host timeout* tells its neighbours that value with every heartbeat. They report it as soon as it falls
+//! silent, and it is removed if it has not refuted the report within the timeout. Its *lease* on the role ends a little
+//! less than the timeout after the last heartbeat that a neighbour has answered. No report can be older than that
+//! heartbeat, so the lease ends before the removal.
+//!
+//! Only the host's own value counts. Members of older releases know of none, and wait at least as long.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::{Action, Election, Facts, since};
+use crate::reasons::ResyncReason;
+use crate::time::Mono;
+
+/// With a shorter timeout, one lost packet or one throttled timer could end the lease. A longer one gains nothing,
+/// because the probes find a silent host by then.
+pub const HOST_TIMEOUTS: Range<Duration> = Duration::from_secs(2)..Duration::from_secs(12);
+
+/// The lease ends this long before the timeout does.
+pub(crate) const LEASE_MARGIN: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Clone, Default, Hash)]
+pub(super) struct Lease {
+    timeout: Option<Duration>,
+    /// Since when this member has been the host of other members.
+    began: Option<Mono>,
+    end: Option<Mono>,
+}
+
+impl Election {
+    pub(crate) const fn set_host_timeout(&mut self, timeout: Duration) {
+        self.lease.timeout = Some(timeout);
+    }
+
+    /// The timeout and the end of the lease, while this member has one.
+    pub(crate) fn lease(&self) -> Option<(Duration, Mono)> {
+        self.lease.timeout.zip(self.lease.end)
+    }
+
+    pub(super) fn advance_lease(&mut self, now: Mono, facts: &Facts) -> Option<Action> {
+        let timeout = self.lease.timeout?;
+        // As in `isolation`, a host keeps the role if its links have broken because all other members have crashed.
+        let is_last = !facts.is_linked && self.is_counted_empty(facts);
+        let has_guests = self.is_host() && facts.listed > 0 && !is_last;
+        let renewed =
+            since(&mut self.lease.began, now, has_guests).map(|it| it.max(facts.answered_at));
+        self.lease.end = renewed.map(|it| it + timeout.saturating_sub(LEASE_MARGIN));
+        let has_ended = self.timer.has_passed(now, self.lease.end?);
+        has_ended.then_some(Action::Resynchronize(ResyncReason::Unanswered))
+    }
+}

@@ -1,0 +1,81 @@
+//! Sends the heartbeats of a host that has a timeout, and watches such a host if it is a neighbour. The election's
+//! `lease` explains why that is safe, and `healing` pings, reports and removes a watched member.
+
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+use easypeers_proto::wire::frame::HostTimeout;
+
+use super::{Outgoing, Peer, Turn};
+use crate::election::{HOST_TIMEOUTS, REFUTE_TIMEOUT};
+use crate::message::Class;
+use crate::time::{Mono, ms};
+
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
+
+/// A host that has been silent for this long is pinged. In a hidden browser tab its heartbeats are late, but it answers.
+const PING_AFTER_SILENCE: Duration = Duration::from_millis(400);
+
+#[derive(Debug, Default)]
+pub(super) struct Heartbeats {
+    next: Mono,
+    /// The neighbour that has last told us its own timeout, and that timeout.
+    source: Option<(PeerId, Duration)>,
+    pub(super) deadline: Option<Mono>,
+}
+
+impl Peer {
+    /// Says whether this peer may become the host, and how soon it may be replaced if it falls silent in that role.
+    /// Call it before the first turn.
+    pub fn set_hosting(&mut self, can_host: bool, timeout: Option<Duration>) {
+        self.members.can_host = can_host;
+        if let Some(timeout) = timeout.filter(|it| HOST_TIMEOUTS.contains(it)) {
+            self.room.election.set_host_timeout(timeout);
+        }
+    }
+
+    pub(super) fn on_host_timeout(&mut self, from: PeerId, frame: HostTimeout) {
+        let timeout = Duration::from_millis(frame.timeout_ms);
+        if HOST_TIMEOUTS.contains(&timeout)
+            && self.members.note_host_timeout(frame)
+            && from == frame.host
+        {
+            self.heartbeats.source = Some((from, timeout));
+        }
+    }
+
+    pub(super) fn advance_heartbeats(&mut self) {
+        self.heartbeats.deadline = self.send_heartbeat().or_else(|| self.watch_host());
+    }
+
+    /// Returns when the next heartbeat is due.
+    fn send_heartbeat(&mut self) -> Option<Mono> {
+        let (timeout, _) = self.room.election.lease()?;
+        if self.now.mono >= self.heartbeats.next {
+            self.heartbeats.next = self.now.mono + HEARTBEAT_INTERVAL;
+            let links = (self.mesh.member_neighbors().iter())
+                .map(|it| it.link)
+                .collect();
+            let frame = Outgoing::Addition(HostTimeout::new(self.me, ms(timeout)).into());
+            self.send(links, frame, Class::Control, Turn::First);
+            self.mesh.ping_all(self.now);
+        }
+        Some(self.heartbeats.next)
+    }
+
+    /// Returns when the host will have been silent for too long.
+    fn watch_host(&mut self) -> Option<Mono> {
+        let (host, timeout) = (self.heartbeats.source).filter(|it| self.host() == Some(it.0))?;
+        let (_, heard_at) =
+            (self.mesh.last_heard_from(host)).filter(|_| self.members.has_host_timeout(host))?;
+        // Older releases remove a member this long after a report, so the rest of a longer timeout has to come first.
+        let due = heard_at + PING_AFTER_SILENCE + timeout.saturating_sub(REFUTE_TIMEOUT);
+        if self.now.mono < due {
+            return Some(due);
+        }
+        if self.watched.iter().all(|it| it.member != host) {
+            self.watch(host);
+        }
+        None
+    }
+}

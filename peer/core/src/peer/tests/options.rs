@@ -1,0 +1,237 @@
+//! Tests of members that cannot host, and of hosts with a timeout of their own.
+
+use std::time::Duration;
+
+use easypeers_proto::wire::frame::HostTimeout;
+
+use super::room::Room;
+use super::takeover::{introduce, join, until};
+use crate::peer::world::{Arrival, SECOND, STEP, Tracker, World};
+use crate::peer::{Failure, Outgoing, Output};
+
+fn join_as_spectator(world: &mut World, neighbor: Option<usize>) -> usize {
+    let at = world.add_member(None, false, 0);
+    world.nodes[at].peer.set_hosting(false, None);
+    introduce(world, at, neighbor);
+    at
+}
+
+#[test]
+fn a_spectator_never_becomes_the_host_and_hands_its_state_to_a_player() {
+    let mut world = World::room(8, 1);
+    let spectator = join_as_spectator(&mut world, None);
+    until(&mut world, |it| it.is_current(spectator));
+    world.set(spectator, "score", "7");
+    world.run(5 * SECOND);
+    assert_eq!(world.host(spectator), None);
+
+    // The player waits for the spectator's state for longer than it would wait in a poll.
+    let player = join(&mut world, false, Some(spectator));
+    world.sleep(spectator);
+    world.run(3 * SECOND);
+    world.wake(spectator, Duration::ZERO);
+    until(&mut world, |it| it.is_host(player));
+    assert_eq!(world.get(player, "score").as_deref(), Some("7"));
+    until(&mut world, |it| it.host(spectator) == Some(player));
+
+    let call = world.call(player, |peer, now, call| peer.resign(now, call));
+    assert_eq!(world.answer(player, call), Some(&Err(Failure::Alone)));
+    world.leave(player);
+    world.run(30 * SECOND);
+    assert_eq!(world.host(spectator), None);
+    assert_eq!(world.nodes[spectator].hosts, [world.nodes[player].me]);
+    assert!(world.is_current(spectator));
+}
+
+#[test]
+fn a_successor_skips_an_earlier_spectator_and_still_polls_all_its_neighbours() {
+    let mut world = World::room(8, 1);
+    let host = join(&mut world, false, None);
+    let spectator = join_as_spectator(&mut world, Some(host));
+    let [successor, last] = [(); 2].map(|()| join(&mut world, false, Some(host)));
+    world.link(successor, spectator);
+    world.link(successor, last);
+    world.run(10 * SECOND);
+    for at in [spectator, successor] {
+        world.nodes[at].is_deaf = true;
+    }
+    world.set(host, "score", "1");
+    until(&mut world, |it| it.get(last, "score").is_some());
+    world.leave(host);
+    let took = until(&mut world, |it| it.is_host(successor));
+    assert!(took < SECOND && world.get(successor, "score").is_some());
+    assert_eq!(world.host(spectator), Some(successor));
+}
+
+/// A room with a tracker, whose members have these timeouts in the order of their ranks.
+fn room_with(timeouts: &[Option<u64>], is_sparse: bool) -> (Room, Vec<usize>) {
+    let mut tracker = Tracker::default();
+    tracker.is_sparse = is_sparse;
+    let mut room = Room::with(1, timeouts.len(), false, false, tracker);
+    let line = room.line();
+    for (at, ms) in line.iter().zip(timeouts) {
+        let timeout = ms.map(Duration::from_millis);
+        room.world.nodes[*at].peer.set_hosting(true, timeout);
+    }
+    room.run(5 * SECOND);
+    (room, line)
+}
+
+/// The member's packets get lost in both directions, and its connection to the tracker stalls.
+fn go_offline(room: &mut Room, at: usize) {
+    room.world.isolate(at, false, false);
+    room.world.nodes[at].is_online = false;
+}
+
+#[test]
+fn a_silent_host_steps_down_and_is_replaced_a_second_after_its_own_timeout() {
+    for (members, timeout) in [
+        (2, 3000),
+        (3, 3000),
+        (6, 3000),
+        (2, 2000),
+        (3, 5000),
+        (3, 5100),
+        (3, 8000),
+    ] {
+        for (is_frozen, guests) in [(true, None), (false, Some(2000)), (false, Some(timeout))] {
+            let mut timeouts = vec![guests; members];
+            timeouts[0] = Some(timeout);
+            let (mut room, line) = room_with(&timeouts, false);
+            match is_frozen {
+                true => room.world.sleep(line[0]),
+                false => go_offline(&mut room, line[0]),
+            }
+            let took = room.until(|it| {
+                let is_replaced = it.world.is_host(line[1]);
+                assert!(!is_replaced || !it.world.is_host(line[0]), "{timeouts:?}");
+                is_replaced
+                    && line[1..]
+                        .iter()
+                        .all(|at| it.world.host(*at) == Some(line[1]))
+            });
+            let timeout = Duration::from_millis(timeout);
+            assert!(
+                (timeout..=timeout + SECOND + 6 * STEP).contains(&took),
+                "{timeouts:?}: {took:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn members_that_are_no_neighbours_of_the_host_replace_it_as_soon() {
+    let mut world = World::room(8, 1);
+    // The successor, 2, is two links away from the host.
+    for (can_host, neighbor) in [
+        (true, None),
+        (false, Some(0)),
+        (true, Some(1)),
+        (true, Some(2)),
+    ] {
+        let at = world.add_member(None, false, 0);
+        world.nodes[at]
+            .peer
+            .set_hosting(can_host, (at == 0).then_some(3 * SECOND));
+        introduce(&mut world, at, neighbor);
+    }
+    world.run(10 * SECOND);
+    world.sleep(0);
+    let took = until(&mut world, |it| it.is_host(2) && it.host(3) == Some(2));
+    assert!(took < 4 * SECOND + 8 * STEP, "{took:?}");
+}
+
+#[test]
+fn a_host_without_a_timeout_gets_the_usual_time_from_guests_that_have_one() {
+    let (mut room, line) = room_with(&[None, Some(2000), Some(2000)], false);
+    go_offline(&mut room, line[0]);
+    let took = room.until(|it| {
+        assert!(it.hosts() <= 1);
+        it.world.is_host(line[1])
+    });
+    assert!(took > 8 * SECOND, "{took:?}");
+}
+
+#[test]
+fn a_host_keeps_its_role_through_a_stall_just_below_its_lease_and_loses_it_just_above() {
+    for (stall_ms, keeps_role) in [
+        (1000, true),
+        (2000, true),
+        (2800, false),
+        (3500, false),
+        (6000, false),
+    ] {
+        for members in [2, 3] {
+            let (mut room, line) = room_with(&vec![Some(3000); members], false);
+            room.sleep(line[0], Duration::from_millis(stall_ms), false);
+            assert_eq!(room.world.is_host(line[0]), keeps_role, "{stall_ms}");
+            for _ in 0..200 {
+                room.run(STEP);
+                assert!(room.hosts() <= 1);
+            }
+            let host = line[usize::from(!keeps_role)];
+            assert!(
+                line.iter().all(|at| room.world.host(*at) == Some(host)),
+                "{stall_ms}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_guest_that_goes_offline_does_not_take_its_own_outage_for_that_of_the_host() {
+    for members in [2, 3, 4] {
+        let (mut room, line) = room_with(&vec![Some(3000); members], false);
+        go_offline(&mut room, line[1]);
+        for _ in 0..600 {
+            room.run(STEP);
+            assert!(!room.world.is_host(line[1]));
+            assert!(members == 2 || room.world.is_host(line[0]));
+        }
+        assert!(room.world.is_host(line[0]));
+    }
+}
+
+#[test]
+fn a_host_whose_only_guest_freezes_is_back_within_ten_seconds() {
+    let (mut room, line) = room_with(&[Some(3000); 2], false);
+    room.world.sleep(line[1]);
+    let took = room.until(|it| it.hosts() == 0) + room.until(|it| it.hosts() == 1);
+    assert!(took < 10 * SECOND, "{took:?}");
+}
+
+#[test]
+fn a_host_with_a_timeout_causes_no_report_while_it_answers() {
+    for is_sparse in [false, true] {
+        let (mut room, line) = room_with(&[Some(2000); 5], is_sparse);
+        let digest = |room: &Room| room.world.nodes[line[0]].peer.members().digest();
+        let before = digest(&room);
+        room.run(120 * SECOND);
+        assert!(room.world.is_host(line[0]) && digest(&room) == before);
+    }
+}
+
+#[test]
+fn a_member_that_invents_a_timeout_cannot_remove_anybody_who_answers() {
+    let mut world = World::room(8, 1);
+    for neighbor in [None, Some(0), Some(0)] {
+        join(&mut world, false, neighbor);
+    }
+    let link = world.link(1, 2);
+    world.run(5 * SECOND);
+    for (victim, timeout_ms) in [(0, 1), (0, 2000), (2, 2000), (0, u64::MAX)] {
+        let address = world.nodes[victim].me;
+        let frame = HostTimeout::new(address, timeout_ms).into();
+        world.deliver(1, link, Arrival::Frame(Outgoing::Addition(frame)));
+        world.act(1, |peer, now| peer.members.report_member(now.mono, address));
+        world.run(10 * SECOND);
+    }
+    assert!(
+        !world.nodes[1]
+            .peer
+            .members
+            .has_host_timeout(world.nodes[2].me)
+    );
+    let mut events = world.nodes.iter().flat_map(|it| &it.events);
+    assert!(!events.any(|it| matches!(it, Output::Unlisted(_))) && world.is_host(0));
+}
