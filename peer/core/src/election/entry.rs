@@ -76,7 +76,7 @@ pub(crate) struct ListFacts {
     pub(crate) lacks_reported_host: bool,
     /// A neighbour ranks first, or has been in for [`ESTABLISHED_AFTER`], or no offer of ours may bring another.
     pub(crate) has_lasting_path: bool,
-    /// How many listed writers have a lower address than ours. It is zero once a candidate is in.
+    /// How many writers that are not in have a lower address than ours. It is zero once a candidate is in.
     pub(crate) place: u32,
     /// No listed member has ever been in.
     pub(crate) is_room_new: bool,

@@ -52,7 +52,11 @@ impl Members {
             .take_while(|it| it.address() < self.own.address());
         let has_host = self.candidates().next().is_some();
         ListFacts {
-            place: if has_host { 0 } else { lower.count() as u32 },
+            place: if has_host {
+                0
+            } else {
+                lower.filter(|it| rank::of(it).is_none()).count() as u32
+            },
             is_room_new: !self.list().any(|it| rank::has_been_in(it.incarnation())),
             clock: (time, self.clock.slowdown()),
             fetched,

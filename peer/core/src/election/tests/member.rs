@@ -1,0 +1,384 @@
+//! One member of the model. Its election is real. Its list, links and states are reduced to what the election sees of them.
+
+use std::time::Duration;
+
+use easypeers_proto::PeerId;
+
+use super::room::{Rule, Setup, Trouble};
+use crate::election::rank::{self, Rank};
+use crate::election::{Action, Count, Election, Facts, Fetched, ListFacts, REFUTE_TIMEOUT};
+use crate::reasons::ResyncReason;
+use crate::time::{Mono, Now, ms};
+
+pub(super) const MAX_MEMBERS: usize = 3;
+
+/// The probes give a silent link up after this time.
+const LINK_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// A roll call removes a member that nobody reports after this time.
+pub(super) const ROLL_CALL_TIME: Duration = Duration::from_secs(10);
+
+const HOST_TIMEOUT: Duration = Duration::from_secs(3);
+
+const START_MS: u64 = 1_800_000_000_000;
+
+pub(super) const fn address(at: usize) -> PeerId {
+    PeerId::new([at as u8; 20])
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) enum Status {
+    #[default]
+    Unknown,
+    Alive,
+    Suspect,
+    Lost,
+    Left,
+}
+
+/// An entry of the member list.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) struct Known {
+    pub(super) incarnation: u64,
+    pub(super) status: Status,
+    /// When the member is removed, unless it is a neighbour.
+    pub(super) expires_at: Option<Mono>,
+    /// The member has told its host timeout.
+    pub(super) has_lease: bool,
+}
+
+impl Known {
+    pub(super) const fn is_listed(self) -> bool {
+        matches!(self.status, Status::Alive | Status::Suspect)
+    }
+}
+
+/// One end of a link.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) struct Link {
+    pub(super) silent_since: Option<Mono>,
+    /// The link has been silent, and what waited meanwhile has not arrived yet. Only the properties read this.
+    pub(super) is_behind: bool,
+    /// The neighbour's first digest, until it is read: whether it was in and listed other members when the link came up.
+    pub(super) greeting: Option<bool>,
+    /// The neighbour's list has arrived in this round.
+    pub(super) has_list: bool,
+}
+
+#[derive(Debug, Clone, Hash)]
+pub(super) struct Member {
+    pub(super) at: usize,
+    setup: Setup,
+    pub(super) election: Election,
+    started: Mono,
+    pub(super) is_gone: bool,
+    pub(super) trouble: Option<(Trouble, Mono)>,
+    pub(super) incarnation: u64,
+    pub(super) is_in: bool,
+    pub(super) list: [Known; MAX_MEMBERS],
+    pub(super) links: [Option<Link>; MAX_MEMBERS],
+    pub(super) introduced_at: Option<Mono>,
+    /// When a link last worked, which stands for the last answered heartbeat.
+    pub(super) answered_at: Mono,
+    /// When the tracker's next count arrives, if that has news.
+    pub(super) count_at: Option<Mono>,
+    pub(super) is_compared: bool,
+    /// The member whose receipt a resignation waits for.
+    pub(super) awaits: Option<usize>,
+    /// Another member may have been the host since this one last compared its states. Only the properties read this.
+    pub(super) is_stale: bool,
+}
+
+impl Member {
+    pub(super) fn new(at: usize, setup: Setup, now: Mono) -> Self {
+        let mut election = Election::new(address(at));
+        if setup.has_timeout {
+            election.set_host_timeout(HOST_TIMEOUT);
+        }
+        Self {
+            at,
+            setup,
+            election,
+            answered_at: Mono::ZERO,
+            started: now,
+            is_gone: false,
+            trouble: None,
+            incarnation: START_MS,
+            is_in: false,
+            list: Default::default(),
+            links: Default::default(),
+            introduced_at: None,
+            count_at: Some(now),
+            is_compared: false,
+            awaits: None,
+            is_stale: true,
+        }
+    }
+
+    pub(super) fn has(&self, trouble: Trouble) -> bool {
+        self.trouble.is_some_and(|it| it.0 == trouble)
+    }
+
+    pub(super) fn is_awake(&self) -> bool {
+        !self.is_gone && !self.has(Trouble::Asleep)
+    }
+
+    /// Whether its links can carry anything.
+    pub(super) fn is_reachable(&self) -> bool {
+        !self.is_gone && (self.trouble.is_none() || self.has(Trouble::LateCounts))
+    }
+
+    pub(super) fn can_host(&self) -> bool {
+        self.at > 0 || !self.setup.has_spectator
+    }
+
+    fn candidates(&self) -> impl Iterator<Item = Rank> {
+        (self.listed()).filter_map(|at| rank::of_candidate(address(at), self.list[at].incarnation))
+    }
+
+    pub(super) fn is_host(&self) -> bool {
+        self.is_awake() && self.election.is_host()
+    }
+
+    pub(super) fn rank(&self) -> Option<Rank> {
+        rank::of_incarnation(address(self.at), self.incarnation)
+    }
+
+    pub(super) fn rank_of(&self, other: usize) -> Option<Rank> {
+        let known = Some(self.list[other]).filter(|it| it.is_listed())?;
+        rank::of_incarnation(address(other), known.incarnation)
+    }
+
+    pub(super) fn listed(&self) -> impl Iterator<Item = usize> {
+        (0..MAX_MEMBERS).filter(|at| self.list[*at].is_listed())
+    }
+
+    /// The earliest listed candidate, if it came before this member.
+    pub(super) fn predecessor(&self) -> Option<Rank> {
+        let first = self.candidates().min();
+        first.filter(|it| !self.can_host() || self.rank().is_none_or(|own| *it < own))
+    }
+
+    /// With slow clocks, each member's clock is an hour behind that of the member that joined before it.
+    pub(super) fn clocks(&self, now: Mono) -> Now {
+        let behind_ms = 3_600_000 * self.at as u64 * u64::from(self.setup.has_slow_clocks);
+        Now {
+            mono: now - self.started,
+            wall_ms: START_MS + ms(now) - behind_ms,
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        let election = self.election.poll_timeout().map(|it| it + self.started);
+        // Heartbeats renew a lease for as long as a link works.
+        let lease_end = self.election.lease().map(|it| it.1 + self.started);
+        let election = election.filter(|it| Some(*it) != lease_end || !self.is_answered());
+        let links = self.links.iter().flatten();
+        let links = links.filter_map(|it| Some(it.silent_since? + LINK_TIMEOUT));
+        // The worst case is that a host with a timeout is reported the moment it falls silent.
+        let watched = (0..MAX_MEMBERS)
+            .filter(|at| self.list[*at].has_lease && self.list[*at].status == Status::Alive);
+        let links = links.chain(watched.filter_map(|at| self.links[at]?.silent_since));
+        let list = self.list.iter().filter_map(|it| it.expires_at);
+        list.chain(links).chain(election).min()
+    }
+
+    pub(super) fn is_answered(&self) -> bool {
+        (self.links.iter().flatten()).any(|it| it.silent_since.is_none())
+    }
+
+    pub(super) fn sign(&mut self) {
+        self.incarnation = rank::next(self.incarnation, self.is_in, self.can_host());
+    }
+
+    pub(super) fn suspect(&mut self, now: Mono, other: usize) {
+        let has_timeout = self.setup.has_timeout && self.list[other].has_lease;
+        let timeout = if has_timeout {
+            HOST_TIMEOUT
+        } else {
+            REFUTE_TIMEOUT
+        };
+        let known = &mut self.list[other];
+        if known.status == Status::Alive {
+            (known.status, known.expires_at) = (Status::Suspect, Some(now + timeout));
+        }
+    }
+
+    pub(super) fn break_link(&mut self, now: Mono, other: usize) {
+        if self.links[other].take().is_some() {
+            self.suspect(now, other);
+        }
+    }
+
+    pub(super) fn ask_trackers(&mut self, now: Mono) {
+        (self.election.count, self.count_at) = (Count::default(), Some(now));
+    }
+
+    pub(super) fn resynchronize(&mut self, now: Mono, reason: ResyncReason) {
+        self.election.begin_round(self.clocks(now).mono, reason);
+        self.is_compared = false;
+        (self.links.iter_mut().flatten()).for_each(|it| it.has_list = false);
+        if std::mem::take(&mut self.is_in) {
+            self.sign();
+        }
+        self.follow(now, Election::poll_host);
+    }
+
+    /// Runs the timers of the links and the list, and then the election, in the order in which a peer does.
+    pub(super) fn turn(&mut self, now: Mono) {
+        for other in 0..MAX_MEMBERS {
+            let silent_since = self.links[other].and_then(|it| it.silent_since);
+            if silent_since.is_some() && self.list[other].has_lease {
+                self.suspect(now, other);
+                let is_due = self.list[other].expires_at.is_some_and(|it| it <= now);
+                // A member that hears another neighbour, or the tracker in a room of two, gives the host up.
+                let is_pair = self.listed().count() == 1
+                    && self.trouble.is_none_or(|it| it.0 == Trouble::Split);
+                if is_due && (is_pair || self.is_answered()) {
+                    self.links[other] = None;
+                }
+            }
+            if silent_since.is_some_and(|it| now >= it + LINK_TIMEOUT) {
+                self.break_link(now, other);
+            }
+            if (self.list[other].expires_at.take_if(|it| *it <= now)).is_some() {
+                self.remove(other, Status::Lost);
+                self.list[other].has_lease = false;
+            }
+        }
+        let clocks = self.clocks(now);
+        self.follow(now, Election::poll_links);
+        let (facts, list) = (self.facts(), self.list_facts(now));
+        if !self.is_in && self.election.may_enter(clocks, &facts, &list) {
+            self.take_rank(now);
+        }
+        self.follow(now, Election::poll_host);
+        let is_compared = self.facts().is_compared;
+        if (self.election).advance(clocks.mono, self.is_in, is_compared, false) {
+            (self.is_compared, self.is_stale) = (true, false);
+        }
+        self.follow(now, Election::poll_host);
+        self.is_stale |= self.predecessor().is_some();
+        if self.election.poll_timeout() == Some(clocks.mono) {
+            self.turn(now);
+        }
+    }
+
+    /// Takes a member off the list, unless it is a neighbour.
+    fn remove(&mut self, other: usize, status: Status) {
+        if self.links[other].is_some() {
+            self.list[other].status = Status::Alive;
+        } else if self.list[other].is_listed() {
+            (self.list[other].status, self.list[other].expires_at) = (status, None);
+            self.election.on_vanished();
+        }
+    }
+
+    fn forget_others(&mut self) {
+        for other in self.listed().collect::<Vec<_>>() {
+            self.remove(other, Status::Unknown);
+        }
+    }
+
+    fn rank_last(&mut self, now: Mono) {
+        let known = self.listed().map(|at| self.list[at].incarnation);
+        let known = known.filter(|_| self.setup.has(Rule::NewcomerRanksLast));
+        let highest = known.chain(self.is_in.then_some(self.incarnation)).max();
+        let entry = rank::after(highest.unwrap_or(0), self.clocks(now).wall_ms);
+        (self.incarnation, self.is_in) = (self.incarnation.max(entry), true);
+        self.sign();
+    }
+
+    fn take_rank(&mut self, now: Mono) {
+        self.rank_last(now);
+        if !self.facts().is_linked {
+            self.forget_others();
+        }
+    }
+
+    fn facts(&self) -> Facts {
+        let counts = |it: &Rank| it.1 != address(0) || self.setup.has(Rule::EveryCandidateCounts);
+        let ranks = self.candidates().filter(counts);
+        Facts {
+            rank: self.rank(),
+            is_candidate: self.can_host(),
+            answered_at: self.answered_at.saturating_sub(self.started),
+            listed: self.listed().count(),
+            is_anybody_in: self.listed().any(|at| self.rank_of(at).is_some()),
+            line: [ranks.min(), None],
+            is_linked: self.links.iter().any(Option::is_some),
+            introduced_at: self.introduced_at.map(|it| it - self.started),
+            is_compared: self.setup.uses_states.then_some(self.is_compared),
+            ..Facts::default()
+        }
+    }
+
+    fn list_facts(&self, now: Mono) -> ListFacts {
+        let (facts, links) = (self.facts(), || self.links.iter().flatten());
+        let has_all = links().all(|it| it.has_list);
+        let is_whole = |at: usize| {
+            self.links[at].is_some_and(|it| {
+                (it.has_list && self.rank_of(at).is_some())
+                    || !self.setup.has(Rule::NewcomerFetchesList)
+            })
+        };
+        ListFacts {
+            clock: (self.clocks(now).mono, 1),
+            fetched: match facts.is_linked && has_all && facts.is_anybody_in {
+                _ if (0..MAX_MEMBERS).any(is_whole) => Fetched::Whole,
+                true => Fetched::SecondHand,
+                false => Fetched::NotYet,
+            },
+            listed: has_all.then_some(facts.listed),
+            has_neighbors: facts.is_linked,
+            is_anybody_in: facts.is_anybody_in,
+            lacks_reported_host: false,
+            has_lasting_path: true,
+            place: match facts.line[0].is_some() || !self.setup.has(Rule::NewcomersTakeTurns) {
+                true => 0,
+                false => self
+                    .listed()
+                    .filter(|at| *at < self.at && self.rank_of(*at).is_none())
+                    .count() as u32,
+            },
+            is_room_new: !self
+                .listed()
+                .any(|at| rank::has_been_in(self.list[at].incarnation)),
+        }
+    }
+
+    fn follow(&mut self, now: Mono, poll: fn(&mut Election, Now, &Facts) -> Option<Action>) {
+        loop {
+            let (clocks, facts) = (self.clocks(now), self.facts());
+            let Some(action) = poll(&mut self.election, clocks, &facts) else {
+                return;
+            };
+            match action {
+                Action::AskTrackers => self.ask_trackers(now),
+                Action::Recount => self.count_at = Some(now),
+                Action::Resynchronize(ResyncReason::LinksLost)
+                    if !self.setup.has(Rule::HostStepsDown) => {}
+                Action::Resynchronize(ResyncReason::Unanswered)
+                    if !self.setup.has(Rule::LeaseEnds) =>
+                {
+                    return;
+                }
+                Action::Resynchronize(reason) => self.resynchronize(now, reason),
+                Action::CloseSilentLinks | Action::ReportHost(..) => {}
+                Action::ForgetMembers => self.forget_others(),
+                Action::EnterAlone(_) if !self.setup.has(Rule::MemberGoesOnAlone) => return,
+                Action::EnterAlone(_) => self.take_rank(now),
+                Action::Compare => self.is_compared &= !self.setup.has(Rule::SuccessorCompares),
+                Action::Ask(successor) | Action::HandOver(successor) => {
+                    self.awaits = Some(successor.as_bytes()[0].into())
+                }
+                Action::Resign | Action::RefuseResignation => {
+                    self.awaits = None;
+                    if self.is_in && action == Action::Resign {
+                        self.rank_last(now);
+                    }
+                }
+            }
+        }
+    }
+}

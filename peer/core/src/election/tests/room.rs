@@ -1,0 +1,447 @@
+//! The steps of a room: what its network and its tracker do, and the mishaps.
+//!
+//! Lists, counts, links and receipts arrive in any order, and time passes only when none is outstanding. They are late
+//! only through a mishap. A mishap can begin and end between any two steps, and so just before and just after each timer.
+
+use std::fmt;
+use std::time::Duration;
+
+use super::member::{Known, Link, Member, ROLL_CALL_TIME, Status, address};
+use super::properties::Violation;
+use crate::election::Count;
+use crate::reasons::ResyncReason;
+use crate::time::Mono;
+
+/// A member that wakes later than this notices that it has slept.
+const SLEEP_THRESHOLD: Duration = Duration::from_secs(4);
+
+/// How long a count may be out of date while the member does not ask.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A rule that the model can take away from the election, by hiding a fact from it or by ignoring its action.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Rule {
+    EveryCandidateCounts,
+    SuccessorCompares,
+    SleeperResynchronizes,
+    NewcomerFetchesList,
+    NewcomerRanksLast,
+    NewcomersTakeTurns,
+    HostStepsDown,
+    LeaseEnds,
+    MemberGoesOnAlone,
+}
+
+#[derive(Debug, Clone, Copy, Hash)]
+pub(super) struct Setup {
+    pub(super) members: usize,
+    /// How many of the members have joined one after another before the search begins.
+    pub(super) settled: usize,
+    pub(super) mishaps: u8,
+    pub(super) uses_states: bool,
+    pub(super) has_slow_clocks: bool,
+    /// The first member cannot host.
+    pub(super) has_spectator: bool,
+    /// Every member has a host timeout.
+    pub(super) has_timeout: bool,
+    /// A rule that is taken away, and the only property that is checked then.
+    pub(super) without: Option<(Rule, Violation)>,
+}
+
+impl Setup {
+    pub(super) const fn new(members: usize, settled: usize, mishaps: u8) -> Self {
+        Self {
+            members,
+            settled,
+            mishaps,
+            uses_states: true,
+            has_slow_clocks: false,
+            has_spectator: false,
+            has_timeout: false,
+            without: None,
+        }
+    }
+
+    pub(super) fn has(self, rule: Rule) -> bool {
+        self.without.is_none_or(|it| it.0 != rule)
+    }
+}
+
+/// A mishap that lasts until [`Step::Recover`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Trouble {
+    Asleep,
+    /// The member reaches neither the others nor the tracker, which stops counting it.
+    Offline,
+    /// The member reaches the tracker, but not the others.
+    Split,
+    LateCounts,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Step {
+    Join,
+    Link(usize, usize),
+    /// The first member's list and reports reach the second.
+    Gossip(usize, usize),
+    Count(usize),
+    Compared(usize),
+    Receipt(usize),
+    Timer(usize),
+    Wait(Mono),
+    Recover(usize),
+    Mishap(usize, Mishap),
+}
+
+impl Step {
+    /// Whether the room takes this step by itself.
+    pub(super) const fn is_due(self) -> bool {
+        !matches!(self, Self::Join | Self::Recover(_) | Self::Mishap(..))
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mishap {
+    Goodbye,
+    Crash,
+    Resign,
+    /// The tracker answers with this number of other members, which is one too few or one too many.
+    Miscount(usize),
+    Begin(Trouble),
+}
+
+#[derive(Debug, Clone, Hash)]
+pub(super) struct Room {
+    pub(super) setup: Setup,
+    pub(super) now: Mono,
+    pub(super) members: Vec<Member>,
+    mishaps_left: u8,
+    /// When the last member joined, or the last mishap began or ended.
+    pub(super) disturbed_at: Mono,
+    /// A tracker has left out a member that was there.
+    pub(super) was_undercounted: bool,
+    /// A member has been asleep, out of reach or without counts.
+    pub(super) was_delayed: bool,
+}
+
+impl Room {
+    pub(super) fn new(setup: Setup) -> Self {
+        let mut room = Self {
+            setup,
+            now: Mono::ZERO,
+            members: Vec::new(),
+            mishaps_left: setup.mishaps,
+            disturbed_at: Mono::ZERO,
+            was_undercounted: false,
+            was_delayed: false,
+        };
+        for _ in 0..setup.settled {
+            room.take(Step::Join);
+            while let Some(step) = room.steps().into_iter().find(|it| it.is_due()) {
+                room.take(step);
+            }
+        }
+        room
+    }
+
+    pub(super) fn awake(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|it| it.is_awake())
+    }
+
+    /// Whether both members have a link to each other that carries frames.
+    pub(super) fn are_linked(&self, a: usize, b: usize) -> bool {
+        let works = |a: usize, b: usize| {
+            self.members[a].links[b].is_some_and(|it| it.silent_since.is_none())
+        };
+        works(a, b) && works(b, a)
+    }
+
+    /// Whether two members are linked, and neither has news for the other.
+    pub(super) fn are_in_step(&self, a: usize, b: usize) -> bool {
+        self.are_linked(a, b) && !self.has_news(a, b) && !self.has_news(b, a)
+    }
+
+    fn has_news(&self, from: usize, to: usize) -> bool {
+        let receiver = &self.members[to];
+        receiver.links[from].is_some_and(|it| !it.has_list || it.is_behind)
+            || (0..self.members.len()).any(|about| self.news(from, to, about).is_some())
+    }
+
+    /// The record or the report about a member that one member has for another.
+    fn news(&self, from: usize, to: usize, about: usize) -> Option<Known> {
+        let entry = |at: usize| match at == about {
+            true => Known {
+                incarnation: self.members[at].incarnation,
+                status: Status::Alive,
+                expires_at: None,
+                has_lease: self.members[at].election.lease().is_some(),
+            },
+            false => self.members[at].list[about],
+        };
+        let (theirs, ours) = (entry(from), entry(to));
+        let is_newer = theirs.incarnation > ours.incarnation || ours.status == Status::Unknown;
+        let is_report = theirs.incarnation == ours.incarnation
+            && ours.status == Status::Alive
+            && matches!(theirs.status, Status::Suspect | Status::Lost);
+        let is_record = is_newer && (theirs.is_listed() || theirs.status == Status::Left);
+        let is_heartbeat =
+            about == from && ours.status == Status::Alive && theirs.has_lease && !ours.has_lease;
+        (is_report || is_record || is_heartbeat).then_some(theirs)
+    }
+
+    /// What the tracker would tell this member now.
+    fn count(&self, at: usize) -> Option<usize> {
+        let is_counted = |it: &&Member| !it.is_gone && !it.has(Trouble::Offline);
+        let counted = self.members.iter().filter(is_counted).count();
+        (!self.members[at].has(Trouble::Offline)).then(|| counted - 1)
+    }
+
+    /// A member finishes its comparison with a neighbour that is current, or with all neighbours if it ranks first.
+    fn may_finish_comparing(&self, member: &Member) -> bool {
+        let at = member.at;
+        let mut neighbors = self.awake().filter(|it| self.are_linked(at, it.at));
+        match member.predecessor() {
+            None => neighbors.all(|it| self.are_in_step(at, it.at)),
+            Some(_) => neighbors.any(|it| self.are_in_step(at, it.at) && it.election.is_current()),
+        }
+    }
+
+    pub(super) fn steps(&self) -> Vec<Step> {
+        let (mut steps, mut deadlines, mut mishaps) = (Vec::new(), Vec::new(), Vec::new());
+        for member in self.awake() {
+            let at = member.at;
+            for other in self.awake().filter(|it| it.at != at) {
+                let is_new = member.links[other.at].is_none() && other.links[at].is_none();
+                if is_new && at < other.at && member.is_reachable() && other.is_reachable() {
+                    steps.push(Step::Link(at, other.at));
+                }
+                if self.are_linked(at, other.at) && self.has_news(at, other.at) {
+                    steps.push(Step::Gossip(at, other.at));
+                }
+            }
+            let count_at = (member.count_at).filter(|_| !member.has(Trouble::LateCounts));
+            if count_at.is_some_and(|it| it <= self.now) {
+                steps.push(Step::Count(at));
+                let right = self.count(at).into_iter();
+                let wrong = right.flat_map(|it| it.checked_sub(1).into_iter().chain([it + 1]));
+                mishaps.extend(wrong.map(|it| Step::Mishap(at, Mishap::Miscount(it))));
+            }
+            let is_comparing = self.setup.uses_states && member.is_in && !member.is_compared;
+            if is_comparing && self.may_finish_comparing(member) {
+                steps.push(Step::Compared(at));
+            }
+            if member.awaits.is_some_and(|it| self.are_linked(at, it)) {
+                steps.push(Step::Receipt(at));
+            }
+            if member.deadline().is_some_and(|it| it <= self.now) {
+                steps.push(Step::Timer(at));
+            }
+            deadlines.extend(member.deadline().into_iter().chain(count_at));
+            if member.election.clone().resign(Mono::ZERO) {
+                mishaps.push(Step::Mishap(at, Mishap::Resign));
+            }
+        }
+        let mut free =
+            Vec::from_iter((self.members.len() < self.setup.members).then_some(Step::Join));
+        for member in self.members.iter().filter(|it| !it.is_gone) {
+            let at = member.at;
+            mishaps.push(Step::Mishap(at, Mishap::Crash));
+            if let Some((trouble, since)) = member.trouble {
+                free.push(Step::Recover(at));
+                let is_noticed = since + SLEEP_THRESHOLD + Duration::from_millis(1);
+                deadlines.extend((trouble == Trouble::Asleep).then_some(is_noticed));
+                continue;
+            }
+            mishaps.push(Step::Mishap(at, Mishap::Goodbye));
+            let troubles = [
+                Trouble::Asleep,
+                Trouble::Offline,
+                Trouble::Split,
+                Trouble::LateCounts,
+            ];
+            mishaps.extend(troubles.map(|it| Step::Mishap(at, Mishap::Begin(it))));
+        }
+        if steps.is_empty() {
+            let next = deadlines.into_iter().filter(|it| *it > self.now).min();
+            steps.extend(next.map(Step::Wait));
+        }
+        steps.extend(free);
+        steps.extend(mishaps.into_iter().filter(|_| self.mishaps_left > 0));
+        steps
+    }
+
+    pub(super) fn take(&mut self, step: Step) {
+        let now = self.now;
+        if !step.is_due() {
+            self.disturbed_at = now;
+        }
+        match step {
+            Step::Join => (self.members).push(Member::new(self.members.len(), self.setup, now)),
+            Step::Link(a, b) => {
+                for (at, other) in [(a, b), (b, a)] {
+                    let has_company =
+                        self.members[other].is_in && self.members[other].listed().count() > 0;
+                    let member = &mut self.members[at];
+                    member.links[other] = Some(Link {
+                        greeting: Some(has_company),
+                        ..Link::default()
+                    });
+                    member.introduced_at = Some(now);
+                    member.turn(now);
+                }
+            }
+            Step::Gossip(from, to) => self.gossip(from, to),
+            Step::Count(at) => self.tell_count(at, self.count(at)),
+            Step::Compared(at) => self.act(at, |it| (it.is_compared, it.is_stale) = (true, false)),
+            Step::Receipt(at) => self.act(at, |it| {
+                let from = address(it.awaits.take().unwrap());
+                it.election.on_receipt(it.clocks(now).mono, from, true);
+            }),
+            Step::Timer(at) => self.members[at].turn(now),
+            Step::Wait(until) => {
+                self.now = until;
+                for at in 0..self.members.len() {
+                    if self.members[at].election.lease().is_some() && self.members[at].is_answered()
+                    {
+                        self.act(at, |it| it.answered_at = until);
+                    }
+                }
+            }
+            Step::Recover(at) => self.recover(at),
+            Step::Mishap(at, mishap) => self.begin(at, mishap),
+        }
+        for at in 0..self.members.len() {
+            let member = &self.members[at];
+            if !member.is_gone && member.election.count.others != self.count(at) {
+                (self.members[at].count_at).get_or_insert(self.now + ANNOUNCE_INTERVAL);
+            }
+        }
+    }
+
+    fn act(&mut self, at: usize, act: impl FnOnce(&mut Member)) {
+        act(&mut self.members[at]);
+        self.members[at].turn(self.now);
+    }
+
+    fn tell_count(&mut self, at: usize, others: Option<usize>) {
+        let present = self.members.iter().filter(|it| !it.is_gone).count();
+        self.was_undercounted |= others.is_some_and(|it| it + 1 < present);
+        self.act(at, |member| {
+            member.count_at = None;
+            member.election.count = Count {
+                others,
+                is_complete: true,
+                ..Count::default()
+            };
+        });
+    }
+
+    fn gossip(&mut self, from: usize, to: usize) {
+        let now = self.now;
+        for about in 0..self.members.len() {
+            let (Some(news), receiver) = (self.news(from, to, about), &mut self.members[to]) else {
+                continue;
+            };
+            if about == to {
+                receiver.sign();
+                continue;
+            }
+            let is_far = receiver.links[about].is_none() && news.status != Status::Left;
+            receiver.list[about] = Known {
+                incarnation: news.incarnation,
+                status: if news.status == Status::Left {
+                    Status::Left
+                } else {
+                    Status::Alive
+                },
+                expires_at: is_far.then_some(now + ROLL_CALL_TIME),
+                has_lease: news.has_lease,
+            };
+            if matches!(news.status, Status::Suspect | Status::Lost) {
+                receiver.suspect(now, about);
+            }
+        }
+        self.act(to, |receiver| {
+            let link = receiver.links[from].as_mut().unwrap();
+            (link.is_behind, link.has_list) = (false, true);
+            if (link.greeting.take()).is_some_and(|it| receiver.election.on_neighbor_met(it)) {
+                receiver.resynchronize(now, ResyncReason::RoomWentOn);
+            }
+        });
+    }
+
+    fn begin(&mut self, at: usize, mishap: Mishap) {
+        let now = self.now;
+        self.mishaps_left -= 1;
+        match mishap {
+            Mishap::Miscount(others) => self.tell_count(at, Some(others)),
+            Mishap::Resign => self.act(at, |it| assert!(it.election.resign(it.clocks(now).mono))),
+            Mishap::Begin(trouble) => self.members[at].trouble = Some((trouble, now)),
+            Mishap::Goodbye | Mishap::Crash => {
+                for other in 0..self.members.len() {
+                    if self.are_linked(at, other) {
+                        let incarnation = self.members[at].incarnation + 1;
+                        self.act(other, |other| {
+                            other.break_link(now, at);
+                            if mishap == Mishap::Goodbye {
+                                (other.list[at].incarnation, other.list[at].expires_at) =
+                                    (incarnation, None);
+                                other.list[at].status = Status::Left;
+                            }
+                        });
+                    }
+                }
+                // What it knew no longer matters, and would only keep equal states apart.
+                self.members[at] = Member::new(at, self.setup, Mono::ZERO);
+                self.members[at].is_gone = true;
+            }
+        }
+        self.update_links();
+    }
+
+    fn recover(&mut self, at: usize) {
+        let (now, member) = (self.now, &mut self.members[at]);
+        let (trouble, since) = member.trouble.take().unwrap();
+        self.was_delayed = true;
+        if trouble == Trouble::Asleep && now > since + SLEEP_THRESHOLD {
+            member.is_stale = true;
+            member.ask_trackers(now);
+            if self.setup.has(Rule::SleeperResynchronizes) {
+                member.resynchronize(now, ResyncReason::Slept);
+            }
+        }
+        self.update_links();
+        self.members[at].turn(now);
+    }
+
+    /// A link is silent while one of its members is out of reach, or has closed its end.
+    fn update_links(&mut self) {
+        for a in 0..self.members.len() {
+            for b in 0..self.members.len() {
+                let works = self.members[a].is_reachable()
+                    && self.members[b].is_reachable()
+                    && self.members[b].links[a].is_some();
+                if let Some(link) = &mut self.members[a].links[b] {
+                    link.is_behind |= !works;
+                    link.silent_since = (!works).then(|| link.silent_since.unwrap_or(self.now));
+                }
+            }
+        }
+    }
+}
+
+impl fmt::Display for Room {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for member in self.members.iter().filter(|it| !it.is_gone) {
+            let rank = member.rank().map(|it| it.0 % 1_000_000);
+            let host = member.election.host().map(|it| it.as_bytes()[0]);
+            let listed: Vec<_> = member.listed().collect();
+            write!(
+                out,
+                "| {}: rank {rank:?}, host {host:?}, lists {listed:?} ",
+                member.at
+            )?;
+        }
+        Ok(())
+    }
+}
