@@ -51,7 +51,7 @@ function listen () {
 }
 
 const OPTIONS = ['trackers', 'tracker', 'maxPeers', 'timeout', 'history', 'rate', 'identifier', 'identity', 'address', 'password', 'key',
-  'transports', 'iceServers', 'relayOnly', 'quic', 'acceptBridged', 'compat', 'name', 'profile', 'allow', 'token']
+  'transports', 'iceServers', 'relayOnly', 'quic', 'acceptBridged', 'compat', 'name', 'profile', 'allow', 'token', 'canHost', 'hostTimeout']
 const EVENTS = ['connect', 'disconnect', 'message', 'state', 'lagged', 'join', 'update', 'leave', 'file', 'host', 'role', 'saved', 'error']
 
 /** Senders that are remembered, to notice an address where a text should be. */
@@ -130,7 +130,7 @@ function read (options, defaultTracker) {
   else warnOfUnknown(options, OPTIONS)
   const { tracker, maxPeers, timeout, history, identifier, address, password, iceServers, relayOnly, acceptBridged, compat } = options
   if (tracker !== undefined && options.trackers !== undefined) warnOnce('"tracker" is ignored, because "trackers" is given too.')
-  for (const name of ['relayOnly', 'quic', 'acceptBridged', 'compat']) {
+  for (const name of ['relayOnly', 'quic', 'acceptBridged', 'compat', 'canHost']) {
     if (options[name] === 'false') warnOnce(`"${name}" is on, because it is the text "false". Pass true or false.`)
   }
   const trackers = [options.trackers ?? tracker ?? defaultTracker].flat()
@@ -139,6 +139,8 @@ function read (options, defaultTracker) {
     maxPeers: maxPeers === undefined ? undefined : whole('maxPeers', maxPeers, 2, 64),
     timeout: timeout === undefined ? undefined : whole('timeout', timeout, 1, 2 ** 31),
     history: history === undefined ? undefined : whole('history', history, 0, 300_000),
+    canHost: options.canHost === undefined ? undefined : !!options.canHost,
+    hostTimeout: options.hostTimeout === undefined ? undefined : whole('hostTimeout', options.hostTimeout, 2000, 2 ** 31),
     identifier: identifier === undefined ? undefined : hex('identifier', identifier),
     address: address === undefined ? undefined : hex('address', address),
     password: password === undefined ? undefined : text('password', password),

@@ -585,6 +585,13 @@ export interface Options {
   timeout?: number
   /** How far back to replay broadcasts from before this peer joined, in milliseconds, at most 300,000. Default: 0. */
   history?: number
+  /** `false` keeps this peer from ever becoming the host, as suits spectators, displays and bots. Default: `true`. */
+  canHost?: boolean
+  /**
+   * Milliseconds for which this peer may be silent as the host before it is replaced, at least 2,000. Its successor takes over about a
+   * second later. By default, a silent host is replaced after about 12 s, and no value makes that longer.
+   */
+  hostTimeout?: number
   /**
    * The rate limit for each peer's broadcasts. Default: 70 a second, and 200 at once. Above it, `send` waits. Give all peers of a room
    * the same rate, because a peer passes on no more than twice its own from any author.
@@ -795,7 +802,8 @@ export class Easypeers {
   readonly canWrite: boolean
   /**
    * The peer address of the host, which is the writer that has been in the room longest. It is `null` before `joined()` resolves,
-   * while only viewers are here, and while this peer resynchronises and cannot tell. If a room splits, each part has its own host.
+   * while no member can be the host, and while this peer resynchronises and cannot tell. It can be a member that this peer has blocked.
+   * If a room splits, each part has its own host.
    */
   readonly host: string | null
   /** Whether this peer is the host. The event `role` reports each change. */
@@ -809,7 +817,7 @@ export class Easypeers {
    */
   readonly saved: boolean
   /**
-   * Passes the role of host to the next member.
+   * Passes the role of host to the next member that can host. While that member is asleep, this peer goes on as the host.
    * @throws Rejects with `not_host`, `alone` or `closed`.
    * @example
    * ```js
@@ -911,7 +919,8 @@ export class Easypeers {
   sendFile (address: string, file: BlobLike | string, options?: SendFileOptions): Transfer
 
   /**
-   * Closes the link to a peer, refuses new ones, and ignores its messages. That peer stays in the room for the other members.
+   * Closes the link to a peer, refuses new ones, and ignores its messages. That peer stays in the room for the other members, and
+   * can be the host.
    * @param address The address of the peer to block.
    * @throws Rejects with `invalid_argument` if that is no peer address.
    * @example

@@ -41,7 +41,7 @@ export function usePeer (topic: string | null | undefined, options?: Options | (
 export function useMembers (peer: Easypeers | null | undefined): Member[]
 
 /**
- * Returns the host's peer address, or `null` until the peer has joined and while only viewers are here. `peer.isHost` is up to date in
+ * Returns the host's peer address, or `null` until the peer has joined and while no member can be the host. `peer.isHost` is up to date in
  * the same render.
  * @param peer The result of `usePeer`.
  * @example

@@ -91,6 +91,18 @@ impl Builder {
         self
     }
 
+    /// Whether this peer may become the [host](Easypeers::host). Pass `false` for spectators, displays and bots.
+    pub fn can_host(mut self, can_host: bool) -> Self {
+        self.options.can_host = can_host;
+        self
+    }
+
+    /// Lets the room replace this peer sooner if it falls silent as the host. See [`Options::host_timeout`].
+    pub fn host_timeout(mut self, timeout: Duration) -> Self {
+        self.options.host_timeout = Some(timeout);
+        self
+    }
+
     /// Changes any other of the [`Options`]:
     ///
     /// ```

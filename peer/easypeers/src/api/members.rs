@@ -46,12 +46,12 @@ impl Easypeers {
     }
 
     /// Waits until [`members`](Self::members) has those that were there before this peer, or a tracker says that nobody is.
-    /// From then on there is a [`host`](Self::host), unless all members are viewers.
+    /// From then on there is a [`host`](Self::host), unless no member can be the host.
     ///
     /// # Errors
     /// [`SendError::Closed`].
     pub async fn joined(&self) -> Result<(), SendError> {
-        if !self.can_write() {
+        if !self.can_write() || self.shared.lock().is_spectator {
             let is_in = |it: &Documents| it.standing(self.states().wall_ms()).is_in.then_some(());
             return self.states().until(is_in).await.ok_or(SendError::Closed);
         }
@@ -77,7 +77,8 @@ impl Easypeers {
     }
 
     /// The member that has been in the topic longest, which may be this peer. `None` before [`joined`](Self::joined),
-    /// and while this peer resynchronises and cannot tell who the host is. With a key, only writers count.
+    /// and while this peer resynchronises and cannot tell who the host is. Viewers and members that
+    /// [cannot host](crate::Options::can_host) do not count, but blocked members do.
     /// [`Event::Host`] reports changes. This is no consensus: each half of a split topic has its own host.
     #[must_use]
     pub fn host(&self) -> Option<PeerId> {
@@ -87,7 +88,8 @@ impl Easypeers {
     /// Makes the next member the host, after this peer's messages and writes have gone out. This peer goes to the end of the line.
     ///
     /// Requests to the host wait for the successor meanwhile. Handlers that are running get two seconds to finish, and the
-    /// successor has their writes to shared states before it takes over.
+    /// successor has their writes to shared states before it takes over. While the next member is asleep, this peer goes on
+    /// as the host.
     ///
     /// # Errors
     /// [`AppError::NotHost`], [`AppError::Alone`], and if the peer is closed.
@@ -113,7 +115,7 @@ impl Easypeers {
     }
 
     /// Ends the link to this member, makes no new one, delivers nothing from it and takes it off the list. Its messages to
-    /// others are still passed on. It can come back under another address: use a password or
+    /// others are still passed on, and it can be the [`host`](Self::host). It can come back under another address: use a password or
     /// [`Options::allow`](crate::Options::allow) to keep strangers out.
     pub fn block(&self, address: PeerId) {
         self.shared.lock().blocked.insert(address, ());

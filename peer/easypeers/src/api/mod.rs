@@ -17,6 +17,7 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use easypeers_core::direct::{LEAST_BYTES, QUEUE_BYTES};
+use easypeers_core::peer::HOST_TIMEOUTS;
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 use futures_util::{StreamExt, TryStreamExt};
@@ -113,6 +114,9 @@ impl Easypeers {
             return Err(JoinError::MaxPeers(options.max_peers));
         }
         options.limits.check()?;
+        if let Some(timeout) = options.host_timeout.filter(|it| *it < HOST_TIMEOUTS.start) {
+            return Err(JoinError::HostTimeout(timeout));
+        }
         if options.trackers.is_empty() {
             return Err(JoinError::NoTracker);
         }
@@ -135,6 +139,7 @@ impl Easypeers {
             about: About::new(&options.name, &options.profile)?,
             // An answer to a request of an earlier run must not fit one of this run.
             last_request: u64::from(u32::from_ne_bytes(crate::rt::random())) << 8,
+            is_spectator: !options.can_host,
             ..AppState::default()
         };
         let (commands, receiver) = mpsc::channel(MAX_QUEUED_COMMANDS);

@@ -16,6 +16,8 @@ struct Given<'a> {
     max_peers: Option<usize>,
     timeout: Option<u64>,
     history: Option<u64>,
+    can_host: Option<bool>,
+    host_timeout: Option<u64>,
     identifier: Option<String>,
     address: Option<String>,
     password: Option<String>,
@@ -49,6 +51,8 @@ pub(super) fn read(json: &str, requests: &Requests) -> Result<Options, Failure> 
     options.is_max_peers_set = given.max_peers.is_some();
     options.timeout = (given.timeout).map_or(options.timeout, Duration::from_millis);
     options.history = (given.history).map_or(options.history, Duration::from_millis);
+    options.can_host = given.can_host.unwrap_or(options.can_host);
+    options.host_timeout = given.host_timeout.map(Duration::from_millis);
     options.identifier = given.identifier.as_deref().map(parse).transpose()?;
     options.address = given.address.as_deref().map(parse).transpose()?;
     options.password = given.password;

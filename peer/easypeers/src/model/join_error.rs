@@ -1,5 +1,8 @@
 //! Why a peer cannot join.
 
+use std::time::Duration;
+
+use easypeers_core::peer::HOST_TIMEOUTS;
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::topic::TopicError;
 
@@ -66,4 +69,7 @@ pub enum JoinError {
     #[cfg(not(target_family = "wasm"))]
     #[error("cannot start the thread of the peer: {0}")]
     Thread(std::io::Error),
+    /// `host_timeout` is so short that a host might be replaced before it has stepped down.
+    #[error("host_timeout is {} ms; it must be at least {} ms", .0.as_millis(), HOST_TIMEOUTS.start.as_millis())]
+    HostTimeout(Duration),
 }

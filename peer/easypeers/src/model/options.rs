@@ -202,6 +202,13 @@ pub struct Options {
     /// How far back to replay messages from before joining: at most five minutes, of which members
     /// keep 4,096 messages or 1 MiB. Default: nothing.
     pub history: Duration,
+    /// Whether this peer may become the [host](crate::Easypeers::host). Turn it off for spectators, displays and bots.
+    /// Default: yes.
+    pub can_host: bool,
+    /// How long this peer may be silent as the host before it is replaced, at least 2 s. It steps down half a second
+    /// earlier, and its successor takes over about a second later. Default: a silent host is replaced after about 12 s,
+    /// and no value makes that longer.
+    pub host_timeout: Option<Duration>,
     /// How much other peers may send.
     pub limits: Limits,
     /// Delivers messages of Easypeers 1 that members pass on. Anyone may have written them: they are
@@ -234,6 +241,8 @@ impl fmt::Debug for Options {
             .field("relay_only", &self.relay_only)
             .field("quic", &self.quic)
             .field("history", &self.history)
+            .field("can_host", &self.can_host)
+            .field("host_timeout", &self.host_timeout)
             .field("limits", &self.limits)
             .field("accept_bridged", &self.accept_bridged);
         #[cfg(not(target_family = "wasm"))]
@@ -277,6 +286,8 @@ impl Default for Options {
             public_addresses: Vec::new(),
             quic: true,
             history: Duration::ZERO,
+            can_host: true,
+            host_timeout: None,
             limits: Limits::default(),
             accept_bridged: false,
             #[cfg(feature = "compat")]

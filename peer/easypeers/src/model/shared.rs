@@ -37,6 +37,8 @@ pub(crate) struct AppState {
     pub(crate) is_partial: bool,
     /// `None` until this peer is in.
     pub(crate) host: Option<PeerId>,
+    /// The application does not let this peer be the host.
+    pub(crate) is_spectator: bool,
     /// The id of the last request.
     pub(crate) last_request: u64,
     /// Bytes of the broadcasts that wait for the driver, and of those that wait in the core's queue. With both,
