@@ -1,6 +1,7 @@
 // Turns a status that needs the developer's attention into one error. The peer keeps trying, so the same status recurs. Each code is
 // reported once, and again only after the peer has recovered.
 import { failure } from './errors.js'
+import { warnOnce } from './warnings.js'
 
 /** @typedef {import('easypeers').Status} Status */
 
@@ -30,6 +31,9 @@ const FAILURES = {
  */
 const HAS_OWN_ADVICE = { no_tracker: /certificate|TLS|header|has moved/, password_mismatch: /identifier/ }
 
+/** Matches the part of a reason that names a clock which is off by too little for `wrong_clock`. */
+const CLOCK_WARNING = /the clock here.* five minutes/
+
 const HEALTHY_CODES = ['connected', 'alone', 'few_links']
 
 export class Failures {
@@ -50,6 +54,8 @@ export class Failures {
 
   /** @param {Status} [status] omitted while the peer is not meant to be connected */
   note (status) {
+    const [warning] = status?.reason.match(CLOCK_WARNING) ?? []
+    if (warning) warnOnce(`${warning}.`)
     const isNew = status?.code !== this.#status?.code
     this.#status = status
     if (!isNew) return

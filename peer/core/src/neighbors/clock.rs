@@ -3,8 +3,12 @@
 
 use crate::time::{Now, ms};
 
-/// How far our clock may differ from our neighbours' before we report it as wrong.
+/// How far our clock may differ from our neighbours' before we report that.
 pub(super) const MAX_CLOCK_ERROR_MS: i64 = 60_000;
+
+/// Beyond this difference between two clocks, messages are refused.
+#[doc(hidden)]
+pub const CLOCK_TOLERANCE_MS: u64 = 300_000;
 
 /// How far the wall clock may move away from the monotonic one between two turns. Beyond that it was set, or
 /// the machine has slept.
@@ -34,7 +38,8 @@ impl WallClock {
     pub(super) fn compare(&mut self, ahead: impl Iterator<Item = i64>) -> Option<Option<i64>> {
         let ahead = median(ahead.collect())?;
         let wrong = (ahead.saturating_abs() > MAX_CLOCK_ERROR_MS).then_some(ahead);
-        let news = wrong.is_some() != self.wrong.is_some();
+        let is_fatal = |it: i64| it.unsigned_abs() > CLOCK_TOLERANCE_MS;
+        let news = wrong.map(is_fatal) != self.wrong.map(is_fatal);
         self.wrong = wrong;
         news.then_some(wrong)
     }
@@ -52,7 +57,7 @@ pub(crate) fn difference(ours: u64, theirs: u64) -> i64 {
 
 /// Returns 0 for a difference between two clocks that latency explains, or at which no message would be accepted anyway.
 pub(super) fn notable(ahead_ms: i64) -> i64 {
-    const NOTABLE_MS: std::ops::RangeInclusive<u64> = 2000..=300_000;
+    const NOTABLE_MS: std::ops::RangeInclusive<u64> = 2000..=CLOCK_TOLERANCE_MS;
     if NOTABLE_MS.contains(&ahead_ms.unsigned_abs()) {
         ahead_ms
     } else {
@@ -102,6 +107,9 @@ mod tests {
             Some(Some(-9 * minute))
         );
         assert_eq!(told(&[-9 * minute]), None, "it was told");
+        assert_eq!(told(&[5 * minute]), Some(Some(5 * minute)));
+        assert_eq!(told(&[2 * minute]), None);
+        assert_eq!(told(&[5 * minute + 1]), Some(Some(5 * minute + 1)));
         assert_eq!(told(&[3]), Some(None));
     }
 }

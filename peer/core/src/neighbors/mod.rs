@@ -31,6 +31,8 @@ use crate::message::LinkId;
 use crate::random::Random;
 use crate::stretch::Lateness;
 use crate::time::{Mono, Now, Short};
+#[doc(hidden)]
+pub use clock::CLOCK_TOLERANCE_MS;
 use clock::WallClock;
 pub(crate) use clock::difference;
 use succession::Succession;

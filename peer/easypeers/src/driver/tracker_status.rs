@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use easypeers_core::neighbors::CLOCK_TOLERANCE_MS;
 use easypeers_core::peer::Count;
 use easypeers_proto::tracker::refusal::RefusalCode;
 
@@ -254,6 +255,11 @@ impl TrackerStatus {
         self.all.iter_mut().for_each(|it| it.is_fresh = false);
     }
 
+    /// Whether the clock is so far off that messages are refused. A smaller difference is only named in the reason.
+    fn is_clock_wrong(&self) -> bool {
+        (self.clock_ahead_ms).is_some_and(|it| it.unsigned_abs() > CLOCK_TOLERANCE_MS)
+    }
+
     /// The code of the status, which names the most important part of its reason.
     fn code(&self, state: State, links: usize) -> &'static str {
         let connected = self.all.iter().filter(|known| known.connected);
@@ -269,7 +275,7 @@ impl TrackerStatus {
             _ if !self.any_connected() && self.all.iter().any(|it| it.is_removed) => "removed",
             _ if is_cut_off_by(ACCESS_REFUSED) => "tracker_refused",
             (State::Offline, _) => "no_tracker",
-            _ if self.clock_ahead_ms.is_some() => "wrong_clock",
+            _ if self.is_clock_wrong() => "wrong_clock",
             _ if links > 0 && !self.any_connected() => "no_tracker",
             _ if self.obstacle.is_some() => "no_network",
             (_, None) if matches!(failure, Some((_, Some(RefusalCode::PeerIdInUse)))) => {
@@ -295,7 +301,7 @@ impl TrackerStatus {
         let state = match (links, connected) {
             (0, false) if tried => State::Offline,
             (0, _) => State::Connecting,
-            (_, true) if enough && self.clock_ahead_ms.is_none() && self.out_of_reach == 0 => {
+            (_, true) if enough && !self.is_clock_wrong() && self.out_of_reach == 0 => {
                 State::Joined
             }
             _ => State::Degraded,
@@ -411,6 +417,11 @@ pub(super) fn clock_in_words(ahead_ms: i64, links: usize) -> String {
         _ => format!("{} days", rounded(86_400)),
     };
     let side = if ahead_ms > 0 { "ahead of" } else { "behind" };
+    if ahead_ms.unsigned_abs() <= CLOCK_TOLERANCE_MS {
+        return format!(
+            "the clock here is {off} {side} that of other peers, which works up to five minutes"
+        );
+    }
     if links <= 1 {
         return format!(
             "the clock here is {off} {side} the other peer's clock: one of the two is wrong, and messages may be \
@@ -660,6 +671,18 @@ mod tests {
             alone.contains("10 min behind the other peer's clock: one of the two is wrong"),
             "{alone}"
         );
+        for (ahead_ms, code) in [
+            (70_000, "connected"),
+            (-300_000, "connected"),
+            (300_001, "wrong_clock"),
+        ] {
+            trackers.note_clock(Some(ahead_ms));
+            let status = trackers.status(6, 6);
+            assert_eq!(
+                (status.code, status.reason.contains("the clock here")),
+                (code, true)
+            );
+        }
         trackers.note_clock(None);
         assert_eq!(trackers.status(6, 6).state, State::Joined);
     }
