@@ -142,9 +142,13 @@ fn generated(arguments: &Arguments) -> Option<Vec<u8>> {
     Some(text)
 }
 
-/// The program shows the peer's status itself, so the log does not repeat it.
+/// The program shows the peer's status itself, so the log does not repeat it. Of `RUST_LOG`, only the directives for
+/// the library count, because that variable is often set for other programs.
 fn log_filter(level: &str) -> anyhow::Result<EnvFilter> {
     let filter = EnvFilter::try_new(level).context("--log-level")?;
+    let shared = std::env::var("RUST_LOG").unwrap_or_default();
+    let ours = shared.split(',').filter(|it| it.starts_with("easypeers"));
+    let filter = (ours.filter_map(|it| it.parse().ok())).fold(filter, EnvFilter::add_directive);
     Ok(filter.add_directive("easypeers::status=off".parse()?))
 }
 

@@ -2,6 +2,19 @@
 
 use std::fmt;
 
+use easypeers_proto::PeerId;
+
+/// An event that is worth a line in the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Explanation {
+    /// This peer begins to resynchronise.
+    Resync(ResyncReason),
+    /// This is the host now.
+    Host(Option<PeerId>, HostReason),
+    /// This member has left the list.
+    Leave(PeerId, LeaveReason),
+}
+
 macro_rules! reasons {
     ($($(#[$doc:meta])* $name:ident { $($variant:ident => $text:literal,)* })*) => {$(
         $(#[$doc])*
@@ -41,5 +54,31 @@ reasons! {
         PreviousSteppedDown => "the previous host has resigned or is resynchronising",
         Resynchronizing => "this peer is resynchronising",
         Closing => "this peer is leaving",
+    }
+
+    /// Why a member has left the application's list.
+    LeaveReason {
+        Goodbye => "it has said goodbye",
+        Crashed => "its connection to the tracker has ended, and it does not answer",
+        HostTimeout => "it has been silent for longer than its host timeout",
+        Silent => "a link to it has broken, and it has not been heard since",
+        Absent => "it has missed a roll call, or the list is full",
+        Unreachable => "this peer has no link that could lead to it",
+        Blocked => "this peer has blocked it",
+        PassVoid => "its pass has expired, or its user was removed",
+    }
+
+    /// Why this peer closes a link.
+    CloseReason {
+        Unanswered => "the neighbour does not answer",
+        Silent => "the link has been silent since a sleep or an outage",
+        Removed => "the neighbour has been taken for crashed",
+        Refused => "the neighbour is blocked, or has no valid pass",
+        Restart => "this peer connects anew after a long sleep, or has lost its pass",
+        Surplus => "this peer has enough other links",
+        Duplicate => "another link to this neighbour takes over",
+        Protocol => "the neighbour has broken the protocol's rules",
+        Leaving => "this peer is leaving",
+        Exchanged => "a link to another member takes its place",
     }
 }

@@ -167,7 +167,7 @@ impl Turn<'_> {
                     turn,
                 } => self.send(&links, frame, class, turn),
                 Output::Release(link) => self.flush(&[link]),
-                Output::Close(link, goodbye) => self.close(link, goodbye.as_ref()),
+                Output::Close(link, goodbye, _) => self.close(link, goodbye.as_ref()),
                 Output::Signal(output) => self.on_signal(output),
                 Output::AskTrackers { .. } | Output::CheckTrackers => {
                     self.node.tracker.refresh(self.node.now())

@@ -76,6 +76,7 @@ use crate::election::rank;
 use crate::map::Map;
 use crate::mesh::{LinkId, Neighbor};
 use crate::passes::Passes;
+use crate::reasons::LeaveReason;
 use crate::stretch::Stretch;
 use crate::time::{Mono, Now};
 use batches::Batches;
@@ -246,6 +247,22 @@ impl Members {
     /// Whether this member is not listed and we know of no goodbye from it.
     pub(crate) fn is_lost(&self, address: PeerId) -> bool {
         (self.list.get(address)).is_none_or(|it| !it.is_listed() && !it.record.has_left())
+    }
+
+    /// Why a member has just left the list.
+    pub(crate) fn why_gone(&self, address: PeerId) -> LeaveReason {
+        match self.list.get(address) {
+            // Only a void pass removes a member without a tombstone.
+            None => LeaveReason::PassVoid,
+            Some(it) if it.record.has_left() => LeaveReason::Goodbye,
+            Some(it) if it.status == Status::Absent && self.links.is_empty() => {
+                LeaveReason::Unreachable
+            }
+            Some(it) if it.status == Status::Absent => LeaveReason::Absent,
+            Some(it) if it.is_hinted => LeaveReason::Crashed,
+            Some(it) if it.host_timeout_ms.is_some() => LeaveReason::HostTimeout,
+            Some(_) => LeaveReason::Silent,
+        }
     }
 
     /// Whether this member has been reported, and has yet to refute that.

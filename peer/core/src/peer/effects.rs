@@ -12,6 +12,7 @@ use super::pacer::Hold;
 use super::{Body, CHANNEL, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::mesh::{self, Effect, Goodbye, Input, LinkId, Reason, SHORT, Unsent};
 use crate::message::{Class, Signed};
+use crate::reasons::CloseReason;
 use crate::signal::{self, Via};
 
 impl Peer {
@@ -97,7 +98,15 @@ impl Peer {
                 if goodbye.is_some() {
                     self.members.on_goodbye(link);
                 }
-                self.out.push_back(Output::Close(link, goodbye));
+                let reason = match goodbye.as_ref().map(|it| it.reason) {
+                    None => CloseReason::Unanswered,
+                    Some(Reason::Full) => CloseReason::Surplus,
+                    Some(Reason::Duplicate) => CloseReason::Duplicate,
+                    Some(Reason::Protocol) => CloseReason::Protocol,
+                    Some(Reason::Leaving) => CloseReason::Leaving,
+                    Some(Reason::Split) => CloseReason::Exchanged,
+                };
+                self.out.push_back(Output::Close(link, goodbye, reason));
             }
             Mesh::Invite { id, peer } => {
                 let offer_id = OfferId::new(*id.as_bytes());
@@ -196,7 +205,8 @@ impl Peer {
             reason: Reason::Full,
             peers: Vec::new(),
         };
-        self.out.push_back(Output::Close(link, Some(goodbye)));
+        self.out
+            .push_back(Output::Close(link, Some(goodbye), CloseReason::Refused));
         self.tell_mesh(Input::LinkClosed(link));
     }
 

@@ -19,7 +19,7 @@ use super::{Outgoing, Output, Peer, Turn};
 use crate::members::Members;
 use crate::mesh::{Input, LinkId};
 use crate::message::Class;
-use crate::reasons::ResyncReason;
+use crate::reasons::{CloseReason, ResyncReason};
 use crate::time::{Mono, Now};
 
 /// How long a member that a tracker has named is watched. Its report has run out well before.
@@ -90,7 +90,8 @@ impl Peer {
                 // A member that is only stalled will read this after the report, which it would otherwise refute.
                 let notice = Outgoing::Addition(Members::removal_notice(it.member));
                 self.send(vec![link], notice, Class::Control, Turn::First);
-                self.out.push_back(Output::Close(link, None));
+                self.out
+                    .push_back(Output::Close(link, None, CloseReason::Removed));
                 self.tell_mesh(Input::LinkClosed(link));
             } else {
                 if it.report_at.take_if(|at| *at <= now).is_some() {

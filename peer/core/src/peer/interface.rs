@@ -15,6 +15,7 @@ use super::signer::Crypto;
 use crate::direct::{Delivery, Outcome};
 use crate::mesh::{self, Goodbye, LinkId};
 use crate::message::{Class, Signed};
+use crate::reasons::{CloseReason, Explanation};
 use crate::signal;
 
 /// The configuration of one membership.
@@ -227,7 +228,7 @@ pub enum Output {
     /// Send the frames that this link has queued as [`Turn::Held`].
     Release(LinkId),
     /// Close this link, after sending the goodbye if there is one.
-    Close(LinkId, Option<Goodbye>),
+    Close(LinkId, Option<Goodbye>, CloseReason),
     Signal(signal::Output),
     /// Announce at once, because the trackers' counts are out of date. With `reconnects`, open new connections
     /// first, as is necessary after a long sleep.
@@ -271,6 +272,8 @@ pub enum Output {
     Unlisted(PeerId),
     /// [`Peer::host`](super::Peer::host) has changed.
     Host,
+    /// Write this to the log.
+    Explain(Explanation),
     /// This peer has stopped waiting for a link to the members that the trackers count, and goes on alone.
     Unreached,
     /// Something has changed in the [`Documents`](super::Documents).

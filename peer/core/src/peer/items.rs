@@ -18,6 +18,7 @@ use super::room::ROOM_MARK_NUMBER;
 use super::{Body, Origin, Outgoing, Output, Peer, Surroundings, Turn};
 use crate::members;
 use crate::message::Class;
+use crate::reasons::{Explanation, LeaveReason};
 use crate::time::{Mono, Now};
 
 /// The queue for replies to an INDEX frame, which carry parts of the member list. They can be large, and must not
@@ -203,6 +204,13 @@ impl Peer {
                         false => self.search.on_vanished(self.now.mono, record.address()),
                     }
                 }
+                if !was_blocked {
+                    let reason = self.members.why_gone(record.address());
+                    self.out.push_back(Output::Explain(Explanation::Leave(
+                        record.address(),
+                        reason,
+                    )));
+                }
                 self.hide(record.address());
             }
             members::Output::Goodbye(address) => {
@@ -227,8 +235,12 @@ impl Peer {
     /// Puts a member on the application's list, if it is allowed.
     fn show(&mut self, record: Arc<Record>, around: &dyn Surroundings) {
         let address = record.address();
+        let was_blocked = self.blocked.contains(&address);
         self.blocked.retain(|it| *it != address);
         if !around.allows(address) {
+            let leave = Explanation::Leave(address, LeaveReason::Blocked);
+            self.out
+                .extend((!was_blocked).then_some(Output::Explain(leave)));
             self.blocked.push(address);
             return self.hide(address);
         }

@@ -20,7 +20,7 @@ use crate::direct::Ticket;
 use crate::election::Election;
 use crate::election::rank::{self, Rank};
 use crate::mesh::Input;
-use crate::reasons::ResyncReason;
+use crate::reasons::{CloseReason, ResyncReason};
 use crate::signal;
 use crate::state::Exchange;
 use crate::time::{Mono, Now};
@@ -217,8 +217,12 @@ impl Peer {
     }
 
     fn close_links(&mut self, silent_since: Mono) {
+        let reason = match silent_since {
+            Mono::MAX => CloseReason::Restart,
+            _ => CloseReason::Silent,
+        };
         for link in self.mesh.silent_links(silent_since) {
-            self.out.push_back(Output::Close(link, None));
+            self.out.push_back(Output::Close(link, None, reason));
             self.tell_mesh(Input::LinkClosed(link));
         }
     }

@@ -8,6 +8,7 @@ mod throttling;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use easypeers_core::mesh::{LinkId, Mesh};
 use easypeers_core::peer::signatures::Signatures;
@@ -63,6 +64,7 @@ struct Entry {
     /// then.
     lingers_until: Option<Mono>,
     on_end: Option<oneshot::Sender<()>>,
+    is_end_logged: AtomicBool,
 }
 
 impl Entry {
@@ -168,6 +170,7 @@ impl LinkTable {
             is_replaced: false,
             lingers_until: None,
             on_end: None,
+            is_end_logged: AtomicBool::new(false),
         };
         self.links.insert(id, entry);
         (id, outbox)

@@ -73,6 +73,9 @@ use ending::Ending;
 use run_loop::{End, Membership, Setup};
 use tracker_status::TrackerStatus;
 
+/// The target of the log lines that explain changes of the host, the members and the links.
+const ROOM_LOG: &str = "easypeers::room";
+
 /// The longest data channel message that links accept, in bytes. Frames are sent as a stream in chunks of at
 /// most this size.
 #[cfg(not(target_family = "wasm"))]

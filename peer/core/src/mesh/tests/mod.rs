@@ -433,7 +433,7 @@ fn beyond_its_slack_a_peer_refuses_and_names_others() {
         world.link(0, other);
     }
     let told = world.nodes[0].events.iter().any(|event| {
-        matches!(event, Output::Close(_, Some(goodbye))
+        matches!(event, Output::Close(_, Some(goodbye), _)
             if goodbye.reason == Reason::Full)
     });
     assert!(told);

@@ -7,7 +7,7 @@ use easypeers_proto::PeerId;
 use crate::election::{Action, Election, Facts, rank};
 use crate::peer::callers::Waiter;
 use crate::peer::{Answer, Call, Encoded, Failure, Output, Peer};
-use crate::reasons::ResyncReason;
+use crate::reasons::{Explanation, ResyncReason};
 use crate::state::Exchange;
 use crate::time::Now;
 
@@ -152,7 +152,9 @@ impl Peer {
                 self.take_rank();
             }
             Action::Compare => self.room.exchange.catch_up(),
-            Action::ReportHost(old, _) => {
+            Action::ReportHost(old, reason) => {
+                self.out
+                    .push_back(Output::Explain(Explanation::Host(self.host(), reason)));
                 // The old host's leave is reported only now, so that the application's listener sees the new host.
                 let has_left = |it: &PeerId| *it != self.me && !self.is_shown(*it);
                 self.out.extend(old.filter(has_left).map(Output::Unlisted));
@@ -203,6 +205,8 @@ impl Peer {
 
     /// Begins a new round: gives up our rank, and marks all documents as not current.
     pub(in crate::peer) fn resynchronize(&mut self, reason: ResyncReason) {
+        self.out
+            .push_back(Output::Explain(Explanation::Resync(reason)));
         let room = &mut self.room;
         room.election.begin_round(self.now.mono, reason);
         if reason == ResyncReason::Unanswered {

@@ -364,7 +364,7 @@ impl World {
             Output::Datagram(link, frame) => {
                 self.send(at, link, Arrival::Frame(Outgoing::Addition(frame.into())));
             }
-            Output::Close(link, ref goodbye) => {
+            Output::Close(link, ref goodbye, _) => {
                 let is_goodbye = goodbye.is_some();
                 node.events.push(output);
                 self.send(at, link, Arrival::Closed { is_goodbye });

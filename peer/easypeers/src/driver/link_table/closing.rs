@@ -1,8 +1,11 @@
 //! Closes links, and removes them from the table once their tasks have ended.
 
+use std::fmt::Display;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use easypeers_core::mesh::{Goodbye, Input, LinkId, Mesh, Reason};
+use easypeers_core::reasons::CloseReason;
 use easypeers_core::session::SessionError;
 use easypeers_core::signal;
 use easypeers_core::time::Mono;
@@ -10,8 +13,8 @@ use tokio::sync::mpsc;
 
 use super::{Entry, LinkTable};
 use crate::driver::action::Action;
-use crate::driver::frames;
 use crate::driver::pair::FIRST_WEBRTC_RANK;
+use crate::driver::{ROOM_LOG, frames};
 use crate::link::framed::FromLink;
 use crate::rt;
 
@@ -23,23 +26,43 @@ pub(super) const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// tracker that restarts is back within this time. The mesh's probes may end the link sooner.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(5);
 
+impl Entry {
+    /// Logs the first reason for the end of a link that was admitted.
+    fn log_end(&self, why: &dyn Display) {
+        if (self.member || self.v1) && !self.is_end_logged.swap(true, Ordering::Relaxed) {
+            tracing::debug!(target: ROOM_LOG, "the link to {} is closed: {why}", self.expected);
+        }
+    }
+}
+
 impl LinkTable {
-    /// Closes a link and tells the mesh at once. The neighbour is told the reason, if there is one.
+    /// Closes a link and tells the mesh at once. The neighbour is told the `reason`, if there is one, and `why` is for the log.
     #[must_use]
-    pub(in crate::driver) fn close(&self, link: LinkId, reason: Option<Reason>) -> Action {
+    pub(in crate::driver) fn close(
+        &self,
+        link: LinkId,
+        reason: Option<Reason>,
+        why: &dyn Display,
+    ) -> Action {
         let goodbye = reason.map(|reason| Goodbye {
             reason,
             peers: Vec::new(),
         });
-        self.say_goodbye(link, goodbye.as_ref());
+        self.say_goodbye(link, goodbye.as_ref(), why);
         Action::Mesh(Input::LinkClosed(link))
     }
 
     /// Closes a link that the mesh has given up. The link's task ends once its outbox is written.
-    pub(in crate::driver) fn say_goodbye(&self, link: LinkId, goodbye: Option<&Goodbye>) {
+    pub(in crate::driver) fn say_goodbye(
+        &self,
+        link: LinkId,
+        goodbye: Option<&Goodbye>,
+        why: &dyn Display,
+    ) {
         let Some(entry) = self.links.get(&link) else {
             return;
         };
+        entry.log_end(why);
         let goodbye = goodbye.filter(|_| entry.member);
         entry.outbox.close(goodbye.map(frames::encode_goodbye));
     }
@@ -52,6 +75,10 @@ impl LinkTable {
         mesh: &Mesh,
     ) -> Vec<Action> {
         if let Some(entry) = self.links.get_mut(&link) {
+            match &error {
+                Some(error) => entry.log_end(error),
+                None => entry.log_end(&"its connection has ended"),
+            }
             let is_up = mesh.up_peer(link).is_some();
             // Proxies and hosting platforms cut WebSockets all the time, so that says nothing about the peer.
             if is_up && error.is_none() && (entry.is_replaced || entry.is_websocket()) {
@@ -121,7 +148,7 @@ impl LinkTable {
             peers: Vec::new(),
         };
         for (link, _) in self.links.iter().filter(|(_, entry)| is_selected(entry)) {
-            self.say_goodbye(*link, Some(&goodbye));
+            self.say_goodbye(*link, Some(&goodbye), &CloseReason::Leaving);
         }
     }
 

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use easypeers_core::mesh::{Input, LinkId, Mesh, Reason};
 use easypeers_core::peer::frames::{Read, read};
+use easypeers_core::reasons::CloseReason;
 use easypeers_core::time::Now;
 use easypeers_proto::tracker::fallback::{Limit, Notice, Pause};
 use easypeers_proto::wire::description::PeerKind;
+use easypeers_proto::wire::frame::GoodbyeReason;
 
 use super::LinkTable;
 use super::throttling::THROTTLED_STATUS_DURATION;
@@ -36,8 +38,7 @@ impl LinkTable {
                 entry.member = true;
                 entry.browser = kind == PeerKind::Browser;
                 if entry.expected != peer {
-                    tracing::debug!(%peer, "not the peer that the tracker named");
-                    return vec![self.close(link, None)];
+                    return vec![self.close(link, None, &"another peer has answered in its place")];
                 }
                 let origin = entry.origin.clone();
                 let watch = origin.map(|it| Action::Watch(link, it, Arc::clone(&entry.outbox)));
@@ -53,7 +54,7 @@ impl LinkTable {
             }
             FromLink::V1 { peer, .. } if mesh.is_member(peer) => {
                 tracing::debug!(%peer, "claims the address of a member");
-                vec![self.close(link, None)]
+                vec![self.close(link, None, &CloseReason::Protocol)]
             }
             FromLink::V1 { peer, offered } => {
                 if let Some(entry) = self.links.get_mut(&link) {
@@ -117,15 +118,21 @@ impl LinkTable {
             Read::Addition(frame) => vec![Action::Addition(link, frame)],
             Read::Skip => Vec::new(),
             Read::Goodbye(goodbye) => {
-                tracing::debug!(reason = ?goodbye.reason, "neighbour says goodbye");
+                let why = match goodbye.reason {
+                    GoodbyeReason::Leaving => "the neighbour is leaving",
+                    GoodbyeReason::Protocol => {
+                        "the neighbour says that this peer has broken the protocol's rules"
+                    }
+                    _ => "the neighbour no longer wants it",
+                };
                 vec![
                     Action::Goodbye(link),
                     Action::Mesh(Input::Hints(goodbye.peers)),
-                    self.close(link, None),
+                    self.close(link, None, &why),
                 ]
             }
             Read::Replaced => {
-                let closed = self.close(link, None);
+                let closed = self.close(link, None, &CloseReason::Duplicate);
                 // The goodbye can overtake the frame that brings the other link up on our side.
                 let has_rival = self.has_rival(link, mesh);
                 if let Some(entry) = self.links.get_mut(&link) {
@@ -135,13 +142,14 @@ impl LinkTable {
                 [Action::Goodbye(link)].into_iter().chain(closed).collect()
             }
             Read::Malformed(error) => {
-                tracing::debug!(%error, "bad frame");
                 vec![
                     Action::Count(Count::Rejected),
-                    self.close(link, Some(Reason::Protocol)),
+                    self.close(link, Some(Reason::Protocol), &error),
                 ]
             }
-            Read::OutOfPlace => vec![self.close(link, Some(Reason::Protocol))],
+            Read::OutOfPlace => {
+                vec![self.close(link, Some(Reason::Protocol), &CloseReason::Protocol)]
+            }
             Read::Wrong(what) => {
                 tracing::debug!(link = link.0, what, "refused");
                 vec![

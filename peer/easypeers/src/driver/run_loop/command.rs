@@ -70,7 +70,11 @@ impl Membership {
                 if let Some(link) = link {
                     // The application wants this link to end, so it is not rescued.
                     self.successors.on_goodbye(link);
-                    self.act(self.io.links.close(link, None));
+                    self.act(self.io.links.close(
+                        link,
+                        None,
+                        &"the application has asked for that",
+                    ));
                 }
                 let _ = reply.send(link.is_some());
             }

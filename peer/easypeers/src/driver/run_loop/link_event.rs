@@ -1,6 +1,7 @@
 //! Passes the events of links to the link table, or to the bridge to Easypeers 1.
 
 use easypeers_core::mesh::{LinkId, Reason};
+use easypeers_core::reasons::CloseReason;
 
 use super::Membership;
 use crate::driver::v1_bridge;
@@ -12,7 +13,11 @@ impl Membership {
         if let FromLink::Admitted { peer, .. } | FromLink::V1 { peer, .. } = event
             && !self.io.shared.allows(peer)
         {
-            return self.act(self.io.links.close(link, Some(Reason::Full)));
+            return self.act(
+                self.io
+                    .links
+                    .close(link, Some(Reason::Full), &CloseReason::Refused),
+            );
         }
         if let Some(bridge) = &mut self.v1 {
             match event {

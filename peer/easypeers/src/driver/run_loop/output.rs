@@ -5,6 +5,7 @@ use std::sync::Arc;
 use easypeers_core::mesh::{Input, LinkId};
 use easypeers_core::message::{Class, Signed};
 use easypeers_core::peer::{Origin, Outgoing, Output, Pieces, Turn};
+use easypeers_core::reasons::Explanation;
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::record::Record;
@@ -15,10 +16,30 @@ use easypeers_proto::wire::item::{Item, ItemKind};
 use super::Membership;
 use crate::driver::action::{Action, Count};
 use crate::driver::v1_bridge::Waiting;
-use crate::driver::{bridged, content, frames, items};
+use crate::driver::{ROOM_LOG, bridged, content, frames, items};
 use crate::link::framed::relayed;
 use crate::model::{Event, Member, Message};
 use crate::rt;
+
+fn log(explanation: Explanation, me: PeerId) {
+    match explanation {
+        Explanation::Resync(reason) => {
+            tracing::debug!(target: ROOM_LOG, "resynchronising: {reason}")
+        }
+        Explanation::Host(None, reason) => {
+            tracing::debug!(target: ROOM_LOG, "no host is known: {reason}")
+        }
+        Explanation::Host(Some(host), reason) if host == me => {
+            tracing::debug!(target: ROOM_LOG, "this peer is the host: {reason}");
+        }
+        Explanation::Host(Some(host), reason) => {
+            tracing::debug!(target: ROOM_LOG, "{host} is the host: {reason}")
+        }
+        Explanation::Leave(member, reason) => {
+            tracing::debug!(target: ROOM_LOG, "{member} has left: {reason}")
+        }
+    }
+}
 
 impl Membership {
     pub(super) fn on_output(&mut self, output: Output) {
@@ -37,11 +58,11 @@ impl Membership {
                 (self.io.links).send_datagram(link, frames::encode_addition(&frame.into()));
             }
             Output::Release(link) => self.io.links.release(link),
-            Output::Close(link, goodbye) => {
+            Output::Close(link, goodbye, reason) => {
                 if goodbye.is_none() {
                     self.io.report.on_link_lost();
                 }
-                self.io.links.say_goodbye(link, goodbye.as_ref());
+                self.io.links.say_goodbye(link, goodbye.as_ref(), &reason);
             }
             Output::Signal(output) => {
                 let action = self.dialer.on_output(output);
@@ -112,6 +133,7 @@ impl Membership {
                 }
                 self.tell_role(self.peer.host() == Some(self.credentials.address));
             }
+            Output::Explain(explanation) => log(explanation, self.credentials.address),
             Output::Unreached => {
                 let reason = crate::visible(self.io.report.reason());
                 tracing::warn!(%reason, "no link to the other members, going on without them");
