@@ -31,7 +31,7 @@ fi
 
 default_steps=(build format javascript wasm browser readme rust)
 ci_steps=(clippy simulator rust-rest deploy browser-rest packages network)
-full_steps=(browser-slow simulator-hostile simulator-seeds book crates features semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds sweep workloads workloads-real large-room fuzz windows macos readme-release install static)
+full_steps=(browser-slow simulator-hostile simulator-seeds book crates features semver wasm-build slow faults reach lossy simulator-1000 viewers-1000 seeds interleavings sweep workloads workloads-real large-room fuzz windows macos readme-release install static)
 # These only compute and have no deadlines. Unless steps are named, they run in the time that the others spend waiting.
 idle_steps=(clippy simulator simulator-hostile)
 
@@ -39,7 +39,7 @@ idle_steps=(clippy simulator simulator-hostile)
 slow_rust_tests='package(simulate) | binary(load)
   | (package(e2e) & test(/^(cluster|mesh::(bulk|heal|order|rogue))::/))
   | (package(easypeers) & test(/^(driver::tests::(rogue|simulated::(attacks|slow|stale|sweep|switching|workloads))|link::native::tests::files)::/))
-  | (package(easypeers-core) & test(/^(direct::tests::network|mesh::tests::(healing|order|rooms)|peer::(tests::(crowds|host)|world))::|^peer::tests::[^:]*$/))'
+  | (package(easypeers-core) & test(/^(election|direct::tests::network|mesh::tests::(healing|order|rooms)|peer::(tests::(crowds|host)|world))::|^peer::tests::[^:]*$/))'
 
 declare -A about=(
   [quick]='format, lints and tests of the files that are not committed, or else of the last commit'
@@ -73,6 +73,7 @@ declare -A about=(
   [lossy]='latency and file rates of browsers on slow and lossy networks, and the round trips of a join'
   [simulator-1000]='the same meshes with 1,000 peers'
   [seeds]='20,000 rooms with mishaps in the core, 3,000 with passes, and 200 with the driver, in virtual time'
+  [interleavings]='every interleaving of the choice of the host, with two mishaps'
   [viewers-1000]='1,000 viewers join one writer, in virtual time and with twenty seeds'
   [sweep]='every duration of every mishap, and how soon the room recovers, in paused time'
   [workloads]='honest uses at their full size against the real tracker, in paused time'
@@ -411,6 +412,8 @@ step_seeds() {
   PASS_SEEDS=$first..$((first + 3000)) part cargo_test --release -p easypeers-core --lib the_same_holds_while_passes
   DRIVER_SEEDS=200 part cargo_test "${workspace[@]}" --lib the_number_never_falls
 }
+
+step_interleavings() { cargo_test --release -p easypeers-core --lib election:: -- --ignored --nocapture; }
 
 step_sweep() {
   SWEEP=1 cargo test --locked --release -p easypeers --lib sweep:: -- --test-threads 1

@@ -254,6 +254,22 @@ const CAUSES = {
     assert.equal(await output, 'wrong_clock\n')
   },
 
+  async 'wrong_clock: a smaller difference is only a warning' (on) {
+    const tracker = await on.tracker()
+    const member = on.join(tracker)
+    await member.joined()
+    const output = await runBare(`const peer = new Easypeers('${on.topic}', { trackers: '${tracker.ws}' })
+      console.warn = text => { console.log(peer.status().code, text); peer.close() }`, { thread: 'const { now } = Date; Date.now = () => now() + 100_000' })
+    assert.match(output, /^(connected|few_links) easypeers: the clock here is \d+ s ahead of that of other peers, which works up to five minutes\.\n$/)
+    assert.deepEqual(member.errors, [])
+  },
+
+  async 'invalid_argument: a host timeout that is too short to be safe' (on) {
+    const tracker = await on.tracker()
+    assert.throws(() => on.join(tracker, { hostTimeout: 1999 }), { code: 'invalid_argument', message: /hostTimeout must be a whole number from 2000/ })
+    await on.join(tracker, { hostTimeout: 2000 }).joined()
+  },
+
   async 'invalid_argument, bad_value, too_long, bad_key, read_only, to_self, foreign_address, unsupported: wrong arguments' (on) {
     const tracker = await on.tracker()
     const peer = on.join(tracker, { key: Easypeers.newKey() })

@@ -7,6 +7,7 @@ mod fallback;
 mod heal;
 mod keep;
 mod keys;
+mod log;
 mod membership;
 mod order;
 pub(crate) mod process;

@@ -13,7 +13,8 @@ const { values: options, positionals } = parseArgs({
     rounds: { type: 'string', default: '5' },
     members: { type: 'string', default: '2' },
     libraries: { type: 'string', default: 'easypeers,trystero,server' },
-    mixed: { type: 'string' }
+    mixed: { type: 'string' },
+    'host-timeout': { type: 'string' }
   }
 })
 const { lab, work, BIN } = process.env
@@ -41,8 +42,8 @@ new WebSocketServer({ host: HUB, port: 3001 }).on('connection', (socket, request
 
 /** These run in a tab. Each resolves when the tab has the room's state, and sets `recoveredAt` when the tab can go on without the first member. */
 const JOIN = {
-  async easypeers ({ hub, topic, isFirst }) {
-    const peer = window.peer = new window.Easypeers(topic, { trackers: `ws://${hub}:3000`, iceServers: [] })
+  async easypeers ({ hub, topic, isFirst, hostTimeout }) {
+    const peer = window.peer = new window.Easypeers(topic, { trackers: `ws://${hub}:3000`, iceServers: [], hostTimeout })
     peer.handle('ping', () => 'pong')
     const state = peer.state('game')
     await state.loaded
@@ -98,7 +99,7 @@ async function openRoom (library, sides) {
     if (library === 'easypeers') await tab.evaluate(async () => { window.Easypeers = (await import('/easypeers.mjs')).default })
     await sleep(1000)
     const began = Date.now()
-    await tab.evaluate(JOIN[library], { hub: HUB, topic, isFirst: tabs.length === 0 })
+    await tab.evaluate(JOIN[library], { hub: HUB, topic, isFirst: tabs.length === 0, hostTimeout: Number(options['host-timeout']) || undefined })
     joinTime = Date.now() - began
     tabs.push(tab)
   }

@@ -14,7 +14,6 @@ const ours = (room, name = 'tracker') => room.shared(`${name} ${room.args}`, asy
 const tracker = {
   'one tracker': { start: async room => ({ anna: [await ours(room)] }) },
   'two nodes over Redis': {
-    isCluster: true,
     async start (room) {
       const [first, second] = await room.shared(`cluster ${room.args}`, atEnd => startCluster(atEnd, room.args))
       return { anna: [first], others: [second] }

@@ -38,7 +38,6 @@ function deliveries (room, seen) {
 export const stories = [
   {
     name: 'lifecycle: after joined(), the members and the host are known',
-    assumesOneHost: true,
     includesVisitors: true,
     async arrive ({ peer }) {
       await peer.joined()
@@ -82,7 +81,6 @@ export const stories = [
   },
   {
     name: 'state: loaded brings what the room has, so a default replaces nothing',
-    assumesOneHost: true,
     start (app) { app.game = app.watch(app.peer.state('game')) },
     before ({ game }) { game.set('round', 42) },
     async arrive ({ game, peer, ready, name }) {
@@ -98,7 +96,6 @@ export const stories = [
   {
     name: 'Yjs: a document gets its first content once',
     needs: ({ runtime }) => !runtime.lacksYjs,
-    assumesOneHost: true,
     start (app) {
       app.provider = app.watch(new yjs.EasypeersProvider(app.peer, new yjs.Doc()))
       app.text = app.provider.doc.getText('text')
@@ -121,7 +118,6 @@ export const stories = [
   },
   {
     name: "requests: the host runs each on a current copy, and the answer follows the handler's writes",
-    assumesOneHost: true,
     start ({ peer, game }) {
       peer.handle('ticket', () => ({ ticket: game.update('tickets', count => (count ?? 0) + 1), wasCurrent: peer.isHost && game.current }))
     },
@@ -238,17 +234,3 @@ export const stories = [
     }
   }
 ]
-
-const [lifecycle] = stories
-
-/**
- * Describes the known fault that this story has met in this room, or returns `false`. Its check then still runs, but a failure is
- * reported as a todo. Members that enter a new room at the same moment, at different nodes of a cluster, can both be the host when
- * `joined()` resolves, although each lists the other.
- */
-export function knownFault (room, story) {
-  if (!story.assumesOneHost || !room.row.tracker.isCluster || room.isPrepared) return false
-  const hosts = room.members.map(({ name, seen }) => ({ name, ...seen.get(lifecycle) })).filter(({ isHost }) => isHost)
-  const listEachOther = hosts.every(host => hosts.every(other => other === host || host.names.includes(other.name)))
-  return hosts.length > 1 && listEachOther && 'known fault: two members of a cluster were both the host at joined()'
-}

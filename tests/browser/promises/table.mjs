@@ -5,7 +5,7 @@ import { makeKeys } from '../accounts.mjs'
 import { Lab } from '../harness.mjs'
 import { Room } from './room.mjs'
 import { dimensions, impossible } from './settings.mjs'
-import { knownFault, stories } from './stories.mjs'
+import { stories } from './stories.mjs'
 
 const isPossible = names => !impossible.some(([some, others]) => some.some(it => names.includes(it)) && others.some(it => names.includes(it)))
 const allRows = Object.values(dimensions)
@@ -50,7 +50,7 @@ async function play (t, room) {
   await room.row.arrival.run(room)
   await t.test('arriving causes no warning and no error', async () => assert.deepEqual(await room.takeProblems(), []))
   for (const story of room.stories) {
-    await t.test(story.name, { todo: knownFault(room, story) }, async () => {
+    await t.test(story.name, async () => {
       const seen = Object.fromEntries(room.everybody.map(({ name, seen }) => [name, seen.get(story)]))
       assert.deepEqual(Object.entries(seen).filter(([, result]) => result?.failure), [])
       await story.check(room, seen)

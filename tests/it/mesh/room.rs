@@ -173,3 +173,24 @@ async fn a_newcomer_gets_what_was_written_alone_and_a_last_write_survives_its_cl
     assert_eq!(loaded(&second).await.to_json(), json!({}));
     assert!(second.is_host());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_cannot_host_joins_an_empty_room_and_follows_a_later_one() {
+    let server = TestServer::start().await;
+    let mut display = options(&server);
+    display.can_host = false;
+    let display = Peer::join("display", display).await.handle;
+    loaded(&display).await.set("level", &3).unwrap();
+    timeout(WAIT_TIMEOUT, display.joined())
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(display.host(), None);
+
+    let player = Peer::join("display", options(&server)).await.handle;
+    assert_eq!(loaded(&player).await.to_json(), json!({"level": 3}));
+    let has_host = || [display.host(), player.host()] == [Some(player.address()); 2];
+    until("the host", || ready(has_host())).await;
+    player.close().await;
+    until("no host", || ready(display.host().is_none())).await;
+}

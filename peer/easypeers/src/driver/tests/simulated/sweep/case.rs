@@ -1,6 +1,7 @@
 //! One case of the sweep: a room, its setting, and what happens to it.
 
 use std::fmt;
+use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -70,6 +71,7 @@ pub(super) struct Case {
     /// A guest's tab pauses for this many seconds, shortly before the mishap.
     pub(super) nap: u64,
     pub(super) hits_host: bool,
+    pub(super) host_timeout: Option<Duration>,
 }
 
 /// Every duration of the sweep, in seconds.
@@ -91,6 +93,7 @@ impl Case {
             has_wrong_clocks: false,
             nap: 0,
             hits_host: true,
+            host_timeout: None,
         }
     }
 
@@ -117,6 +120,7 @@ impl Case {
             has_wrong_clocks: random.random_bool(0.25),
             nap: random.random_range(1..=20) * u64::from(follows_nap),
             hits_host: random.random(),
+            host_timeout: None,
         }
     }
 

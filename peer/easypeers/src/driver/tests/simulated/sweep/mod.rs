@@ -11,6 +11,7 @@
 
 mod case;
 mod examples;
+mod hosting;
 mod play;
 mod room;
 

@@ -78,14 +78,14 @@ pub(super) struct Room {
 }
 
 impl Room {
-    /// Starts the trackers, and lets the members join one after the other.
-    pub(super) async fn open(case: Case) -> Self {
+    /// Starts the trackers.
+    pub(super) async fn empty(case: Case) -> Self {
         let is_cluster = case.setting == Setting::Cluster;
         let url = format!("memory://{:?}", std::thread::current().id());
         let url = is_cluster.then(|| url.as_str().into());
         let start = |_| RealTracker::start(|it| it.cluster_url.clone_from(&url));
         let identities = (0..case.members).map(|_| Identity::from_seed(&crate::rt::random()));
-        let mut room = Self {
+        let room = Self {
             case,
             trackers: (0..=usize::from(is_cluster)).map(start).collect(),
             devices: Vec::new(),
@@ -98,6 +98,12 @@ impl Room {
         // Beacons follow the minutes of the wall clock, so the cases start at different seconds.
         drop(room.trackers[0].host(Line::default()));
         sleep(seconds(7 + case.seconds * 17 % 60)).await;
+        room
+    }
+
+    /// Lets the members join one after the other.
+    pub(super) async fn open(case: Case) -> Self {
+        let mut room = Self::empty(case).await;
         for number in 0..case.members {
             let device = room.start(number).await;
             if number == 0 {
@@ -124,6 +130,7 @@ impl Room {
         let builder = Easypeers::topic("sweep").tracker(&host.tracker_url());
         let builder = builder.options(|it| {
             it.identity = Some(Arc::clone(&self.identities[number]));
+            it.host_timeout = self.case.host_timeout;
             it.ice_servers = IceServers::Only(Vec::new());
             it.bind = vec![Ipv4Addr::LOCALHOST.into()];
             if matches!(self.case.setting, Setting::WebRtcOnly | Setting::Cluster) {
