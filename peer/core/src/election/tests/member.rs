@@ -87,6 +87,10 @@ pub(super) struct Member {
     pub(super) awaits: Option<usize>,
     /// Another member may have been the host since this one last compared its states. Only the properties read this.
     pub(super) is_stale: bool,
+    /// A count has left out a member that was there. Only the properties read this.
+    pub(super) was_misled: bool,
+    /// The last [`predecessor`](Self::predecessor) that it has had since it entered. Only the properties read this.
+    pub(super) followed: Option<Rank>,
 }
 
 impl Member {
@@ -112,6 +116,8 @@ impl Member {
             is_compared: false,
             awaits: None,
             is_stale: true,
+            was_misled: false,
+            followed: None,
         }
     }
 
@@ -216,7 +222,7 @@ impl Member {
 
     pub(super) fn resynchronize(&mut self, now: Mono, reason: ResyncReason) {
         self.election.begin_round(self.clocks(now).mono, reason);
-        self.is_compared = false;
+        (self.is_compared, self.followed) = (false, None);
         (self.links.iter_mut().flatten()).for_each(|it| it.has_list = false);
         if std::mem::take(&mut self.is_in) {
             self.sign();
@@ -259,6 +265,7 @@ impl Member {
         }
         self.follow(now, Election::poll_host);
         self.is_stale |= self.predecessor().is_some();
+        self.followed = self.predecessor().or(self.followed).filter(|_| self.is_in);
         if self.election.poll_timeout() == Some(clocks.mono) {
             self.turn(now);
         }

@@ -84,24 +84,29 @@ pub(super) fn check_step(before: &Room, room: &Room) -> Result<(), Violation> {
                 && !(has_heard(new, host) && (has_entered || has_heard(host, new)));
             let is_behind = old.links[host.at].is_some_and(|it| it.is_behind);
             let is_linked = room.are_linked(new.at, host.at) && !is_behind && !is_race;
-            // A newcomer has to believe a tracker that says that the room is empty.
-            let was_misled = room.was_undercounted && new.listed().all(|at| at != host.at);
-            let displaces = has_entered && is_linked && new.rank() < host.rank() && !was_misled;
-            check(room, Violation::Displacement, displaces)?;
+            let lists = |a: &Member, b: &Member| a.list[b.at].is_listed();
+            // A member has to believe a tracker that leaves out the others.
+            let displaces = has_entered && is_linked && new.rank() < host.rank();
+            check(
+                room,
+                Violation::Displacement,
+                displaces && (!new.was_misled || lists(new, host)),
+            )?;
 
-            let succeeds = has_become_host && !has_entered && old.predecessor() == host.rank();
+            // A host that has never heard of another member takes its outage for a restart of the tracker.
+            let has_met = host.list[new.at].incarnation > 0;
+            let succeeds = has_become_host && old.followed == host.rank();
             check(
                 room,
                 Violation::EarlyReplacement,
-                succeeds && !room.was_undercounted,
+                succeeds && has_met && !host.was_misled,
             )?;
 
-            let lists = |a: &Member, b: &Member| a.list[b.at].is_listed();
             let is_second = has_become_host && is_linked && lists(old, host) && lists(host, old);
             check(
                 room,
                 Violation::SecondHost,
-                is_second && !room.was_undercounted,
+                is_second && !new.was_misled && !host.was_misled,
             )?;
         }
     }

@@ -118,8 +118,6 @@ pub(super) struct Room {
     mishaps_left: u8,
     /// When the last member joined, or the last mishap began or ended.
     pub(super) disturbed_at: Mono,
-    /// A tracker has left out a member that was there.
-    pub(super) was_undercounted: bool,
     /// A member has been asleep, out of reach or without counts.
     pub(super) was_delayed: bool,
 }
@@ -132,7 +130,6 @@ impl Room {
             members: Vec::new(),
             mishaps_left: setup.mishaps,
             disturbed_at: Mono::ZERO,
-            was_undercounted: false,
             was_delayed: false,
         };
         for _ in 0..setup.settled {
@@ -325,8 +322,8 @@ impl Room {
 
     fn tell_count(&mut self, at: usize, others: Option<usize>) {
         let present = self.members.iter().filter(|it| !it.is_gone).count();
-        self.was_undercounted |= others.is_some_and(|it| it + 1 < present);
         self.act(at, |member| {
+            member.was_misled |= others.is_some_and(|it| it + 1 < present);
             member.count_at = None;
             member.election.count = Count {
                 others,
