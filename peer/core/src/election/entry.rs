@@ -4,9 +4,6 @@
 //! fetched the list of a member that is in, or until the trackers say that the room is empty. Timeouts cover the
 //! remaining cases, such as a room in which everybody is a newcomer.
 //!
-//! While no candidate is in, the next to enter becomes the host. Members then enter in the order of their addresses,
-//! so that two of them do not take that step at the same moment.
-//!
 //! The [`Headcount`] keeps a group of newcomers from mistaking itself for the whole room. While the trackers count more
 //! members than a newcomer has met, the host may be among the rest.
 
@@ -21,7 +18,7 @@ use crate::time::{Mono, Now};
 const WAIT_FOR_SLOW_TRACKERS: Duration = Duration::from_millis(3500);
 
 /// How long a newcomer waits from its first link, if it lists as many members as the trackers count and none of them is
-/// in. This also limits the wait after fetching a list that may lack the host.
+/// in. This also limits the waits for a list that may lack the host, and for the ranks of other newcomers.
 const WAIT_FOR_RANKED_MEMBER: Duration = Duration::from_secs(2);
 
 /// How long a newcomer waits from its first link, if a neighbour's list or a member that the trackers count is still
@@ -35,7 +32,7 @@ pub(crate) const ESTABLISHED_AFTER: Duration = Duration::from_secs(1);
 /// How long after its start a member expects to meet everybody whom the trackers count.
 const MEETING_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A link through a slow tracker takes about this many times as long as that tracker's first count. Until then, its
+/// If one tracker answers a second after the first, a link through it takes about this many seconds. Until then, its
 /// count may lack newcomers that we have met through faster trackers, so the numbers cannot be compared.
 const SLOW_TRACKER_FACTOR: u32 = 4;
 
@@ -74,12 +71,10 @@ pub(crate) struct ListFacts {
     pub(crate) is_anybody_in: bool,
     /// A neighbour has reported an unknown member that ranks first. If it is alive, its new record is about to arrive.
     pub(crate) lacks_reported_host: bool,
-    /// A neighbour ranks first, or has been in for [`ESTABLISHED_AFTER`], or no offer of ours may bring another.
+    /// A neighbour ranks first or has been in for [`ESTABLISHED_AFTER`], or no further neighbour is to be expected.
     pub(crate) has_lasting_path: bool,
-    /// How many writers that are not in have a lower address than ours. It is zero once a candidate is in.
-    pub(crate) place: u32,
-    /// No listed member has ever been in.
-    pub(crate) is_room_new: bool,
+    /// No listed member has ever been in, and none has a lower address than ours.
+    pub(crate) is_first_newcomer: bool,
 }
 
 /// The waits before a member enters. They run on the list's clock.
@@ -88,7 +83,6 @@ pub(crate) struct Entry {
     alone_since: Option<Mono>,
     linked_since: Option<Mono>,
     fetched_since: Option<Mono>,
-    ready_since: Option<Mono>,
     /// Replaces [`WAIT_FOR_RANKED_MEMBER`] after the first link while we resynchronise. It is `None` for a newcomer.
     resync_wait: Option<Duration>,
 }
@@ -138,11 +132,7 @@ impl Entry {
             linked.map(|it| it + link_wait.max(tracker_wait * u32::from(is_newcomer)) + crowd_wait),
             fetched.map(|it| it + WAIT_FOR_RANKED_MEMBER + crowd_wait),
         ];
-        let end = ends.into_iter().flatten().min();
-        let ready = since(&mut self.ready_since, now, end.is_some_and(|it| it <= now));
-        // Two places take less time than separates the groups of members that resynchronise.
-        let stagger = self.resync_wait.unwrap_or(WAIT_FOR_RANKED_MEMBER) / 6 * list.place.min(2);
-        Some(ready.map_or(end?, |it| it + stagger).saturating_sub(now))
+        Some(ends.into_iter().flatten().min()?.saturating_sub(now))
     }
 }
 
@@ -215,15 +205,18 @@ impl Election {
         };
         let wait = self.entry.wait(census, list, facts.stretch);
         let end = wait.map(|wait| now.mono + wait * list.clock.1);
-        // Two counts in a row have shown that the room consists of these newcomers, so the first need not wait.
+        // The headcount has confirmed that the room consists of these newcomers, so the first of them need not wait.
         let is_founder = self.headcount.has_ended
             && count.is_sure()
             && count
                 .others
                 .is_some_and(|it| it > 0 && Some(it) == list.listed)
-            && (list.is_room_new && !self.has_been_in && list.place == 0);
+            && (list.is_first_newcomer && !self.has_been_in);
         let enters = is_founder || end.is_some_and(|end| self.timer.has_passed(now.mono, end));
         self.has_been_in |= enters;
+        if enters && facts.line[0].is_none() {
+            self.succession.awaits_ranks_until = Some(now.mono + WAIT_FOR_RANKED_MEMBER);
+        }
         enters
     }
 }

@@ -20,10 +20,14 @@ pub(crate) struct Facts {
     /// How many other members are on the list.
     pub(crate) listed: usize,
     pub(crate) is_anybody_in: bool,
+    /// A listed writer has no rank.
+    pub(crate) is_any_writer_out: bool,
     /// The two earliest ranks of the other candidates.
     pub(crate) line: [Option<Rank>; 2],
     /// The member that we take for the host is ourselves, or is still on the list.
     pub(crate) is_host_listed: bool,
+    /// The member that we have asked to succeed us is still on the list.
+    pub(crate) is_successor_listed: bool,
     /// A link has recently brought something.
     pub(crate) is_linked: bool,
     /// When we sent the last heartbeat that a neighbour has answered.
@@ -77,11 +81,11 @@ pub(crate) enum Action {
     CloseSilentLinks,
     /// Take the members off the list, since no link leads to them.
     ForgetMembers,
-    /// Take a rank without a link. The flag says that the trackers count members whom we could not reach.
-    EnterAlone(bool),
+    /// Take a rank without a link, although the trackers may count other members.
+    EnterAlone { are_others_counted: bool },
     /// Compare our states with those of the neighbours again.
     Compare,
-    /// Tell the application that the host has changed. This names the previous one.
+    /// Tell the application that this member, if any, is no longer the host.
     ReportHost(Option<PeerId>, HostReason),
     /// Send an empty message to this successor, and report its receipt.
     Ask(PeerId),

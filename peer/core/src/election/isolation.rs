@@ -103,7 +103,7 @@ impl Election {
             .is_some_and(|since| now >= since.max(self.round_began) + STEP_DOWN_TIMEOUT)
     }
 
-    /// Notes that a member has left the list without a goodbye. It vanished no later than our last link did.
+    /// Notes that a member has left the list without a goodbye. We cannot have heard of it since we last had a link.
     pub(crate) const fn on_vanished(&mut self) {
         self.expect_others(self.isolation.last_linked_ms);
     }
@@ -170,7 +170,7 @@ impl Election {
             return Some(Action::ForgetMembers);
         }
         // Set the timer, so that the application learns when `is_stranded` changes.
-        is_after(self.round_began.saturating_sub(unlinked) + STEP_DOWN_TIMEOUT);
+        (self.timer).has_passed(now, unlinked.max(self.round_began) + STEP_DOWN_TIMEOUT);
         let uncounted = since(&mut state.uncounted_since, now, others.is_none());
         let (Stage::Waiting(wait), false) = (&mut self.stage, is_in) else {
             return (self
@@ -186,7 +186,9 @@ impl Election {
         match self.timer.has_passed(now, end) {
             true if was_confirming => {
                 self.has_been_in |= others.is_some();
-                others.map(|_| Action::EnterAlone(!is_empty))
+                others.map(|_| Action::EnterAlone {
+                    are_others_counted: !is_empty,
+                })
             }
             has_passed => has_passed.then_some(Action::AskTrackers),
         }

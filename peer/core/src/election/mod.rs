@@ -69,8 +69,9 @@ const ENTRY_STAGGER: Duration = Duration::from_millis(450);
 enum Stage {
     /// The [`LinkWait`] runs while the member has a tracker but no link.
     Waiting(Option<LinkWait>),
-    /// `may_host` is set if nobody uses states, or if the member has already been current in this round.
-    Comparing { may_host: bool },
+    /// `is_ready` lets the member be the host. It is set if nobody uses states, or if the member has already been current
+    /// in this round.
+    Comparing { is_ready: bool },
     /// We serve our states to other members from `serves_at`, which is set once the application's listeners have run.
     Current { serves_at: Option<Mono> },
 }
@@ -134,8 +135,8 @@ impl Election {
         }
     }
 
-    const fn may_host(&self) -> bool {
-        self.is_current() || matches!(self.stage, Stage::Comparing { may_host: true })
+    const fn is_ready(&self) -> bool {
+        self.is_current() || matches!(self.stage, Stage::Comparing { is_ready: true })
     }
 
     pub(crate) const fn is_current(&self) -> bool {
@@ -148,21 +149,21 @@ impl Election {
 
     /// Returns to WAITING.
     pub(crate) fn begin_round(&mut self, now: Mono, reason: ResyncReason) {
-        self.was_host = self.is_host() || (self.was_host && !self.may_host());
+        self.was_host = self.is_host() || (self.was_host && !self.is_ready());
         (self.stage, self.round_began) = (Stage::Waiting(None), now);
         (self.reading_since, self.comparing_since) = (None, None);
         self.isolation.begin_round(reason);
-        let group = match self.was_host {
-            _ if reason == ResyncReason::Slept => 3,
-            true => 1,
-            false => 2,
+        let group = match (reason == ResyncReason::Slept, self.was_host) {
+            (false, true) => 1,
+            (false, false) => 2,
+            (true, _) => 3,
         };
         self.entry = Entry::new(self.has_been_in.then_some(ENTRY_STAGGER * group));
     }
 
     /// Returns a current member to COMPARING. It keeps its rank, and may remain the host.
     pub(crate) const fn compare_again(&mut self) {
-        (self.stage, self.comparing_since) = (Stage::Comparing { may_host: true }, None);
+        (self.stage, self.comparing_since) = (Stage::Comparing { is_ready: true }, None);
     }
 
     /// Whether to keep waiting for stores. `is_reading` says that a store has neither answered nor failed since this
@@ -194,8 +195,8 @@ impl Election {
             // Request another turn at once, to check whether the application's listeners have run.
             (self.stage, self.timer) = (Stage::Current { serves_at: None }, Timer(Some(now)));
         } else {
-            let may_host = self.may_host() || (!is_reading && is_compared.is_none());
-            self.stage = Stage::Comparing { may_host };
+            let is_ready = self.is_ready() || (!is_reading && is_compared.is_none());
+            self.stage = Stage::Comparing { is_ready };
         }
         since(&mut self.comparing_since, now, is_compared == Some(false))
             .is_some_and(|since| self.timer.has_passed(now, since + COMPARISON_TIMEOUT))

@@ -1,5 +1,7 @@
-//! Names the host, which is the candidate with the earliest rank. Three rules keep a successor from undoing what its
-//! predecessor did:
+//! Names the host, which is the candidate with the earliest rank. A member that enters while no candidate is in
+//! first waits for the ranks of the other writers, which may be entering at the same moment.
+//!
+//! Three rules keep a successor from undoing what its predecessor did:
 //!
 //! 1. A host that loses its links steps down before it is replaced. See `isolation`.
 //! 2. A successor compares its states with its neighbours before it becomes the host.
@@ -19,8 +21,8 @@ use crate::time::{Mono, Now};
 /// waiting for `resign`. Slower handlers can still answer afterwards.
 const HANDLER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a resigning host waits for the successor's receipt. Together with [`HANDLER_TIMEOUT`], this is half of a
-/// request's default timeout.
+/// How long a resigning host waits for the successor's receipt. Requests wait meanwhile, so this is well below
+/// their default timeout.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a resigning host goes on for a successor that does not answer. One that is asleep has left the list by then.
@@ -31,7 +33,7 @@ const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(15);
 enum Step {
     /// The successor has yet to confirm a message.
     Asking,
-    /// That takes too long, so the host runs requests again meanwhile.
+    /// The successor has not confirmed it within [`HANDLER_TIMEOUT`], so the host runs requests again while it waits.
     Serving,
     /// The handlers are finishing.
     Draining,
@@ -42,6 +44,7 @@ enum Step {
 #[derive(Debug, Clone, Default, Hash)]
 pub(super) struct Succession {
     host: Option<Rank>,
+    pub(super) awaits_ranks_until: Option<Mono>,
     is_taking_over: bool,
     /// The present step, and when it ends at the latest.
     resignation: Option<(Step, Mono)>,
@@ -52,6 +55,10 @@ impl Election {
     /// A successor names its predecessor until it has compared its states.
     pub(crate) fn host(&self) -> Option<PeerId> {
         self.succession.host.map(|it| it.1)
+    }
+
+    pub(crate) const fn successor(&self) -> Option<PeerId> {
+        self.succession.successor
     }
 
     pub(crate) fn is_host(&self) -> bool {
@@ -81,39 +88,45 @@ impl Election {
         may_resign
     }
 
-    /// A message of [`Action::Ask`] or [`Action::HandOver`] has arrived, or has failed.
-    pub(crate) fn on_receipt(&mut self, now: Mono, from: PeerId, has_arrived: bool) {
+    /// The message of [`Action::Ask`] has reached this member.
+    pub(crate) fn on_answer(&mut self, now: Mono, from: PeerId) {
         let state = &mut self.succession;
         state.resignation = match state.resignation {
             other if state.successor != Some(from) => other,
-            Some((Step::Asking, end)) if has_arrived => Some((Step::Draining, end)),
-            Some((Step::Serving, _)) if has_arrived => {
-                Some((Step::Draining, now + HANDLER_TIMEOUT))
-            }
-            Some((Step::HandingOver, _)) => Some((Step::HandingOver, now)),
+            Some((Step::Asking, end)) => Some((Step::Draining, end)),
+            Some((Step::Serving, _)) => Some((Step::Draining, now + HANDLER_TIMEOUT)),
             other => other,
         };
     }
 
+    /// The message of [`Action::HandOver`] has arrived, or has failed.
+    pub(crate) const fn on_handed_over(&mut self, now: Mono) {
+        if let Some((Step::HandingOver, end)) = &mut self.succession.resignation {
+            *end = now;
+        }
+    }
+
     /// Returns the next action that the ranks or a resignation call for.
     pub(crate) fn poll_host(&mut self, now: Now, facts: &Facts) -> Option<Action> {
-        (self.choose_host(facts))
+        (self.choose_host(now.mono, facts))
             .or_else(|| self.advance_lease(now.mono, facts))
             .or_else(|| self.advance_resignation(now.mono, facts))
     }
 
-    fn choose_host(&mut self, facts: &Facts) -> Option<Action> {
-        let (old, is_host, may_host) = (self.host(), self.is_host(), self.may_host());
+    fn choose_host(&mut self, now: Mono, facts: &Facts) -> Option<Action> {
+        let (old, is_host, is_ready) = (self.host(), self.is_host(), self.is_ready());
         let state = &mut self.succession;
         let has_stepped_down = matches!(state.resignation, Some((Step::HandingOver, _)));
         let own = (facts.rank).filter(|_| facts.is_candidate && !has_stepped_down);
+        (state.awaits_ranks_until)
+            .take_if(|end| !facts.is_any_writer_out || self.timer.has_passed(now, *end));
         let was_taking_over = std::mem::take(&mut state.is_taking_over);
         let host = match facts.line[0].filter(|it| own.is_none_or(|own| *it < own)) {
-            _ if facts.has_left => None,
+            _ if facts.has_left || state.awaits_ranks_until.is_some() => None,
             // A member that has lost its links cannot tell who has taken over. The next in line may be asleep.
             Some(first) if facts.rank.is_none() && !facts.is_linked && old != Some(first.1) => None,
             Some(first) => self.has_been_in.then_some(first),
-            None if own.is_none() || !may_host => None,
+            None if own.is_none() || !is_ready => None,
             None if old.is_none() || is_host => own,
             None if was_taking_over && facts.is_compared != Some(false) => own,
             None => {
@@ -142,20 +155,19 @@ impl Election {
                 return state.resignation.take().and(Some(Action::Resign));
             }
             (Step::HandingOver, _) => return None,
+            // A successor that has just woken has no rank for a moment.
+            (_, None) if facts.is_successor_listed && !is_due => return None,
             (_, None) => {
                 return state
                     .resignation
                     .take()
                     .and(Some(Action::RefuseResignation));
             }
-            (Step::Draining, Some(successor)) if is_due || !facts.is_handling => {
-                state.successor = Some(successor);
-                (
-                    Step::HandingOver,
-                    HANDOVER_TIMEOUT,
-                    Some(Action::HandOver(successor)),
-                )
-            }
+            (Step::Draining, Some(successor)) if is_due || !facts.is_handling => (
+                Step::HandingOver,
+                HANDOVER_TIMEOUT,
+                Some(Action::HandOver(successor)),
+            ),
             (Step::Draining, _) => return None,
             _ if !is_host => (Step::Draining, HANDLER_TIMEOUT, None),
             (_, Some(successor)) if state.successor.replace(successor) != Some(successor) => {

@@ -47,17 +47,11 @@ impl Members {
             fetched == Fetched::NotYet && self.links.values().any(|it| it.needs_index());
         self.entering.due = needs_index.then_some(self.may_send_index_at);
         let has_all = self.links.values().all(|it| it.fetched.is_some());
-        let lower = self
-            .writers()
-            .take_while(|it| it.address() < self.own.address());
-        let has_host = self.candidates().next().is_some();
+        let is_later = |it: &Arc<Record>| {
+            it.address() > self.own.address() && !rank::has_been_in(it.incarnation())
+        };
         ListFacts {
-            place: if has_host {
-                0
-            } else {
-                lower.filter(|it| rank::of(it).is_none()).count() as u32
-            },
-            is_room_new: !self.list().any(|it| rank::has_been_in(it.incarnation())),
+            is_first_newcomer: self.list().all(is_later),
             clock: (time, self.clock.slowdown()),
             fetched,
             listed: has_all.then_some(self.list.digest.count as usize),

@@ -35,8 +35,10 @@ pub(super) enum Waiter {
     Latest(LatestKey, Vec<Call>),
     /// The request with this id.
     Request(u64),
-    /// The resigning host, which has sent this message to its successor.
+    /// The resigning host, which asks whether this successor is awake.
     Successor(PeerId),
+    /// The resigning host, which sends its last writes to its successor in this message.
+    HandOver,
 }
 
 #[derive(Debug)]

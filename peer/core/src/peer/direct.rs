@@ -143,11 +143,11 @@ impl Peer {
                 let has_left = |to| self.members.is_gone(to);
                 self.requests.on_unreachable(id, has_left, &mut self.out);
             }
-            (Waiter::Successor(successor), _) => {
-                let has_arrived = matches!(result, Ok(Outcome::Delivered { .. }));
-                (self.room.election).on_receipt(self.now.mono, successor, has_arrived);
+            (Waiter::Successor(successor), Ok(Outcome::Delivered { .. })) => {
+                self.room.election.on_answer(self.now.mono, successor);
             }
-            (Waiter::Request(_) | Waiter::Nobody, _) => {}
+            (Waiter::HandOver, _) => self.room.election.on_handed_over(self.now.mono),
+            (Waiter::Request(_) | Waiter::Successor(_) | Waiter::Nobody, _) => {}
         }
     }
 

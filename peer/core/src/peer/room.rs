@@ -50,6 +50,7 @@ pub(super) struct Room {
     /// The two earliest ranks of the other candidates, and the list in which they were found.
     line: [Option<Rank>; 2],
     line_of: Option<Roster>,
+    is_any_writer_out: bool,
     resign_call: Option<Call>,
     /// The exchange's direct messages in flight, with their receivers. `close` does not wait for them.
     exchange_tickets: Vec<(Ticket, PeerId)>,
@@ -84,6 +85,7 @@ impl Room {
             exchange,
             line: [None; 2],
             line_of: None,
+            is_any_writer_out: false,
             resign_call: None,
             exchange_tickets: Vec::new(),
             queued_broadcasts: 0,

@@ -312,6 +312,11 @@ impl Member {
             answered_at: self.answered_at.saturating_sub(self.started),
             listed: self.listed().count(),
             is_anybody_in: self.listed().any(|at| self.rank_of(at).is_some()),
+            is_any_writer_out: self.setup.has(Rule::FirstHostAwaitsRanks)
+                && self.listed().any(|at| self.rank_of(at).is_none()),
+            is_successor_listed: self
+                .listed()
+                .any(|at| Some(address(at)) == self.election.successor()),
             line: [ranks.min(), None],
             is_linked: self.links.iter().any(Option::is_some),
             introduced_at: self.introduced_at.map(|it| it - self.started),
@@ -341,16 +346,8 @@ impl Member {
             is_anybody_in: facts.is_anybody_in,
             lacks_reported_host: false,
             has_lasting_path: true,
-            place: match facts.line[0].is_some() || !self.setup.has(Rule::NewcomersTakeTurns) {
-                true => 0,
-                false => self
-                    .listed()
-                    .filter(|at| *at < self.at && self.rank_of(*at).is_none())
-                    .count() as u32,
-            },
-            is_room_new: !self
-                .listed()
-                .any(|at| rank::has_been_in(self.list[at].incarnation)),
+            is_first_newcomer: (self.listed())
+                .all(|at| at > self.at && !rank::has_been_in(self.list[at].incarnation)),
         }
     }
 
@@ -373,8 +370,8 @@ impl Member {
                 Action::Resynchronize(reason) => self.resynchronize(now, reason),
                 Action::CloseSilentLinks | Action::ReportHost(..) => {}
                 Action::ForgetMembers => self.forget_others(),
-                Action::EnterAlone(_) if !self.setup.has(Rule::MemberGoesOnAlone) => return,
-                Action::EnterAlone(_) => self.take_rank(now),
+                Action::EnterAlone { .. } if !self.setup.has(Rule::MemberGoesOnAlone) => return,
+                Action::EnterAlone { .. } => self.take_rank(now),
                 Action::Compare => self.is_compared &= !self.setup.has(Rule::SuccessorCompares),
                 Action::Ask(successor) | Action::HandOver(successor) => {
                     self.awaits = Some(successor.as_bytes()[0].into())

@@ -117,7 +117,7 @@ fn each_property_fails_without_the_rule_that_it_rests_on() {
         (Rule::NewcomerFetchesList, pair, Violation::Displacement),
         (Rule::NewcomerRanksLast, pair, Violation::Displacement),
         (
-            Rule::NewcomersTakeTurns,
+            Rule::FirstHostAwaitsRanks,
             Setup {
                 uses_states: false,
                 ..pair

@@ -77,8 +77,8 @@ pub(super) fn check_step(before: &Room, room: &Room) -> Result<(), Violation> {
         let has_entered = new.is_in && new.rank() != old.rank();
         let has_become_host = new.is_host() && !old.election.is_host();
         for host in room.awake().filter(|it| it.is_host() && it.at != new.at) {
-            // Without a consensus, two members can enter before either hears of the other's rank. Taking turns prevents
-            // that, unless a mishap has delayed one of them.
+            // Without a consensus, two members can enter before either hears of the other's rank. The first host waits
+            // for the others' ranks, but only for a while, so a mishap can delay them beyond that.
             let has_heard = |a: &Member, b: &Member| a.rank_of(b.at) == b.rank();
             let is_race = room.was_delayed
                 && !(has_heard(new, host) && (has_entered || has_heard(host, new)));

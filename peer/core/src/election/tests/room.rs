@@ -26,7 +26,7 @@ pub(super) enum Rule {
     SleeperResynchronizes,
     NewcomerFetchesList,
     NewcomerRanksLast,
-    NewcomersTakeTurns,
+    FirstHostAwaitsRanks,
     HostStepsDown,
     LeaseEnds,
     MemberGoesOnAlone,
@@ -292,7 +292,8 @@ impl Room {
             Step::Compared(at) => self.act(at, |it| (it.is_compared, it.is_stale) = (true, false)),
             Step::Receipt(at) => self.act(at, |it| {
                 let from = address(it.awaits.take().unwrap());
-                it.election.on_receipt(it.clocks(now).mono, from, true);
+                it.election.on_handed_over(it.clocks(now).mono);
+                it.election.on_answer(it.clocks(now).mono, from);
             }),
             Step::Timer(at) => self.members[at].turn(now),
             Step::Wait(until) => {

@@ -64,6 +64,7 @@ impl Peer {
         if self.room.line_of.replace(digest) != Some(digest) {
             self.scan_list();
         }
+        let is_listed = |it| it == self.me || self.members.get(it).is_some();
         Facts {
             rank: self.members.rank(),
             is_candidate: self.members.can_host && !self.room.is_viewer,
@@ -71,10 +72,10 @@ impl Peer {
             lacks_pass: self.lacks_pass(),
             listed: digest.count.saturating_sub(1) as usize,
             is_anybody_in: self.members.is_anybody_in(),
+            is_any_writer_out: self.room.is_any_writer_out,
             line: self.room.line,
-            is_host_listed: self
-                .host()
-                .is_some_and(|it| it == self.me || self.members.get(it).is_some()),
+            is_host_listed: self.host().is_some_and(is_listed),
+            is_successor_listed: self.room.election.successor().is_some_and(is_listed),
             is_linked: self.is_linked(),
             answered_at: self.mesh.answered_at(),
             listless_neighbors: self.mesh.listless_neighbors(),
@@ -91,6 +92,7 @@ impl Peer {
         let ranks = || self.members.candidates();
         let (room, first) = (&mut self.room, ranks().min());
         room.line = [first, ranks().filter(|it| Some(*it) != first).min()];
+        room.is_any_writer_out = self.members.writers().any(|it| rank::of(it).is_none());
         let mut documents = room.documents.lock();
         if room.has_documents && documents.is_for(room.generation) {
             let own = self.members.rank().filter(|_| !room.is_viewer);
@@ -147,8 +149,9 @@ impl Peer {
                 self.members.advance(now, &self.mesh.member_neighbors());
             }
             Action::ForgetMembers => self.members.forget_others(now),
-            Action::EnterAlone(is_unreached) => {
-                self.out.extend(is_unreached.then_some(Output::Unreached));
+            Action::EnterAlone { are_others_counted } => {
+                self.out
+                    .extend(are_others_counted.then_some(Output::Unreached));
                 self.take_rank();
             }
             Action::Compare => self.room.exchange.catch_up(),
@@ -167,8 +170,8 @@ impl Peer {
                 self.broadcast_writes();
                 let writes = self.prepend_recent_writes(successor, empty());
                 match writes.item.is_empty() {
-                    true => self.room.election.on_receipt(now, successor, true),
-                    false => self.send_item(successor, writes, Waiter::Successor(successor)),
+                    true => self.room.election.on_handed_over(now),
+                    false => self.send_item(successor, writes, Waiter::HandOver),
                 }
             }
             Action::Resign => {

@@ -154,6 +154,21 @@ fn a_host_goes_on_serving_while_its_successor_is_asleep() {
 }
 
 #[test]
+fn the_only_successor_takes_over_although_it_resynchronises_when_it_wakes() {
+    let mut room = Room::new(1, 2, false);
+    room.is_counting = false;
+    room.run(2 * SECOND);
+    let line = room.line();
+    room.world.sleep(line[1]);
+    let call = room.resign(line[0]);
+    room.run(5 * SECOND + 4 * STEP);
+    room.world.wake(line[1], Duration::ZERO);
+    room.until(|it| it.world.answer(line[0], call).is_some());
+    assert_eq!(room.world.answer(line[0], call), Some(&Ok(Answer::Flushed)));
+    assert!(room.until(|it| it.world.is_host(line[1])) < SECOND);
+}
+
+#[test]
 fn a_successor_that_wakes_from_a_short_sleep_takes_over() {
     for sleep in [SECOND, 2 * SECOND - STEP, 2 * SECOND + STEP, 3 * SECOND] {
         let mut room = Room::new(1, 3, false);
@@ -170,14 +185,16 @@ fn a_successor_that_wakes_from_a_short_sleep_takes_over() {
 /// The members use no state, whose comparison would keep each from becoming the host at once.
 #[test]
 fn of_newcomers_that_enter_a_new_room_together_one_is_the_host_at_once() {
-    for (seed, members) in (0..12).zip([2, 3].into_iter().cycle()) {
+    // A counted member that never shows up makes all of them enter when the same timer ends.
+    let rooms = [(2, 0), (3, 0), (2, 1), (3, 1)];
+    for (seed, (members, missing)) in (0..16).zip(rooms.into_iter().cycle()) {
         let mut world = World::room(8, seed);
         for _ in 0..members {
             world.add(0);
         }
         for at in 0..members {
             let count = Count {
-                others: Some(members - 1),
+                others: Some(members - 1 + missing),
                 is_complete: true,
                 ..Count::default()
             };
@@ -195,6 +212,6 @@ fn of_newcomers_that_enter_a_new_room_together_one_is_the_host_at_once() {
             world.nodes.iter().all(|it| it.hosts == [host]),
             "seed {seed}"
         );
-        assert!(took < SECOND, "{took:?}");
+        assert!(took < SECOND + 10 * SECOND * missing as u32, "{took:?}");
     }
 }
