@@ -51,7 +51,7 @@ enum LinkLoss {
 pub(super) struct Isolation {
     /// This member is in, and has met nobody since its list became empty.
     has_met_nobody: bool,
-    /// This round began at the end of a lease, and so before the silent links were closed.
+    /// This round began at the end of a lease. The member was then still in when it lost its links.
     was_unanswered: bool,
     unlinked_since: Option<Mono>,
     /// Since when it has had neither a link nor a tracker's count.

@@ -2,15 +2,16 @@
 //!
 //! A host with a *host timeout* tells its neighbours that value with every heartbeat. They report it as soon as it falls
 //! silent, and it is removed if it has not refuted the report within the timeout. Its *lease* on the role ends a little
-//! less than the timeout after the last heartbeat that a neighbour has answered. No report can be older than that
-//! heartbeat, so the lease ends before the removal.
+//! less than the timeout after the last heartbeat that a neighbour has answered. While neighbours answer, reports
+//! reach the host, and it refutes them. So the lease ends before the removal, unless a report takes longer than
+//! [`LEASE_MARGIN`] to reach it.
 //!
 //! Only the host's own value counts. Members of older releases know of none, and wait at least as long.
 
 use std::ops::Range;
 use std::time::Duration;
 
-use super::{Action, Election, Facts, since};
+use super::{Action, Election, Facts, Timer, since};
 use crate::reasons::ResyncReason;
 use crate::time::Mono;
 
@@ -48,6 +49,10 @@ impl Election {
             since(&mut self.lease.began, now, has_guests).map(|it| it.max(facts.answered_at));
         self.lease.end = renewed.map(|it| it + timeout.saturating_sub(LEASE_MARGIN));
         let has_ended = self.timer.has_passed(now, self.lease.end?);
+        if has_ended {
+            // In the next turn, `isolation` sees that the silent links are closed.
+            self.timer = Timer(Some(now));
+        }
         has_ended.then_some(Action::Resynchronize(ResyncReason::Unanswered))
     }
 }

@@ -41,7 +41,7 @@ impl Members {
     ) -> bool {
         let now = self.clock.read(now);
         (self.list.get(address)).is_some_and(|it| {
-            (it.is_hinted || (is_online && it.host_timeout_ms.is_some())) && it.expires_at <= now
+            (it.is_hinted || (is_online && it.host_timeout.is_some())) && it.expires_at <= now
         })
     }
 

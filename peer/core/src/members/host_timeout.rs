@@ -7,24 +7,35 @@ use super::{Members, Output};
 use crate::mesh::LinkId;
 
 impl Members {
-    /// Stores the timeout until its member's rank changes. Returns `false` unless that member is the first candidate.
-    pub(crate) fn note_host_timeout(&mut self, frame: HostTimeout) -> bool {
-        let is_known = (self.list.get(frame.host))
-            .is_some_and(|it| it.host_timeout_ms == Some(frame.timeout_ms as u32));
-        let is_host = is_known || self.candidates().min().is_some_and(|it| it.1 == frame.host);
-        if let Some(entry) = self.list.get_mut(frame.host).filter(|_| is_host) {
-            entry.host_timeout_ms = Some(frame.timeout_ms as u32);
+    /// Stores the timeout that the neighbour `from` has sent. Returns `false` unless it is that of the first candidate.
+    ///
+    /// The frame is not signed. So the word of another member counts only if we do not hear the host ourselves, and
+    /// only until the host's next record.
+    pub(crate) fn note_host_timeout(&mut self, from: PeerId, frame: HostTimeout) -> bool {
+        let timeout = Some((frame.timeout_ms as u32, from == frame.host));
+        if self
+            .list
+            .get(frame.host)
+            .is_some_and(|it| it.host_timeout == timeout)
+        {
+            return true;
         }
-        is_host
+        let is_believed = (from == frame.host
+            || self.links.values().all(|it| it.peer != frame.host))
+            && self.candidates().min().is_some_and(|it| it.1 == frame.host);
+        if let Some(entry) = self.list.get_mut(frame.host).filter(|_| is_believed) {
+            entry.host_timeout = timeout;
+        }
+        is_believed
     }
 
     pub(crate) fn has_host_timeout(&self, address: PeerId) -> bool {
-        (self.list.get(address)).is_some_and(|it| it.host_timeout_ms.is_some())
+        (self.list.get(address)).is_some_and(|it| it.host_timeout.is_some())
     }
 
     /// Sends a member's timeout ahead of a report about it, since only its neighbours get its heartbeats.
     pub(super) fn forward_host_timeout(&mut self, from: Option<LinkId>, address: PeerId) {
-        let Some(timeout_ms) = self.list.get(address).and_then(|it| it.host_timeout_ms) else {
+        let Some((timeout_ms, _)) = self.list.get(address).and_then(|it| it.host_timeout) else {
             return;
         };
         for (id, _) in self.links.iter().filter(|(id, _)| Some(**id) != from) {

@@ -55,8 +55,8 @@ pub(super) struct Entry {
     hinted_at: Option<Mono>,
     /// The member has shown no sign of life since that hint.
     pub(super) is_hinted: bool,
-    /// The timeout that the member has as the host, if it has told one since it took its rank.
-    pub(super) host_timeout_ms: Option<u32>,
+    /// The member's timeout as the host in milliseconds, and whether it has told us that itself since it took its rank.
+    pub(super) host_timeout: Option<(u32, bool)>,
     /// When the record arrived.
     pub(super) received_at: Mono,
     /// When the member last answered a roll call.
@@ -148,9 +148,9 @@ impl List {
         let old = old.filter(|old| old.is_listed());
         let hinted_at = old.and_then(|old| old.hinted_at);
         let has_same_rank = |old: &&Entry| rank::of(&old.record) == rank::of(record);
-        let host_timeout_ms = old
+        let host_timeout = old
             .filter(has_same_rank)
-            .and_then(|old| old.host_timeout_ms);
+            .and_then(|old| old.host_timeout.filter(|it| it.1));
         let was_suspect = old.is_some_and(|old| old.status == Status::Suspect);
         let old = old.map(|old| Arc::clone(&old.record));
         self.suspects = self.suspects.saturating_sub(was_suspect.into());
@@ -160,7 +160,7 @@ impl List {
             expires_at: Mono::MAX,
             hinted_at,
             is_hinted: false,
-            host_timeout_ms,
+            host_timeout,
             received_at: now,
             answered_at,
         };
@@ -195,9 +195,9 @@ impl List {
             return false;
         };
         entry.is_hinted &= entry.hinted_at.is_some_and(|at| now < at + HINT_LIFETIME);
-        let timeout = match entry.host_timeout_ms {
+        let timeout = match entry.host_timeout {
             _ if entry.is_hinted => HINTED_REFUTE_TIMEOUT,
-            Some(ms) => Duration::from_millis(ms.into()).min(REFUTE_TIMEOUT),
+            Some((ms, _)) => Duration::from_millis(ms.into()).min(REFUTE_TIMEOUT),
             None => REFUTE_TIMEOUT,
         };
         (entry.status, entry.expires_at) = (Status::Suspect, now + timeout);

@@ -260,7 +260,7 @@ impl Members {
             }
             Some(it) if it.status == Status::Absent => LeaveReason::Absent,
             Some(it) if it.is_hinted => LeaveReason::Crashed,
-            Some(it) if it.host_timeout_ms.is_some() => LeaveReason::HostTimeout,
+            Some(it) if it.host_timeout.is_some() => LeaveReason::HostTimeout,
             Some(_) => LeaveReason::Silent,
         }
     }

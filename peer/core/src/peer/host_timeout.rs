@@ -37,7 +37,7 @@ impl Peer {
     pub(super) fn on_host_timeout(&mut self, from: PeerId, frame: HostTimeout) {
         let timeout = Duration::from_millis(frame.timeout_ms);
         if HOST_TIMEOUTS.contains(&timeout)
-            && self.members.note_host_timeout(frame)
+            && self.members.note_host_timeout(from, frame)
             && from == frame.host
         {
             self.heartbeats.source = Some((from, timeout));

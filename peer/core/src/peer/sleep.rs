@@ -112,13 +112,8 @@ impl SleepDetector {
             return None;
         }
         self.due = None;
-        self.check_links(now.mono);
+        self.woke = Some((now.mono, now.mono + LINK_CHECK_DELAY + self.overload_slack));
         Some(late + SLEEP_THRESHOLD >= LONG_SLEEP_THRESHOLD + self.overload_slack)
-    }
-
-    /// Gives each link a moment to deliver something.
-    pub(super) fn check_links(&mut self, now: Mono) {
-        self.woke = Some((now, now + LINK_CHECK_DELAY + self.overload_slack));
     }
 
     /// Returns the time of waking once, when the links are due to be checked. Links that have been silent since

@@ -266,7 +266,7 @@ impl Member {
         self.follow(now, Election::poll_host);
         self.is_stale |= self.predecessor().is_some();
         self.followed = self.predecessor().or(self.followed).filter(|_| self.is_in);
-        if self.election.poll_timeout() == Some(clocks.mono) {
+        if self.election.poll_timeout() == Some(clocks.mono) && self.setup.has(Rule::LeaseEnds) {
             self.turn(now);
         }
     }
@@ -367,7 +367,12 @@ impl Member {
                 {
                     return;
                 }
-                Action::Resynchronize(reason) => self.resynchronize(now, reason),
+                Action::Resynchronize(reason) => {
+                    for other in (0..MAX_MEMBERS).filter(|_| reason == ResyncReason::Unanswered) {
+                        self.break_link(now, other);
+                    }
+                    self.resynchronize(now, reason);
+                }
                 Action::CloseSilentLinks | Action::ReportHost(..) => {}
                 Action::ForgetMembers => self.forget_others(),
                 Action::EnterAlone { .. } if !self.setup.has(Rule::MemberGoesOnAlone) => return,

@@ -143,7 +143,14 @@ impl Peer {
         match action {
             Action::AskTrackers => self.ask_trackers(false),
             Action::Recount => (self.out).push_back(Output::AskTrackers { reconnects: false }),
-            Action::Resynchronize(reason) => self.resynchronize(reason),
+            Action::Resynchronize(reason) => {
+                if let (ResyncReason::Unanswered, Some((timeout, _))) =
+                    (reason, self.room.election.lease())
+                {
+                    self.close_links(now.saturating_sub(timeout / 2));
+                }
+                self.resynchronize(reason);
+            }
             Action::CloseSilentLinks => {
                 self.close_links(now.saturating_sub(LINK_SILENCE_TIMEOUT));
                 self.members.advance(now, &self.mesh.member_neighbors());
@@ -212,9 +219,6 @@ impl Peer {
             .push_back(Output::Explain(Explanation::Resync(reason)));
         let room = &mut self.room;
         room.election.begin_round(self.now.mono, reason);
-        if reason == ResyncReason::Unanswered {
-            room.sleep.check_links(self.now.mono);
-        }
         self.members.go_out();
         room.exchange.catch_up();
         let mut documents = room.documents.lock();

@@ -193,11 +193,23 @@ fn a_guest_that_goes_offline_does_not_take_its_own_outage_for_that_of_the_host()
 }
 
 #[test]
-fn a_host_whose_only_guest_freezes_is_back_within_ten_seconds() {
-    let (mut room, line) = room_with(&[Some(3000); 2], false);
-    room.world.sleep(line[1]);
-    let took = room.until(|it| it.hosts() == 0) + room.until(|it| it.hosts() == 1);
-    assert!(took < 10 * SECOND, "{took:?}");
+fn a_host_whose_only_guest_freezes_or_crashes_is_back_five_seconds_after_stepping_down() {
+    for (timeout, has_crashed) in [(3000, false), (2000, true)] {
+        let (mut room, line) = room_with(&[Some(timeout); 2], false);
+        let guest = room.world.nodes[line[1]].me;
+        room.world.sleep(line[1]);
+        if has_crashed {
+            room.crash(line[1]);
+            room.world
+                .act(line[0], |peer, now| peer.on_gone(now, &[guest]));
+        }
+        room.until(|it| it.hosts() == 0);
+        let took = room.until(|it| {
+            assert_ne!(it.world.host(line[0]), Some(line[1]));
+            it.hosts() == 1
+        });
+        assert!(took < 5 * SECOND + 6 * STEP, "{took:?}");
+    }
 }
 
 #[test]
@@ -214,24 +226,24 @@ fn a_host_with_a_timeout_causes_no_report_while_it_answers() {
 #[test]
 fn a_member_that_invents_a_timeout_cannot_remove_anybody_who_answers() {
     let mut world = World::room(8, 1);
-    for neighbor in [None, Some(0), Some(0)] {
-        join(&mut world, false, neighbor);
+    // The members form a path, whose end, 3, lies to 2. The host's neighbour, 1, has the second rank.
+    for at in 0..4usize {
+        join(&mut world, false, at.checked_sub(1));
     }
-    let link = world.link(1, 2);
+    let link = *world.nodes[3].links().first().unwrap();
     world.run(5 * SECOND);
-    for (victim, timeout_ms) in [(0, 1), (0, 2000), (2, 2000), (0, u64::MAX)] {
+    for (victim, timeout_ms, stall) in [(0, 1, 3), (0, 2000, 0), (1, 2000, 3), (0, u64::MAX, 3)] {
         let address = world.nodes[victim].me;
         let frame = HostTimeout::new(address, timeout_ms).into();
-        world.deliver(1, link, Arrival::Frame(Outgoing::Addition(frame)));
-        world.act(1, |peer, now| peer.members.report_member(now.mono, address));
+        world.deliver(2, link, Arrival::Frame(Outgoing::Addition(frame)));
+        world.sleep(victim);
+        world.act(2, |peer, now| peer.members.report_member(now.mono, address));
+        world.run(stall * SECOND);
+        world.wake(victim, Duration::ZERO);
         world.run(10 * SECOND);
+        let believes = |at: usize| world.nodes[at].peer.members.has_host_timeout(address);
+        assert!(!(0..4).any(believes));
     }
-    assert!(
-        !world.nodes[1]
-            .peer
-            .members
-            .has_host_timeout(world.nodes[2].me)
-    );
     let mut events = world.nodes.iter().flat_map(|it| &it.events);
     assert!(!events.any(|it| matches!(it, Output::Unlisted(_))) && world.is_host(0));
 }
