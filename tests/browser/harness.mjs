@@ -62,18 +62,18 @@ export async function startTracker ({ deny, port = 0, host = '127.0.0.1', args =
 }
 
 /** The server of npm bittorrent-tracker, in this process. */
-export async function startStandIn (deny) {
+export async function startStandIn (deny, listen = { host: '127.0.0.1', port: 0 }) {
   const { default: Server } = await import('bittorrent-tracker/server')
   const filter = deny && ((infoHash, _params, cb) =>
     cb(infoHash in deny ? new Error(deny[infoHash] || 'denied') : null))
   const server = new Server({ udp: false, filter })
   server.on('error', error => { throw error })
   server.on('warning', () => {}) // what clients get wrong, among it every denial
-  await new Promise(resolve => server.listen(0, '127.0.0.1', resolve))
+  await new Promise(resolve => server.listen(listen.port, listen.host, resolve))
   const { port } = server.http.address()
   return {
-    ws: `ws://127.0.0.1:${port}`,
-    http: `http://127.0.0.1:${port}/`,
+    ws: `ws://${listen.host}:${port}`,
+    http: `http://${listen.host}:${port}/`,
     pid: null,
     stop: async () => {
       server.http.closeAllConnections()

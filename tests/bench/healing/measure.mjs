@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { until } from '../../browser/harness.mjs'
+import { startStandIn, until } from '../../browser/harness.mjs'
 import { importLibrary, modules } from '../../browser/libraries.mjs'
 
 const { values: options, positionals } = parseArgs({
@@ -14,6 +14,7 @@ const { values: options, positionals } = parseArgs({
     members: { type: 'string', default: '2' },
     libraries: { type: 'string', default: 'easypeers,trystero,server' },
     mixed: { type: 'string' },
+    foreign: { type: 'boolean' },
     'host-timeout': { type: 'string' }
   }
 })
@@ -28,6 +29,8 @@ const [{ chromium }, { build }, { WebSocketServer }] = await Promise.all(['playw
 const { outputFiles: [trystero] } = await build({
   stdin: { contents: "export * from '@trystero-p2p/torrent'", resolveDir: modules }, bundle: true, globalName: 'Trystero', write: false
 })
+
+if (options.foreign) await startStandIn(undefined, { host: HUB, port: 3002 })
 
 // The simplest alternative: a server that has the room's state itself, and sends no heartbeats.
 const rooms = new Map()
@@ -121,7 +124,7 @@ async function loseHost (library, name) {
 }
 
 function startProcess (program, side, topic) {
-  const child = spawn('ip', ['netns', 'exec', `${lab}-${side}`, program, topic, '--json', '--tracker', `ws://${HUB}:3000`], { stdio: ['pipe', 'pipe', 'ignore'] })
+  const child = spawn('ip', ['netns', 'exec', `${lab}-${side}`, program, topic, '--json', '--tracker', `ws://${HUB}:${options.foreign ? 3002 : 3000}`], { stdio: ['pipe', 'pipe', 'ignore'] })
   const peer = { members: 0, lines: new Set(), say: line => child.stdin.write(`${line}\n`) }
   child.stdin.on('error', () => {})
   createInterface({ input: child.stdout }).on('line', line => {
