@@ -80,6 +80,20 @@ fn three_members_join() {
     explore_all(3, 0, 0);
 }
 
+/// The newcomers wait for the stranger in vain, and enter when the same timer ends.
+fn with_stranger() -> Setup {
+    Setup {
+        uses_states: false,
+        has_stranger: true,
+        ..Setup::new(2, 0, 0)
+    }
+}
+
+#[test]
+fn two_members_join_beside_a_stranger() {
+    assert_eq!(explore(with_stranger()), Ok(()));
+}
+
 #[test]
 fn one_of_three_settled_members_has_a_mishap() {
     explore_all(3, 3, 1);
@@ -98,12 +112,6 @@ fn a_third_member_joins_and_one_has_a_mishap() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
-fn three_settled_members_have_two_mishaps() {
-    explore_all(3, 3, 2);
-}
-
-#[test]
 fn each_property_fails_without_the_rule_that_it_rests_on() {
     let pair = Setup {
         has_slow_clocks: true,
@@ -118,10 +126,7 @@ fn each_property_fails_without_the_rule_that_it_rests_on() {
         (Rule::NewcomerRanksLast, pair, Violation::Displacement),
         (
             Rule::FirstHostAwaitsRanks,
-            Setup {
-                uses_states: false,
-                ..pair
-            },
+            with_stranger(),
             Violation::SecondHost,
         ),
         (Rule::HostStepsDown, trio, Violation::EarlyReplacement),

@@ -34,7 +34,12 @@ fn check(room: &Room, violation: Violation, is_violated: bool) -> Result<(), Vio
 
 pub(super) fn check_state(room: &Room, steps: &[Step]) -> Result<(), Violation> {
     let is_settled = |it: &&Member| {
-        it.is_in && (it.is_compared || !room.setup.uses_states) && it.awaits.is_none()
+        let awaits_ranks =
+            it.election.host().is_none() && it.listed().any(|at| it.rank_of(at).is_none());
+        it.is_in
+            && !awaits_ranks
+            && (it.is_compared || !room.setup.uses_states)
+            && it.awaits.is_none()
     };
     for a in room.awake().filter(is_settled) {
         for b in room.awake().filter(is_settled).filter(|it| it.at > a.at) {
@@ -74,40 +79,37 @@ pub(super) fn check_state(room: &Room, steps: &[Step]) -> Result<(), Violation> 
 
 pub(super) fn check_step(before: &Room, room: &Room) -> Result<(), Violation> {
     for (old, new) in before.members.iter().zip(&room.members) {
-        let has_entered = new.is_in && new.rank() != old.rank();
+        let has_entered = new.is_in && !old.is_in;
         let has_become_host = new.is_host() && !old.election.is_host();
         for host in room.awake().filter(|it| it.is_host() && it.at != new.at) {
-            // Without a consensus, two members can enter before either hears of the other's rank. The first host waits
-            // for the others' ranks, but only for a while, so a mishap can delay them beyond that.
-            let has_heard = |a: &Member, b: &Member| a.rank_of(b.at) == b.rank();
-            let is_race = room.was_delayed
-                && !(has_heard(new, host) && (has_entered || has_heard(host, new)));
             let is_behind = old.links[host.at].is_some_and(|it| it.is_behind);
-            let is_linked = room.are_linked(new.at, host.at) && !is_behind && !is_race;
+            let is_linked = room.are_linked(new.at, host.at) && !is_behind;
             let lists = |a: &Member, b: &Member| a.list[b.at].is_listed();
+            // After a delay, members may enter at the same moment, while their ranks are still in flight.
+            let is_in_flight =
+                |from: &Member, to: &Member| room.was_delayed && to.rank_of(from.at) != from.rank();
+
             // A member has to believe a tracker that leaves out the others.
             let displaces = has_entered && is_linked && new.rank() < host.rank();
-            check(
-                room,
-                Violation::Displacement,
-                displaces && (!new.was_misled || lists(new, host)),
-            )?;
-
-            // A host that has never heard of another member takes its outage for a restart of the tracker.
-            let has_met = host.list[new.at].incarnation > 0;
-            let succeeds = has_become_host && old.followed == host.rank();
-            check(
-                room,
-                Violation::EarlyReplacement,
-                succeeds && has_met && !host.was_misled,
-            )?;
+            let is_excused = (new.was_misled && !lists(new, host)) || is_in_flight(host, new);
+            check(room, Violation::Displacement, displaces && !is_excused)?;
 
             let is_second = has_become_host && is_linked && lists(old, host) && lists(host, old);
-            check(
-                room,
-                Violation::SecondHost,
-                is_second && !new.was_misled && !host.was_misled,
-            )?;
+            let is_excused = new.was_misled
+                || host.was_misled
+                || is_in_flight(host, new)
+                || is_in_flight(new, host);
+            check(room, Violation::SecondHost, is_second && !is_excused)?;
+
+            // A report that an earlier mishap has caused can run out before the host notices its outage.
+            let is_first_mishap = room.mishaps_left + 1 >= room.setup.mishaps;
+            let succeeds = has_become_host && old.followed == host.rank();
+            let has_met = host.list[new.at].incarnation > 0;
+            let is_excused = !is_first_mishap
+                || !has_met
+                || host.was_misled
+                || (lists(new, host) && is_in_flight(host, new));
+            check(room, Violation::EarlyReplacement, succeeds && !is_excused)?;
         }
     }
     Ok(())

@@ -42,6 +42,8 @@ pub(super) struct Setup {
     pub(super) has_slow_clocks: bool,
     /// The first member cannot host.
     pub(super) has_spectator: bool,
+    /// The tracker also counts a peer that has another password.
+    pub(super) has_stranger: bool,
     /// Every member has a host timeout.
     pub(super) has_timeout: bool,
     /// A rule that is taken away, and the only property that is checked then.
@@ -57,6 +59,7 @@ impl Setup {
             uses_states: true,
             has_slow_clocks: false,
             has_spectator: false,
+            has_stranger: false,
             has_timeout: false,
             without: None,
         }
@@ -115,7 +118,7 @@ pub(super) struct Room {
     pub(super) setup: Setup,
     pub(super) now: Mono,
     pub(super) members: Vec<Member>,
-    mishaps_left: u8,
+    pub(super) mishaps_left: u8,
     /// When the last member joined, or the last mishap began or ended.
     pub(super) disturbed_at: Mono,
     /// A member has been asleep, out of reach or without counts.
@@ -190,7 +193,8 @@ impl Room {
     fn count(&self, at: usize) -> Option<usize> {
         let is_counted = |it: &&Member| !it.is_gone && !it.has(Trouble::Offline);
         let counted = self.members.iter().filter(is_counted).count();
-        (!self.members[at].has(Trouble::Offline)).then(|| counted - 1)
+        (!self.members[at].has(Trouble::Offline))
+            .then(|| counted - 1 + usize::from(self.setup.has_stranger))
     }
 
     /// A member finishes its comparison with a neighbour that is current, or with all neighbours if it ranks first.
@@ -308,6 +312,7 @@ impl Room {
             Step::Recover(at) => self.recover(at),
             Step::Mishap(at, mishap) => self.begin(at, mishap),
         }
+        self.update_links();
         for at in 0..self.members.len() {
             let member = &self.members[at];
             if !member.is_gone && member.election.count.others != self.count(at) {
@@ -394,7 +399,6 @@ impl Room {
                 self.members[at].is_gone = true;
             }
         }
-        self.update_links();
     }
 
     fn recover(&mut self, at: usize) {
