@@ -2314,7 +2314,7 @@ var require_websocket = __commonJS({
     var { isBlob } = require_validation();
     var {
       BINARY_TYPES,
-      CLOSE_TIMEOUT: CLOSE_TIMEOUT2,
+      CLOSE_TIMEOUT,
       EMPTY_BUFFER,
       GUID,
       kForOnEventAttribute,
@@ -2798,7 +2798,7 @@ var require_websocket = __commonJS({
       const opts = {
         allowSynchronousEvents: true,
         autoPong: true,
-        closeTimeout: CLOSE_TIMEOUT2,
+        closeTimeout: CLOSE_TIMEOUT,
         protocolVersion: protocolVersions[1],
         maxBufferedChunks: 256 * 1024,
         maxFragments: 16 * 1024,
@@ -3386,7 +3386,7 @@ var require_websocket_server = __commonJS({
     var PerMessageDeflate2 = require_permessage_deflate();
     var subprotocol2 = require_subprotocol();
     var WebSocket3 = require_websocket();
-    var { CLOSE_TIMEOUT: CLOSE_TIMEOUT2, GUID, kWebSocket } = require_constants();
+    var { CLOSE_TIMEOUT, GUID, kWebSocket } = require_constants();
     var keyRegex = /^[+/0-9A-Za-z]{22}==$/;
     var RUNNING = 0;
     var CLOSING = 1;
@@ -3445,7 +3445,7 @@ var require_websocket_server = __commonJS({
           perMessageDeflate: false,
           handleProtocols: null,
           clientTracking: true,
-          closeTimeout: CLOSE_TIMEOUT2,
+          closeTimeout: CLOSE_TIMEOUT,
           verifyClient: null,
           noServer: false,
           backlog: null,
@@ -4721,20 +4721,20 @@ function initSync(module2) {
   return __wbg_finalize_init(instance, module2);
 }
 
-// peer/js/node-line.js
+// peer/js/node-thread-channel.js
 var import_node_worker_threads = require("node:worker_threads");
-var [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELLS] = [0, 1, 2, 3, 4];
+var [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELL_COUNT] = [0, 1, 2, 3, 4];
 var costOf = (heads, bodies) => bodies.reduce((sum, body) => sum + body.length, heads.length + 4096);
 function post(port, cells2, counter, message, moved) {
   port.postMessage(message, moved);
   Atomics.add(cells2, counter, 1);
   Atomics.notify(cells2, counter);
 }
-function receive(port, cells2, counter, patience) {
+function receive(port, cells2, counter, timeoutMs) {
   for (; ; ) {
     const seen = Atomics.load(cells2, counter);
     const received = (0, import_node_worker_threads.receiveMessageOnPort)(port);
-    if (received || Atomics.wait(cells2, counter, seen, patience) === "timed-out") return received?.message;
+    if (received || Atomics.wait(cells2, counter, seen, timeoutMs) === "timed-out") return received?.message;
   }
 }
 
@@ -4749,13 +4749,13 @@ var import_websocket = __toESM(require_websocket(), 1);
 var import_websocket_server = __toESM(require_websocket_server(), 1);
 
 // peer/js/node-socket.js
-var PROXY = "the headers Upgrade and Connection";
-var CLOSE_TIMEOUT = 2e3;
+var UPGRADE_HEADERS = "the headers Upgrade and Connection";
+var CLOSE_TIMEOUT_MS = 2e3;
 function reasonOf({ code = "", message }) {
   const [, status] = /^Unexpected server response: (\d+)/.exec(message) ?? [];
   if (["401", "403"].includes(status)) return "";
-  if (["200", "400", "426"].includes(status)) return `HTTP error: ${status} instead of a WebSocket (check that a proxy passes on ${PROXY})`;
-  if (status === "404") return `HTTP error: 404 (check the URL, and that a proxy forwards its path with ${PROXY})`;
+  if (["200", "400", "426"].includes(status)) return `HTTP error: ${status} instead of a WebSocket (check that a proxy passes on ${UPGRADE_HEADERS})`;
+  if (status === "404") return `HTTP error: 404 (check the URL, and that a proxy forwards its path with ${UPGRADE_HEADERS})`;
   if (status) return `HTTP error: ${status}`;
   if (code === "ECONNREFUSED") return "connection refused";
   if (code === "EPROTO") return "it does not answer with TLS: check the port, and whether it needs ws://";
@@ -4782,7 +4782,7 @@ var Socket = class extends import_websocket.default {
     super.close(code, reason);
     setTimeout(() => {
       if (this.bufferedAmount === 0) this.terminate();
-    }, CLOSE_TIMEOUT).unref();
+    }, CLOSE_TIMEOUT_MS).unref();
   }
   /** @param {string | symbol} name @param {any[]} values */
   emit(name, ...values) {
@@ -4792,12 +4792,12 @@ var Socket = class extends import_websocket.default {
 
 // peer/js/errors.js
 var failure = (code, message, options) => Object.assign(new Error(message, options), { code });
-var FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
+var FEATURE_PROBE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
 
 // peer/js/wasm-addon.js
-var SENDING = /^\{"(broadcast|direct|channelSend)"/;
-var FRESH = 1e3;
-var MAX_ANSWERS = 4096;
+var SENDING_CALL = /^\{"(broadcast|direct|channelSend)"/;
+var ALLOW_CACHE_TTL_MS = 1e3;
+var MAX_ALLOW_CACHE_ENTRIES = 4096;
 var batchOf = (name, value) => JSON.stringify([[name, value, false, 0]]);
 function wasmAddon(Peer2, waitUntil) {
   return class WasmAddon {
@@ -4830,7 +4830,8 @@ function wasmAddon(Peer2, waitUntil) {
       return this.#hasEnded && this.#pending === 0;
     }
     /**
-     * Returns the result as JSON. Or the result comes in a batch, under this number, and this returns whether the call sends a message.
+     * Returns the result of a synchronous call as JSON. The result of an asynchronous call arrives later, in a batch under this number. In
+     * that case the method returns whether the call sends a message.
      * @param {number} number
      * @param {string} call
      * @param {string | Uint8Array} [body]
@@ -4846,18 +4847,21 @@ function wasmAddon(Peer2, waitUntil) {
       this.#pending++;
       const settle = ([heads, bodies]) => {
         this.#pending--;
-        this.#sends.delete(told);
+        this.#sends.delete(reported);
         this.#listener(`${heads.slice(0, -"0]]".length)}${number}]]`, bodies);
       };
-      const told = result.then(settle, ({ code, message }) => settle([batchOf("error", { code, message }), []]));
-      const isSending = SENDING.test(call);
-      if (isSending) this.#sends.add(told);
+      const reported = result.then(settle, ({ code, message }) => settle([batchOf("error", { code, message }), []]));
+      const isSending = SENDING_CALL.test(call);
+      if (isSending) this.#sends.add(reported);
       return isSending;
     }
-    /** Only an address that is not known to be allowed makes the peer wait. api.js asks again before it delivers a message. */
+    /**
+     * Whether the application allows an address. The peer blocks only for an address that is not known to be allowed, because api.js asks
+     * again before it delivers a message.
+     */
     #allows = (address) => {
       const known = this.#answers.get(address);
-      if (known && performance.now() - known.asked < FRESH) return known.isAllowed;
+      if (known && performance.now() - known.asked < ALLOW_CACHE_TTL_MS) return known.isAllowed;
       if (known?.isAllowed) known.asked = performance.now();
       else this.#answers.delete(address);
       this.#listener(batchOf("allow", address), []);
@@ -4866,7 +4870,7 @@ function wasmAddon(Peer2, waitUntil) {
     };
     /** @param {string} address @param {boolean} isAllowed */
     allowed(address, isAllowed) {
-      if (this.#answers.size >= MAX_ANSWERS) this.#answers.clear();
+      if (this.#answers.size >= MAX_ALLOW_CACHE_ENTRIES) this.#answers.clear();
       this.#answers.set(address, { isAllowed, asked: performance.now() });
     }
     /** Resolves to whether a neighbour has every broadcast, once all messages are finished. */
@@ -4881,15 +4885,17 @@ function wasmAddon(Peer2, waitUntil) {
 }
 
 // peer/js/node-thread.js
-var [ANSWER, FINISH, GOODBYE] = [2e3, 5e3, 500];
-var MAX_UNREAD = 16 << 20;
+var ALLOW_TIMEOUT_MS = 2e3;
+var EXIT_FLUSH_TIMEOUT_MS = 5e3;
+var EXIT_GOODBYE_TIMEOUT_MS = 500;
+var MAX_UNREAD_BYTES = 16 << 20;
 var { cells, calls, events } = import_node_worker_threads2.workerData;
 process.on("exit", () => Atomics.store(cells, HAS_ENDED, 1));
 (0, import_node_net.setDefaultAutoSelectFamilyAttemptTimeout)(3e3);
 Object.defineProperty(globalThis, "WebSocket", { value: Socket });
 initSync({ module: (0, import_node_fs.readFileSync)(require.resolve("./easypeers.wasm")) });
 var Addon = wasmAddon(Peer, (isAnswered) => {
-  const end = performance.now() + ANSWER;
+  const end = performance.now() + ALLOW_TIMEOUT_MS;
   while (!isAnswered() && performance.now() < end) {
     const request = receive(calls, cells, REQUESTS, end - performance.now());
     if (request) serve(request);
@@ -4897,8 +4903,8 @@ var Addon = wasmAddon(Peer, (isAnswered) => {
 });
 var peers = {};
 var exits = {};
-async function roomForEvents() {
-  for (let unread; (unread = Atomics.load(cells, UNREAD)) > MAX_UNREAD; ) await Atomics.waitAsync(cells, UNREAD, unread).value;
+async function waitForReader() {
+  for (let unread; (unread = Atomics.load(cells, UNREAD)) > MAX_UNREAD_BYTES; ) await Atomics.waitAsync(cells, UNREAD, unread).value;
 }
 var operations = {
   join(id, topic, options, seed, hasGate) {
@@ -4908,7 +4914,7 @@ var operations = {
         /** @type {ArrayBuffer} */
         body.buffer
       )));
-      if (unread > MAX_UNREAD) return roomForEvents();
+      if (unread > MAX_UNREAD_BYTES) return waitForReader();
     }, hasGate);
   },
   call: (id, number, call, body) => peers[id].call(number, call, body),
@@ -4916,8 +4922,8 @@ var operations = {
   nicknameOf: (address) => Peer.nicknameOf(address),
   newKey: () => Peer.newKey(),
   startExit(id) {
-    exits[id] = Promise.race([peers[id].finishSends(), (0, import_promises.setTimeout)(FINISH, false)]).then(async (isFlushed) => {
-      await Promise.race([peers[id].sayGoodbye(), (0, import_promises.setTimeout)(GOODBYE)]);
+    exits[id] = Promise.race([peers[id].finishSends(), (0, import_promises.setTimeout)(EXIT_FLUSH_TIMEOUT_MS, false)]).then(async (isFlushed) => {
+      await Promise.race([peers[id].sayGoodbye(), (0, import_promises.setTimeout)(EXIT_GOODBYE_TIMEOUT_MS)]);
       return isFlushed;
     });
   },

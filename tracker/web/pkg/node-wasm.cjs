@@ -36,30 +36,30 @@ var import_node_worker_threads2 = require("node:worker_threads");
 
 // peer/js/errors.js
 var failure = (code, message, options) => Object.assign(new Error(message, options), { code });
-var FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
+var FEATURE_PROBE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
 
-// peer/js/node-line.js
+// peer/js/node-thread-channel.js
 var import_node_worker_threads = require("node:worker_threads");
-var [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELLS] = [0, 1, 2, 3, 4];
+var [REQUESTS, REPLIES, HAS_ENDED, UNREAD, CELL_COUNT] = [0, 1, 2, 3, 4];
 var costOf = (heads, bodies) => bodies.reduce((sum, body) => sum + body.length, heads.length + 4096);
 function post(port, cells2, counter, message, moved) {
   port.postMessage(message, moved);
   Atomics.add(cells2, counter, 1);
   Atomics.notify(cells2, counter);
 }
-function receive(port, cells2, counter, patience) {
+function receive(port, cells2, counter, timeoutMs) {
   for (; ; ) {
     const seen = Atomics.load(cells2, counter);
     const received = (0, import_node_worker_threads.receiveMessageOnPort)(port);
-    if (received || Atomics.wait(cells2, counter, seen, patience) === "timed-out") return received?.message;
+    if (received || Atomics.wait(cells2, counter, seen, timeoutMs) === "timed-out") return received?.message;
   }
 }
 
 // peer/js/node-wasm.js
-var PATIENCE = 60;
+var REPLY_TIMEOUT_SECONDS = 60;
 var listeners = /* @__PURE__ */ new Map();
 var lastId = 0;
-var cells = new Int32Array(new SharedArrayBuffer(4 * CELLS));
+var cells = new Int32Array(new SharedArrayBuffer(4 * CELL_COUNT));
 var [calls, events] = [new import_node_worker_threads2.MessageChannel(), new import_node_worker_threads2.MessageChannel()];
 new import_node_worker_threads2.Worker(require.resolve("./node-thread.cjs"), {
   workerData: { cells, calls: calls.port2, events: events.port2 },
@@ -75,9 +75,9 @@ function deliver([id, heads, bodies, isLast]) {
   if (isLast) listeners.delete(id);
   listener?.(heads, bodies.map((body) => Buffer.from(body.buffer)));
 }
-function ask(request, moved) {
+function callWorker(request, moved) {
   post(calls.port1, cells, REQUESTS, request, moved);
-  for (let waited = 0; waited < PATIENCE && !Atomics.load(cells, HAS_ENDED); waited++) {
+  for (let waited = 0; waited < REPLY_TIMEOUT_SECONDS && !Atomics.load(cells, HAS_ENDED); waited++) {
     const reply = receive(calls.port1, cells, REPLIES, 1e3);
     if (reply?.error) throw failure(reply.error.code ?? "unsupported", reply.error.message);
     if (reply) return reply.result;
@@ -96,32 +96,32 @@ var Peer = class {
    * @param {boolean} hasGate
    */
   constructor(topic, options, seed, listener, hasGate) {
-    ask(["join", this.#id, topic, options, seed, hasGate]);
+    callWorker(["join", this.#id, topic, options, seed, hasGate]);
     listeners.set(this.#id, listener);
     unused.register(this, this.#id);
   }
   /** @param {number} number @param {string} call @param {string | Uint8Array} [body] */
   call(number, call, body) {
-    if (typeof body !== "object") return ask(["call", this.#id, number, call, body]);
+    if (typeof body !== "object") return callWorker(["call", this.#id, number, call, body]);
     const copy = new Uint8Array(body);
-    return ask(["call", this.#id, number, call, copy], [copy.buffer]);
+    return callWorker(["call", this.#id, number, call, copy], [copy.buffer]);
   }
   /** @param {string} address @param {boolean} isAllowed */
   allowed(address, isAllowed) {
-    ask(["allowed", this.#id, address, isAllowed]);
+    callWorker(["allowed", this.#id, address, isAllowed]);
   }
   /** @param {string} address */
   static nicknameOf(address) {
-    return ask(["nicknameOf", address]);
+    return callWorker(["nicknameOf", address]);
   }
   static newKey() {
-    return ask(["newKey"]);
+    return callWorker(["newKey"]);
   }
   startExit() {
-    if (!Atomics.load(cells, HAS_ENDED)) ask(["startExit", this.#id]);
+    if (!Atomics.load(cells, HAS_ENDED)) callWorker(["startExit", this.#id]);
   }
   finishExit() {
-    const isFlushed = !Atomics.load(cells, HAS_ENDED) && ask(["finishExit", this.#id]);
+    const isFlushed = !Atomics.load(cells, HAS_ENDED) && callWorker(["finishExit", this.#id]);
     for (let batch; batch = (0, import_node_worker_threads2.receiveMessageOnPort)(events.port1); ) deliver(batch.message);
     return { isFlushed, heads: "[]" };
   }

@@ -31,8 +31,8 @@ __export(errors_exports, {
   invalid: () => invalid,
   notLoaded: () => notLoaded
 });
-function cure(cause) {
-  if (!globalThis.WebAssembly?.validate(FEATURES)) {
+function adviceFor(cause) {
+  if (!globalThis.WebAssembly?.validate(FEATURE_PROBE)) {
     return "This browser is too old, or has WebAssembly switched off. Easypeers needs Chrome 96, Firefox 90 or Safari 16.4.";
   }
   if (/4 ?KB/.test(cause.message)) return "This browser is too old for the plain script, which needs Chrome 115. Import easypeers.mjs instead.";
@@ -41,13 +41,13 @@ function cure(cause) {
   }
   return "Serve easypeers.wasm from that address. If the page has a Content-Security-Policy, add 'wasm-unsafe-eval' to script-src.";
 }
-var failure, invalid, FEATURES, notLoaded;
+var failure, invalid, FEATURE_PROBE, notLoaded;
 var init_errors = __esm({
   "peer/js/errors.js"() {
     failure = (code, message, options) => Object.assign(new Error(message, options), { code });
     invalid = (message, Kind = TypeError) => Object.assign(new Kind(message), { code: "invalid_argument" });
-    FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
-    notLoaded = (url, cause) => failure("unsupported", `easypeers: cannot load ${url}: ${cause.message}. ${cure(cause)}`, { cause });
+    FEATURE_PROBE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
+    notLoaded = (url, cause) => failure("unsupported", `easypeers: cannot load ${url}: ${cause.message}. ${adviceFor(cause)}`, { cause });
   }
 });
 
@@ -80,9 +80,9 @@ function distance(one, other) {
   return row[other.length];
 }
 function unknown(kind, word, known) {
-  const far = (other) => distance(word.toLowerCase(), other.toLowerCase());
-  const nearest = known.reduce((best, other) => far(other) < far(best) ? other : best);
-  const advice = far(nearest) <= Math.max(2, word.length / 3) ? `Did you mean "${nearest}"?` : `There are: ${known.join(", ")}.`;
+  const distanceTo = (other) => distance(word.toLowerCase(), other.toLowerCase());
+  const nearest = known.reduce((best, other) => distanceTo(other) < distanceTo(best) ? other : best);
+  const advice = distanceTo(nearest) <= Math.max(2, word.length / 3) ? `Did you mean "${nearest}"?` : `There are: ${known.join(", ")}.`;
   return `there is no ${kind} "${word}". ${advice}`;
 }
 function warnUnlessComposed(name, text2) {
@@ -179,15 +179,15 @@ var init_abort = __esm({
 });
 
 // peer/js/backlog.js
-var MOST, MOST_BYTES, BROADCAST_WAIT, isComparison, Lane, Backlog;
+var MAX_QUEUED_MESSAGES, MAX_QUEUED_BYTES, BROADCAST_TTL_MS, isComparison, Queue, Backlog;
 var init_backlog = __esm({
   "peer/js/backlog.js"() {
     init_warnings();
-    MOST = 4096;
-    MOST_BYTES = 2 ** 25;
-    BROADCAST_WAIT = 1e4;
+    MAX_QUEUED_MESSAGES = 4096;
+    MAX_QUEUED_BYTES = 2 ** 25;
+    BROADCAST_TTL_MS = 1e4;
     isComparison = ({ name, message }) => !!name?.endsWith(" state") && /^\{"kind":"(greeting|news|reply)","hash":\d+[,}]/.test(message ?? "");
-    Lane = class {
+    Queue = class {
       /** @type {Set<Entry>} */
       entries = /* @__PURE__ */ new Set();
       #bytes = 0;
@@ -200,11 +200,11 @@ var init_backlog = __esm({
       delete(entry) {
         if (this.entries.delete(entry)) this.#bytes -= entry.bytes;
       }
-      /** Drops what is beyond the limits or older than `time`, and returns it. @param {number} time */
+      /** Drops the entries that exceed the limits or arrived before `time`, and returns them. @param {number} time */
       trim(time) {
         const dropped = [];
         for (const entry of this.entries) {
-          if (this.entries.size <= MOST && this.#bytes <= MOST_BYTES && entry.time >= time) break;
+          if (this.entries.size <= MAX_QUEUED_MESSAGES && this.#bytes <= MAX_QUEUED_BYTES && entry.time >= time) break;
           this.delete(entry);
           dropped.push(entry);
         }
@@ -212,12 +212,12 @@ var init_backlog = __esm({
       }
     };
     Backlog = class {
-      #directs = new Lane();
-      #broadcasts = new Lane();
+      #directs = new Queue();
+      #broadcasts = new Queue();
       #count = 0;
-      /** Channels whose first listener has had what waited. `undefined` stands for plain messages. @type {Set<string | undefined>} */
+      /** The channels whose backlog has been delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
       #opened = /* @__PURE__ */ new Set();
-      /** Those whose first listener has not had it yet. @type {Set<string | undefined>} */
+      /** The channels that have just got a listener, and whose backlog is yet to be delivered. @type {Set<string | undefined>} */
       #opening = /* @__PURE__ */ new Set();
       #deliver;
       #onLost;
@@ -226,35 +226,35 @@ var init_backlog = __esm({
         this.#deliver = deliver;
         this.#onLost = onLost;
       }
-      /** Delivers it, or keeps it for the first listener. @param {Arrival} arrival */
+      /** Delivers a message, or buffers it if its channel has never had a listener. @param {Arrival} arrival */
       take(arrival) {
-        this.#handOver(arrival.name);
+        this.#flush(arrival.name);
         if (this.#opened.has(arrival.name)) return this.#deliver(arrival);
         if (isComparison(arrival)) return;
         const time = performance.now();
-        const lane = arrival.direct ? this.#directs : this.#broadcasts;
-        lane.add({ arrival, number: this.#count++, time, bytes: (arrival.data ?? arrival.message)?.length ?? 0 });
-        this.#broadcasts.trim(time - BROADCAST_WAIT);
+        const queue = arrival.direct ? this.#directs : this.#broadcasts;
+        queue.add({ arrival, number: this.#count++, time, bytes: (arrival.data ?? arrival.message)?.length ?? 0 });
+        this.#broadcasts.trim(time - BROADCAST_TTL_MS);
         const lost = this.#directs.trim(0);
         if (lost.length === 0) return;
-        warnOnce(`more than ${MOST} direct messages or 32 MiB wait for their first listener, so the oldest are dropped. Listen for "message" on the peer and on each channel that members send to.`);
+        warnOnce(`more than ${MAX_QUEUED_MESSAGES} direct messages or 32 MiB wait for their first listener, so the oldest are dropped. Listen for "message" on the peer and on each channel that members send to.`);
         this.#onLost(lost.length);
       }
       /**
-       * A listener was added. What waited follows in a microtask, so listeners that are added together all get it, or before the next
-       * arrival if that is sooner.
+       * Call this when a listener has been added. The backlog is delivered in a microtask, so that listeners which are added together all get
+       * it. If another message arrives sooner, the backlog is delivered just before that message.
        * @param {string} [name]
        */
       open(name) {
         if (this.#opened.has(name)) return;
         this.#opening.add(name);
-        queueMicrotask(() => this.#handOver(name));
+        queueMicrotask(() => this.#flush(name));
       }
-      /** Delivers what waited, if a listener has just been added. @param {string} [name] */
-      #handOver(name) {
+      /** Delivers the backlog of a channel, if that channel has just got its first listener. @param {string} [name] */
+      #flush(name) {
         if (!this.#opening.delete(name)) return;
         this.#opened.add(name);
-        this.#broadcasts.trim(performance.now() - BROADCAST_WAIT);
+        this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS);
         const waiting = [...this.#directs.entries, ...this.#broadcasts.entries].filter(({ arrival }) => arrival.name === name);
         for (const entry of waiting.sort((one, other) => one.number - other.number)) {
           this.#directs.delete(entry);
@@ -278,9 +278,12 @@ var init_listeners = __esm({
     Listeners = class {
       #names;
       #onListener;
-      /** A list is replaced, never changed, so it can be called meanwhile. @type {Map<string, Listener[]>} */
+      /**
+       * Each list is replaced rather than changed, so listeners can be added and removed while an event is emitted.
+       * @type {Map<string, Listener[]>}
+       */
       #lists = /* @__PURE__ */ new Map();
-      /** @param {string[]} names the events that exist @param {(name: string) => void} [onListener] called when one was added */
+      /** @param {string[]} names the events that exist @param {(name: string) => void} [onListener] called when a listener has been added */
       constructor(names, onListener) {
         this.#names = names;
         this.#onListener = onListener;
@@ -292,18 +295,23 @@ var init_listeners = __esm({
         this.#lists.set(name, [...this.#lists.get(name) ?? [], { callback, once }]);
         this.#onListener?.(name);
       }
-      /** Without a callback, removes all of this name. @param {string} name @param {Function} [callback] */
+      /** Removes a listener, or all listeners of the event if there is no callback. @param {string} name @param {Function} [callback] */
       remove(name, callback) {
-        this.#keep(name, (other) => !!callback && other.callback !== callback);
+        this.#retain(name, (other) => !!callback && other.callback !== callback);
       }
       clear() {
         this.#lists.clear();
       }
-      /** Returns whether there was a listener. @param {unknown} target @param {string} name @param {unknown[]} values */
+      /**
+       * Calls the listeners of an event, and returns whether there were any.
+       * @param {unknown} target
+       * @param {string} name
+       * @param {unknown[]} values
+       */
       emit(target, name, ...values) {
         const listeners = this.#lists.get(name) ?? [];
         for (const listener of listeners) {
-          if (listener.once) this.#keep(name, (other) => other !== listener);
+          if (listener.once) this.#retain(name, (other) => other !== listener);
           try {
             listener.callback.apply(target, values);
           } catch (error) {
@@ -313,7 +321,7 @@ var init_listeners = __esm({
         return listeners.length > 0;
       }
       /** @param {string} name @param {(listener: Listener) => boolean} wanted */
-      #keep(name, wanted) {
+      #retain(name, wanted) {
         this.#lists.set(name, (this.#lists.get(name) ?? []).filter(wanted));
       }
     };
@@ -321,7 +329,7 @@ var init_listeners = __esm({
 });
 
 // peer/js/values.js
-function jsonOf(name, value, replacer = inField) {
+function jsonOf(name, value, replacer = fieldReplacer) {
   try {
     const json = JSON.stringify(value, replacer);
     if (json === void 0) throw new Error("it is undefined");
@@ -333,30 +341,30 @@ function jsonOf(name, value, replacer = inField) {
 }
 function encode(value) {
   const data = bytesOf(value);
-  if (data === void 0) return { format: "json", data: jsonOf("the value", value, inMessage) };
+  if (data === void 0) return { format: "json", data: jsonOf("the value", value, messageReplacer) };
   return { format: ArrayBuffer.isView(data) ? "bytes" : { blob: data.type }, data };
 }
 function decode({ binary, type, message, data }) {
   if (!binary) return JSON.parse(message);
   return type === void 0 ? data : new Blob([data], { type });
 }
-var PLAIN, strict, inField, inMessage;
+var JSON_KINDS, strictReplacer, fieldReplacer, messageReplacer;
 var init_values = __esm({
   "peer/js/values.js"() {
     init_checks();
     init_errors();
-    PLAIN = ["Object", "Array", "String", "Boolean", "Null", "Undefined"];
-    strict = (cure2) => (
+    JSON_KINDS = ["Object", "Array", "String", "Boolean", "Null", "Undefined"];
+    strictReplacer = (bytesAdvice) => (
       /** @this {any} @param {string} key @param {unknown} value */
       function(key, value) {
         const kind = kindOf(ArrayBuffer.isView(this[key]) ? this[key] : value);
-        if (PLAIN.includes(kind) || Number.isFinite(value)) return value;
-        const advice = bytesOf(this[key]) ? `. ${cure2}` : "";
+        if (JSON_KINDS.includes(kind) || Number.isFinite(value)) return value;
+        const advice = bytesOf(this[key]) ? `. ${bytesAdvice}` : "";
         throw new Error(`${key === "" ? "it" : JSON.stringify(key)} is ${kind === "Number" ? value : `of type ${kind}`}${advice}`);
       }
     );
-    inField = strict("Shared states, profiles and meta hold no bytes. Put bytes into a Yjs document, or send them as a message or file");
-    inMessage = strict('Send bytes as the value itself, and the rest as "meta"');
+    fieldReplacer = strictReplacer("Shared states, profiles and meta hold no bytes. Put bytes into a Yjs document, or send them as a message or file");
+    messageReplacer = strictReplacer('Send bytes as the value itself, and the rest as "meta"');
   }
 });
 
@@ -393,7 +401,7 @@ function openChannel(name, outbox, backlog) {
       }
       const { format, data } = encode(value);
       const head = { name, format, latest: keyOf(options.latest), meta: options.meta === void 0 ? void 0 : jsonOf("meta", options.meta) };
-      const way = {
+      const sender = {
         lane: `#${name}`,
         start(peer, data2, to2) {
           throwIfAborted(signal);
@@ -401,9 +409,9 @@ function openChannel(name, outbox, backlog) {
         }
       };
       return abortable(signal, () => {
-        if (to === void 0) return outbox.broadcast(way, data);
-        if (Array.isArray(to)) return outbox.directToAll(way, to.map((address) => hex("to", address)), data);
-        return outbox.direct(way, hex("to", to), data);
+        if (to === void 0) return outbox.broadcast(sender, data);
+        if (Array.isArray(to)) return outbox.directToAll(sender, to.map((address) => hex("to", address)), data);
+        return outbox.direct(sender, hex("to", to), data);
       });
     }
   };
@@ -439,7 +447,7 @@ var init_credentials = __esm({
       /** The calls that have not returned yet, by their ids. @type {Map<number, AbortController>} */
       #running = /* @__PURE__ */ new Map();
       /**
-       * Hands the function's result to the mesh.
+       * Calls the application's function, and passes its result or its error to the mesh.
        * @param {import('./batch.js').Peer} peer
        * @param {number} id
        * @param {Request} request
@@ -471,24 +479,24 @@ var init_credentials = __esm({
   }
 });
 
-// peer/js/kept.js
+// peer/js/kept-document.js
 function storeOf(keep) {
   if (keep === void 0 || keep === false) return void 0;
   if (keep === true) return "";
   if (kindOf(keep) === "URL" || typeof keep === "string" && keep !== "") return String(keep);
   throw invalid(`keep must be true or the URL of a tracker, not ${shown(keep)}`);
 }
-var NOTICE_PAUSE, LOST, RETRIED, lastNumber, errorOf, Kept;
-var init_kept = __esm({
-  "peer/js/kept.js"() {
+var REMOTE_CHANGE_REPORT_INTERVAL_MS, LOST_NOTE, RETRY_NOTE, lastNumber, errorOf, KeptDocument;
+var init_kept_document = __esm({
+  "peer/js/kept-document.js"() {
     init_checks();
     init_errors();
-    NOTICE_PAUSE = 1e3;
-    LOST = "The document is closed, so they are lost unless another member or a local copy has them";
-    RETRIED = "Changes are saved when it is back, if the document is still open then";
+    REMOTE_CHANGE_REPORT_INTERVAL_MS = 1e3;
+    LOST_NOTE = "The document is closed, so they are lost unless another member or a local copy has them";
+    RETRY_NOTE = "Changes are saved when it is back, if the document is still open then";
     lastNumber = 0;
     errorOf = (error) => error && failure(...error);
-    Kept = class {
+    KeptDocument = class {
       number = ++lastNumber;
       #peer;
       #kind;
@@ -496,16 +504,16 @@ var init_kept = __esm({
       #url;
       #owner;
       #registry;
-      /** Rust knows of a change that it has not asked for yet. */
-      #isReported = false;
-      /** Whether it was saved in the end. @type {Promise<boolean> | undefined} */
+      /** A local change has been reported to Rust, which has not asked for the unsaved data yet. */
+      #isLocalChangeReported = false;
+      /** The result of `close`, which resolves to whether every local change was saved. @type {Promise<boolean> | undefined} */
       #closed;
-      /** The same for changes of other members. */
-      #isNoticed = false;
-      #noticedAt = 0;
-      /** How it has ended. @type {Status} */
-      #last = { isLoaded: false, isSaved: false, isRead: false, isCurrent: false };
-      #isChangedSince = false;
+      /** Another member's change has been reported to Rust, which has not asked for the unsaved data yet. */
+      #isRemoteChangeReported = false;
+      #remoteChangeReportedAt = 0;
+      /** The status that the document has once it is closed. @type {Status} */
+      #finalStatus = { isLoaded: false, isSaved: false, isRead: false, isCurrent: false };
+      #isChangedSinceClose = false;
       #isDeleted = false;
       /** The last call of `erase`. @type {Promise<unknown> | undefined} */
       #erasing;
@@ -530,12 +538,12 @@ var init_kept = __esm({
       #call(verb) {
         return this.#peer().call("keep", [verb, this.#name, this.#url, this.number]);
       }
-      /** A page that comes back has a new peer. @param {Peer} old */
+      /** Moves the document to the new peer of a tab that has returned from the back-forward cache. @param {Peer} old */
       takeOver(old) {
         if (this.#closed) return;
         old.call("keep", ["close", "", "", this.number]);
         this.#call(this.#kind);
-        this.#isReported = this.#isNoticed = false;
+        this.#isLocalChangeReported = this.#isRemoteChangeReported = false;
         this.changed();
       }
       get kind() {
@@ -543,7 +551,7 @@ var init_kept = __esm({
       }
       /** @returns {Status} */
       get #status() {
-        return this.#closed ? this.#last : this.#call("status");
+        return this.#closed ? this.#finalStatus : this.#call("status");
       }
       get isLoaded() {
         return this.#status.isLoaded;
@@ -558,11 +566,11 @@ var init_kept = __esm({
       get isDeleted() {
         return this.#isDeleted;
       }
-      /** The store was read since the peer last began to catch up. */
+      /** Whether the store has been read since the peer last began to resynchronise. */
       get isRead() {
         return this.#status.isRead;
       }
-      /** Waiting for the store would bring nothing more. */
+      /** Whether the document is as up to date as the store can make it, so that there is no reason to wait for the store. */
       get isCurrent() {
         return this.#status.isCurrent;
       }
@@ -570,35 +578,35 @@ var init_kept = __esm({
         const error = this.#closed ? !this.isLoaded && failure("closed", "the peer is closed") : errorOf(await this.#call("loaded"));
         if (error) throw error;
       }
-      /** There is a local change. The call keeps a Node process running until it was tried. */
+      /** Reports a local change. The pending call keeps a Node process running until Rust has tried to save the change. */
       changed() {
-        if (this.#closed) [this.#last.isSaved, this.#isChangedSince] = [false, true];
+        if (this.#closed) [this.#finalStatus.isSaved, this.#isChangedSinceClose] = [false, true];
         if (this.#isDeleted) return;
         this.#registry.onChanged();
-        if (this.#closed || this.#isReported) return;
-        this.#isReported = true;
+        if (this.#closed || this.#isLocalChangeReported) return;
+        this.#isLocalChangeReported = true;
         if (this.#kind === "yjs") return void this.#call("changed");
         this.#call("check").then((error) => {
-          this.#isReported = false;
+          this.#isLocalChangeReported = false;
           if (!error && !this.#closed && !this.isSaved) this.changed();
         });
       }
-      /** Another member has changed a Yjs document. */
+      /** Reports that another member has changed a Yjs document. */
       noticed() {
         const now = performance.now();
-        if (this.#closed || this.#isNoticed && now - this.#noticedAt < NOTICE_PAUSE) return;
+        if (this.#closed || this.#isRemoteChangeReported && now - this.#remoteChangeReportedAt < REMOTE_CHANGE_REPORT_INTERVAL_MS) return;
         this.#call("noticed");
-        this.#isNoticed = true;
-        this.#noticedAt = now;
+        this.#isRemoteChangeReported = true;
+        this.#remoteChangeReportedAt = now;
       }
       /** @param {'compact' | 'erase'} verb */
-      async #order(verb) {
+      async #runCommand(verb) {
         if (this.#isDeleted) throw failure("deleted", `"${this.#name}" has been erased`);
         const error = this.#closed ? failure("closed", `"${this.#name}" is closed`) : errorOf(await this.#call(verb));
         if (error) throw error;
       }
       async erase() {
-        const erasing = this.#order("erase");
+        const erasing = this.#runCommand("erase");
         this.#erasing = erasing.catch(() => {
           this.#erasing = void 0;
         });
@@ -612,36 +620,42 @@ var init_kept = __esm({
         this.#owner.onError(error, !this.#erasing);
       }
       compact() {
-        return this.#order("compact");
+        return this.#runCommand("compact");
       }
-      /** The page is online or shown again. @param {boolean} isLeaving or it may be gone in a moment */
+      /**
+       * Tries to save at once, because the tab is online or visible again, or is about to go away.
+       * @param {boolean} isLeaving whether the tab may be gone in a moment
+       */
       hurry(isLeaving) {
         if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? "rescue" : "hurry");
       }
       /** Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes. */
       close() {
         if (this.#closed) return this.#closed;
-        this.#last = this.#status;
-        const wasSaved = this.#last.isSaved;
+        this.#finalStatus = this.#status;
+        const wasSaved = this.#finalStatus.isSaved;
         const closing = this.#kind === "state" ? Promise.all([this.#call("awaitClose"), this.#erasing]).then(([error]) => error) : this.#erasing?.then(() => this.#call("close")) ?? this.#call("close");
         return this.#closed = closing.then((error) => {
           const wasDeleted = this.#isDeleted;
           this.#isDeleted ||= error?.[0] === "deleted";
-          this.#last.isSaved = !error && (this.#kind === "state" || !this.#isChangedSince);
+          this.#finalStatus.isSaved = !error && (this.#kind === "state" || !this.#isChangedSinceClose);
           this.#registry.onClosed();
           if (wasDeleted) return false;
-          if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST}`));
-          else if (!wasSaved || this.#isChangedSince) this.#owner.onProgress();
+          if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST_NOTE}`));
+          else if (!wasSaved || this.#isChangedSinceClose) this.#owner.onProgress();
           return !error;
         });
       }
-      /** Takes news or a question from Rust. @param {{ error?: [string, string], id: number, question?: string, data: Uint8Array }} entry */
+      /**
+       * Handles an error, a progress report or a request for data from Rust.
+       * @param {{ error?: [string, string], id: number, question?: string, data: Uint8Array }} entry
+       */
       take({ error, id, question, data }) {
         if (error?.[0] === "deleted" && !this.#closed) return this.#onDeleted(failure(...error));
-        if (error?.[0] === "unreachable") error[1] += `. ${RETRIED}`;
+        if (error?.[0] === "unreachable") error[1] += `. ${RETRY_NOTE}`;
         if (error) return this.#closed && error[0] !== "bad_record" ? void 0 : this.#owner.onError(failure(...error));
         if (!question) return this.#owner.onProgress();
-        if (question === "unsaved") this.#isReported = this.#isNoticed = false;
+        if (question === "unsaved") this.#isLocalChangeReported = this.#isRemoteChangeReported = false;
         try {
           this.#peer().call("answer", { id, format: "bytes" }, this.#owner.answer?.(question, data));
         } catch (cause) {
@@ -657,20 +671,24 @@ var DOCUMENTS, keyOf2, Documents;
 var init_documents = __esm({
   "peer/js/documents.js"() {
     init_errors();
-    init_kept();
+    init_kept_document();
     init_warnings();
     DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
     keyOf2 = (kind, name, url) => JSON.stringify([kind, name, url]);
     Documents = class {
       /** @type {Set<Open>} */
       #open = /* @__PURE__ */ new Set();
-      /** Documents that are closed, and still hand their last changes over. @type {Set<Promise<unknown>>} */
+      /** The documents that have been closed, but are still saving or sending their last changes. @type {Set<Promise<unknown>>} */
       #closing = /* @__PURE__ */ new Set();
-      /** @type {Map<number, Kept>} */
+      /** @type {Map<number, KeptDocument>} */
       #kept = /* @__PURE__ */ new Map();
-      /** What has had changes since all was last saved. A document that closed unsaved stays until it is changed again. @type {Map<unknown, Unsaved>} */
+      /**
+       * The documents that have changed since everything was last saved. A document that was closed with unsaved changes stays here until it is
+       * changed again.
+       * @type {Map<unknown, Unsaved>}
+       */
       #unsaved = /* @__PURE__ */ new Map();
-      /** The rounds of the peers that the page had before it was left. */
+      /** The rounds of this tab's earlier peers. A tab that returns from the back-forward cache starts a new peer, which counts from zero. */
       #earlierRounds = 0;
       #peer;
       #onSaved;
@@ -684,12 +702,16 @@ var init_documents = __esm({
         for (const { isSettled } of this.#unsaved.values()) if (!isSettled) return false;
         return true;
       }
-      /** The peer is not saved until this has settled. It replaces what had the same key. @param {unknown} key @param {Unsaved} unsaved */
+      /**
+       * Keeps `isSaved` false until these changes have settled. They replace an earlier entry with the same key.
+       * @param {unknown} key
+       * @param {Unsaved} unsaved
+       */
       waitFor(key, unsaved) {
         this.#unsaved.set(key, unsaved);
       }
       /**
-       * A Yjs document has a change that this peer cannot save now. By default, it stays unsaved until the document is connected.
+       * Records a change to a Yjs document that this peer cannot save now. By default, it counts as unsaved until the document is connected.
        * @param {string} name
        * @param {unknown} keep
        * @param {Unsaved} unsaved
@@ -698,7 +720,7 @@ var init_documents = __esm({
         const url = storeOf(keep);
         if (url !== void 0) this.waitFor(keyOf2("yjs", name, url), unsaved);
       }
-      /** Something may have settled. */
+      /** Calls `onSaved` if the last unsaved changes have now settled. */
       checkSaved() {
         if (this.#unsaved.size === 0) return;
         for (const [key, { isSettled }] of this.#unsaved) {
@@ -708,7 +730,8 @@ var init_documents = __esm({
         this.#onSaved();
       }
       /**
-       * Returns the function that frees the name again. The peer stays open until the promise that it gets has settled.
+       * Registers an open Yjs document, and returns the function that unregisters it. That function takes a promise, and a peer that is closing
+       * waits until the promise has settled.
        * @param {Open} open
        */
       add(open) {
@@ -727,23 +750,23 @@ var init_documents = __esm({
        * @param {'yjs' | 'state'} kind
        * @param {string} name
        * @param {unknown} keep
-       * @param {import('./kept.js').Owner} owner
+       * @param {import('./kept-document.js').Owner} owner
        */
       keep(kind, name, keep, owner) {
         const url = storeOf(keep);
         if (url === void 0) return void 0;
         const key = keyOf2(kind, name, url);
-        const kept2 = new Kept(this.#peer, kind, name, url, owner, {
-          onChanged: () => this.waitFor(key, kept2),
+        const kept = new KeptDocument(this.#peer, kind, name, url, owner, {
+          onChanged: () => this.waitFor(key, kept),
           onClosed: () => {
-            this.#kept.delete(kept2.number);
+            this.#kept.delete(kept.number);
             this.checkSaved();
           }
         });
-        this.#kept.set(kept2.number, kept2);
-        return kept2;
+        this.#kept.set(kept.number, kept);
+        return kept;
       }
-      /** @param {{ number: number } & Parameters<Kept['take']>[0]} entry */
+      /** @param {{ number: number } & Parameters<KeptDocument['take']>[0]} entry */
       take(entry) {
         this.#kept.get(entry.number)?.take(entry);
         if (!entry.question) this.checkSaved();
@@ -753,49 +776,54 @@ var init_documents = __esm({
         const standing = this.#peer().call("standing");
         return { ...standing, round: this.#earlierRounds + standing.round };
       }
-      /** The standing may have changed. */
+      /** Tells the open Yjs documents that the result of `standing()` may have changed. */
       look() {
         for (const { look } of this.#open) look();
       }
       /** @param {boolean} isLeaving */
       hurry(isLeaving) {
-        for (const kept2 of this.#kept.values()) kept2.hurry(isLeaving);
+        for (const kept of this.#kept.values()) kept.hurry(isLeaving);
       }
       /** @param {import('./batch.js').Peer} old */
       takeOver(old) {
         this.#earlierRounds += old.call("standing").round + 1;
-        for (const kept2 of this.#kept.values()) kept2.takeOver(old);
+        for (const kept of this.#kept.values()) kept.takeOver(old);
       }
-      /** The peer is closing. It has to wait for the Yjs documents, whereas the states wait for it, because Rust saves them. */
+      /**
+       * Closes all documents, because the peer is closing. The peer has to wait for the promise `yjs` before it closes. The promise `states`
+       * settles only afterwards, because Rust saves the states as part of closing the peer.
+       */
       close() {
         for (const { close } of this.#open) close();
-        const closeKept = (kind) => [...this.#kept.values()].filter((kept2) => kept2.kind === kind).map((kept2) => kept2.close());
+        const closeKept = (kind) => [...this.#kept.values()].filter((kept) => kept.kind === kind).map((kept) => kept.close());
         return { yjs: Promise.all([...this.#closing, ...closeKept("yjs")]), states: Promise.all(closeKept("state")) };
       }
     };
   }
 });
 
-// peer/js/failures.js
-var PATIENCE, FAILURES, HAS_CURE, WELL, Failures;
-var init_failures = __esm({
-  "peer/js/failures.js"() {
+// peer/js/status-failures.js
+var GRACE_PERIOD_MS, FAILURES, HAS_OWN_ADVICE, CLOCK_WARNING, HEALTHY_CODES, Failures;
+var init_status_failures = __esm({
+  "peer/js/status-failures.js"() {
     init_errors();
-    PATIENCE = 5e3;
+    init_warnings();
+    GRACE_PERIOD_MS = 5e3;
     FAILURES = {
       password_mismatch: [0, "Check that all members use the same password or key."],
       tracker_refused: [0, 'Check the option "token" or "pass", and the access settings of the tracker.'],
       token_failed: [0],
       removed: [0, "The peer returns if your backend issues a new pass."],
-      pass_failed: [PATIENCE],
-      no_tracker: [PATIENCE, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
-      identity_in_use: [PATIENCE],
-      wrong_clock: [PATIENCE],
-      no_network: [PATIENCE],
-      link_failed: [PATIENCE, "Open the tracker's /check on both devices."]
+      pass_failed: [GRACE_PERIOD_MS],
+      no_tracker: [GRACE_PERIOD_MS, 'Check that the tracker runs, and that the option "trackers" has its URL.'],
+      identity_in_use: [GRACE_PERIOD_MS],
+      wrong_clock: [GRACE_PERIOD_MS],
+      no_network: [GRACE_PERIOD_MS],
+      link_failed: [GRACE_PERIOD_MS, "Open the tracker's /check on both devices."]
     };
-    HAS_CURE = { no_tracker: /certificate|TLS|header|has moved/, password_mismatch: /identifier/ };
-    WELL = ["connected", "alone", "few_links"];
+    HAS_OWN_ADVICE = { no_tracker: /certificate|TLS|header|has moved/, password_mismatch: /identifier/ };
+    CLOCK_WARNING = /the clock here.* five minutes/;
+    HEALTHY_CODES = ["connected", "alone", "few_links"];
     Failures = class {
       #report;
       /** @type {Set<string>} */
@@ -804,36 +832,38 @@ var init_failures = __esm({
       #status;
       /** @type {any} */
       #timer;
-      /** What the option `token` or `pass` threw last. @type {unknown} */
+      /** The last error that the function `token` or `pass` has thrown. @type {unknown} */
       tokenError;
       /** @param {(error: Error & { code: string }) => void} report */
       constructor(report2) {
         this.#report = report2;
       }
-      /** @param {Status} [status] none while the peer is not meant to be connected */
+      /** @param {Status} [status] omitted while the peer is not meant to be connected */
       note(status) {
+        const [warning] = status?.reason.match(CLOCK_WARNING) ?? [];
+        if (warning) warnOnce(`${warning}.`);
         const isNew = status?.code !== this.#status?.code;
         this.#status = status;
         if (!isNew) return;
         clearTimeout(this.#timer);
         if (!status) return;
-        if (WELL.includes(status.code)) this.#reported.clear();
+        if (HEALTHY_CODES.includes(status.code)) this.#reported.clear();
         if (!FAILURES[status.code]) return;
-        const [patience] = FAILURES[status.code];
-        if (patience === 0) return this.#tell();
-        this.#timer = setTimeout(() => this.#tell(), patience);
+        const [delayMs] = FAILURES[status.code];
+        if (delayMs === 0) return this.#reportOnce();
+        this.#timer = setTimeout(() => this.#reportOnce(), delayMs);
         this.#timer.unref?.();
       }
-      /** A peer that cannot link to the other members becomes the host of a room that looks empty, so it says why at once. */
+      /** A peer that cannot link to the other members becomes the host of a room that looks empty, so the cause is reported at once. */
       onHost() {
-        if (this.#status?.code === "link_failed" || this.#status?.code === "no_network") this.#tell();
+        if (this.#status?.code === "link_failed" || this.#status?.code === "no_network") this.#reportOnce();
       }
-      #tell() {
+      #reportOnce() {
         if (!this.#status || this.#reported.has(this.#status.code)) return;
         const { code, reason } = this.#status;
-        const cure2 = !HAS_CURE[code]?.test(reason) && FAILURES[code][1];
+        const advice = !HAS_OWN_ADVICE[code]?.test(reason) && FAILURES[code][1];
         this.#reported.add(code);
-        this.#report(failure(code, cure2 ? `${reason}. ${cure2}` : `${reason}.`, code === "token_failed" || code === "pass_failed" ? { cause: this.tokenError } : {}));
+        this.#report(failure(code, advice ? `${reason}. ${advice}` : `${reason}.`, code === "token_failed" || code === "pass_failed" ? { cause: this.tokenError } : {}));
       }
     };
   }
@@ -884,10 +914,10 @@ function transferOf(peer, known, start, forget) {
     const about = "id" in started ? started : await started;
     ({ id, name: transfer.name, size: transfer.size } = about);
     for (; ; ) {
-      const news = await peer.call("watchFile", [id, transfer.bytes]);
-      if (typeof news !== "number") return news;
-      transfer.bytes = news;
-      listeners.emit(transfer, "progress", { bytes: news, size: transfer.size });
+      const progress = await peer.call("watchFile", [id, transfer.bytes]);
+      if (typeof progress !== "number") return progress;
+      transfer.bytes = progress;
+      listeners.emit(transfer, "progress", { bytes: progress, size: transfer.size });
     }
   };
   transfer.done = watch().finally(() => forget(id));
@@ -926,7 +956,7 @@ var init_files = __esm({
           return about;
         }, this.#forget);
       }
-      /** The offer for the listeners of `file`. @param {About} about */
+      /** Creates the offer that the listeners of the event `file` get. @param {FileInfo} about */
       offer(about) {
         const { id, ...known } = about;
         const transfer = transferOf(this.#peer, known, () => about, this.#forget);
@@ -978,24 +1008,24 @@ var init_files = __esm({
   }
 });
 
-// peer/js/heard.js
-var KEPT, Heard;
-var init_heard = __esm({
-  "peer/js/heard.js"() {
-    KEPT = 8192;
-    Heard = class {
+// peer/js/duplicate-filter.js
+var IDS_PER_GENERATION, DuplicateFilter;
+var init_duplicate_filter = __esm({
+  "peer/js/duplicate-filter.js"() {
+    IDS_PER_GENERATION = 8192;
+    DuplicateFilter = class {
       /** @type {Set<string>} */
       #newer = /* @__PURE__ */ new Set();
       /** @type {Set<string>} */
       #older = /* @__PURE__ */ new Set();
       /**
-       * Notes a message.
+       * Records the id of a message.
        * @param {string} id
-       * @returns {boolean} whether it is new
+       * @returns {boolean} whether the id is new
        */
       add(id) {
         if (this.#newer.has(id) || this.#older.has(id)) return false;
-        if (this.#newer.size === KEPT) [this.#older, this.#newer] = [this.#newer, /* @__PURE__ */ new Set()];
+        if (this.#newer.size === IDS_PER_GENERATION) [this.#older, this.#newer] = [this.#newer, /* @__PURE__ */ new Set()];
         this.#newer.add(id);
         return true;
       }
@@ -1008,13 +1038,13 @@ function loginOptions(given) {
   const { pass, ...options } = object("options", given);
   if (typeof pass === "string") throw invalid("pass must be a function that fetches a new pass, not a string");
   callable("pass", pass);
-  const other = EXCLUDED.find((name) => options[name] !== void 0 && options[name] !== false);
+  const other = INCOMPATIBLE_OPTIONS.find((name) => options[name] !== void 0 && options[name] !== false);
   if (other) throw invalid(`a pass cannot be combined with the option ${other}; remove that option`);
   return {
     ...options,
     async [PASS](peer) {
       const text2 = await pass(peer);
-      if (typeof text2 === "string") return text2.trim().slice(0, MAX_TEXT);
+      if (typeof text2 === "string") return text2.trim().slice(0, MAX_PASS_CHARS);
       throw invalid(`it returned a value of type ${kindOf(text2)}. Return the text of issuer.pass(), as with response.text()`);
     }
   };
@@ -1023,49 +1053,49 @@ function withUser(value) {
   if (value?.user) value.user = JSON.parse(value.user);
   return value;
 }
-var PASS, EXCLUDED, MAX_TEXT;
+var PASS, INCOMPATIBLE_OPTIONS, MAX_PASS_CHARS;
 var init_login = __esm({
   "peer/js/login.js"() {
     init_checks();
     init_errors();
     PASS = /* @__PURE__ */ Symbol("pass");
-    EXCLUDED = ["key", "password", "token", "identifier", "address", "compat", "acceptBridged"];
-    MAX_TEXT = 9e3;
+    INCOMPATIBLE_OPTIONS = ["key", "password", "token", "identifier", "address", "compat", "acceptBridged"];
+    MAX_PASS_CHARS = 9e3;
   }
 });
 
 // peer/js/outbox.js
-var MOST2, UNDER_WAY, SHORT, IN_ONE_PIECE, atOnce, isContent, sizeOf, read, kept, Outbox;
+var MAX_MESSAGE_BYTES, MAX_IN_FLIGHT_BYTES, ALWAYS_ACCEPTED_BYTES, MAX_INLINE_BROADCAST_BYTES, maxConcurrentReceivers, isContent, sizeOf, read, copyIfBytes, Outbox;
 var init_outbox = __esm({
   "peer/js/outbox.js"() {
     init_checks();
     init_errors();
     init_warnings();
-    MOST2 = 2 ** 24;
-    UNDER_WAY = 8 * MOST2;
-    SHORT = 2 ** 16;
-    IN_ONE_PIECE = 2 ** 14;
-    atOnce = (size) => Math.max(1, Math.min(128, Math.floor(4 * MOST2 / (size || 1))));
+    MAX_MESSAGE_BYTES = 2 ** 24;
+    MAX_IN_FLIGHT_BYTES = 8 * MAX_MESSAGE_BYTES;
+    ALWAYS_ACCEPTED_BYTES = 2 ** 16;
+    MAX_INLINE_BROADCAST_BYTES = 2 ** 14;
+    maxConcurrentReceivers = (size) => Math.max(1, Math.min(128, Math.floor(4 * MAX_MESSAGE_BYTES / (size || 1))));
     isContent = (data) => typeof data === "string" || ArrayBuffer.isView(data);
     sizeOf = (data) => isContent(data) ? data.length : data.size;
     read = (data) => isContent(data) ? data : readBlob(data).then((buffer) => new Uint8Array(buffer));
-    kept = (data) => ArrayBuffer.isView(data) ? data.slice() : data;
+    copyIfBytes = (data) => ArrayBuffer.isView(data) ? data.slice() : data;
     Outbox = class {
       #peer;
       #bytes = 0;
       /** @type {Set<Promise<unknown>>} */
       #sends = /* @__PURE__ */ new Set();
-      /** Settles when the last message of a lane is with the mesh. @type {Map<string, Promise<unknown>>} */
+      /** For each lane, a promise that settles when its last message has been passed to the mesh. @type {Map<string, Promise<unknown>>} */
       #lanes = /* @__PURE__ */ new Map();
-      /** Messages that are not with the mesh yet. */
+      /** The number of messages that have not been passed to the mesh yet. */
       waiting = 0;
-      /** Large broadcasts that no neighbour has in whole yet. */
+      /** The number of large broadcasts that no neighbour has completely received yet. */
       uploads = 0;
-      /** @param {() => Peer} peer a page that comes back has a new one */
+      /** @param {() => Peer} peer returns the current peer, which changes when a tab returns from the back-forward cache */
       constructor(peer) {
         this.#peer = peer;
       }
-      /** Messages whose promises have not settled. */
+      /** The number of messages whose promises have not settled. */
       get size() {
         return this.#sends.size;
       }
@@ -1073,33 +1103,34 @@ var init_outbox = __esm({
       settled() {
         return Promise.allSettled(this.#sends);
       }
-      /** @param {Way} way @param {Content | Blob} data */
-      broadcast(way, data) {
-        const sent = this.#accept(sizeOf(data), 1, () => this.#inTurn(way, void 0, read(data)));
-        if (sizeOf(data) * (typeof data === "string" ? 3 : 1) <= IN_ONE_PIECE) return sent;
+      /** @param {Sender} sender @param {Content | Blob} data */
+      broadcast(sender, data) {
+        const sent = this.#accept(sizeOf(data), 1, () => this.#sendInOrder(sender, void 0, read(data)));
+        if (sizeOf(data) * (typeof data === "string" ? 3 : 1) <= MAX_INLINE_BROADCAST_BYTES) return sent;
         return sent.then((id) => {
-          this.#upload();
+          this.#trackUpload();
           return id;
         });
       }
-      /** @param {Way} way @param {string} address @param {Content | Blob} data */
-      direct(way, address, data) {
-        return this.#accept(sizeOf(data), 1, () => this.#inTurn(way, address, read(data)));
+      /** @param {Sender} sender @param {string} address @param {Content | Blob} data */
+      direct(sender, address, data) {
+        return this.#accept(sizeOf(data), 1, () => this.#sendInOrder(sender, address, read(data)));
       }
-      /** @param {Way} way @param {string[]} addresses @param {Content | Blob} data */
-      directToAll(way, addresses, data) {
-        const most = atOnce(sizeOf(data));
-        return this.#accept(sizeOf(data), Math.min(addresses.length, most), () => {
-          const content = addresses.length > most ? kept(read(data)) : read(data);
+      /** @param {Sender} sender @param {string[]} addresses @param {Content | Blob} data */
+      directToAll(sender, addresses, data) {
+        const concurrency = maxConcurrentReceivers(sizeOf(data));
+        return this.#accept(sizeOf(data), Math.min(addresses.length, concurrency), () => {
+          const content = addresses.length > concurrency ? copyIfBytes(read(data)) : read(data);
           const receipts = [];
           for (const [at, address] of addresses.entries()) {
-            receipts.push(this.#inTurn(way, address, at < most ? content : receipts[at - most].then(() => content)));
+            receipts.push(this.#sendInOrder(sender, address, at < concurrency ? content : receipts[at - concurrency].then(() => content)));
           }
           return Promise.all(receipts);
         });
       }
       /**
-       * Many large messages in a row would use up the memory before the first one is sent.
+       * Checks the size limits, starts a message, and counts its bytes until it settles. Without the limit, many large messages in a row would
+       * exhaust the memory before the first one is sent.
        * @template T
        * @param {number} size
        * @param {number} copies
@@ -1107,8 +1138,10 @@ var init_outbox = __esm({
        */
       async #accept(size, copies, start) {
         const bytes = size * copies;
-        if (size > MOST2) throw failure("too_long", "message is larger than 16 MiB");
-        if (bytes > SHORT && this.#bytes + bytes > UNDER_WAY) throw failure("busy", "too many messages are waiting to be sent");
+        if (size > MAX_MESSAGE_BYTES) throw failure("too_long", "message is larger than 16 MiB");
+        if (bytes > ALWAYS_ACCEPTED_BYTES && this.#bytes + bytes > MAX_IN_FLIGHT_BYTES) {
+          throw failure("busy", "too many messages are waiting to be sent");
+        }
         const sent = start();
         this.#bytes += bytes;
         this.#sends.add(sent);
@@ -1120,19 +1153,19 @@ var init_outbox = __esm({
         }
       }
       /**
-       * Starts at once, unless this message or an earlier one of its lane is not ready.
-       * @param {Way} way
+       * Passes a message to the mesh at once, unless it or an earlier message of its lane is not ready yet.
+       * @param {Sender} sender
        * @param {string | undefined} to
        * @param {Content | Promise<Content>} data
        * @returns {Promise<unknown>}
        */
-      #inTurn(way, to, data) {
-        const lane = `${to} ${way.lane}`;
-        const start = (data2) => way.start(this.#peer(), data2, to);
+      #sendInOrder(sender, to, data) {
+        const lane = `${to} ${sender.lane}`;
+        const start = (data2) => sender.start(this.#peer(), data2, to);
         const before = this.#lanes.get(lane);
         if (!before && (typeof data === "string" || ArrayBuffer.isView(data))) return start(data);
         this.waiting++;
-        const started = Promise.all([kept(data), before]).then(([data2]) => [start(data2)]);
+        const started = Promise.all([copyIfBytes(data), before]).then(([data2]) => [start(data2)]);
         const turn = Promise.allSettled([before, started]).then(() => {
           this.waiting--;
           if (this.#lanes.get(lane) === turn) this.#lanes.delete(lane);
@@ -1140,8 +1173,8 @@ var init_outbox = __esm({
         this.#lanes.set(lane, turn);
         return started.then(([sent]) => sent);
       }
-      /** Follows a large broadcast to its end. That also keeps a Node process running. */
-      #upload() {
+      /** Waits until a neighbour has a large broadcast, and warns if that fails. The pending call also keeps a Node process running. */
+      #trackUpload() {
         this.uploads++;
         this.#peer().call("flushSilently").catch((error) => warnOnce(`a large broadcast may be lost: ${error.message}`)).finally(() => this.uploads--);
       }
@@ -1153,7 +1186,7 @@ var init_outbox = __esm({
 function withValue(value, send) {
   const { format, data } = encode(value ?? null);
   const isRead = typeof data === "string" || ArrayBuffer.isView(data);
-  if ((isRead ? data.length : data.size) > MOST3) throw failure("too_long", "the value is larger than 16 MiB");
+  if ((isRead ? data.length : data.size) > MAX_VALUE_BYTES) throw failure("too_long", "the value is larger than 16 MiB");
   return isRead ? send(format, data) : readBlob(data).then((buffer) => send(format, new Uint8Array(buffer)));
 }
 function causeOf(error) {
@@ -1166,15 +1199,15 @@ function causeOf(error) {
   });
   return fields.length > 0 ? `{${fields.join(",")}}` : "";
 }
-var MOST3, LONGEST, Requests;
+var MAX_VALUE_BYTES, MAX_TIMEOUT_MS, Requests;
 var init_requests = __esm({
   "peer/js/requests.js"() {
     init_abort();
     init_checks();
     init_errors();
     init_values();
-    MOST3 = 2 ** 24;
-    LONGEST = 36e5;
+    MAX_VALUE_BYTES = 2 ** 24;
+    MAX_TIMEOUT_MS = 36e5;
     Requests = class {
       #peer;
       /** @type {Map<string, Handler>} */
@@ -1185,12 +1218,12 @@ var init_requests = __esm({
       constructor(peer) {
         this.#peer = peer;
       }
-      /** A page that comes back has a new peer. */
+      /** Registers the handlers with a new peer, as when a tab has returned from the back-forward cache. */
       restart() {
         this.stop();
         for (const name of this.#handlers.keys()) this.#peer().call("handle", name);
       }
-      /** The peer has left, so no answer would be sent. */
+      /** Aborts the running handlers. The peer has left, so their answers would not be sent. */
       stop() {
         for (const id of this.#running.keys()) this.cancel(id);
       }
@@ -1208,7 +1241,7 @@ var init_requests = __esm({
       /** @param {string} address @param {string} name @param {unknown} value @param {{ timeout?: number, signal?: AbortSignal }} options */
       async request(address, name, value, options = {}) {
         warnOfUnknown(object("options", options), ["timeout", "signal"]);
-        const timeout = options.timeout === void 0 ? void 0 : whole("timeout", options.timeout, 1, LONGEST);
+        const timeout = options.timeout === void 0 ? void 0 : whole("timeout", options.timeout, 1, MAX_TIMEOUT_MS);
         const head = { to: address === "host" ? address : hex("address", address), name: text("the name of a handler", name), timeout };
         const peer = this.#peer();
         const start = (id) => withValue(value, (format, data) => {
@@ -1271,16 +1304,16 @@ function createHealth(isLoaded) {
       health.error = error;
       for (const watcher of [...health.watchers]) watcher();
     },
-    /** The document may be loaded now. @param {boolean} isWell whether that also ends the last failure */
-    progress: (isWell) => health.set(isWell && !LASTING.includes(health.error?.code ?? "") ? null : health.error)
+    /** Tells the watchers that the document may be loaded now. @param {boolean} hasRecovered whether the last failure is over */
+    progress: (hasRecovered) => health.set(hasRecovered && !PERMANENT_ERRORS.includes(health.error?.code ?? "") ? null : health.error)
   };
   return health;
 }
-var HEALTH, LASTING;
+var HEALTH, PERMANENT_ERRORS;
 var init_health = __esm({
   "peer/js/health.js"() {
     HEALTH = /* @__PURE__ */ Symbol.for("easypeers health");
-    LASTING = ["bad_record", "diverged", "too_long"];
+    PERMANENT_ERRORS = ["bad_record", "diverged", "too_long"];
   }
 });
 
@@ -1293,10 +1326,10 @@ function openState(name, peer, onOpen) {
   let wasReadAsStale = false;
   let hasWritten = false;
   let loaded2;
-  let kept2;
-  const health = createHealth(() => !kept2 || kept2.isLoaded || ["no_store", "deleted"].includes(health.error?.code ?? ""));
+  let kept;
+  const health = createHealth(() => !kept || kept.isLoaded || ["no_store", "deleted"].includes(health.error?.code ?? ""));
   const call = (verb, key = "", after = 0, body) => peer().call("state", [verb, name, key, after], body);
-  function look() {
+  function emitChanges() {
     const isReporting = unreported.length > 0;
     const changes = call("changes", "", version);
     version = changes.shift();
@@ -1306,7 +1339,7 @@ function openState(name, peer, onOpen) {
     unreported.length = 0;
   }
   function follow() {
-    look();
+    emitChanges();
     const [current, isLoaded] = call("status");
     const isAwaited = current && wasReadAsStale;
     wasReadAsStale = false;
@@ -1317,8 +1350,8 @@ function openState(name, peer, onOpen) {
   function write(verb, key, json) {
     if (!call(verb, text("a key", key), 0, json)) throw failure("closed", "the peer is closed");
     hasWritten = true;
-    kept2?.changed();
-    look();
+    kept?.changed();
+    emitChanges();
   }
   function update(key, change) {
     callable("the second argument of update", change);
@@ -1348,8 +1381,8 @@ function openState(name, peer, onOpen) {
     /** @param {string} key */
     delete: (key) => write("write", key),
     async erase() {
-      if (!kept2) throw invalid(`erase() works on the tracker's copy, so it needs the option "keep"`);
-      await kept2.erase();
+      if (!kept) throw invalid(`erase() works on the tracker's copy, so it needs the option "keep"`);
+      await kept.erase();
     },
     toJSON: () => Object.fromEntries(call("changes").slice(1).map(([key, json]) => [key, parsed(json)])),
     /** @param {string} event @param {Function} callback */
@@ -1372,34 +1405,34 @@ function openState(name, peer, onOpen) {
   Object.defineProperty(state, HEALTH, { get: () => health });
   Object.defineProperty(state, "loaded", { get: () => loaded2 ??= load2() });
   Object.defineProperty(state, "current", { get: isCurrent });
-  Object.defineProperty(state, "saved", { get: () => kept2?.isSaved ?? false });
+  Object.defineProperty(state, "saved", { get: () => kept?.isSaved ?? false });
   function isCurrent() {
     const [current] = call("status");
     wasReadAsStale ||= !current;
     return current;
   }
   async function load2() {
-    await kept2?.loaded().catch((error) => {
+    await kept?.loaded().catch((error) => {
       loaded2 = void 0;
       throw error;
     });
     await call("loaded");
-    look();
+    emitChanges();
   }
   function keep(documents, option) {
-    if (kept2) return;
-    kept2 = documents.keep("state", name, option, {
+    if (kept) return;
+    kept = documents.keep("state", name, option, {
       onProgress() {
-        health.progress(!!kept2?.isSaved);
-        if (kept2?.isSaved) listeners.emit(state, "saved", { saved: true });
+        health.progress(!!kept?.isSaved);
+        if (kept?.isSaved) listeners.emit(state, "saved", { saved: true });
       },
       onError(error, isLoss = true) {
         health.set(error);
         if (!listeners.emit(state, "error", error) && isLoss) warnOnce(error.message);
       }
     });
-    if (kept2) loaded2 = void 0;
-    if (hasWritten) kept2?.changed();
+    if (kept) loaded2 = void 0;
+    if (hasWritten) kept?.changed();
   }
   const reload = () => {
     loaded2 = void 0;
@@ -1428,9 +1461,9 @@ var init_state = __esm({
   }
 });
 
-// peer/js/unawaited.js
+// peer/js/warn-unless-awaited.js
 function warnUnlessAwaited(sent) {
-  const result = new Watched((resolve, reject) => sent.then(resolve, (error) => {
+  const result = new TrackedPromise((resolve, reject) => sent.then(resolve, (error) => {
     Promise.prototype.then.call(result, void 0, () => {
     });
     reject(error);
@@ -1438,11 +1471,11 @@ function warnUnlessAwaited(sent) {
   }));
   return result;
 }
-var Watched, awaited;
-var init_unawaited = __esm({
-  "peer/js/unawaited.js"() {
+var TrackedPromise, awaited;
+var init_warn_unless_awaited = __esm({
+  "peer/js/warn-unless-awaited.js"() {
     init_warnings();
-    Watched = class extends Promise {
+    TrackedPromise = class extends Promise {
       static get [Symbol.species]() {
         return Promise;
       }
@@ -1518,7 +1551,7 @@ function read2(options, defaultTracker) {
   else warnOfUnknown(options, OPTIONS);
   const { tracker: tracker2, maxPeers, timeout, history, identifier, address, password, iceServers, relayOnly, acceptBridged, compat } = options;
   if (tracker2 !== void 0 && options.trackers !== void 0) warnOnce('"tracker" is ignored, because "trackers" is given too.');
-  for (const name of ["relayOnly", "quic", "acceptBridged", "compat"]) {
+  for (const name of ["relayOnly", "quic", "acceptBridged", "compat", "canHost"]) {
     if (options[name] === "false") warnOnce(`"${name}" is on, because it is the text "false". Pass true or false.`);
   }
   const trackers = [options.trackers ?? tracker2 ?? defaultTracker].flat();
@@ -1527,6 +1560,8 @@ function read2(options, defaultTracker) {
     maxPeers: maxPeers === void 0 ? void 0 : whole("maxPeers", maxPeers, 2, 64),
     timeout: timeout === void 0 ? void 0 : whole("timeout", timeout, 1, 2 ** 31),
     history: history === void 0 ? void 0 : whole("history", history, 0, 3e5),
+    canHost: options.canHost === void 0 ? void 0 : !!options.canHost,
+    hostTimeout: options.hostTimeout === void 0 ? void 0 : whole("hostTimeout", options.hostTimeout, 2e3, 2 ** 31),
     identifier: identifier === void 0 ? void 0 : hex("identifier", identifier),
     address: address === void 0 ? void 0 : hex("address", address),
     password: password === void 0 ? void 0 : text("password", password),
@@ -1568,7 +1603,7 @@ function define(Peer2, defaultTracker) {
     #states = /* @__PURE__ */ new Map();
     #requests = new Requests(() => this.#peer);
     #files;
-    #heard = new Heard();
+    #heard = new DuplicateFilter();
     #isBatchRepeated = false;
     #allow;
     #token;
@@ -1972,15 +2007,15 @@ var init_api = __esm({
     init_credentials();
     init_documents();
     init_errors();
-    init_failures();
+    init_status_failures();
     init_files();
-    init_heard();
+    init_duplicate_filter();
     init_listeners();
     init_login();
     init_outbox();
     init_requests();
     init_state();
-    init_unawaited();
+    init_warn_unless_awaited();
     init_values();
     init_warnings();
     living = /* @__PURE__ */ new Set();
@@ -2007,7 +2042,9 @@ var init_api = __esm({
       "name",
       "profile",
       "allow",
-      "token"
+      "token",
+      "canHost",
+      "hostTimeout"
     ];
     EVENTS = ["connect", "disconnect", "message", "state", "lagged", "join", "update", "leave", "file", "host", "role", "saved", "error"];
     SEEN = 1024;
@@ -2109,18 +2146,18 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
     #number = 0;
     /** Keeps the process running, as an open socket does. */
     #timer = setInterval(() => {
-    }, LONG);
-    #isHeld = true;
+    }, MAX_INT32);
+    #isReferenced = true;
     #hasEnded = false;
     /** @type {(() => void)[]} */
-    #leavers = [];
+    #endWaiters = [];
     /**
      * @param {string} topic
      * @param {object} options
      * @param {Uint8Array} seed
      * @param {import('./batch.js').Listener} listener
      * @param {((address: string) => boolean) | undefined} allow
-     * @param {() => number} waiting counts the accepted messages that have not come here yet
+     * @param {() => number} waiting counts the accepted messages that are still waiting in the outbox
      */
     constructor(topic, options, seed, listener, allow, waiting) {
       super(topic, toJson(options), seed, (heads, bodies) => {
@@ -2146,21 +2183,21 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
       else if (name === "end") this.#hasEnded = true;
       else return this.#listener(name, value);
       this.#calls.delete(number);
-      this.#hold();
+      this.#updateKeepAlive();
     };
-    /** Calls that wait for their results keep the process running, also after `unref()`. */
-    #hold() {
+    /** Decides whether this peer keeps the process running. Pending calls do so even after `unref()`. */
+    #updateKeepAlive() {
       if (this.#hasEnded && this.#calls.size === 0) {
         clearInterval(this.#timer);
         running.delete(this);
         if (running.size === 0) process.off("exit", exit);
-        for (const resolve of this.#leavers.splice(0)) resolve();
-      } else if (this.#isHeld || this.#calls.size > 0 || this.#leavers.length > 0) this.#timer.ref();
+        for (const resolve of this.#endWaiters.splice(0)) resolve();
+      } else if (this.#isReferenced || this.#calls.size > 0 || this.#endWaiters.length > 0) this.#timer.ref();
       else this.#timer.unref();
     }
     /** @type {import('./batch.js').Peer['call']} */
     call(name, argument, body) {
-      const number = this.#number = this.#number % LONG + 1;
+      const number = this.#number = this.#number % MAX_INT32 + 1;
       let result;
       try {
         result = super.call(number, pack(name, argument), body);
@@ -2174,25 +2211,28 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
       if (typeof result === "string") return JSON.parse(result);
       return new Promise((resolve, reject) => {
         this.#calls.set(number, { resolve, reject, isSending: result });
-        this.#hold();
+        this.#updateKeepAlive();
       });
     }
     ref() {
-      this.#isHeld = true;
-      this.#hold();
+      this.#isReferenced = true;
+      this.#updateKeepAlive();
     }
     unref() {
-      this.#isHeld = false;
-      this.#hold();
+      this.#isReferenced = false;
+      this.#updateKeepAlive();
     }
-    /** Resolves when the peer has left and the listener has had every event. Senders have receipts for them. */
+    /**
+     * Resolves when the peer has left and the listener has had every event. Those events must not be lost, because their senders already
+     * have receipts.
+     */
     ended() {
       return new Promise((resolve) => {
-        this.#leavers.push(() => resolve(void 0));
-        this.#hold();
+        this.#endWaiters.push(() => resolve(void 0));
+        this.#updateKeepAlive();
       });
     }
-    /** Waits for what `startExit` began, and says what is lost. */
+    /** Waits for what `startExit` began, and warns about messages that may be lost. */
     finishExit() {
       const { isFlushed, heads } = super.finishExit();
       const entries = [...this.#entries.slice(this.#next), ...JSON.parse(heads)];
@@ -2208,13 +2248,13 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
   }
   return NodePeer2;
 }
-var LONG;
+var MAX_INT32;
 var init_node_peer = __esm({
   "peer/js/node-peer.js"() {
     init_batch();
     init_errors();
     init_warnings();
-    LONG = 2 ** 31 - 1;
+    MAX_INT32 = 2 ** 31 - 1;
   }
 });
 

@@ -1,7 +1,7 @@
 // peer/js/errors.js
 var failure = (code, message, options) => Object.assign(new Error(message, options), { code });
 var invalid = (message, Kind = TypeError) => Object.assign(new Kind(message), { code: "invalid_argument" });
-var FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
+var FEATURE_PROBE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
 
 // peer/js/warnings.js
 var printed = /* @__PURE__ */ new Set();
@@ -24,9 +24,9 @@ function distance(one, other) {
   return row[other.length];
 }
 function unknown(kind, word, known) {
-  const far = (other) => distance(word.toLowerCase(), other.toLowerCase());
-  const nearest = known.reduce((best, other) => far(other) < far(best) ? other : best);
-  const advice = far(nearest) <= Math.max(2, word.length / 3) ? `Did you mean "${nearest}"?` : `There are: ${known.join(", ")}.`;
+  const distanceTo = (other) => distance(word.toLowerCase(), other.toLowerCase());
+  const nearest = known.reduce((best, other) => distanceTo(other) < distanceTo(best) ? other : best);
+  const advice = distanceTo(nearest) <= Math.max(2, word.length / 3) ? `Did you mean "${nearest}"?` : `There are: ${known.join(", ")}.`;
   return `there is no ${kind} "${word}". ${advice}`;
 }
 
@@ -52,19 +52,19 @@ var toLatin1 = (bytes) => Array.from(new Uint8Array(bytes), (byte) => String.fro
 var toBase64Url = (bytes) => btoa(toLatin1(bytes)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 var base64ToHex = (text) => toHex(Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (sign) => sign.charCodeAt(0)));
 var infohashOf = async (topic) => toHex(await webCrypto().subtle.digest("SHA-1", utf8(`easypeers-${topic}`)));
-var DER = {
+var DER_PATTERNS = {
   PRIVATE: /^30(?:81)?..02010[01]300506032b657004220420(.{64})/,
   PUBLIC: /^302a300506032b6570032100(.{64})$/
 };
-var BEFORE_SEED = "302e020100300506032b657004220420";
+var PKCS8_PREFIX = "302e020100300506032b657004220420";
 function readPem(name, pem, kind) {
-  const cure = `Pass the contents of the ${kind}_FILE that "tracker keygen PRIVATE_FILE PUBLIC_FILE" writes.`;
-  const refusal = (fault) => failure("bad_key", `${name} ${fault}. ${cure}`);
+  const advice = `Pass the contents of the ${kind}_FILE that "tracker keygen PRIVATE_FILE PUBLIC_FILE" writes.`;
+  const refusal = (fault) => failure("bad_key", `${name} ${fault}. ${advice}`);
   const given = kindOf(pem) === "Uint8Array" ? toLatin1(
     /** @type {Uint8Array} */
     pem
   ) : pem;
-  if (typeof given !== "string") throw invalid(`${name} must be PEM text or its bytes, not a value of type ${kindOf(pem)}. ${cure}`);
+  if (typeof given !== "string") throw invalid(`${name} must be PEM text or its bytes, not a value of type ${kindOf(pem)}. ${advice}`);
   const text = given.replaceAll("\0", "").replace(/\\+[nr]/g, "\n").replace(/[^ -~\r\n]/g, " ").replace(/^ *#.*/gm, "");
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----([^]*?)-----END \1-----/g)];
   if (blocks.length === 0) throw refusal(text.includes("-----BEGIN") ? "is cut short, because it has no END line" : "is not PEM text");
@@ -73,14 +73,14 @@ function readPem(name, pem, kind) {
   if (fitting.length === 0) throw refusal(`begins with "BEGIN ${blocks[0][1]}" instead of "BEGIN ${kind} KEY"`);
   return fitting.map(([, , body]) => {
     const digits = body.replace(/[\s=]/g, "");
-    const found = /^[a-z\d+/]*$/i.test(digits) && digits.length % 4 !== 1 && DER[kind].exec(base64ToHex(digits));
+    const found = /^[a-z\d+/]*$/i.test(digits) && digits.length % 4 !== 1 && DER_PATTERNS[kind].exec(base64ToHex(digits));
     if (!found) throw refusal("is not an Ed25519 key, or is damaged");
     return found[1];
   });
 }
 async function keyPair(seed) {
   const { subtle } = webCrypto();
-  const privateKey = await subtle.importKey("pkcs8", fromHex(BEFORE_SEED + seed), "Ed25519", true, ["sign"]);
+  const privateKey = await subtle.importKey("pkcs8", fromHex(PKCS8_PREFIX + seed), "Ed25519", true, ["sign"]);
   const { x = "" } = await subtle.exportKey("jwk", privateKey);
   return { privateKey, publicKey: base64ToHex(x) };
 }
@@ -88,80 +88,80 @@ async function signJwt(privateKey, claims) {
   const content = [{ alg: "EdDSA", typ: "JWT" }, claims].map((part) => toBase64Url(utf8(JSON.stringify(part)))).join(".");
   return `${content}.${toBase64Url(await webCrypto().subtle.sign("Ed25519", privateKey, utf8(content)))}`;
 }
-var [EDIT, VIEW] = ["edit1-", "view1-"];
+var [EDIT_PREFIX, VIEW_PREFIX] = ["edit1-", "view1-"];
 async function hkdf(salt, secret, label, length) {
   const { subtle } = webCrypto();
   const key = await subtle.importKey("raw", fromHex(secret), "HKDF", false, ["deriveBits"]);
   return toHex(await subtle.deriveBits({ name: "HKDF", hash: "SHA-256", salt: utf8(salt), info: utf8(`easypeers/2 ${label}`) }, key, 8 * length));
 }
 var keyText = async (prefix, digits) => prefix + digits + await hkdf(prefix, digits, "check of a key", 4);
-var newEditKey = () => keyText(EDIT, toHex(webCrypto().getRandomValues(new Uint8Array(32))));
+var newEditKey = () => keyText(EDIT_PREFIX, toHex(webCrypto().getRandomValues(new Uint8Array(32))));
 async function keyFor(given, canWrite) {
   const key = given.trim().toLowerCase();
-  const [prefix, digits] = [key.slice(0, EDIT.length), key.slice(EDIT.length, -8)];
+  const [prefix, digits] = [key.slice(0, EDIT_PREFIX.length), key.slice(EDIT_PREFIX.length, -8)];
   if (!/^(edit1-[\da-f]{72}|view1-[\da-f]{104})$/.test(key) || key !== await keyText(prefix, digits)) {
-    const fault = [EDIT, VIEW].includes(prefix) ? "is cut short or changed" : `must start with "${EDIT}" or "${VIEW}"`;
+    const fault = [EDIT_PREFIX, VIEW_PREFIX].includes(prefix) ? "is cut short or changed" : `must start with "${EDIT_PREFIX}" or "${VIEW_PREFIX}"`;
     throw failure("bad_key", `key ${fault}. Pass the room's whole key, as Issuer.newKey() has returned it.`);
   }
-  if (canWrite && prefix === VIEW) throw failure("bad_key", "key is a view key, but canWrite is true. Pass the room's edit key.");
-  if (canWrite || prefix === VIEW) return key;
+  if (canWrite && prefix === VIEW_PREFIX) throw failure("bad_key", "key is a view key, but canWrite is true. Pass the room's edit key.");
+  if (canWrite || prefix === VIEW_PREFIX) return key;
   const { publicKey } = await keyPair(await hkdf("", digits, "edit key ed25519", 32));
-  return keyText(VIEW, publicKey + await hkdf("", digits, "edit key secret", 16));
+  return keyText(VIEW_PREFIX, publicKey + await hkdf("", digits, "edit key secret", 16));
 }
 
 // peer/js/server-limit.js
-var MAX_IN_FLIGHT = 8;
-var MAX_POLL_INTERVAL = 1e3;
+var MAX_REMOVALS_IN_FLIGHT = 8;
+var MAX_POLL_INTERVAL_MS = 1e3;
 var InFlightLimit = class {
   /** @type {Set<{ since: number }>} */
-  #places = /* @__PURE__ */ new Set();
+  #slots = /* @__PURE__ */ new Set();
   #waiting = 0;
-  #placeLifetime;
+  #slotLifetimeMs;
   /** @type {unknown} */
   #lastTimeout;
-  /** @param {number} placeLifetime milliseconds after which a call has surely ended */
-  constructor(placeLifetime) {
-    this.#placeLifetime = placeLifetime;
+  /** @param {number} slotLifetimeMs milliseconds after which a call has surely ended */
+  constructor(slotLifetimeMs) {
+    this.#slotLifetimeMs = slotLifetimeMs;
   }
   #isFull() {
-    for (const place of this.#places) if (Date.now() - place.since > this.#placeLifetime) this.#places.delete(place);
-    return this.#places.size >= MAX_IN_FLIGHT;
+    for (const slot of this.#slots) if (Date.now() - slot.since > this.#slotLifetimeMs) this.#slots.delete(slot);
+    return this.#slots.size >= MAX_REMOVALS_IN_FLIGHT;
   }
   /** @param {() => Promise<void>} work */
   async run(work) {
     const earlierTimeout = this.#lastTimeout;
     while (this.#isFull()) {
-      const interval = Math.min(10 + this.#waiting++, MAX_POLL_INTERVAL);
+      const interval = Math.min(10 + this.#waiting++, MAX_POLL_INTERVAL_MS);
       await new Promise((resolve) => setTimeout(resolve, interval * Math.random()));
       this.#waiting--;
       if (this.#lastTimeout !== earlierTimeout) throw this.#lastTimeout;
     }
-    const place = { since: Date.now() };
-    this.#places.add(place);
+    const slot = { since: Date.now() };
+    this.#slots.add(slot);
     try {
       await work();
     } catch (error) {
       if (error.code === "timeout") this.#lastTimeout = error;
       throw error;
     } finally {
-      this.#places.delete(place);
+      this.#slots.delete(slot);
     }
   }
 };
 
 // peer/js/server.js
-var MAX_TTL = 3600;
+var MAX_TTL_SECONDS = 3600;
 var MAX_USER_BYTES = 512;
 var MAX_PUBLIC_KEYS = 8;
-var TIMEOUT = 1e4;
-var MAX_SKEW = 6e4;
-var REFUSALS = ["bad_removal", "too_many_removals", "unavailable"];
+var REMOVAL_TIMEOUT_MS = 1e4;
+var MAX_CLOCK_SKEW_MS = 6e4;
+var REFUSAL_CODES = ["bad_removal", "too_many_removals", "unavailable"];
 var shared = globalThis;
 var latest = shared[/* @__PURE__ */ Symbol.for("easypeers issuer clock")] ??= { time: 0, isRemoval: false };
-function stamp(kind) {
+function nextTimestamp(kind) {
   const now = Date.now();
   const earliest = latest.time + Number(latest.isRemoval && kind === "pass");
-  const time = earliest - now < MAX_SKEW ? Math.max(now, earliest) : now;
+  const time = earliest - now < MAX_CLOCK_SKEW_MS ? Math.max(now, earliest) : now;
   Object.assign(latest, { time, isRemoval: kind === "removal" });
   return time;
 }
@@ -210,14 +210,14 @@ function removalsUrl(tracker) {
 async function post(url, body) {
   const inMemory = shared[/* @__PURE__ */ Symbol.for("easypeers test removals")]?.(url, body);
   if (inMemory) return inMemory;
-  const signal = AbortSignal.timeout(TIMEOUT);
+  const signal = AbortSignal.timeout(REMOVAL_TIMEOUT_MS);
   let status, text;
   try {
     const response = await fetch(url, { method: "POST", body, signal, redirect: "manual" });
     status = response.status;
     text = await response.text();
   } catch (cause) {
-    const [code, fault] = signal.aborted ? ["timeout", `did not answer within ${TIMEOUT / 1e3} s`] : ["unreachable", "cannot be reached"];
+    const [code, fault] = signal.aborted ? ["timeout", `did not answer within ${REMOVAL_TIMEOUT_MS / 1e3} s`] : ["unreachable", "cannot be reached"];
     throw failure(code, `${url} ${fault}, so the user may still have access. Check that the tracker runs there, and call remove again.`, { cause });
   }
   try {
@@ -227,7 +227,7 @@ async function post(url, body) {
   }
 }
 function notRemoved(url, status, answer) {
-  if (REFUSALS.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`);
+  if (REFUSAL_CODES.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`);
   const fault = `${url} answered with status ${status} and did not confirm the removal`;
   if (status === 408 || status === 429 || status >= 500) return failure("unavailable", `${fault}. Check the tracker and its proxy, and call remove again.`);
   return failure("no_removals", `${fault}. Check the option "tracker", upgrade the tracker if it is older than this package, and let a proxy forward that path.`);
@@ -238,7 +238,7 @@ var Issuer = class {
   #url;
   /** @type {Awaited<ReturnType<typeof keyPair>> | undefined} */
   #keyPair;
-  #limit = new InFlightLimit(1.5 * TIMEOUT);
+  #limit = new InFlightLimit(1.5 * REMOVAL_TIMEOUT_MS);
   /** @param {import('easypeers/server').IssuerOptions} options */
   constructor(options) {
     const { privateKey, tracker, publicKeys = [] } = checkOptions(options, ["privateKey", "tracker", "publicKeys"]);
@@ -253,20 +253,23 @@ var Issuer = class {
   static newKey() {
     return newEditKey();
   }
-  /** Only the result is kept, because a request in Cloudflare Workers must not wait for the promise of another. */
+  /**
+   * Returns the key pair. It caches the result rather than the promise, because a request in Cloudflare Workers must not wait for the
+   * promise of another request.
+   */
   async #keys() {
     return this.#keyPair ??= await keyPair(this.#seed);
   }
   /** @param {import('easypeers/server').PassOptions} options */
   async pass(options) {
-    const { topic, address, key, canWrite: write = false, ttl = MAX_TTL } = checkOptions(options, ["topic", "address", "key", "user", "canWrite", "ttl"]);
+    const { topic, address, key, canWrite: write = false, ttl = MAX_TTL_SECONDS } = checkOptions(options, ["topic", "address", "key", "user", "canWrite", "ttl"]);
     for (const [name, value] of Object.entries({ topic, address, key })) checkText(name, value);
     if (!/^[\da-f]{40}$/i.test(address)) throw invalid('address must be 40 hex digits. Use the one that the peer gives to its function "pass".');
     if (typeof write !== "boolean") throw wrongType("canWrite", "true or false", write);
     if (typeof ttl !== "number") throw wrongType("ttl", "a number of seconds", ttl);
-    if (!(ttl >= 1 && ttl <= MAX_TTL)) throw invalid(`ttl must be from 1 to ${MAX_TTL} seconds, not ${ttl}`, RangeError);
+    if (!(ttl >= 1 && ttl <= MAX_TTL_SECONDS)) throw invalid(`ttl must be from 1 to ${MAX_TTL_SECONDS} seconds, not ${ttl}`, RangeError);
     const user = checkUser(options.user);
-    const now = stamp("pass");
+    const now = nextTimestamp("pass");
     const times = { iat: now / 1e3, exp: Math.round(now + 1e3 * ttl) / 1e3 };
     const [{ privateKey, publicKey }, infohash, roomKey] = await Promise.all([this.#keys(), infohashOf(topic), keyFor(key, write)]);
     return JSON.stringify({
@@ -290,9 +293,13 @@ var Issuer = class {
     const work = () => this.#removeNow(topic, userId);
     await (new URL(this.#url).hostname.endsWith(".easypeers.invalid") ? work() : this.#limit.run(work));
   }
-  /** A removal gets its time only here, because the tracker refuses an old one. @param {string | undefined} topic @param {string} userId */
+  /**
+   * Signs and posts a removal. It gets its time only now, after any wait for a slot, because the tracker refuses an old removal.
+   * @param {string | undefined} topic
+   * @param {string} userId
+   */
   async #removeNow(topic, userId) {
-    const iat = stamp("removal") / 1e3;
+    const iat = nextTimestamp("removal") / 1e3;
     const infohash = topic === void 0 ? void 0 : await infohashOf(topic);
     const { privateKey } = await this.#keys();
     const { status, answer } = await post(this.#url, await signJwt(privateKey, { aud: "easypeers-removal", iat, sub: userId, infohash }));

@@ -43,7 +43,7 @@ var import_node_buffer = require("node:buffer");
 var import_node_crypto = require("node:crypto");
 var [LOAD, APPEND, COMPACT, ERASE] = [1, 2, 3, 4];
 var [IS_WHOLE, WANTS_SNAPSHOT] = [1, 2];
-var MAX_DOCUMENT = 16 << 20;
+var MAX_DOCUMENT_BYTES = 16 << 20;
 var sizeOf = (log) => log.reduce((sum, { record }) => sum + record.length + 64, 0);
 var wantsSnapshot = (log) => log.length >= 200 || sizeOf(log.slice(1)) > Math.max(sizeOf(log.slice(0, 1)) / 2, 64 << 10);
 var uint32 = (value) => import_node_buffer.Buffer.of(value >>> 24, value >>> 16, value >>> 8, value);
@@ -86,7 +86,7 @@ var Store = class {
     if (action === COMPACT && at < 0) return refusal(409, "stale", "another snapshot has replaced these records; load the document again");
     const entry = { mark: (0, import_node_crypto.randomBytes)(16), record };
     const log = { [APPEND]: [...old, entry], [COMPACT]: [entry, ...old.slice(at + 1)], [ERASE]: [] }[action] ?? old;
-    if (sizeOf(log) > MAX_DOCUMENT) return refusal(413, "document_full", "this document is as large as a tracker allows by default");
+    if (sizeOf(log) > MAX_DOCUMENT_BYTES) return refusal(413, "document_full", "this document is as large as a tracker allows by default");
     this.#documents.set(id, { secret, log });
     this.#onChange(swarm, name.slice(0, 16));
     return answer(log);
@@ -149,7 +149,7 @@ var WebSocket = class {
       this.#session = route.tracker.accept(url, this);
     });
   }
-  /** Bytes are a view of the WebAssembly's memory, so they are copied. @param {string | Uint8Array} data */
+  /** Binary data is a view of the WebAssembly's memory, so it is copied. @param {string | Uint8Array} data */
   send(data) {
     if (!this.#isClosed) this.#session?.onMessage(typeof data === "string" ? data : data.slice());
   }
@@ -160,7 +160,7 @@ var WebSocket = class {
   deliver(data) {
     if (!this.#isClosed) timers.setImmediate(() => this.onmessage?.({ data }));
   }
-  /** What was delivered before still arrives. */
+  /** Closes the socket. Data that was passed to `deliver` earlier still arrives. */
   cut(reason = "") {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -1133,7 +1133,7 @@ function initSync(module2) {
 // peer/js/errors.js
 var failure = (code, message, options) => Object.assign(new Error(message, options), { code });
 var invalid = (message, Kind = TypeError) => Object.assign(new Kind(message), { code: "invalid_argument" });
-var FEATURES = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
+var FEATURE_PROBE = Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 1, 6, 1, 96, 2, 123, 111, 0);
 
 // peer/js/batch.js
 function toJson(value) {
@@ -1165,7 +1165,7 @@ function warn(text) {
 var counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
 // peer/js/node-peer.js
-var LONG = 2 ** 31 - 1;
+var MAX_INT32 = 2 ** 31 - 1;
 function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDecoder: TextDecoder2 }) {
   const utf8 = new TextDecoder2("utf-8", { ignoreBOM: true });
   const running = /* @__PURE__ */ new Set();
@@ -1184,18 +1184,18 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
     #number = 0;
     /** Keeps the process running, as an open socket does. */
     #timer = setInterval(() => {
-    }, LONG);
-    #isHeld = true;
+    }, MAX_INT32);
+    #isReferenced = true;
     #hasEnded = false;
     /** @type {(() => void)[]} */
-    #leavers = [];
+    #endWaiters = [];
     /**
      * @param {string} topic
      * @param {object} options
      * @param {Uint8Array} seed
      * @param {import('./batch.js').Listener} listener
      * @param {((address: string) => boolean) | undefined} allow
-     * @param {() => number} waiting counts the accepted messages that have not come here yet
+     * @param {() => number} waiting counts the accepted messages that are still waiting in the outbox
      */
     constructor(topic, options, seed, listener, allow, waiting) {
       super(topic, toJson(options), seed, (heads, bodies) => {
@@ -1221,21 +1221,21 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
       else if (name === "end") this.#hasEnded = true;
       else return this.#listener(name, value);
       this.#calls.delete(number);
-      this.#hold();
+      this.#updateKeepAlive();
     };
-    /** Calls that wait for their results keep the process running, also after `unref()`. */
-    #hold() {
+    /** Decides whether this peer keeps the process running. Pending calls do so even after `unref()`. */
+    #updateKeepAlive() {
       if (this.#hasEnded && this.#calls.size === 0) {
         clearInterval(this.#timer);
         running.delete(this);
         if (running.size === 0) process.off("exit", exit);
-        for (const resolve of this.#leavers.splice(0)) resolve();
-      } else if (this.#isHeld || this.#calls.size > 0 || this.#leavers.length > 0) this.#timer.ref();
+        for (const resolve of this.#endWaiters.splice(0)) resolve();
+      } else if (this.#isReferenced || this.#calls.size > 0 || this.#endWaiters.length > 0) this.#timer.ref();
       else this.#timer.unref();
     }
     /** @type {import('./batch.js').Peer['call']} */
     call(name, argument, body) {
-      const number = this.#number = this.#number % LONG + 1;
+      const number = this.#number = this.#number % MAX_INT32 + 1;
       let result;
       try {
         result = super.call(number, pack(name, argument), body);
@@ -1249,25 +1249,28 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
       if (typeof result === "string") return JSON.parse(result);
       return new Promise((resolve, reject) => {
         this.#calls.set(number, { resolve, reject, isSending: result });
-        this.#hold();
+        this.#updateKeepAlive();
       });
     }
     ref() {
-      this.#isHeld = true;
-      this.#hold();
+      this.#isReferenced = true;
+      this.#updateKeepAlive();
     }
     unref() {
-      this.#isHeld = false;
-      this.#hold();
+      this.#isReferenced = false;
+      this.#updateKeepAlive();
     }
-    /** Resolves when the peer has left and the listener has had every event. Senders have receipts for them. */
+    /**
+     * Resolves when the peer has left and the listener has had every event. Those events must not be lost, because their senders already
+     * have receipts.
+     */
     ended() {
       return new Promise((resolve) => {
-        this.#leavers.push(() => resolve(void 0));
-        this.#hold();
+        this.#endWaiters.push(() => resolve(void 0));
+        this.#updateKeepAlive();
       });
     }
-    /** Waits for what `startExit` began, and says what is lost. */
+    /** Waits for what `startExit` began, and warns about messages that may be lost. */
     finishExit() {
       const { isFlushed, heads } = super.finishExit();
       const entries = [...this.#entries.slice(this.#next), ...JSON.parse(heads)];
@@ -1285,9 +1288,9 @@ function nodePeer(Peer2, { setInterval, clearInterval, setImmediate }, { TextDec
 }
 
 // peer/js/testing-tracker.js
-var NAME = "7e577e577e577e57";
+var TRACKER_NAME = "7e577e577e577e57";
 var send = (client, message) => client?.socket.deliver(JSON.stringify(message));
-function tell(client, removal) {
+function applyRemoval(client, removal) {
   if (!client.user || !concerns(removal, client.user)) return;
   send(client, { action: "removed", removals: removal.jwt });
   if (voids(removal, client.user)) client.socket.cut("your access token is no longer valid");
@@ -1295,7 +1298,7 @@ function tell(client, removal) {
 var Tracker = class {
   /** @type {Set<Client>} */
   #clients = /* @__PURE__ */ new Set();
-  /** The sockets of each link, by its query. @type {Map<string, Socket[]>} */
+  /** The sockets that wait for the other end of their link, by the link's infohash and name. @type {Map<string, Socket[]>} */
   #waiting = /* @__PURE__ */ new Map();
   /** @type {Removal[]} */
   #removals = [];
@@ -1303,7 +1306,7 @@ var Tracker = class {
   remove(jwt) {
     const removal = { ...claimsOf(jwt), jwt };
     this.#removals.push(removal);
-    for (const client of this.#clients) tell(client, removal);
+    for (const client of this.#clients) applyRemoval(client, removal);
   }
   /** Whether a removal has voided the token in this URL. @param {URL} url */
   refuses(url) {
@@ -1316,7 +1319,7 @@ var Tracker = class {
     if (pathname === "/link") return this.#acceptLink(`${searchParams.get("info_hash")} ${searchParams.get("name")}`, socket);
     const client = { socket, user: userOf(url) };
     this.#clients.add(client);
-    for (const removal of this.#removals) tell(client, removal);
+    for (const removal of this.#removals) applyRemoval(client, removal);
     return { onMessage: (text) => this.#onMessage(client, JSON.parse(String(text))), onClose: () => this.#clients.delete(client) };
   }
   /** @param {string} name @param {Socket} socket @returns {Session} */
@@ -1347,7 +1350,7 @@ var Tracker = class {
       return send(client, { action, info_hash: swarm, "failure reason": "peer_id is in use by another connection" });
     }
     Object.assign(client, { id, swarm: stays ? swarm : void 0 });
-    send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: NAME });
+    send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: TRACKER_NAME });
     if (message.follow && !client.follows) send(client, { action: "changed", documents: "", info_hash: swarm });
     client.follows ||= message.follow;
     for (const offer of offers) send(others.splice(Math.floor(Math.random() * others.length), 1)[0], { ...from, ...offer });
@@ -1363,9 +1366,9 @@ var Tracker = class {
 };
 
 // peer/js/wasm-addon.js
-var SENDING = /^\{"(broadcast|direct|channelSend)"/;
-var FRESH = 1e3;
-var MAX_ANSWERS = 4096;
+var SENDING_CALL = /^\{"(broadcast|direct|channelSend)"/;
+var ALLOW_CACHE_TTL_MS = 1e3;
+var MAX_ALLOW_CACHE_ENTRIES = 4096;
 var batchOf = (name, value) => JSON.stringify([[name, value, false, 0]]);
 function wasmAddon(Peer2, waitUntil) {
   return class WasmAddon {
@@ -1398,7 +1401,8 @@ function wasmAddon(Peer2, waitUntil) {
       return this.#hasEnded && this.#pending === 0;
     }
     /**
-     * Returns the result as JSON. Or the result comes in a batch, under this number, and this returns whether the call sends a message.
+     * Returns the result of a synchronous call as JSON. The result of an asynchronous call arrives later, in a batch under this number. In
+     * that case the method returns whether the call sends a message.
      * @param {number} number
      * @param {string} call
      * @param {string | Uint8Array} [body]
@@ -1414,18 +1418,21 @@ function wasmAddon(Peer2, waitUntil) {
       this.#pending++;
       const settle = ([heads, bodies]) => {
         this.#pending--;
-        this.#sends.delete(told);
+        this.#sends.delete(reported);
         this.#listener(`${heads.slice(0, -"0]]".length)}${number}]]`, bodies);
       };
-      const told = result.then(settle, ({ code, message }) => settle([batchOf("error", { code, message }), []]));
-      const isSending = SENDING.test(call);
-      if (isSending) this.#sends.add(told);
+      const reported = result.then(settle, ({ code, message }) => settle([batchOf("error", { code, message }), []]));
+      const isSending = SENDING_CALL.test(call);
+      if (isSending) this.#sends.add(reported);
       return isSending;
     }
-    /** Only an address that is not known to be allowed makes the peer wait. api.js asks again before it delivers a message. */
+    /**
+     * Whether the application allows an address. The peer blocks only for an address that is not known to be allowed, because api.js asks
+     * again before it delivers a message.
+     */
     #allows = (address) => {
       const known = this.#answers.get(address);
-      if (known && performance.now() - known.asked < FRESH) return known.isAllowed;
+      if (known && performance.now() - known.asked < ALLOW_CACHE_TTL_MS) return known.isAllowed;
       if (known?.isAllowed) known.asked = performance.now();
       else this.#answers.delete(address);
       this.#listener(batchOf("allow", address), []);
@@ -1434,7 +1441,7 @@ function wasmAddon(Peer2, waitUntil) {
     };
     /** @param {string} address @param {boolean} isAllowed */
     allowed(address, isAllowed) {
-      if (this.#answers.size >= MAX_ANSWERS) this.#answers.clear();
+      if (this.#answers.size >= MAX_ALLOW_CACHE_ENTRIES) this.#answers.clear();
       this.#answers.set(address, { isAllowed, asked: performance.now() });
     }
     /** Resolves to whether a neighbour has every broadcast, once all messages are finished. */
@@ -1487,7 +1494,7 @@ var TestPeer = class extends nodePeer(
   { TextDecoder: import_node_util.TextDecoder }
 ) {
   isOpen = true;
-  /** Its network has been closed. */
+  /** Whether this peer's network has been closed. */
   isAbandoned = false;
   /** False between `pauseTrackers` and `resumeTrackers`. */
   usesTrackers = true;

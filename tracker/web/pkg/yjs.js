@@ -5,7 +5,7 @@ import { snapshot as snapshot3 } from "yjs";
 
 // peer/js/health.js
 var HEALTH = /* @__PURE__ */ Symbol.for("easypeers health");
-var LASTING = ["bad_record", "diverged", "too_long"];
+var PERMANENT_ERRORS = ["bad_record", "diverged", "too_long"];
 function createHealth(isLoaded) {
   const health = {
     isLoaded,
@@ -18,8 +18,8 @@ function createHealth(isLoaded) {
       health.error = error;
       for (const watcher of [...health.watchers]) watcher();
     },
-    /** The document may be loaded now. @param {boolean} isWell whether that also ends the last failure */
-    progress: (isWell) => health.set(isWell && !LASTING.includes(health.error?.code ?? "") ? null : health.error)
+    /** Tells the watchers that the document may be loaded now. @param {boolean} hasRecovered whether the last failure is over */
+    progress: (hasRecovered) => health.set(hasRecovered && !PERMANENT_ERRORS.includes(health.error?.code ?? "") ? null : health.error)
   };
   return health;
 }
@@ -71,18 +71,18 @@ function split(data) {
 var YjsLog = class {
   #doc;
   #origin;
-  /** What the log has: the clock of each client, and the deletions. @type {Map<number, number>} */
+  /** The clock of each client in the log. @type {Map<number, number>} */
   #clocks = /* @__PURE__ */ new Map();
-  /** @type {Deletions} */
+  /** The deletions in the log. @type {Deletions} */
   #deletions = /* @__PURE__ */ new Map();
-  /** Updates that it may lack. @type {Uint8Array[]} */
+  /** The updates that the log may lack. @type {Uint8Array[]} */
   #updates = [];
-  /** Those of them that are being appended, as one. @type {Uint8Array} */
+  /** The merged update that is being appended to the log. @type {Uint8Array} */
   #sent = NOTHING;
   #isMerging = false;
   #isClosed = false;
   #hasGained = false;
-  /** Calls of `compact` that are under way. */
+  /** The number of calls of `compact` that are in progress. */
   #compactions = 0;
   #kept;
   #canWrite;
@@ -90,8 +90,8 @@ var YjsLog = class {
   #onObserverError;
   /**
    * @param {Y.Doc} doc
-   * @param {unknown} origin of the updates of other members
-   * @param {import('./kept.js').Kept} kept
+   * @param {unknown} origin the origin that marks the updates of other members
+   * @param {import('./kept-document.js').KeptDocument} kept
    * @param {(error: unknown) => void} onObserverError
    * @param {boolean} canWrite
    */
@@ -112,7 +112,7 @@ var YjsLog = class {
     doc.on("update", this.#onUpdate);
     if (canWrite && doc.store.clients.size > 0) kept.changed();
   }
-  /** Later edits are not saved, and only make `saved` false. */
+  /** Stops saving. Later edits only make `saved` false. */
   close() {
     this.#isClosed = true;
   }
@@ -138,12 +138,16 @@ var YjsLog = class {
   answer(question, data) {
     if (question === "load" || question === "merge") return this.#merge(split(data), question === "load");
     if (question === "unsaved") return this.#unsaved(data[0] === 1);
-    if (question === "snapshot") return Y2.encodeStateAsUpdate(this.#collected());
-    if (this.#sent !== NOTHING) this.#note([this.#sent]);
+    if (question === "snapshot") return Y2.encodeStateAsUpdate(this.#garbageCollectedCopy());
+    if (this.#sent !== NOTHING) this.#markSaved([this.#sent]);
     this.#sent = NOTHING;
     return NOTHING;
   }
-  /** Returns a byte for each record: 1 if Yjs could read it. @param {Uint8Array[]} records @param {boolean} isWhole */
+  /**
+   * Applies records to the document, and returns a byte for each record, which is 1 if Yjs could read it.
+   * @param {Uint8Array[]} records
+   * @param {boolean} isWhole
+   */
   #merge(records, isWhole) {
     const doc = this.#doc;
     const hadGap = Boolean(doc.store.pendingStructs ?? doc.store.pendingDs);
@@ -160,7 +164,7 @@ var YjsLog = class {
           } catch {
           }
         }
-        if (!isWhole || !wasEmpty) return this.#note(records.filter((_, at) => taken[at]));
+        if (!isWhole || !wasEmpty) return this.#markSaved(records.filter((_, at) => taken[at]));
         const { sv, ds } = Y2.snapshot(doc);
         this.#clocks = sv;
         this.#deletions = ds.clients;
@@ -171,8 +175,8 @@ var YjsLog = class {
     if (hadGap || isWhole && !wasEmpty) this.#updates.push(Y2.encodeStateAsUpdate(doc, Y2.encodeStateVector(this.#clocks)));
     return taken;
   }
-  /** The log has these updates. @param {Uint8Array[]} updates */
-  #note(updates) {
+  /** Records that the log contains these updates. @param {Uint8Array[]} updates */
+  #markSaved(updates) {
     const deletions = [this.#deletions];
     for (const update of updates) {
       const { structs, ds } = Y2.decodeUpdate(update);
@@ -186,8 +190,8 @@ var YjsLog = class {
     }
     this.#deletions = union(...deletions);
   }
-  /** A copy without deleted content, which an undo manager keeps in the document itself. */
-  #collected() {
+  /** Returns a garbage-collected copy of the document. An undo manager keeps deleted content in the document itself. */
+  #garbageCollectedCopy() {
     const copy = new Y2.Doc({ gc: this.#doc.gc || this.#compactions > 0 });
     Y2.applyUpdate(copy, Y2.encodeStateAsUpdate(this.#doc));
     return copy;
@@ -196,7 +200,7 @@ var YjsLog = class {
   #unsaved(wasRefused) {
     let updates = this.#updates.splice(0);
     if (this.#sent !== NOTHING) updates.unshift(this.#sent);
-    if (wasRefused) updates = [Y2.encodeStateAsUpdate(this.#collected(), Y2.encodeStateVector(this.#clocks))];
+    if (wasRefused) updates = [Y2.encodeStateAsUpdate(this.#garbageCollectedCopy(), Y2.encodeStateVector(this.#clocks))];
     this.#sent = NOTHING;
     if (updates.length === 0 || !this.#canWrite) return NOTHING;
     const update = Y2.diffUpdate(merge(updates), Y2.encodeStateVector(this.#clocks));
@@ -206,8 +210,8 @@ var YjsLog = class {
     return this.#sent = structs.length > 0 && ds.clients.size > 0 && !wasRefused ? this.#withoutDeletedContent(update) : update;
   }
   /**
-   * An update still has the text that a later one has deleted. Another member may have compacted the log to be rid of that text, so
-   * the items are taken from the document, which has dropped it.
+   * Rebuilds an update without its deleted content. An update still contains text that a later update has deleted. Another member may have
+   * compacted the log to get rid of that text, so the items are taken from the document, which has dropped it.
    * @param {Uint8Array} update
    */
   #withoutDeletedContent(update) {
@@ -227,12 +231,12 @@ var YjsLog = class {
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from "y-protocols/awareness";
 import * as Y3 from "yjs";
 
-// peer/js/yjs-arrival.js
-var PATIENCE = 15e3;
-var Arrival = class {
+// peer/js/yjs-initial-sync.js
+var EARLIER_NEWCOMER_TIMEOUT_MS = 15e3;
+var InitialSync = class {
   /** Members whose documents we have. @type {Set<string>} */
   #compared = /* @__PURE__ */ new Set();
-  /** Members that have the document open, and whether they have said that they are no newcomers. @type {Map<string, boolean>} */
+  /** Members that have the document open, and whether each has said that it is synced. @type {Map<string, boolean>} */
   #editors = /* @__PURE__ */ new Map();
   /** @type {number | undefined} */
   #waitsSince;
@@ -240,43 +244,43 @@ var Arrival = class {
   compared(address, isSame) {
     this.#compared[isSame ? "add" : "delete"](address);
   }
-  /** @param {string} address @param {boolean} [isNewcomer] unknown if it has only asked for the document, or answered */
+  /** @param {string} address @param {boolean} [isNewcomer] omitted if the member has only requested or sent the document */
   met(address, isNewcomer) {
     if (isNewcomer !== void 0 || !this.#editors.has(address)) this.#editors.set(address, isNewcomer === false);
   }
-  get hasElder() {
-    return [...this.#editors].some(([address, isElder]) => isElder && this.#compared.has(address));
+  get hasSyncedSource() {
+    return [...this.#editors].some(([address, isSynced]) => isSynced && this.#compared.has(address));
   }
   /** Members that may be waiting for us. */
   get newcomers() {
-    return [...this.#editors].filter(([, isElder]) => !isElder).map(([address]) => address);
+    return [...this.#editors].filter(([, isSynced]) => !isSynced).map(([address]) => address);
   }
   /**
-   * The members that we have yet to compare with, and those that have to be done before us.
+   * Returns the members that we have yet to compare with, and the newcomers that have to finish before us.
    * @param {string[]} members
-   * @param {string[]} earlier those that came in before us
+   * @param {string[]} earlier the members that joined before us
    */
   missing(members, earlier) {
-    if (this.hasElder) return { unasked: [], awaited: [] };
+    if (this.hasSyncedSource) return { unasked: [], awaited: [] };
     this.#waitsSince ??= performance.now();
-    const isPatient = performance.now() - this.#waitsSince < PATIENCE;
+    const mayWait = performance.now() - this.#waitsSince < EARLIER_NEWCOMER_TIMEOUT_MS;
     return {
       unasked: members.filter((address) => !this.#compared.has(address)),
-      awaited: earlier.filter((address) => isPatient && this.#editors.get(address) === false)
+      awaited: earlier.filter((address) => mayWait && this.#editors.get(address) === false)
     };
   }
 };
 
-// peer/js/yjs-paced.js
-var Paced = class {
+// peer/js/yjs-throttle.js
+var Throttle = class {
   #isAsked = false;
   #isBusy = false;
   #work;
-  #pause;
-  /** @param {number} pause @param {() => unknown} work */
-  constructor(pause, work) {
+  #intervalMs;
+  /** @param {number} intervalMs @param {() => unknown} work */
+  constructor(intervalMs, work) {
     this.#work = work;
-    this.#pause = pause;
+    this.#intervalMs = intervalMs;
   }
   async ask() {
     this.#isAsked = true;
@@ -285,7 +289,7 @@ var Paced = class {
     await void 0;
     while (this.#isAsked) {
       this.#isAsked = false;
-      await Promise.all([this.#work(), new Promise((resolve) => setTimeout(resolve, this.#pause))]);
+      await Promise.all([this.#work(), new Promise((resolve) => setTimeout(resolve, this.#intervalMs))]);
     }
     this.#isBusy = false;
   }
@@ -294,13 +298,13 @@ var Paced = class {
 // peer/js/yjs-roles.js
 var Roles = class {
   #peer;
-  /** The start of the key's public half. */
-  #key;
+  /** The first digits of the room's public key. */
+  #keyPrefix;
   /** @param {import('easypeers').Easypeers} peer */
   constructor(peer) {
     this.#peer = peer;
-    this.#key = peer.viewKey?.slice(6, 38);
-    this.hasKey = !!this.#key;
+    this.#keyPrefix = peer.viewKey?.slice(6, 38);
+    this.hasKey = !!this.#keyPrefix;
     this.canWrite = peer.canWrite;
   }
   /** The other members that can write. */
@@ -308,17 +312,17 @@ var Roles = class {
     return this.#peer.members().filter(({ canWrite }) => canWrite).map(({ address }) => address);
   }
   /**
-   * Edits name their room. Otherwise a viewer could bring what a writer has signed in another topic.
-   * @param {number[]} hash that of the document, in a message for viewers
+   * Returns the `meta` that binds an edit to this room. Without it, a viewer could replay edits that a writer has signed in another topic.
+   * @param {number[]} hash the hash of the document, in a message for viewers
    */
   meta(...hash) {
-    return this.#key && [this.#peer.identifier + this.#key, ...hash];
+    return this.#keyPrefix && [this.#peer.identifier + this.#keyPrefix, ...hash];
   }
-  /** Whether edits are a writer's, and for this room. @param {Facts} facts */
+  /** Whether edits come from a writer, and are meant for this room. @param {Context} facts */
   accepts({ canWrite, meta }) {
     return !this.hasKey || canWrite && Array.isArray(meta) && meta[0] === this.meta()?.[0];
   }
-  /** The hash in a message that it `accepts`, if that has one. @param {Facts} facts @returns {number | undefined} */
+  /** Returns the document's hash from an accepted message, if the message has one. @param {Context} facts @returns {number | undefined} */
   hashIn({ meta }) {
     return this.hasKey ? (
       /** @type {number[]} */
@@ -328,17 +332,17 @@ var Roles = class {
 };
 
 // peer/js/yjs-session.js
-var EDIT_PAUSE = 25;
-var LONGEST_BROADCAST = 2 ** 14;
-var COMPARE_PAUSE = 500;
-var COMPARE_INTERVAL = 3e4;
-var FETCH_TIMEOUT = 12e4;
-var GREETERS = 3;
-var LOOK_PAUSE = 200;
-var HEAD_START = 100;
-var SECOND_LOOK = 1e3;
-var UNKNOWN = -1;
-var HEIRS = 3;
+var EDIT_INTERVAL_MS = 25;
+var MAX_BROADCAST_BYTES = 2 ** 14;
+var MIN_COMPARE_INTERVAL_MS = 500;
+var ROUTINE_COMPARE_INTERVAL_MS = 3e4;
+var FETCH_TIMEOUT_MS = 12e4;
+var GREETERS_PER_NEWCOMER = 3;
+var INITIAL_SYNC_POLL_MS = 200;
+var HEAD_START_MS = 100;
+var MISMATCH_RECHECK_MS = 1e3;
+var UNKNOWN_HASH = -1;
+var MAX_HANDOVER_ATTEMPTS = 3;
 var ignore = () => {
 };
 var hashOf = (doc) => Y3.encodeSnapshot(Y3.snapshot(doc)).reduce((hash, byte) => Math.imul(hash ^ byte, 16777619), 2166136261) >>> 0;
@@ -351,16 +355,22 @@ var Session = class {
   #presence;
   #states;
   #roles;
-  /** The last hash that a viewer has fetched for. Its own may differ for good. @type {number | undefined} */
+  /**
+   * The writer's hash for which this viewer has last fetched. The viewer's own hash may differ from it permanently.
+   * @type {number | undefined}
+   */
   #fetchedFor;
-  /** The writer's hash for which that has happened, and whether the writer has been asked again since. @type {{ hash: number, isAsked: boolean, timer: ReturnType<typeof setTimeout> } | undefined} */
+  /**
+   * Set if this viewer's hash still differs after a fetch. It holds the writer's hash, and whether the writer has been asked again since.
+   * @type {{ hash: number, isAsked: boolean, timer: ReturnType<typeof setTimeout> } | undefined}
+   */
   #mismatch;
   #hasDiverged = false;
-  /** Members whose documents are too large to fetch, with their hashes then. @type {Map<string, number>} */
+  /** Members whose documents are too large to fetch, with the hashes that they had at the time. @type {Map<string, number>} */
   #tooLong = /* @__PURE__ */ new Map();
-  /** Our awareness state has changed since it was last broadcast, or a member has joined that has not had it. */
-  #hasPresenceNews = true;
-  /** As the events have told them, which may be ahead of `peers()`. @type {Set<string>} */
+  /** Whether our awareness state has changed since it was last broadcast, or a member has joined that has not received it. */
+  #hasUnsentPresence = true;
+  /** The neighbours according to the events `connect` and `disconnect`, which may be ahead of `peers()`. @type {Set<string>} */
   #neighbours;
   /** Local updates that wait for the next broadcast. @type {Uint8Array[]} */
   #waiting = [];
@@ -374,26 +384,26 @@ var Session = class {
   #fetching = null;
   /** The document's hash, until it changes. @type {number | null} */
   #hash = null;
-  /** Runs while an edit waits for another. @type {ReturnType<typeof setTimeout> | undefined} */
-  #gap;
+  /** Runs while a received edit depends on another that has not arrived. @type {ReturnType<typeof setTimeout> | undefined} */
+  #gapTimer;
   #isOpen = true;
-  /** While we are a newcomer, which a member without links stays. @type {Arrival | null} */
-  #arrival = new Arrival();
-  /** The membership's round, and whether the document has caught up in it. */
+  /** Set while this peer is a newcomer. A peer without links remains a newcomer. @type {InitialSync | null} */
+  #initialSync = new InitialSync();
+  /** The peer's round of resynchronisation, and whether the document has become current in that round. */
   #round;
   #isCurrent = false;
   /** @type {Promise<void> | null} */
   #headStart = null;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #look;
-  /** There are local edits, or edits that were handed over, since the document last was the same as another member's. */
+  #pollTimer;
+  /** Whether there have been local edits, or edits that were handed over, since the document last matched another member's. */
   #hasEdits;
-  /** What came before the document was opened is out of date, and the greetings make up for it. */
+  /** False during the delivery of messages that arrived before the document was opened. They are outdated, and the greetings replace them. */
   #isListening = false;
   /** @type {(() => unknown)[]} */
-  #undo = [];
-  #broadcast = new Paced(EDIT_PAUSE, () => this.#sendEdits());
-  #compare = new Paced(COMPARE_PAUSE, () => this.#compareNow());
+  #cleanups = [];
+  #broadcast = new Throttle(EDIT_INTERVAL_MS, () => this.#sendEdits());
+  #compare = new Throttle(MIN_COMPARE_INTERVAL_MS, () => this.#compareNow());
   #report;
   /**
    * @param {EasypeersProvider} provider
@@ -414,45 +424,45 @@ var Session = class {
     this.#edits = peer.channel(`${name} edits`);
     this.#presence = peer.channel(`${name} awareness`);
     this.#states = peer.channel(`${name} state`);
-    this.#undo.push(peer.handle(name, async (vector, { from, canWrite }) => {
+    this.#cleanups.push(peer.handle(name, async (vector, { from, canWrite }) => {
       if (!this.#roles.canWrite) throw new Error("a viewer passes no document on");
-      this.#arrival?.met(from);
+      this.#initialSync?.met(from);
       if (this.#headStart) await this.#headStart;
       const update = Y3.encodeStateAsUpdate(doc, vector);
       if (canWrite) this.#known.set(from, { vector });
       return update;
     }));
-    this.#receive(this.#edits, (update, facts) => this.#roles.accepts(facts) && this.#onEdits(update, facts));
+    this.#receive(this.#edits, (update, context) => this.#roles.accepts(context) && this.#onEdits(update, context));
     this.#receive(this.#presence, (update, { from, meta }) => this.#onPresence(update, from, meta));
-    this.#receive(this.#states, (state, facts) => this.#onState(state, facts));
+    this.#receive(this.#states, (state, context) => this.#onState(state, context));
     this.#listen(peer, "connect", (address) => this.#onLink(address));
     this.#listen(peer, "disconnect", (address) => this.#onLinkLost(address));
     this.#listen(peer, "join", () => {
-      this.#hasPresenceNews = true;
+      this.#hasUnsentPresence = true;
       this.look();
     });
     this.#listen(peer, "leave", ({ address }) => this.#onLeave(address));
     this.#listen(peer, "lagged", () => this.#compare.ask());
     this.#listen(doc, "update", (update, origin) => this.#onUpdate(update, origin));
     this.#listen(awareness, "change", () => {
-      this.#hasPresenceNews = true;
+      this.#hasUnsentPresence = true;
     });
     this.#listen(awareness, "update", ({ added, updated, removed }) => {
-      const isWanted = this.#hasPresenceNews || this.#editors.size > 0;
+      const isWanted = this.#hasUnsentPresence || this.#editors.size > 0;
       if (isWanted && [...added, ...updated, ...removed].includes(awareness.clientID)) this.#sendPresence(awareness.getStates());
     });
-    const interval = setInterval(() => this.#roles.canWrite && this.#editors.size > 0 && this.#compareNow(true), COMPARE_INTERVAL);
-    this.#undo.push(() => clearInterval(interval));
+    const interval = setInterval(() => this.#roles.canWrite && this.#editors.size > 0 && this.#compareNow(true), ROUTINE_COMPARE_INTERVAL_MS);
+    this.#cleanups.push(() => clearInterval(interval));
     queueMicrotask(() => {
       this.#isListening = true;
       this.look();
     });
     this.#introduce();
-    for (const address of this.neighbours()) this.#tell(address, "greeting");
+    for (const address of this.neighbours()) this.#sendHash(address, "greeting");
   }
   /**
-   * Resolves to whether another member has all of the document.
-   * @param {boolean} peerStays otherwise the others learn from its `leave` that our awareness state is gone
+   * Ends the session, and resolves to whether another member has all of the document.
+   * @param {boolean} peerStays whether the peer stays in the room. If it does not, its `leave` removes our awareness state
    * @param {boolean} handsOver false for a document that has been erased
    */
   close(peerStays, handsOver) {
@@ -463,10 +473,10 @@ var Session = class {
     this.#isOpen = false;
     this.#neighbours.clear();
     this.#endGap();
-    clearTimeout(this.#look);
+    clearTimeout(this.#pollTimer);
     clearTimeout(this.#mismatch?.timer);
     this.#fetching?.stop.abort();
-    for (const undo of this.#undo) undo();
+    for (const cleanup of this.#cleanups) cleanup();
     const others = [...awareness.getStates().keys()].filter((id) => id !== awareness.clientID);
     try {
       removeAwarenessStates(awareness, others, this.#provider);
@@ -476,15 +486,15 @@ var Session = class {
     for (const id of others) awareness.meta.delete(id);
     return handedOver;
   }
-  /** Large edits are not broadcast, and nobody could fetch them from a peer that has left. */
+  /** Sends our edits to another member before we leave. Large edits are not broadcast, and nobody could fetch them afterwards. */
   async #handOver() {
     const { doc } = this.#provider;
     if (!this.#roles.canWrite) return true;
     const editors = this.#roles.hasKey ? this.#roles.writers().filter((address) => this.#editors.has(address)) : [...this.#editors.keys()];
     if (isEmpty(doc) || !this.#hasEdits && this.#known.size > 0 || editors.some((address) => this.#known.get(address)?.hash === this.#ourHash())) return true;
-    const heirs = /* @__PURE__ */ new Set([...editors.filter((address) => this.#neighbours.has(address)), ...editors]);
+    const candidates = /* @__PURE__ */ new Set([...editors.filter((address) => this.#neighbours.has(address)), ...editors]);
     let failure2;
-    for (const [at, to] of [...heirs].slice(0, HEIRS).entries()) {
+    for (const [at, to] of [...candidates].slice(0, MAX_HANDOVER_ATTEMPTS).entries()) {
       if (at > 0 && !this.#isMember(to)) continue;
       try {
         const vector = Y3.encodeStateVector(doc);
@@ -506,20 +516,20 @@ var Session = class {
   #isMember(address) {
     return this.#peer.members().some((member) => member.address === address);
   }
-  /** Others may lack what the document has gained. */
+  /** Schedules a comparison, because other members may lack what the document has gained. */
   compare() {
     if (this.#roles.canWrite) this.#compare.ask();
   }
-  /** Right after a sleep, only the peer knows of it. */
+  /** Whether the document is up to date. This asks the peer, because only the peer knows at once that the device has slept. */
   get isCurrent() {
     const { round, isIn } = this.#report.standing();
     return this.#isCurrent && isIn && round === this.#round && this.#report.hasStore();
   }
-  /** Whether the document has all that a member had who was there before. */
+  /** Whether the document has everything that an earlier member had. */
   get isSynced() {
-    return !this.#arrival;
+    return !this.#initialSync;
   }
-  /** Whether a member has more than one answer can carry. */
+  /** Whether some member's document is too large to fetch in one response. */
   get isTooLong() {
     return this.#tooLong.size > 0;
   }
@@ -534,19 +544,19 @@ var Session = class {
   /** @param {{ on: Function, off: Function }} source @param {string} event @param {(...values: any[]) => unknown} listener */
   #listen(source, event, listener) {
     source.on(event, listener);
-    this.#undo.push(() => source.off(event, listener));
+    this.#cleanups.push(() => source.off(event, listener));
   }
   /**
-   * Any member can send anything, and Yjs throws if it cannot read it.
+   * Listens to a channel and reports unreadable messages. Any member can send anything, and Yjs throws if it cannot read an update.
    * @param {{ on: Function, off: Function }} channel
-   * @param {(value: any, facts: import('easypeers').ChannelContext) => unknown} listener
+   * @param {(value: any, context: import('easypeers').ChannelContext) => unknown} listener
    */
   #receive(channel, listener) {
-    this.#listen(channel, "message", (value, facts) => {
+    this.#listen(channel, "message", (value, context) => {
       try {
-        if (this.#isListening) listener(value, facts);
+        if (this.#isListening) listener(value, context);
       } catch (cause) {
-        this.#report.error(new Error(`cannot read what ${facts.from} sent for the document "${this.#name}"`, { cause }), false);
+        this.#report.error(new Error(`cannot read what ${context.from} sent for the document "${this.#name}"`, { cause }), false);
       }
     });
   }
@@ -556,7 +566,7 @@ var Session = class {
     this.#hash = null;
     if (origin === this.#provider || !this.#roles.canWrite) return;
     this.#hasEdits = true;
-    if (update.length > LONGEST_BROADCAST) return void this.#compare.ask();
+    if (update.length > MAX_BROADCAST_BYTES) return void this.#compare.ask();
     this.#waiting.push(update);
     this.#broadcast.ask();
   }
@@ -567,35 +577,42 @@ var Session = class {
       this.#compare.ask();
     });
   }
-  /** Edits that came to us alone were handed over. @param {Uint8Array} update @param {import('easypeers').ChannelContext} facts */
-  #onEdits(update, facts) {
+  /**
+   * Applies received edits. Those in a direct message were handed over by a member that is leaving.
+   * @param {Uint8Array} update
+   * @param {import('easypeers').ChannelContext} context
+   */
+  #onEdits(update, context) {
     const { doc } = this.#provider;
-    const hash = this.#roles.hashIn(facts);
-    if (hash !== void 0) return this.#roles.canWrite ? void 0 : this.#onState({ kind: "reply", hash }, facts);
+    const hash = this.#roles.hashIn(context);
+    if (hash !== void 0) return this.#roles.canWrite ? void 0 : this.#onState({ kind: "reply", hash }, context);
     this.#apply(update);
-    if (facts.direct) {
+    if (context.direct) {
       this.#hasEdits = true;
       this.#compare.ask();
     }
     if (!doc.store.pendingStructs && !doc.store.pendingDs) return this.#endGap();
-    this.#gap ??= setTimeout(() => {
+    this.#gapTimer ??= setTimeout(() => {
       this.#endGap();
       this.#compare.ask();
-    }, COMPARE_PAUSE);
+    }, MIN_COMPARE_INTERVAL_MS);
   }
   #endGap() {
-    clearTimeout(this.#gap);
-    this.#gap = void 0;
+    clearTimeout(this.#gapTimer);
+    this.#gapTimer = void 0;
   }
   // ---------------------------------------------------------------- comparisons
   #ourHash() {
     return this.#hash ??= hashOf(this.#provider.doc);
   }
-  /** Neighbours that pass broadcasts on, but have nothing to compare. */
+  /** Returns the bystanders, which are the neighbours that forward broadcasts but do not have this document open. */
   #bystanders() {
     return this.neighbours().filter((address) => !this.#editors.has(address));
   }
-  /** The neighbours, and for each bystander among them a random editor further away. With a key, viewers are bystanders too. */
+  /**
+   * Returns the members to compare with: the neighbours, and for each bystander among them a random editor further away. In a room with a
+   * key, viewers count as bystanders too.
+   */
   #partners() {
     const all = this.#roles.hasKey ? this.#roles.writers() : [...this.#editors.keys()];
     if (!this.#roles.canWrite) return all.splice(Math.random() * all.length, 1);
@@ -607,19 +624,19 @@ var Session = class {
   /** A routine comparison leaves out neighbours that have never answered for this document. */
   #compareNow(isRoutine = false) {
     if (!this.#isOpen) return;
-    for (const address of this.#partners()) if (!isRoutine || this.#editors.has(address)) this.#tell(address, "news");
-    if (!this.#roles.hasKey || !this.#roles.canWrite || this.#arrival) return;
+    for (const address of this.#partners()) if (!isRoutine || this.#editors.has(address)) this.#sendHash(address, "news");
+    if (!this.#roles.hasKey || !this.#roles.canWrite || this.#initialSync) return;
     this.#sendEdits();
     this.#edits.send(new Uint8Array(), { meta: this.#roles.meta(this.#ourHash()) }).catch(ignore);
   }
   /** @param {string} to @param {State['kind']} kind @param {State['clients']} [clients] */
-  #tell(to, kind, clients) {
+  #sendHash(to, kind, clients) {
     if (this.#headStart) return void this.#headStart.then(() => {
-      if (this.#isOpen) this.#tell(to, kind, clients);
+      if (this.#isOpen) this.#sendHash(to, kind, clients);
     });
-    this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#arrival && { fresh: true } }, { to }).catch(ignore);
+    this.#states.send({ kind, hash: this.#ourHash(), ...clients && { clients }, ...this.#initialSync && { fresh: true } }, { to }).catch(ignore);
   }
-  /** @param {State} state @param {import('easypeers').ChannelContext} facts */
+  /** @param {State} state @param {import('easypeers').ChannelContext} context */
   #onState({ kind, hash, clients = [], fresh }, { from, canWrite }) {
     if (!this.#editors.has(from)) this.#editors.set(from, void 0);
     for (const [address, id] of clients) {
@@ -628,11 +645,11 @@ var Session = class {
     const differs = hash !== this.#ourHash();
     if (kind === "greeting") this.#known.delete(from);
     if (kind === "greeting") this.#welcome(from);
-    else if (kind === "news" && differs && this.#roles.canWrite) this.#tell(from, "reply");
-    this.#arrival?.met(from, !!fresh || !canWrite);
+    else if (kind === "news" && differs && this.#roles.canWrite) this.#sendHash(from, "reply");
+    this.#initialSync?.met(from, !!fresh || !canWrite);
     if (!canWrite) return;
     if (this.#mismatch?.isAsked && this.#mismatch.hash === hash && differs) this.#onDiverged();
-    this.#arrival?.compared(from, !differs);
+    this.#initialSync?.compared(from, !differs);
     this.#hasEdits &&= differs;
     if (differs) this.#differing.set(from, hash);
     else this.#known.set(from, { vector: Y3.encodeStateVector(this.#provider.doc), hash });
@@ -641,13 +658,13 @@ var Session = class {
   async #fetchAll() {
     for (const [from, hash] of this.#differing) {
       if (this.#waitsForStore()) break;
-      const arrival = this.#arrival;
+      const initialSync = this.#initialSync;
       this.#differing.delete(from);
-      if (!this.#isOpen || hash === UNKNOWN && arrival?.hasElder !== false) continue;
-      if (this.#tooLong.has(from) && (hash === UNKNOWN || hash === this.#tooLong.get(from))) continue;
+      if (!this.#isOpen || hash === UNKNOWN_HASH && initialSync?.hasSyncedSource !== false) continue;
+      if (this.#tooLong.has(from) && (hash === UNKNOWN_HASH || hash === this.#tooLong.get(from))) continue;
       const hasAll = hash === this.#ourHash() || hash === this.#fetchedFor || await this.#fetch(from, hash);
-      if (hasAll && !this.#roles.canWrite && hash !== UNKNOWN) this.#onFetchedAsViewer(from, hash);
-      if (hasAll && !this.#differing.has(from)) arrival?.compared(from, true);
+      if (hasAll && !this.#roles.canWrite && hash !== UNKNOWN_HASH) this.#onFetchedAsViewer(from, hash);
+      if (hasAll && !this.#differing.has(from)) initialSync?.compared(from, true);
     }
     this.#fetching = null;
     this.look();
@@ -666,9 +683,9 @@ var Session = class {
     if (hash === this.#ourHash() || !isFinal || this.#hasDiverged || this.#report.hasStrayEdits()) return;
     const ask = () => {
       if (this.#mismatch) this.#mismatch.isAsked = true;
-      this.#tell(from, "news");
+      this.#sendHash(from, "news");
     };
-    this.#mismatch = { hash, isAsked: false, timer: setTimeout(ask, SECOND_LOOK) };
+    this.#mismatch = { hash, isAsked: false, timer: setTimeout(ask, MISMATCH_RECHECK_MS) };
   }
   #onDiverged() {
     this.#hasDiverged = true;
@@ -676,50 +693,52 @@ var Session = class {
     const message = `this viewer has content of the document "${this.#name}" that the writer lacks, perhaps because the writer has reloaded. Open the document in a new Y.Doc, or use "keep"`;
     this.#report.error(Object.assign(new Error(message), { code: "diverged" }));
   }
-  /** The store has room for an audience, and a writer's line has not. */
+  /** A viewer loads from the store first, because the store has the bandwidth for a large audience and a writer does not. */
   #waitsForStore() {
     return !this.#roles.canWrite && this.#report.awaitsStore();
   }
-  /** Follows the life of the membership, and takes a newcomer's next step. */
+  /** Starts over if the peer has begun to resynchronise, and takes the next step of a newcomer's initial sync. */
   look() {
     if (!this.#isOpen || !this.#isListening) return;
     const { round, isIn, earlier } = this.#report.standing();
     if (round !== this.#round) {
-      [this.#round, this.#isCurrent, this.#arrival] = [round, false, new Arrival()];
-      for (const address of this.neighbours()) this.#tell(address, "greeting");
+      [this.#round, this.#isCurrent, this.#initialSync] = [round, false, new InitialSync()];
+      for (const address of this.neighbours()) this.#sendHash(address, "greeting");
     }
     if (!this.#roles.canWrite && this.#differing.size > 0 && !this.#fetching && !this.#waitsForStore()) this.#fetchAll();
     const members = () => this.#roles.canWrite ? this.#roles.writers() : earlier;
-    if (this.#arrival && !this.#fetching && this.#report.hasStore() && (isIn || this.#arrival.hasElder)) this.#arrive(this.#arrival, members(), earlier);
+    if (this.#initialSync && !this.#fetching && this.#report.hasStore() && (isIn || this.#initialSync.hasSyncedSource)) {
+      this.#advanceInitialSync(this.#initialSync, members(), earlier);
+    }
     this.#report.progress();
   }
-  /** @param {Arrival} arrival @param {string[]} members @param {string[]} earlier */
-  #arrive(arrival, members, earlier) {
-    const { unasked, awaited } = arrival.missing(members, earlier);
+  /** @param {InitialSync} initialSync @param {string[]} members @param {string[]} earlier */
+  #advanceInitialSync(initialSync, members, earlier) {
+    const { unasked, awaited } = initialSync.missing(members, earlier);
     if (unasked.length + awaited.length > 0) {
-      this.#look ??= setTimeout(() => {
-        this.#look = void 0;
-        const now = this.#arrival?.missing(this.#roles.writers(), this.#report.standing().earlier);
-        for (const address of now?.awaited ?? []) if (!this.#neighbours.has(address)) this.#tell(address, "greeting");
-        for (const address of now?.unasked ?? []) if (!this.#differing.has(address)) this.#differing.set(address, UNKNOWN);
+      this.#pollTimer ??= setTimeout(() => {
+        this.#pollTimer = void 0;
+        const now = this.#initialSync?.missing(this.#roles.writers(), this.#report.standing().earlier);
+        for (const address of now?.awaited ?? []) if (!this.#neighbours.has(address)) this.#sendHash(address, "greeting");
+        for (const address of now?.unasked ?? []) if (!this.#differing.has(address)) this.#differing.set(address, UNKNOWN_HASH);
         if (!this.#fetching && this.#neighbours.size > 0) this.#fetchAll();
-      }, LOOK_PAUSE);
+      }, INITIAL_SYNC_POLL_MS);
       return;
     }
-    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || arrival.hasElder || this.#roles.canWrite && this.#peer.members().length > 0);
+    const hasCompany = this.#neighbours.size > 0 && (members.length > 0 || initialSync.hasSyncedSource || this.#roles.canWrite && this.#peer.members().length > 0);
     if (isEmpty(this.#provider.doc) && (hasCompany || !this.#isCurrent)) {
-      const headStart = this.#headStart = new Promise((resolve) => setTimeout(resolve, HEAD_START)).then(() => {
+      const headStart = this.#headStart = new Promise((resolve) => setTimeout(resolve, HEAD_START_MS)).then(() => {
         if (this.#headStart === headStart) this.#headStart = null;
       });
     }
     this.#isCurrent = true;
-    if (!hasCompany) return void (this.#arrival = new Arrival());
-    this.#arrival = null;
-    for (const address of arrival.newcomers) this.#tell(address, "news");
+    if (!hasCompany) return void (this.#initialSync = new InitialSync());
+    this.#initialSync = null;
+    for (const address of initialSync.newcomers) this.#sendHash(address, "news");
     if (this.#roles.hasKey) this.compare();
   }
   /**
-   * Resolves to whether we now have all that this member had.
+   * Fetches what we lack from a member, and resolves to whether we now have everything that it had.
    * @param {string} from
    * @param {number} hash
    */
@@ -728,14 +747,14 @@ var Session = class {
     const stop = new AbortController();
     this.#fetching = { from, stop };
     try {
-      const update = await this.#peer.request(from, this.#name, Y3.encodeStateVector(doc), { timeout: FETCH_TIMEOUT, signal: stop.signal });
+      const update = await this.#peer.request(from, this.#name, Y3.encodeStateVector(doc), { timeout: FETCH_TIMEOUT_MS, signal: stop.signal });
       if (this.#tooLong.delete(from)) this.#report.progress();
       const before = this.#ourHash();
       this.#apply(
         /** @type {Uint8Array} */
         update
       );
-      this.#arrival?.met(from);
+      this.#initialSync?.met(from);
       if (this.#ourHash() !== before) this.compare();
       return true;
     } catch (cause) {
@@ -744,17 +763,22 @@ var Session = class {
         cause
       );
       if (code === "no_handler" || reason === "it is no longer available") {
-        if (hash !== UNKNOWN) this.#giveUp(from);
-        return hash === UNKNOWN;
+        if (hash !== UNKNOWN_HASH) this.#stopFetchingFrom(from);
+        return hash === UNKNOWN_HASH;
       }
       if (thrown?.code === "too_long") return this.#onTooLong(from, hash, cause);
-      if (code === "left" || code === "closed" || code === "unreachable" && !this.#isMember(from)) this.#giveUp(from);
+      if (code === "left" || code === "closed" || code === "unreachable" && !this.#isMember(from)) this.#stopFetchingFrom(from);
       const isLoss = code === "handler_failed";
       if (!stop.signal.aborted) this.#report.error(new Error(`cannot fetch the document "${this.#name}" from ${from}`, { cause }), isLoss);
       return false;
     }
   }
-  /** Asking again cannot help until that member's document changes. @param {string} from @param {number} hash @param {unknown} cause */
+  /**
+   * Records that a member's document is too large. Asking again cannot help until that document changes.
+   * @param {string} from
+   * @param {number} hash
+   * @param {unknown} cause
+   */
   #onTooLong(from, hash, cause) {
     if (this.#report.awaitsStore()) return false;
     const isNews = this.#tooLong.size === 0;
@@ -768,21 +792,21 @@ var Session = class {
   #onLink(address) {
     this.#neighbours.add(address);
     if (this.#neighbours.size === 1) this.#introduce();
-    this.#tell(address, "greeting");
+    this.#sendHash(address, "greeting");
     this.#report.peers([address], []);
   }
   /** @param {string} address */
   #onLinkLost(address) {
     this.#neighbours.delete(address);
     if (this.#bystanders().length > 0) this.compare();
-    this.#giveUp(address);
-    if (this.#neighbours.size === 0) this.#arrival = new Arrival();
+    this.#stopFetchingFrom(address);
+    if (this.#neighbours.size === 0) this.#initialSync = new InitialSync();
     this.#report.progress();
     this.#report.peers([], [address]);
   }
   /** @param {string} address */
   #onLeave(address) {
-    this.#giveUp(address);
+    this.#stopFetchingFrom(address);
     const id = this.#editors.get(address);
     this.#editors.delete(address);
     this.#known.delete(address);
@@ -792,8 +816,8 @@ var Session = class {
     const isHere = id === awareness.clientID || [...this.#editors.values()].includes(id);
     if (id !== void 0 && !isHere) removeAwarenessStates(awareness, [id], this.#provider);
   }
-  /** Other neighbours need not wait for one that is gone. @param {string} address */
-  #giveUp(address) {
+  /** Stops fetching from a member that is gone, so that fetches from other members need not wait for it. @param {string} address */
+  #stopFetchingFrom(address) {
     this.#differing.delete(address);
     if (this.#fetching?.from !== address) return;
     this.#fetching.stop.abort();
@@ -802,14 +826,14 @@ var Session = class {
   /** Broadcasts our awareness state under a new clock, because members that saw us leave ignore the old one. */
   #introduce() {
     const { awareness } = this.#provider;
-    this.#hasPresenceNews = true;
+    this.#hasUnsentPresence = true;
     awareness.setLocalState(awareness.getLocalState());
   }
-  /** @param {Map<number, any>} states has ours, unless we are leaving */
+  /** @param {Map<number, any>} states contains our own state, unless we are leaving */
   #sendPresence(states) {
     const { awareness } = this.#provider;
     if (this.#neighbours.size === 0) return;
-    this.#hasPresenceNews = false;
+    this.#hasUnsentPresence = false;
     const update = encodeAwarenessUpdate(awareness, [awareness.clientID], states);
     this.#presence.send(update, { latest: true, meta: awareness.clientID }).catch(ignore);
   }
@@ -818,7 +842,7 @@ var Session = class {
     const { awareness } = this.#provider;
     const clients = [[this.#peer.address, awareness.clientID]];
     for (const [address, id] of this.#editors) if (id !== void 0) clients.push([address, id]);
-    this.#tell(to, "reply", clients);
+    this.#sendHash(to, "reply", clients);
     this.#presence.send(encodeAwarenessUpdate(awareness, [...awareness.getStates().keys()]), { to }).catch(ignore);
   }
   /** @param {Uint8Array} update @param {string} from @param {unknown} id the sender's client id, if the state is its own */
@@ -828,15 +852,15 @@ var Session = class {
     if (typeof id !== "number") return;
     const isNew = this.#editors.get(from) !== id && !this.#neighbours.has(from);
     this.#editors.set(from, id);
-    if (isNew && this.#bystanders().length > 0 && Math.random() * this.#editors.size < GREETERS) {
-      this.#tell(from, "greeting");
+    if (isNew && this.#bystanders().length > 0 && Math.random() * this.#editors.size < GREETERS_PER_NEWCOMER) {
+      this.#sendHash(from, "greeting");
       this.#welcome(from);
     }
   }
 };
 
 // peer/js/yjs-subdocs.js
-var PATIENCE2 = 1e3;
+var PROVIDER_GRACE_PERIOD_MS = 1e3;
 var ADVICE = 'a Yjs subdocument has no provider, so its content is neither sent nor saved. Give each one its own: new EasypeersProvider(provider.peer, subdoc, { channel: subdoc.guid }), with "keep" if the parent has it.';
 function watchSubdocs(doc, hasProvider, warn) {
   let timer;
@@ -846,7 +870,7 @@ function watchSubdocs(doc, hasProvider, warn) {
     if ([...doc.subdocs].some((subdoc) => subdoc.shouldLoad && !hasProvider(subdoc))) warn(ADVICE);
   }
   const checkSoon = () => {
-    timer ??= setTimeout(check, PATIENCE2);
+    timer ??= setTimeout(check, PROVIDER_GRACE_PERIOD_MS);
   };
   doc.on("subdocs", checkSoon);
   if (doc.subdocs.size > 0) checkSoon();
@@ -859,7 +883,7 @@ function watchSubdocs(doc, hasProvider, warn) {
 // peer/js/yjs.js
 var DOCUMENTS = /* @__PURE__ */ Symbol.for("easypeers documents");
 var documentsOf = (peer) => peer[DOCUMENTS]();
-var REFUSALS = ["no_store", "old_store", "wrong_secret", "bad_token", "forbidden", "deleted", "too_long"];
+var REFUSAL_CODES = ["no_store", "old_store", "wrong_secret", "bad_token", "forbidden", "deleted", "too_long"];
 var lastAwareness = /* @__PURE__ */ new WeakMap();
 var withRefusedEdits = /* @__PURE__ */ new WeakMap();
 var ignore2 = () => {
@@ -894,7 +918,7 @@ var EasypeersProvider = class {
   #options;
   #channel;
   #keep;
-  /** With `keep`, those of the last connection. @type {import('./kept.js').Kept | undefined} */
+  /** With `keep`, the stored document and its log from the last connection. @type {import('./kept-document.js').KeptDocument | undefined} */
   #kept;
   /** @type {YjsLog | undefined} */
   #log;
@@ -903,10 +927,11 @@ var EasypeersProvider = class {
   #release = ignore2;
   /** The result of the last `disconnect`. */
   #closed = Promise.resolve(false);
-  /** The document was edited since then. */
+  /** Whether the document has been edited since the last `disconnect`. */
   #hasOfflineEdits = false;
-  /** With a view key: where a warning goes, and whether the document has a local edit. @type {((message: string) => void) | undefined} */
+  /** Set only with a view key. It prints the warning about a viewer's edit. @type {((message: string) => void) | undefined} */
   #warnViewer;
+  /** Whether the document has local edits that this peer, as a viewer, cannot send or save. */
   #hasStrayEdits = false;
   /**
    * The document as it was when its writer became a viewer with unsaved edits. Another member may still save those.
@@ -935,7 +960,7 @@ var EasypeersProvider = class {
     const message = `this peer has a view key, so its edits of the document "${this.#channel}" reach nobody. Make the editor read-only unless peer.canWrite`;
     if (!this.#emit("error", failure("read_only", message))) warn(message);
   };
-  /** A new pass may change the peer's role, on which all of a connection depends. */
+  /** Reconnects when a new pass has changed the peer's role, because the whole session depends on that role. */
   #onPeerState = () => {
     if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return;
     if (!this.peer.canWrite && this.#kept?.isSettled === false && !this.peer.saved) {
@@ -953,7 +978,7 @@ var EasypeersProvider = class {
   #wasCurrent = false;
   #isLoaded = false;
   #health = createHealth(() => this.#isLoaded);
-  /** Why it cannot be loaded now. @type {Error & { code?: string } | undefined} */
+  /** The reason why the document cannot be loaded now. @type {Error & { code?: string } | undefined} */
   #refusal;
   /** @type {{ promise: Promise<void>, resolve: () => void, reject: (error: Error) => void } | undefined} */
   #loaded;
@@ -1037,7 +1062,7 @@ var EasypeersProvider = class {
     if (withRefusedEdits.get(this.doc) === peer.viewKey && peer.self.user && peer.canWrite) return this.#refuseToConnect(documents);
     const release = documents.add({ name: this.#channel, doc: this.doc, close: () => this.disconnect(), look: () => this.#session?.look() });
     const onError = (error, isLoss = true) => {
-      if (REFUSALS.includes(error.code ?? "")) this.#refusal = error;
+      if (REFUSAL_CODES.includes(error.code ?? "")) this.#refusal = error;
       this.#settleLoaded();
       this.#health.set(error);
       if (!this.#emit("error", error) && isLoss) documents.warnOnce(error.message);
@@ -1133,7 +1158,7 @@ var EasypeersProvider = class {
     this.#setSynced(synced);
     this.#setCurrent(this.current);
   }
-  /** Resolves to whether all is saved. */
+  /** Closes the stored document, and resolves to whether every change is saved. */
   #stopKeeping() {
     this.#log?.close();
     return this.#kept?.close();
@@ -1164,7 +1189,8 @@ var EasypeersProvider = class {
     for (const name of this.#listeners.keys()) if (name !== "error") this.#listeners.delete(name);
     return closed;
   }
-  // Unlike those of our other objects, these return nothing. Effects of React return their results, and would break on anything else.
+  // Unlike the listener methods of our other objects, these return nothing. React effects often return their result, and React accepts only
+  // a function or `undefined` there.
   /** @param {keyof Events} name @param {Function} listener */
   on(name, listener) {
     this.#add(name, listener, false);
@@ -1203,10 +1229,10 @@ var EasypeersProvider = class {
     }
     return all.length > 0;
   }
-  /** A listener or an observer of the application has thrown. @param {unknown} cause */
-  #onThrown(cause, isUnheard = false) {
+  /** Reports an error that a listener or an observer of the application has thrown. @param {unknown} cause */
+  #onThrown(cause, isFromErrorListener = false) {
     const error = Object.assign(new Error(`a listener of the document "${this.#channel}" has thrown: ${String(cause)}`, { cause }), { code: "listener_failed" });
-    if (isUnheard || !this.#emit("error", error)) queueMicrotask(() => {
+    if (isFromErrorListener || !this.#emit("error", error)) queueMicrotask(() => {
       throw cause;
     });
   }
