@@ -30,7 +30,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use self::room::Room;
-use super::world::{SECOND, Tracker};
+use super::world::{SECOND, STEP, Tracker};
 
 /// The share of the seeds in which a host may lag behind because two parts of a room have just met.
 const MAX_EXCUSED_PERCENT: usize = 9;
@@ -194,6 +194,38 @@ fn time_offline_does_not_count_even_if_the_member_has_not_noticed_it() {
     room.go_offline(guest, 30 * SECOND, (true, true));
     assert!(!room.world.is_current(guest));
     assert!(room.until(|it| it.world.is_current(guest)) >= 12 * SECOND);
+}
+
+/// The guest's own short outage has killed the link, but it notices that only when it is back at the tracker.
+#[test]
+fn a_guest_goes_on_five_seconds_after_it_has_noticed_that_its_sleeping_host_is_out_of_reach() {
+    let mut room = Room::new(1, 2, false);
+    let [host, guest] = room.line()[..] else {
+        unreachable!()
+    };
+    room.go_offline(guest, 3 * SECOND, (false, false));
+    room.world.sleep(host);
+    room.until(|it| it.world.degree(guest) == 0);
+    let took = room.until(|it| it.world.is_host(guest));
+    assert!(
+        (5 * SECOND..6 * SECOND).contains(&(took + STEP)),
+        "{took:?}"
+    );
+}
+
+#[test]
+fn a_newcomer_whose_link_breaks_at_once_waits_five_seconds_for_a_host_that_has_not_noticed() {
+    let mut room = Room::new(1, 1, false);
+    let newcomer = room.add(false);
+    room.until(|it| it.world.is_current(newcomer));
+    room.world.isolate(newcomer, true, false);
+    let took = room.until(|it| it.world.is_host(newcomer));
+    assert!(
+        (5 * SECOND..6 * SECOND).contains(&(took + STEP)),
+        "{took:?}"
+    );
+    room.run(10 * SECOND);
+    assert_eq!(room.hosts(), 1);
 }
 
 #[test]

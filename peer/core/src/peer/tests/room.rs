@@ -64,6 +64,8 @@ pub(super) struct Member {
     before: (bool, Option<usize>),
     /// When it last had a working link, unless somebody has said goodbye since.
     pub(super) linked: Option<Mono>,
+    /// When it last believed that it had a link.
+    believed_linked: Option<Mono>,
     /// Requests that its handler works on, and when it ends each.
     pub(super) running: Vec<(PeerId, u64, Mono)>,
 }
@@ -352,13 +354,14 @@ impl Room {
             let misses_somebody = member
                 .linked
                 .is_some_and(|it| now < it + ZERO_COUNT_DISTRUST_PERIOD);
-            // It has lost its links but not its tracker, and nobody has made an offer since.
-            let is_room_silent = member.linked.is_some_and(|linked| {
-                node.client
-                    .since
-                    .is_some_and(|it| it <= linked + 2 * SECOND + STEP)
-                    && node
-                        .client
+            // Since it has noticed the loss of its links, its tracker has answered but has brought no offer.
+            let is_room_silent = member.believed_linked.is_some_and(|linked| {
+                let client = &node.client;
+                now >= linked + REFUTE_TIMEOUT
+                    && client
+                        .since
+                        .is_some_and(|it| it <= linked + 2 * SECOND + STEP)
+                    && client
                         .introduced_at
                         .is_none_or(|it| it <= linked || it == now)
             });
@@ -367,6 +370,9 @@ impl Room {
                 waited >= Some(RESYNC_TIMEOUT) || (is_empty && !misses_somebody) || is_room_silent,
                 "{now:?}: {at} went on alone with a count of {told:?}, after {waited:?} at the tracker"
             );
+        }
+        if node.peer.is_linked() {
+            member.believed_linked = Some(now);
         }
         if self.world.is_current(at) {
             let seen = std::mem::replace(&mut member.seen, count);
