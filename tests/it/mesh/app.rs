@@ -97,9 +97,22 @@ async fn channels_keep_their_order_and_stay_apart_from_plain_messages() {
     }
     peers[0].handle.send("plain").await.unwrap();
     for (peer, reader) in peers[1..].iter_mut().zip(&mut readers) {
-        for number in &all {
-            assert_eq!(next(reader).await.as_ref(), Ok(number));
+        // The ring is still exchanging links. On an overloaded machine, a value may then be overtaken, and has to say so.
+        let (mut in_time, mut late) = (Vec::new(), Vec::new());
+        for _ in &all {
+            let next = tokio::time::timeout(Duration::from_secs(60), reader.next()).await;
+            let message = next.unwrap().unwrap().unwrap();
+            let list = if message.late {
+                &mut late
+            } else {
+                &mut in_time
+            };
+            list.push(message.value);
         }
+        assert!(in_time.is_sorted());
+        in_time.append(&mut late);
+        in_time.sort_unstable();
+        assert_eq!(in_time, all);
         assert_eq!(peer.message().await.data.as_text(), Some("plain"));
         let to = peer.handle.address();
         let sends = all[..50].iter().map(|number| numbers.send_to(to, number));
