@@ -57,6 +57,8 @@ impl Known {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Link {
     pub(super) silent_since: Option<Mono>,
+    /// The neighbour is a host with a timeout, and has been reported for this silence. A peer does that only once.
+    pub(super) is_reported: bool,
     /// The link has been silent, and what waited meanwhile has not arrived yet. Only the properties read this.
     pub(super) is_behind: bool,
     /// The neighbour's first digest, until it is read: whether it was in and listed other members when the link came up.
@@ -181,12 +183,15 @@ impl Member {
         let election = election.filter(|it| Some(*it) != lease_end || !self.is_answered());
         let links = self.links.iter().flatten();
         let links = links.filter_map(|it| Some(it.silent_since? + LINK_TIMEOUT));
-        // The worst case is that a host with a timeout is reported the moment it falls silent.
-        let watched = (0..MAX_MEMBERS)
-            .filter(|at| self.list[*at].has_lease && self.list[*at].status == Status::Alive);
-        let links = links.chain(watched.filter_map(|at| self.links[at]?.silent_since));
+        let links = links.chain((0..MAX_MEMBERS).filter_map(|at| self.report_at(at)));
         let list = self.list.iter().filter_map(|it| it.expires_at);
         list.chain(links).chain(election).min()
+    }
+
+    /// When a neighbour with a host timeout is reported. The worst case is the moment it falls silent.
+    fn report_at(&self, other: usize) -> Option<Mono> {
+        let link = self.links[other].filter(|link| !link.is_reported && self.list[other].has_lease);
+        link?.silent_since
     }
 
     pub(super) fn is_answered(&self) -> bool {
@@ -234,8 +239,11 @@ impl Member {
     pub(super) fn turn(&mut self, now: Mono) {
         for other in 0..MAX_MEMBERS {
             let silent_since = self.links[other].and_then(|it| it.silent_since);
-            if silent_since.is_some() && self.list[other].has_lease {
+            if self.report_at(other).is_some() {
+                self.links[other].as_mut().unwrap().is_reported = true;
                 self.suspect(now, other);
+            }
+            if silent_since.is_some() && self.list[other].has_lease {
                 let is_due = self.list[other].expires_at.is_some_and(|it| it <= now);
                 // A member that hears another neighbour, or the tracker in a room of two, gives the host up.
                 let is_pair = self.listed().count() == 1

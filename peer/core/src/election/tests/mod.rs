@@ -18,8 +18,14 @@ use foldhash::quality::FixedState;
 use self::properties::Violation;
 use self::room::{Room, Rule, Setup, Step};
 
+/// A path with more steps is taken to be endless. It fails the search before it can overflow the stack.
+const MAX_STEPS: usize = 300;
+
 /// Visits all states that can be reached from `room`. After a violation, `path` has the steps that lead to it.
 fn search(room: &Room, seen: &mut HashSet<u64>, path: &mut Vec<Step>) -> Result<(), Violation> {
+    if path.len() > MAX_STEPS {
+        return Err(Violation::Restless);
+    }
     let steps = room.steps();
     properties::check_state(room, &steps)?;
     for step in steps {

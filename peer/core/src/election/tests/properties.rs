@@ -22,6 +22,8 @@ pub(super) enum Violation {
     SecondHost,
     /// The mishaps have ended, but the room does not settle with one host that all members name.
     NoHost,
+    /// The room keeps changing for as long as a mishap lasts, or takes ever more steps without time passing.
+    Restless,
 }
 
 fn check(room: &Room, violation: Violation, is_violated: bool) -> Result<(), Violation> {
@@ -58,8 +60,9 @@ pub(super) fn check_state(room: &Room, steps: &[Step]) -> Result<(), Violation> 
         room.awake().any(|it| it.is_host() && is_stale(it)),
     )?;
 
+    let is_restless = room.now > room.disturbed_at + MAX_SETTLING_TIME;
     if room.members.iter().any(|it| it.trouble.is_some()) {
-        return Ok(());
+        return check(room, Violation::Restless, is_restless);
     }
     let is_at_rest = !steps.iter().any(|it| it.is_due());
     let host = room.awake().find(|it| it.election.holds_role());
@@ -69,7 +72,6 @@ pub(super) fn check_state(room: &Room, steps: &[Step]) -> Result<(), Violation> 
             && it.election.host() == host.map(|it| address(it.at))
             && (it.election.is_current() || !room.setup.uses_states)
     };
-    let is_restless = room.now > room.disturbed_at + MAX_SETTLING_TIME;
     check(
         room,
         Violation::NoHost,

@@ -425,6 +425,7 @@ impl Room {
                     && self.members[b].links[a].is_some();
                 if let Some(link) = &mut self.members[a].links[b] {
                     link.is_behind |= !works;
+                    link.is_reported &= !works;
                     link.silent_since = (!works).then(|| link.silent_since.unwrap_or(self.now));
                 }
             }
