@@ -62,6 +62,54 @@ async fn peers_link_and_stay_linked_at_a_round_trip_of_three_seconds() {
     }
 }
 
+/// Two members join at the same moment, pass the role on, and lose the host. They must never both be the host.
+#[tokio::test(start_paused = true)]
+async fn a_slow_network_has_one_host_through_a_join_a_resignation_and_a_host_timeout() {
+    let distant = Line {
+        latency: ms(1500),
+        ..Line::default()
+    };
+    let narrow = Line {
+        bits_per_second: 64e3,
+        queue: seconds(1),
+        ..Line::default()
+    };
+    for (line, timeout) in [(distant, seconds(5)), (narrow, seconds(3))] {
+        for udp in [Udp::Works, Udp::Blocked] {
+            let (tracker, case) = (Tracker::start(), format!("{timeout:?}, {udp:?}"));
+            let change = |options: &mut Options| options.host_timeout = Some(timeout);
+            let near = Member::with(&tracker, Line::default(), Udp::Works, change).await;
+            let far = Member::with(&tracker, line, udp, change).await;
+            let has_role = |member: &Member| {
+                assert!(!(near.peer.is_host() && far.peer.is_host()), "{case}");
+                member.peer.is_host()
+            };
+            let is_known = || has_role(&near) && far.peer.host() == near.peer.host();
+            until("the first host", is_known).await;
+            settle(&[&near, &far]).await;
+            let (resigned, _) = tokio::join!(
+                near.peer.resign(),
+                until("the successor", || has_role(&far))
+            );
+            resigned.unwrap();
+            settle(&[&near, &far]).await;
+            sleep(seconds(120)).await;
+            assert_eq!(
+                (near.disturbances(), far.disturbances()),
+                (vec![], vec![]),
+                "{case}"
+            );
+            far.host.set_partition(1, true);
+            let took = until("the next host", || has_role(&near)).await;
+            println!("{case}: {took:?}");
+            assert!(
+                took < timeout + seconds(2) + 4 * line.latency,
+                "{case}: {took:?}"
+            );
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_file_at_64_kbit_takes_little_longer_than_its_bytes_need() {
     let line = Line {
