@@ -213,6 +213,21 @@ fn a_guest_goes_on_five_seconds_after_it_has_noticed_that_its_sleeping_host_is_o
     );
 }
 
+/// The tracker has brought an offer, which the peer overlooks, as a fault in it might make it do.
+#[test]
+#[should_panic = "went on alone"]
+fn a_room_that_has_made_an_offer_is_no_excuse_for_going_on_alone_after_five_seconds() {
+    let mut room = Room::new(1, 2, false);
+    let [host, guest] = room.line()[..] else {
+        unreachable!()
+    };
+    room.world.sleep(host);
+    room.until(|room| room.world.degree(guest) == 0);
+    room.run(SECOND);
+    room.world.nodes[guest].client.introduced_at = Some(room.world.now);
+    room.run(5 * SECOND);
+}
+
 #[test]
 fn a_newcomer_whose_link_breaks_at_once_waits_five_seconds_for_a_host_that_has_not_noticed() {
     let mut room = Room::new(1, 1, false);
