@@ -28,6 +28,8 @@ pub(super) struct Lease {
     /// Since when this member has been the host of other members.
     began: Option<Mono>,
     end: Option<Mono>,
+    /// When an offer or an answer last came from a peer that is not on the list.
+    unknown_peer_at: Option<Mono>,
 }
 
 impl Election {
@@ -38,6 +40,19 @@ impl Election {
     /// The timeout and the end of the lease, while this member has one.
     pub(crate) fn lease(&self) -> Option<(Duration, Mono)> {
         self.lease.timeout.zip(self.lease.end)
+    }
+
+    /// Notes an offer or an answer from a peer that is not on the list.
+    pub(crate) const fn on_unknown_peer(&mut self, now: Mono) {
+        self.lease.unknown_peer_at = Some(now);
+    }
+
+    /// Whether a guest that lists only a silent host may conclude that the host's lease has ended. A fresh count shows
+    /// that the silence is not the guest's own outage. There must be no sign of a third peer either, because a newcomer
+    /// that only the host has met would renew the lease.
+    pub(crate) fn is_only_guest(&self, silent_since: Mono) -> bool {
+        self.count.others.is_some_and(|others| others <= 1)
+            && self.lease.unknown_peer_at < Some(silent_since)
     }
 
     pub(super) fn advance_lease(&mut self, now: Mono, facts: &Facts) -> Option<Action> {

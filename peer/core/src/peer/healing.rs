@@ -62,6 +62,14 @@ impl Peer {
         }));
     }
 
+    /// Notes that an offer or an answer of this peer has arrived.
+    pub(super) fn on_introduced(&mut self, now: Mono, peer: PeerId) {
+        self.introduced_at = Some(now);
+        if self.members.get(peer).is_none() {
+            self.room.election.on_unknown_peer(now);
+        }
+    }
+
     /// Whatever has cut this peer off from a tracker may have cut the hinted members off just before.
     pub(super) fn on_tracker_lost(&mut self) {
         self.tracker_lost_at = Some(self.now.mono);
@@ -81,7 +89,7 @@ impl Peer {
             // In a room of two, only a tracker can show that the silence is not this peer's own outage.
             let is_pair = self.members.digest().count == 2;
             let is_online = match is_pair {
-                true => self.room.election.count.others.is_some(),
+                true => self.room.election.is_only_guest(it.since),
                 false => self.mesh.answered_at() > it.since,
             };
             if heard_at > it.since || now >= it.since + WATCH_TIME {

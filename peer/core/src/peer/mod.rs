@@ -368,7 +368,7 @@ impl Peer {
                 ..
             } if self.room.is_reconnecting => return,
             signal::Input::Offer { peer, .. } | signal::Input::Answer { peer, .. } => {
-                self.introduced_at = Some(now.mono);
+                self.on_introduced(now.mono, peer);
                 let is_offer = matches!(input, signal::Input::Offer { .. });
                 if is_offer && self.has_lost(peer) {
                     self.signal.pardon(now.mono, peer);

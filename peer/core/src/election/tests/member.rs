@@ -91,6 +91,9 @@ pub(super) struct Member {
     pub(super) is_stale: bool,
     /// A count has left out a member that was there. Only the properties read this.
     pub(super) was_misled: bool,
+    /// The member was the only guest of a host with a timeout when that host lost contact with it and stepped down. Only
+    /// the properties read this.
+    pub(super) was_given_up: bool,
     /// The last [`predecessor`](Self::predecessor) that it has had since it entered. Only the properties read this.
     pub(super) followed: Option<Rank>,
 }
@@ -119,6 +122,7 @@ impl Member {
             awaits: None,
             is_stale: true,
             was_misled: false,
+            was_given_up: false,
             followed: None,
         }
     }
@@ -239,18 +243,8 @@ impl Member {
     pub(super) fn turn(&mut self, now: Mono) {
         for other in 0..MAX_MEMBERS {
             let silent_since = self.links[other].and_then(|it| it.silent_since);
-            if self.report_at(other).is_some() {
-                self.links[other].as_mut().unwrap().is_reported = true;
-                self.suspect(now, other);
-            }
-            if silent_since.is_some() && self.list[other].has_lease {
-                let is_due = self.list[other].expires_at.is_some_and(|it| it <= now);
-                // A member that hears another neighbour, or the tracker in a room of two, gives the host up.
-                let is_pair = self.listed().count() == 1
-                    && self.trouble.is_none_or(|it| it.0 == Trouble::Split);
-                if is_due && (is_pair || self.is_answered()) {
-                    self.links[other] = None;
-                }
+            if let Some(since) = silent_since.filter(|_| self.list[other].has_lease) {
+                self.watch_host(now, other, since);
             }
             if silent_since.is_some_and(|it| now >= it + LINK_TIMEOUT) {
                 self.break_link(now, other);
@@ -276,6 +270,25 @@ impl Member {
         self.followed = self.predecessor().or(self.followed).filter(|_| self.is_in);
         if self.election.poll_timeout() == Some(clocks.mono) && self.setup.has(Rule::LeaseEnds) {
             self.turn(now);
+        }
+    }
+
+    /// Reports a silent host that has a timeout, and closes its link once that has run out.
+    fn watch_host(&mut self, now: Mono, host: usize, silent_since: Mono) {
+        let is_pair = self.listed().count() == 1;
+        if self.report_at(host).is_some() {
+            self.links[host].as_mut().unwrap().is_reported = true;
+            self.suspect(now, host);
+            if is_pair {
+                self.ask_trackers(now);
+            }
+        }
+        let is_host_cut_off = match is_pair {
+            true => self.election.is_only_guest(silent_since - self.started),
+            false => self.is_answered(),
+        };
+        if is_host_cut_off && self.list[host].expires_at.is_some_and(|end| end <= now) {
+            self.links[host] = None;
         }
     }
 

@@ -118,6 +118,17 @@ fn a_third_member_joins_and_one_has_a_mishap() {
 }
 
 #[test]
+#[ignore = "takes a minute"]
+fn a_guest_that_ignores_the_offer_of_a_newcomer_replaces_the_host_too_early() {
+    let setup = Setup {
+        has_timeout: true,
+        without: Some((Rule::GuestHeedsNewcomer, Violation::EarlyReplacement)),
+        ..Setup::new(3, 2, 1)
+    };
+    assert_eq!(explore(setup), Err(Violation::EarlyReplacement));
+}
+
+#[test]
 fn each_property_fails_without_the_rule_that_it_rests_on() {
     let pair = Setup {
         has_slow_clocks: true,

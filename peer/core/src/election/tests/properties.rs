@@ -107,11 +107,9 @@ pub(super) fn check_step(before: &Room, room: &Room) -> Result<(), Violation> {
             let is_first_mishap = room.mishaps_left + 1 >= room.setup.mishaps;
             let succeeds = has_become_host && old.followed == host.rank();
             let has_met = host.list[new.at].incarnation > 0;
-            // A guest that has not heard of a newcomer takes the room for a pair, while the newcomer renews the lease.
-            let has_hidden_guest =
-                room.setup.has_timeout && room.setup.members > room.setup.settled.max(2);
+            // When a pair with a timeout is split, its host steps down, and then each half chooses a host for itself.
             let is_excused = !is_first_mishap
-                || has_hidden_guest
+                || host.was_given_up
                 || !has_met
                 || host.was_misled
                 || (lists(new, host) && is_in_flight(host, new));

@@ -29,6 +29,7 @@ pub(super) enum Rule {
     FirstHostAwaitsRanks,
     HostStepsDown,
     LeaseEnds,
+    GuestHeedsNewcomer,
     MemberGoesOnAlone,
 }
 
@@ -273,11 +274,13 @@ impl Room {
 
     pub(super) fn take(&mut self, step: Step) {
         let now = self.now;
+        let lease_holder =
+            (self.members.iter()).position(|member| member.election.lease().is_some());
         if !step.is_due() {
             self.disturbed_at = now;
         }
         match step {
-            Step::Join => (self.members).push(Member::new(self.members.len(), self.setup, now)),
+            Step::Join => self.join(),
             Step::Link(a, b) => {
                 for (at, other) in [(a, b), (b, a)] {
                     let has_company =
@@ -312,6 +315,9 @@ impl Room {
             Step::Recover(at) => self.recover(at),
             Step::Mishap(at, mishap) => self.begin(at, mishap),
         }
+        if let Some(host) = lease_holder {
+            self.note_given_up(host);
+        }
         self.update_links();
         for at in 0..self.members.len() {
             let member = &self.members[at];
@@ -319,6 +325,30 @@ impl Room {
                 (self.members[at].count_at).get_or_insert(self.now + ANNOUNCE_INTERVAL);
             }
         }
+    }
+
+    fn note_given_up(&mut self, host: usize) {
+        let host = &self.members[host];
+        if !host.is_in && host.listed().count() == 1 {
+            let guest = host.listed().next().unwrap();
+            let guest = &mut self.members[guest];
+            guest.was_given_up |= !guest.is_reachable();
+        }
+    }
+
+    fn join(&mut self) {
+        // Only a guest that watches a silent host has a use for the newcomer's offer.
+        for member in &mut self.members {
+            let is_watching = member.links.iter().flatten().any(|link| link.is_reported);
+            let gets_offer = member.is_awake() && !member.has(Trouble::Offline);
+            if is_watching && gets_offer && self.setup.has(Rule::GuestHeedsNewcomer) {
+                member
+                    .election
+                    .on_unknown_peer(member.clocks(self.now).mono);
+            }
+        }
+        let newcomer = Member::new(self.members.len(), self.setup, self.now);
+        self.members.push(newcomer);
     }
 
     fn act(&mut self, at: usize, act: impl FnOnce(&mut Member)) {

@@ -1,5 +1,6 @@
 //! Tests of members that cannot host, and of hosts with a timeout of their own.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use easypeers_proto::wire::frame::HostTimeout;
@@ -190,6 +191,52 @@ fn a_guest_that_goes_offline_does_not_take_its_own_outage_for_that_of_the_host()
         }
         assert!(room.world.is_host(line[0]));
     }
+}
+
+/// The newcomer reaches only the host and renews its lease, while the guest still takes the room for a pair. It arrives
+/// before or after the guest has asked the tracker for a count.
+#[test]
+fn a_guest_that_is_split_off_does_not_replace_a_host_that_a_newcomer_answers() {
+    for arrival_ms in [0, 500, 1500, 1900] {
+        let (mut room, line) = room_with(&[Some(3000); 2], false);
+        let (host, guest) = (line[0], line[1]);
+        room.world.isolate(guest, false, false);
+        room.run(Duration::from_millis(arrival_ms));
+        let newcomer = room.add(false);
+        room.tracker().unreachable = Some(guest);
+        room.world.link(host, newcomer);
+        let end = room.world.now + 10 * SECOND;
+        room.until(|room| {
+            assert!(
+                room.world.is_host(host) && room.hosts() == 1,
+                "{arrival_ms}"
+            );
+            room.world.now >= end
+        });
+        room.tracker().unreachable = None;
+        room.until(|room| room.world.is_current(guest) && room.world.degree(guest) == 2);
+        assert_eq!(room.world.host(guest), Some(host));
+    }
+}
+
+#[test]
+fn a_guest_whose_own_link_to_the_host_is_silent_does_not_keep_reporting_it() {
+    let (mut room, line) = room_with(&[Some(3000); 3], false);
+    let (host, guest) = (line[0], line[1]);
+    let address = room.world.nodes[host].me;
+    let incarnation = |room: &Room| {
+        let members = room.world.nodes[guest].peer.members();
+        members.get(address).unwrap().incarnation()
+    };
+    (room.world.ends).retain(|_, ends| !(ends.contains(&host) && ends.contains(&guest)));
+    let mut records = BTreeSet::new();
+    for _ in 0..600 {
+        records.insert(incarnation(&room));
+        room.run(STEP);
+        assert!(room.world.is_host(host) && room.hosts() == 1);
+    }
+    // The host refutes one report for the silence, and perhaps another when the link is closed.
+    assert!((2..=3).contains(&records.len()), "{records:?}");
 }
 
 #[test]

@@ -29,6 +29,8 @@ pub(crate) struct Tracker {
     pub(crate) wrong_counts: f64,
     /// The tracker only links members that cannot reach each other yet, so the mesh is a tree.
     pub(crate) is_sparse: bool,
+    /// This member gets offers, but they lead to no link.
+    pub(crate) unreachable: Option<usize>,
     /// When each pair of members gets its link.
     handshakes: BTreeMap<[usize; 2], Mono>,
 }
@@ -41,6 +43,7 @@ impl Default for Tracker {
             link_delay: MAX_GOOD_NETWORK_DELAY,
             wrong_counts: 0.0,
             is_sparse: false,
+            unreachable: None,
             handshakes: BTreeMap::new(),
         }
     }
@@ -179,14 +182,14 @@ impl World {
                     continue;
                 }
                 // Their offers arrive at once, even if the link takes long.
-                for at in [a, b] {
+                for (at, other) in [(a, self.nodes[b].me), (b, self.nodes[a].me)] {
                     let node = &mut self.nodes[at];
                     node.client.introduced_at = Some(self.now);
-                    node.peer.introduced_at = Some(node.clocks(self.now).mono);
+                    node.peer.on_introduced(node.clocks(self.now).mono, other);
                 }
                 let due = tracker.handshakes.get(&[a, b]).copied();
                 let due = due.unwrap_or_else(|| self.delay(tracker.link_delay));
-                if due <= self.now {
+                if due <= self.now && ![Some(a), Some(b)].contains(&tracker.unreachable) {
                     self.link(a, b);
                 } else {
                     handshakes.insert([a, b], due);
