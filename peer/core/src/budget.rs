@@ -59,7 +59,7 @@ const FLOOD_FANOUT: f32 = 8.0;
 pub struct Price {
     /// The kind on the wire.
     pub kind: u8,
-    /// Its name in the protocol's description.
+    /// The name of this kind of frame in the protocol's description.
     pub name: &'static str,
     /// Points for each frame.
     pub points: f32,
@@ -117,7 +117,8 @@ pub const PRICES: [Price; 18] = [
     price(ChunkRequest::KIND, "CHUNK_REQUEST", 1.0, false, "none while it fetches a message: each piece goes out at most twice"),
 ];
 
-/// The same for [`Addition`]s. None of them spreads. DIRECT, RECEIPT and PROGRESS cause no more than their bytes.
+/// The prices of the [`Addition`] frames that cost more than their bytes. None of these frames spreads. DIRECT,
+/// RECEIPT and PROGRESS cost only their bytes.
 #[rustfmt::skip]
 pub const ADDITION_PRICES: &[Price] = &[
     price(Capabilities::KIND, "CAPABILITIES", 1.0, false, "we note what the neighbour can do"),
@@ -255,7 +256,7 @@ pub const CAPS: [Cap; 10] = [
 /// Whether a frame may have its effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is paid for.
+    /// The frame is paid for.
     Paid,
     /// All neighbours together cause too much and this one has used its share, or it asks for more than it can pay for. The frame
     /// is dropped.

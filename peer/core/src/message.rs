@@ -29,7 +29,7 @@ const BULK_THRESHOLD_BYTES: usize = 1024;
 pub struct Signed {
     /// SHA-1 over everything that its author signed.
     pub id: MessageId,
-    /// Its author.
+    /// The message's author.
     pub origin: PeerId,
     /// The author's keys.
     pub keys: PublicKeys,
@@ -80,14 +80,15 @@ impl Signed {
         self.bytes.get(..self.payload.start).unwrap_or_default()
     }
 
-    /// Its kind on the wire, if it is an extension. The mesh passes those on, and delivers only those that its driver listens for.
+    /// The message's kind on the wire, if the message is an extension. The mesh forwards extensions, and delivers
+    /// only those that its driver listens for.
     #[must_use]
     pub fn extension(&self) -> Option<u8> {
         let kind = self.header().get(KIND_AT).copied();
         kind.filter(|kind| *kind >= FIRST_EXTENSION)
     }
 
-    /// Its kind on the wire and its nonce, if it is of a kind that has an order.
+    /// The message's kind on the wire and its nonce, if it is of a kind that has an order.
     fn marks(&self) -> Option<(u8, [u8; 8])> {
         let nonce = self.header().get(NONCE_AT..)?.first_chunk()?;
         let has_order = matches!(self.kind, Kind::Broadcast | Kind::Manifest);
@@ -100,7 +101,7 @@ impl Signed {
         (self.marks()).map_or(Lane::PLAIN, |(kind, nonce)| Lane::read(kind, nonce))
     }
 
-    /// Its place in its lane, if its author keeps an order.
+    /// The message's place in its lane, if its author keeps an order.
     #[must_use]
     pub fn place(&self) -> Option<Place> {
         let (kind, nonce) = self.marks()?;

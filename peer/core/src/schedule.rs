@@ -44,15 +44,15 @@ const OFFERS_TIMEOUT: Duration = Duration::from_secs(8);
 /// How many links a peer lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Deficit {
-    /// It has no link, and no other peer is known.
+    /// The peer has no link, and no other peer is known.
     Alone,
-    /// It has no link although there are other peers.
+    /// The peer has no link although there are other peers.
     Isolated,
-    /// It has fewer than half of its links, and there are peers that are not its neighbours.
+    /// The peer has fewer than half of its links, and there are peers that are not its neighbours.
     Most,
-    /// It has some of its links.
+    /// The peer has some of its links.
     Some,
-    /// It has all its links.
+    /// The peer has all its links.
     None,
 }
 

@@ -151,7 +151,7 @@ pub(crate) struct Stretch {
     pub(crate) counted: usize,
     /// The [`Lateness`] of its timers. It is zero in a hidden tab, whose timers are late without any load.
     pub(crate) lateness: Duration,
-    /// Its longest recent stall, which is zero in a hidden tab too.
+    /// The peer's longest recent stall, which is zero in a hidden tab too.
     pub(crate) stall: Duration,
 }
 

@@ -52,9 +52,9 @@ impl From<Output> for Effect {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Neighbor {
-    /// Its link.
+    /// The link to the neighbour.
     pub link: LinkId,
-    /// Its address.
+    /// The neighbour's peer address.
     pub peer: PeerId,
     /// When it started, in milliseconds since 1970.
     pub epoch: u64,
@@ -63,9 +63,9 @@ pub struct Neighbor {
 /// A neighbour that takes datagrams.
 #[derive(Debug, Clone, Copy)]
 pub struct Near {
-    /// Its link.
+    /// The link to the neighbour.
     pub link: LinkId,
-    /// Its address.
+    /// The neighbour's peer address.
     pub peer: PeerId,
     /// The round trip, or zero if it is not known.
     pub rtt: Duration,

@@ -42,9 +42,9 @@ pub enum Input {
     LinkAdmitted {
         /// The link.
         link: LinkId,
-        /// Its peer.
+        /// The peer at the other end of the link.
         peer: PeerId,
-        /// Its peer's keys. `None` for a peer of Easypeers 1, which has none.
+        /// The peer's public keys. `None` for a peer of Easypeers 1, which has none.
         keys: Option<PublicKeys>,
         /// Whether we made the offer.
         offered: bool,
@@ -92,7 +92,7 @@ pub enum Input {
         message: MessageId,
         /// Which piece, counted from 0.
         index: u32,
-        /// Its bytes, at most 16 KiB.
+        /// The bytes of the piece, at most 16 KiB.
         data: Arc<[u8]>,
     },
     /// Broadcast our message.
@@ -202,7 +202,7 @@ pub enum Output {
     },
     /// A whole large broadcast for the application.
     DeliverLarge {
-        /// Its manifest.
+        /// The broadcast's manifest.
         message: Arc<Signed>,
         /// Links that the manifest travelled along.
         hops: u8,
@@ -225,14 +225,14 @@ pub enum Output {
     Sign {
         /// A beacon or a lookup.
         kind: Kind,
-        /// Its payload, which is binary.
+        /// The message's payload, which is binary.
         payload: Vec<u8>,
     },
     /// The keys of a member were found, or not in time.
     Keys {
         /// The member.
         peer: PeerId,
-        /// Its keys.
+        /// The member's public keys, or `None` if they were not found in time.
         keys: Option<PublicKeys>,
     },
     /// Open a sealed message for us, then [`Input::Acknowledge`].

@@ -43,7 +43,7 @@ pub enum Reason {
     Full,
     /// There is another link to the same peer.
     Duplicate,
-    /// It sent what it must not send.
+    /// The neighbour sent something that the protocol forbids.
     Protocol,
     /// We leave the swarm.
     Leaving,
@@ -63,7 +63,7 @@ pub struct Goodbye {
 /// A neighbour, for the application.
 #[derive(Debug, Clone, Copy)]
 pub struct NeighborView {
-    /// Its address.
+    /// The neighbour's peer address.
     pub peer: PeerId,
     /// Whether we made the offer.
     pub offered: bool,
@@ -82,9 +82,9 @@ pub enum Input {
     Admitted {
         /// The link.
         link: LinkId,
-        /// Its peer.
+        /// The peer at the other end of the link.
         peer: PeerId,
-        /// Its peer's keys. `None` for a peer of Easypeers 1, which has none.
+        /// The peer's public keys. `None` for a peer of Easypeers 1, which has none.
         keys: Option<PublicKeys>,
         /// Whether we made the offer.
         offered: bool,

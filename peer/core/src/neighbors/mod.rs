@@ -441,7 +441,8 @@ impl Neighbors {
         offsets.map(clock::notable)
     }
 
-    /// The same for one neighbour.
+    /// How many milliseconds our wall clock is ahead of one neighbour's. The offset is zero if it is unknown or if
+    /// latency explains it.
     pub(crate) fn clock_offset_to(&self, id: LinkId) -> i64 {
         let ahead_ms = self.links.get(&id).and_then(|link| link.ahead_ms);
         ahead_ms.map_or(0, clock::notable)

@@ -37,7 +37,7 @@ pub(super) struct Succession {
     /// The link has brought data since it last answered a probe of ours.
     pub(super) is_busy: bool,
     pub(super) is_in_doubt: bool,
-    /// Its tracker has asked both ends to pause their bulk data.
+    /// The tracker that carries the link has asked both ends to pause their bulk data.
     is_paused: bool,
     /// No probe is due or overdue before this time.
     pub(super) excused_until: Option<Short>,

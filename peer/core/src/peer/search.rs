@@ -30,7 +30,8 @@ const OFFERS_PER_ROUND: usize = 3;
 /// The wait before the first round. Within it, a member that was reported by mistake refutes that.
 const FIRST_ROUND_DELAY: Duration = Duration::from_secs(1);
 
-/// The same if nobody is missing. Within it, a newcomer that the trackers already count appears on the list.
+/// The wait before the first round if no member is missing. During this wait, a newcomer that the trackers already
+/// count appears on the list.
 const FIRST_ROUND_DELAY_FOR_STRANGERS: Duration = Duration::from_secs(5);
 
 /// The pauses after the first rounds. A search that goes on repeats the last one. It is shorter than an attempt to

@@ -44,7 +44,7 @@ pub enum Input {
 pub struct Opened {
     /// The message.
     pub id: MessageId,
-    /// Its author.
+    /// The message's author.
     pub from: PeerId,
     /// Links that it travelled along.
     pub hops: u8,
@@ -74,7 +74,7 @@ pub enum Output {
     Keys {
         /// The member.
         peer: PeerId,
-        /// Its keys.
+        /// The member's public keys, or `None` if they were not found in time.
         keys: Option<PublicKeys>,
     },
     /// A sealed message for us: open it, then [`Input::Acknowledge`].

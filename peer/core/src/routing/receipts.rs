@@ -64,7 +64,7 @@ struct Sending {
     tries: u32,
     /// The neighbour that it went to the last time.
     along: Option<LinkId>,
-    /// That neighbour has answered this try with a route error.
+    /// The neighbour in `along` has answered this try with a route error.
     has_error: bool,
     /// Earlier tries that may still be answered with one.
     open_tries: u32,

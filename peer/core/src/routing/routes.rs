@@ -26,7 +26,7 @@ const NO_LINK: LinkId = LinkId(u64::MAX);
 pub(crate) enum Basis {
     /// Something unsigned passed by.
     Hearsay,
-    /// Its signed message or its keys came from there.
+    /// The member's keys, or a message that the member signed, arrived on the link.
     Word,
     /// Our message was acknowledged.
     Receipt,

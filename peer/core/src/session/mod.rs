@@ -129,7 +129,7 @@ pub enum SessionError {
     /// Nothing introduces it as a member, and it is no v1 peer or those are not accepted.
     #[error("it speaks no version of Easypeers that is accepted here")]
     NoCommonExtension,
-    /// Its address is not the hash of its public keys.
+    /// The other side's peer address is not the hash of its public keys.
     #[error("its address does not belong to its keys")]
     ForeignAddress,
     /// A frame other than AUTH arrived before the peer was admitted.
@@ -189,11 +189,11 @@ impl SessionError {
 pub enum SessionEvent {
     /// The other side has proved its address and that it knows the topic key.
     Admitted {
-        /// Its address.
+        /// The other side's peer address.
         peer: PeerId,
-        /// Its public keys.
+        /// The other side's public keys.
         keys: PublicKeys,
-        /// The same number on both sides, different for every link.
+        /// A number that both sides share and that differs for every link.
         token: u64,
         /// What kind of program it says it is.
         kind: PeerKind,

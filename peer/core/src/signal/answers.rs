@@ -17,7 +17,7 @@ use crate::time::Mono;
 /// admitted, so only answers that fail or are still under way use this up.
 const MAX_ANSWERS_PER_MINUTE: usize = 10;
 
-/// The same for one peer.
+/// The most answers per minute to the offers that one peer sends through trackers.
 const MAX_ANSWERS_PER_PEER: usize = 4;
 
 const MINUTE: Duration = Duration::from_secs(60);

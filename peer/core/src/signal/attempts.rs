@@ -26,7 +26,8 @@ pub(super) const OPENING_TIMEOUT: Duration = Duration::from_secs(70);
 /// ignored. If connecting is only slow, the first attempt goes on, and the cost is one needless connection.
 const STALLED_AFTER: Duration = Duration::from_secs(5);
 
-/// The same for a member that we have lost. Our first answer has often gone to a socket or an offer that it has given up.
+/// The time after which an attempt to connect to a lost member counts as stalled. The time is short because our
+/// first answer has often gone to a socket or an offer that the member has given up.
 const LOST_MEMBER_STALLED_AFTER: Duration = Duration::from_millis(900);
 
 /// Age at which an offer to one peer over the mesh is dropped.

@@ -49,11 +49,11 @@ pub(super) const MIN_SUSPECT_LINK_AGE: Duration =
 pub(super) enum Verdict {
     /// We have heard nothing that could be compared.
     Unknown,
-    /// It is in our mesh.
+    /// The neighbour is in our mesh.
     Same,
-    /// It may be in another mesh.
+    /// The neighbour may be in another mesh.
     Other,
-    /// It is in another mesh: in two whole slots we have heard different beacons.
+    /// The neighbour is in another mesh: in two whole slots we have heard different beacons.
     Apart,
 }
 

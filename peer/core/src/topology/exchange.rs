@@ -53,7 +53,7 @@ struct Path {
     /// Towards the member that invites it.
     inviter: Option<LinkId>,
     relays: u8,
-    /// It began with our own walk.
+    /// The exchange began with our own walk.
     ours: bool,
     /// Our own walk is still waiting for an offer, which is accepted even after the request has timed out.
     awaited: bool,
@@ -99,7 +99,7 @@ struct Invitation {
 pub(super) struct Settled {
     /// The links that the new one replaces.
     pub(super) replaced: Vec<LinkId>,
-    /// It is a bulk link.
+    /// The new link is a bulk link.
     pub(super) bulk: bool,
     /// An exchange over the mesh led to it.
     pub(super) by_exchange: bool,
