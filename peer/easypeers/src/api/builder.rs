@@ -17,7 +17,7 @@ use crate::rt::Spawner;
 #[must_use = "call `join` to start the peer"]
 pub struct Builder {
     topic: String,
-    /// Those that were named, or the first text that is not the address of a tracker.
+    /// The trackers that the application named, or the error for the first invalid tracker URL.
     trackers: Result<Vec<TrackerUrl>, TrackerUrlError>,
     options: Options,
 }

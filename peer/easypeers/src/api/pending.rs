@@ -12,7 +12,8 @@ use futures_util::future::BoxFuture;
 /// and have examples.
 pub struct Pending<T>(Mutex<Stage<T>>);
 
-/// It is in a mutex only so that a `Pending` is `Sync`, which game engines ask of their resources.
+/// How far a `Pending` has progressed. The stage is in a mutex only so that a `Pending` is `Sync`, which game
+/// engines ask of their resources.
 enum Stage<T> {
     Waiting(BoxFuture<'static, T>),
     Ended(Option<T>),

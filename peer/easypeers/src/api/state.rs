@@ -335,7 +335,7 @@ fn log(error: Option<&KeepError>) {
 pub struct StateChange {
     /// The key.
     pub key: String,
-    /// Its value, or `None` if it is deleted.
+    /// The key's value, or `None` if the key is deleted.
     pub value: Option<serde_json::Value>,
     /// The member that wrote it. Other members pass writes on, so this is not proven.
     pub from: PeerId,

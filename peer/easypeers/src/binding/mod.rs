@@ -109,20 +109,21 @@ pub fn nickname_of(address: &str) -> Result<String, Failure> {
 /// The result of a call.
 #[expect(missing_debug_implementations, reason = "a future has none")]
 pub enum Outcome {
-    /// It is known at once.
+    /// The result is known at once.
     Now(Json),
-    /// It needs work. The peer takes commands in the order in which these futures are first polled.
+    /// The result comes from a future. The peer takes commands in the order in which these futures are first
+    /// polled.
     Later(Boxed<Result<Entry, Failure>>),
-    /// The same for a message. A process that ends waits for these.
+    /// The result comes from a future that sends a message. A process waits for these futures before it ends.
     Sending(Boxed<Result<Entry, Failure>>),
 }
 
 /// An error for JavaScript.
 #[derive(Debug)]
 pub struct Failure {
-    /// Its `code`.
+    /// The JavaScript error's `code`.
     pub code: &'static str,
-    /// Its `message`.
+    /// The JavaScript error's `message`.
     pub message: String,
 }
 

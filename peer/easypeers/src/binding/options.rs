@@ -37,7 +37,7 @@ struct Given<'a> {
     /// JavaScript has a function for tokens.
     #[serde(default)]
     token: bool,
-    /// That function returns passes.
+    /// JavaScript's function for tokens returns passes.
     #[serde(default)]
     pass: bool,
 }

@@ -1,5 +1,6 @@
-//! The side channel of one link, which carries large data: QUIC between native peers, and extra connections where one end is a page.
-//! This is what both have in common: which frame takes which lane, and what happens when they end.
+//! The side channel of one link, which carries large data: QUIC between native peers, and extra connections where
+//! one end is a browser. This is what both have in common: which frame takes which lane, and what happens when they
+//! end.
 //!
 //! Invariants:
 //! - A frame is kept until the neighbour confirms it. When a side channel ends, what is left goes on the data channel.

@@ -15,9 +15,10 @@ use crate::tracker::{Command, TrackerEvent, Wish, Wishes};
 /// Pause between attempts while no tracker can be reached for lack of a network. They put no load on a tracker.
 const OFFLINE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The longest delay between the attempts of an eager peer, which is one that speaks for its room or has lost
-/// a part of it. The limit ensures that such a peer reconnects while a restarted tracker still reports that
-/// it is starting.
+/// The longest delay between the attempts of an eager peer. A peer is eager if it has lost a part of its room, or
+/// if `Peer::speaks_for_room` holds: the peer has shared documents, and it is the host, is the host's successor or
+/// knows no host. Such a peer must reconnect while a restarted tracker still reports that it is starting. Otherwise
+/// the tracker would tell newcomers that the room is empty.
 const MAX_EAGER_RETRY_DELAY: Duration = Duration::from_millis(starting::MILLISECONDS * 2 / 3);
 
 /// The longest time that a connection gets to open. Four round trips of 3 s do not fit into the usual

@@ -1,10 +1,12 @@
 //! How many extra connections a link sends on, and how many bytes it has in flight on them. A pure state: confirmed bytes and round
 //! trips of the link go in.
 //!
-//! It tries more connections while data waits and the path has no queue, and keeps them only if the rate rises. A queue means that the
-//! line is full: more connections would only take from others. So a full or slow line gets one, and a lossy one gets several.
+//! The link tries more connections while data waits and the path has no queue, and keeps them only if the rate
+//! rises. A queue means that the network is saturated: more connections would only take bandwidth from other
+//! traffic. So a link uses one connection on a saturated or slow network, and several on a lossy network.
 //!
-//! SCTP fills a queue however long it is. The window keeps it short, as in TCP Vegas. That includes a page that is slow to read.
+//! SCTP fills a queue however long it is. The window keeps the queue short, as in TCP Vegas, even if the cause is a
+//! browser that is slow to read.
 
 use std::time::Duration;
 
@@ -35,13 +37,15 @@ const TRIAL_OPEN_TIMEOUT: Duration = Duration::from_secs(8);
 const MIN_TRIAL_BACKOFF: Duration = Duration::from_secs(2);
 const MAX_TRIAL_BACKOFF: Duration = Duration::from_secs(256);
 
-/// The path has a queue if two of three round trips take this much longer than the shortest. Wi-Fi and a busy page vary by less.
+/// The path has a queue if two of three round trips take this much longer than the shortest. Wi-Fi and a busy
+/// browser tab vary by less.
 const QUEUE_DELAY_THRESHOLD: Duration = Duration::from_millis(20);
 
 /// The window shrinks if two round trips in a row take this much longer than the shortest. One may have waited for a lost packet.
 const MAX_QUEUE_DELAY: Duration = Duration::from_millis(60);
 
-/// The window at first: three parts of a direct message. A larger one would fill the queue of a slow line for seconds.
+/// The window at first: three parts of a direct message. A larger one would fill the queue of a slow network for
+/// seconds.
 const INITIAL_WINDOW: usize = 144 << 10;
 
 /// On a fast path, queueing delay shrinks the window no further than this, because the delay may only mean that a
@@ -86,8 +90,9 @@ pub(super) struct Pace {
     /// When the window was last judged, and whether the queue was long then.
     judged: Mono,
     was_long: bool,
-    /// A browser sends. Chromium's slow start would overrun a short queue, and then send almost nothing for seconds.
-    /// So its window goes no further than the path takes. The native stack needs the room to fill a line.
+    /// A browser sends. Chromium's slow start would overrun a short queue, and then send almost nothing for
+    /// seconds. So its window goes no further than the path takes. The native stack needs a larger window to
+    /// saturate the network.
     is_in_browser: bool,
 }
 
@@ -231,13 +236,13 @@ mod tests {
 
     const TICK_INTERVAL: Duration = Duration::from_millis(50);
 
-    /// A line with a round trip of 50 ms. Rates are in KB/s.
+    /// A network with a round trip of 50 ms. Rates are in KB/s.
     #[derive(Clone, Copy)]
     struct Line {
         /// What loss leaves one connection.
         each: usize,
         all: usize,
-        /// Milliseconds that a full line adds.
+        /// Milliseconds that a saturated network adds.
         queue: u64,
         /// Connections that can be opened.
         opens: usize,
