@@ -66,7 +66,7 @@ pub(crate) struct Checks {
     authors: HashSet<PeerId>,
     /// Messages that the other side asked for.
     asked: HashSet<(Side, MessageId)>,
-    /// The same for those of a summary.
+    /// Messages that the other side asked for in a summary, which names them by a prefix of their id.
     asked_short: HashSet<(Side, Prefix)>,
     /// The peers that have a message according to the copy that a peer took.
     has: HashMap<(u32, MessageId), Vec<PeerId>>,

@@ -9,7 +9,7 @@ use crate::index::{IndexSet, index};
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Edge {
     pub(crate) ends: [usize; 2],
-    /// It connects the two sides of a partition.
+    /// The link connects the two sides of a partition.
     pub(crate) bridge: bool,
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Peer {
     pub(crate) dropper: bool,
     /// The peer attacks the others.
     pub(crate) hostile: bool,
-    /// Its timers fire on the next multiple of this span. 0 for timers that fire on time.
+    /// The peer's timers fire on the next multiple of this span. 0 for timers that fire on time.
     pub(crate) timer_grid: Time,
     /// Links that its mesh counts.
     pub(crate) degree: u32,
@@ -36,10 +36,10 @@ pub(crate) struct Peer {
     pub(crate) first_link: Option<Time>,
     /// When it first had two links.
     pub(crate) second_link: Option<Time>,
-    /// Its path from the root of the tree, as it last told its neighbors.
+    /// The peer's path from the root of the tree, as it last told its neighbors.
     pub(crate) path: Vec<Prefix>,
     pub(crate) load: Load,
-    /// Its place among the living.
+    /// The peer's index in the list of living peers.
     live_at: usize,
 }
 

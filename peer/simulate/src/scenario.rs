@@ -196,7 +196,7 @@ pub(crate) enum Action {
     /// The member at this depth of the tree that has the most children stops. The root is at depth 0.
     Fell {
         depth: usize,
-        /// Its links do not close, so its neighbors need seconds to notice.
+        /// The member's links do not close, so its neighbors need seconds to notice.
         #[serde(default)]
         silently: bool,
     },

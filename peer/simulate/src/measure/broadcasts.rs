@@ -178,7 +178,7 @@ impl Broadcasts {
 }
 
 impl Broadcast {
-    /// Its author is dead, and no living peer has had it. So nobody can pass it on.
+    /// Whether the author is dead and no living peer has received the broadcast, so that nobody can pass it on.
     fn died_with_author(&self, live: &[u32]) -> bool {
         live.iter()
             .all(|p| *p != self.origin && !self.got.contains(*p))

@@ -17,7 +17,7 @@ pub(crate) struct Costs {
     list_bytes: u64,
     /// Offers and answers made, one for each side of a connection.
     connections: u64,
-    /// Those of the whole run: a restart keeps them.
+    /// Offers and answers made in the whole run. A restart does not reset this count.
     all_connections: u64,
     /// Connections that both sides came to count as a link.
     links: u64,

@@ -43,7 +43,8 @@ pub(crate) struct Watches {
     /// The part of the living peers in the largest component right after the last kill. No mesh can
     /// keep more together without help from outside.
     after_kill: f64,
-    /// That part at the time of some steps, and what it was right after the kill.
+    /// The share of the living peers in the largest component at the time of some steps, and what it was right
+    /// after the kill.
     survivors: Vec<(u32, [f64; 2])>,
 }
 

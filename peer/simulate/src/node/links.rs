@@ -7,7 +7,7 @@ use easypeers_core::signal::AttemptId;
 pub(crate) struct Links {
     /// Connections that the mesh may know.
     all: Vec<u32>,
-    /// Those that the mesh does not count yet, with the attempts that they came from.
+    /// Connections that the mesh does not count yet, with the attempts that they came from.
     opening: Vec<(u32, AttemptId)>,
 }
 

@@ -57,7 +57,8 @@ pub(crate) struct Node {
     offers: Vec<(AttemptId, u32)>,
     /// Unfinished direct messages: their receivers, and their numbers in the plan.
     pub(crate) directs: Vec<(PeerId, u32)>,
-    /// See [`Signatures::unpaid`].
+    /// How many signatures were made or checked and have not taken their simulated time yet. See
+    /// [`Signatures::unpaid`].
     unpaid: Arc<AtomicU64>,
     /// The peer is busy until then: signatures take time.
     clock: Time,
