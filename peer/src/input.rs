@@ -24,7 +24,8 @@ use super::{pipe, stdio};
 /// The most lines that are read ahead.
 const MAX_READ_AHEAD_LINES: usize = 16;
 
-/// The same while the editor cannot wait for the chat, see [`wait_for_chat`]. It is far more than people paste.
+/// The most lines that are read ahead while the editor cannot wait for the chat, see [`wait_for_chat`]. The limit
+/// is far more than people paste.
 const MAX_UNPACED_LINES: usize = 1 << 20;
 
 /// How often the editor checks whether the chat has taken a line.

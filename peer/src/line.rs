@@ -27,7 +27,7 @@ pub(crate) enum Line {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Address {
     Full(PeerId),
-    /// Its first 4 to 39 hex digits, in lower case.
+    /// The first 4 to 39 hex digits of a peer address, in lower case.
     Prefix(String),
 }
 

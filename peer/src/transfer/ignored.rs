@@ -157,7 +157,7 @@ fn key(path: &Path) -> PathBuf {
     }
 }
 
-/// Those of this folder's own files.
+/// Reads the ignore patterns from this folder's own `.git/info/exclude` and `.gitignore`.
 fn patterns(folder: &Path, screen: &Screen) -> Option<Rc<Gitignore>> {
     let mut builder = GitignoreBuilder::new(folder);
     for file in [".git/info/exclude", ".gitignore"].map(|it| folder.join(it)) {

@@ -32,7 +32,7 @@ pub(super) struct Offer {
 }
 
 impl Offer {
-    /// Also returns the input, if it is a stream.
+    /// Makes the offer for `content`. Also returns the input, if it is a stream.
     pub(super) async fn of(
         content: Content,
         screen: &Screen,

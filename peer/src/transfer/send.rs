@@ -72,7 +72,7 @@ struct Sender<'a> {
 #[derive(Default)]
 struct Turn {
     receiver: Option<PeerId>,
-    /// It has said `start`, so it goes on after a file that cannot be sent.
+    /// The receiver has said `start`, so it goes on after a file that cannot be sent.
     skips: bool,
     /// By name. A request may be repeated because its answer was lost.
     running: HashMap<String, Transfer>,
