@@ -17,7 +17,7 @@ const DER_ADVICE: &str = "it is binary, and PEM is needed; convert it with `open
 #[expect(missing_debug_implementations, reason = "it may hold private keys")]
 #[non_exhaustive]
 pub struct PemFile<'a> {
-    /// See [`Text::pem`].
+    /// The file's PEM blocks, as [`Text::pem`] returns them.
     pub strict: Zeroizing<String>,
     /// The line on which each block begins.
     pub beginnings: Vec<Line<'a>>,

@@ -32,10 +32,11 @@ impl Signals {
         })
     }
 
-    /// Those of [`stop`](Self::stop), and the HUP of a closed terminal, unless `nohup` started the program.
+    /// Listens for the signals of [`stop`](Self::stop), and the HUP of a closed terminal, unless `nohup` started
+    /// the program.
     ///
     /// # Errors
-    /// Those of the system.
+    /// Fails if the operating system refuses a signal handler.
     pub fn stop_or_hangup() -> io::Result<Self> {
         let mut signals = Self::stop()?;
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();

@@ -7,13 +7,13 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum State {
-    /// It serves, after the start or after a reload.
+    /// The program serves, after the start or after a reload.
     Ready,
-    /// It reads its files again.
+    /// The program reads its files again.
     Reloading,
-    /// It has begun to shut down.
+    /// The program has begun to shut down.
     Stopping,
-    /// It still works. This feeds the watchdog.
+    /// The program still works. This feeds the watchdog.
     Alive,
 }
 

@@ -12,7 +12,7 @@ pub struct Modes {
 }
 
 impl Modes {
-    /// Those of now.
+    /// Saves the terminal's current modes.
     #[must_use]
     pub fn save() -> Self {
         Self {
