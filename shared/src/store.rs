@@ -11,7 +11,7 @@ pub const PATH: &str = "/easypeers/store";
 /// What requests and answers begin with. The last byte is the version.
 const MAGIC: [u8; 4] = *b"eps\x01";
 
-/// The same for a request with a [`Writer`]. Trackers that would not check it refuse this version.
+/// The first bytes of a request with a [`Writer`]. Trackers that would not check the writer refuse this version.
 pub const SIGNED_MAGIC: [u8; 4] = *b"eps\x02";
 
 /// Bytes that a [`Writer`] adds to a request.
@@ -52,7 +52,7 @@ pub enum StoreError {
     /// The version is not known.
     #[error("this is version {0} of the store's protocol, which is not known here")]
     Version(u8),
-    /// It is cut off, too long, or has a value that is not allowed.
+    /// The message is cut off, too long, or has a value that is not allowed.
     #[error("this message of the store is cut off or malformed")]
     Malformed,
 }

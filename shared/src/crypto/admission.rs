@@ -55,7 +55,7 @@ impl Role {
 /// One side of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Party {
-    /// Its public keys, from its session description.
+    /// This party's public keys, from its session description.
     pub keys: PublicKeys,
     /// The nonce from its session description: 32 fresh random bytes for each link.
     pub nonce: [u8; NONCE_LEN],
@@ -76,13 +76,13 @@ pub struct Proof {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum AuthError {
-    /// It claims our own keys: a reflection, or a link to this peer itself.
+    /// The other side claims our own keys: a reflection, or a link to this peer itself.
     #[error("the other side shows our own keys")]
     OwnKeys,
-    /// It sent our nonce back.
+    /// The other side sent our nonce back.
     #[error("the other side shows our own nonce")]
     OwnNonce,
-    /// It sent our own proof back.
+    /// The other side sent our own proof back.
     #[error("our own proof came back")]
     Reflected,
     /// The signature is not by those keys or not over this transcript: a swapped fingerprint, a replayed

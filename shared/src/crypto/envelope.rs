@@ -42,9 +42,9 @@ pub const MAX_RECIPIENTS: usize = 32;
 /// The lowest kind on the wire that is an extension.
 pub const FIRST_EXTENSION: u8 = 7;
 
-/// Where the kind and the nonce lie in an envelope.
+/// The byte offset of the kind in an envelope.
 pub const KIND_AT: usize = 1;
-/// See [`KIND_AT`].
+/// The byte offset of the nonce in an envelope.
 pub const NONCE_AT: usize = 67;
 
 /// The content of an extension whose payload is a manifest.
@@ -335,7 +335,7 @@ impl<'a> Envelope<'a> {
         self.kind
     }
 
-    /// Its kind on the wire, if it is an extension.
+    /// The envelope's kind on the wire, if it is an extension.
     #[must_use]
     pub fn extension(&self) -> Option<u8> {
         Some(self.bytes[KIND_AT]).filter(|kind| *kind >= FIRST_EXTENSION)

@@ -27,13 +27,13 @@ const PROOF_LABEL: &[u8] = b"easypeers/2 writer";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum KeyError {
-    /// It has no known prefix.
+    /// The text has no known prefix.
     #[error("this is not a key: a key must start with \"edit1-\" or \"view1-\"")]
     Foreign,
-    /// Its prefix has another version.
+    /// The key's prefix has another version.
     #[error("this key is of a later version; upgrade Easypeers")]
     Version,
-    /// Its length, a digit or its check is wrong.
+    /// The key's length, a digit or its check is wrong.
     #[error("this key is cut short or changed; copy it again")]
     Damaged,
 }
@@ -74,7 +74,8 @@ impl Key {
         TopicKey::new(hkdf_sha256(topic.as_bytes(), &self.view(), &[TOPIC_LABEL]))
     }
 
-    /// The same in a room with passes. It differs, so that a peer that checks no passes cannot link.
+    /// The topic key of a room with passes. It differs from the ordinary topic key, so that a peer that checks no
+    /// passes cannot link.
     #[must_use]
     pub fn topic_key_with_passes(&self, topic: &InfoHash) -> TopicKey {
         TopicKey::new(hkdf_sha256(topic.as_bytes(), &self.view(), &[PASS_LABEL]))

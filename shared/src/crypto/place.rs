@@ -71,7 +71,7 @@ impl Lane {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Place {
-    /// It is delivered after an earlier one.
+    /// The broadcast is delivered after an earlier one.
     #[non_exhaustive]
     Ordered {
         /// How much lower the sequence of that one is. 0 if there is none.
@@ -79,7 +79,7 @@ pub enum Place {
         /// How many milliseconds earlier that one was sent, rounded down to hundredths of a second. At most 11 minutes.
         age_ms: u64,
     },
-    /// It replaces earlier ones with this hash of a key.
+    /// The broadcast replaces earlier broadcasts whose key has this hash.
     Latest(u32),
 }
 

@@ -59,7 +59,7 @@ impl Record {
         Self::sign_with(identity, topic, incarnation, about, None)
     }
 
-    /// The same with the proof of a writer.
+    /// Signs a record like `sign`, and includes the proof that the member is a writer, if one is given.
     #[doc(hidden)]
     #[must_use]
     pub fn sign_with(
@@ -72,7 +72,7 @@ impl Record {
         Self::sign_with_pass(identity, topic, incarnation, about, proof, None)
     }
 
-    /// The same with the member's pass.
+    /// Signs a record like `sign_with`, and includes the member's pass, if one is given.
     #[doc(hidden)]
     #[must_use]
     pub fn sign_with_pass(

@@ -23,7 +23,7 @@ pub enum PasswordError {
     /// We have no password, and its description has a CPace share.
     #[error("the other side uses a password")]
     Unexpected,
-    /// Its CPace share is malformed or not valid.
+    /// The other side's CPace share is malformed or not valid.
     #[error("the other side sent a CPace share that is not valid")]
     Share(#[from] ShareError),
 }

@@ -70,7 +70,7 @@ pub struct HelloError;
 pub struct Hello {
     /// What kind of program it is.
     pub kind: PeerKind,
-    /// Its public keys.
+    /// The member's public keys.
     pub keys: PublicKeys,
     /// Fresh random bytes for each description.
     pub nonce: [u8; NONCE_LEN],

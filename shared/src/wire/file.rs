@@ -47,7 +47,7 @@ pub enum FileMessage<'a> {
 }
 
 impl<'a> FileMessage<'a> {
-    /// Its bytes.
+    /// Encodes the message as bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let (kind, number, hash, texts, data): (_, _, _, &[&str], &[u8]) = match self {

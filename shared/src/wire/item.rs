@@ -106,7 +106,7 @@ impl<'a> Item<'a> {
         u32::from_be_bytes([a, b, c, d]).max(1)
     }
 
-    /// Its bytes.
+    /// Encodes the item as bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let lengths = [

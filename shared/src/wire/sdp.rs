@@ -121,9 +121,9 @@ pub struct Description {
 /// Whether a description opens an exchange or ends it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// It opens an exchange.
+    /// The description opens an exchange.
     Offer,
-    /// It ends an exchange.
+    /// The description ends an exchange.
     Answer,
 }
 
@@ -377,7 +377,7 @@ impl<'a> Candidate<'a> {
         })
     }
 
-    /// Its address if it is a local one.
+    /// The candidate's IP address and port, if it is a host candidate.
     fn host(&self) -> Option<SocketAddr> {
         let address = self.address.parse().ok()?;
         (self.kind == "host").then(|| SocketAddr::new(address, self.port))

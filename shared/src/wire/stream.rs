@@ -53,9 +53,9 @@ pub enum StreamError {
     /// A frame longer than the largest valid one of its kind.
     #[error("frame of kind {kind:#04x} with {length} bytes is too long")]
     FrameTooLong {
-        /// Its kind.
+        /// The frame's kind.
         kind: u8,
-        /// Its length in bytes, the kind and the flags included.
+        /// The frame's length in bytes, the kind and the flags included.
         length: u32,
     },
     /// A message of type 20 without an extension id.

@@ -40,7 +40,7 @@ macro_rules! additions {
                 Ok(Some(frame))
             }
 
-            /// Its number on the wire.
+            /// The number that identifies this kind of frame on the wire.
             #[must_use]
             pub const fn kind(&self) -> u8 {
                 match self {

@@ -72,13 +72,13 @@ impl Direct {
         }
     }
 
-    /// The same in another stream.
+    /// Returns this frame with its stream set to `stream`.
     #[must_use]
     pub fn of_stream(self, stream: u32) -> Self {
         Self { stream, ..self }
     }
 
-    /// The same as part `index` of `count`.
+    /// Returns this frame, marked as part `index` of `count`.
     #[must_use]
     pub fn part(self, index: u32, count: u32) -> Self {
         Self {
@@ -145,7 +145,7 @@ impl FrameFields for Direct {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Receipt {
-    /// Their stream.
+    /// The stream that the confirmed frames belong to.
     pub stream: u32,
     /// The first number.
     pub first: u64,
@@ -167,7 +167,7 @@ impl Receipt {
         }
     }
 
-    /// The same in another stream.
+    /// Returns this receipt with its stream set to `stream`.
     #[must_use]
     pub const fn of_stream(self, stream: u32) -> Self {
         Self { stream, ..self }

@@ -64,9 +64,9 @@ impl FrameFields for Goodbye {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum GoodbyeReason {
-    /// It leaves the swarm.
+    /// The peer leaves the swarm.
     Leaving,
-    /// It has enough links.
+    /// The peer has enough links.
     Full,
     /// There is another link between the two.
     Duplicate,

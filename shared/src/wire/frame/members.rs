@@ -101,7 +101,7 @@ impl FrameFields for Roster {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Index {
-    /// Their fingerprints.
+    /// The fingerprints of the records that the sender has.
     pub fingerprints: Vec<u64>,
 }
 

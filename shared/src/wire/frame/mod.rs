@@ -92,7 +92,7 @@ const PULLED: u8 = 2;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum FrameError {
-    /// It ends inside a field.
+    /// The frame ends inside a field.
     #[error("frame is truncated")]
     Truncated,
     /// A number is not in its shortest form or too large.
@@ -143,7 +143,7 @@ impl From<ReadError> for FrameError {
 
 /// A kind of frame as bytes.
 trait FrameFields: Sized {
-    /// Its number on the wire.
+    /// The number that identifies this kind of frame on the wire.
     const KIND: u8;
 
     /// Bytes of the largest frame that decodes, the kind and the flags included.
@@ -190,7 +190,7 @@ macro_rules! frames {
                 Ok(frame)
             }
 
-            /// Its number on the wire.
+            /// The number that identifies this kind of frame on the wire.
             #[must_use]
             pub const fn kind(&self) -> u8 {
                 match self {

@@ -68,9 +68,9 @@ pub struct Sealed {
 pub struct Ack {
     /// The sealed message.
     pub id: MessageId,
-    /// Its receiver, the sender of this frame.
+    /// The receiver of the message, which sends this ACK.
     pub from: PeerId,
-    /// Its sender, the receiver of this frame.
+    /// The sender of the message, which receives this ACK.
     pub to: PeerId,
     /// Links that this frame has gone along.
     pub hops: u8,

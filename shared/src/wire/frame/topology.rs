@@ -157,7 +157,7 @@ impl FrameFields for Signal {
 pub enum SignalKind {
     /// An offer, from the member that was found to the one that looks for links.
     Offer,
-    /// Its answer.
+    /// The answer to an offer.
     Answer,
     /// The exchange failed.
     Refusal,

@@ -182,7 +182,7 @@ impl<'a> Message<'a> {
 /// What our own message says.
 #[derive(Debug, Clone, Copy)]
 pub struct Outgoing<'a> {
-    /// See [`message_id`].
+    /// The message's id. See [`message_id`].
     pub id: &'a str,
     /// The peers that it is sent to. Others forward it to everybody else.
     pub has: &'a [PeerId],
