@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 pub(crate) struct Name(pub(crate) [u8; 32]);
 
 impl Name {
-    /// The same text has different names in different scopes.
+    /// Hashes `text` together with `scope`, so that the same text has different names in different scopes.
     pub(crate) fn new(scope: &[u8], text: &str) -> Self {
         let digest = Sha256::new()
             .chain_update((scope.len() as u64).to_be_bytes())

@@ -229,7 +229,7 @@ impl<H: Handle> Swarms<H> {
         })
     }
 
-    /// See [`Swarm::set_spare`].
+    /// Sets whether a peer of the swarm `info_hash` is spare. See [`Swarm::set_spare`].
     pub(crate) fn set_spare(
         &self,
         info_hash: &InfoHash,

@@ -95,7 +95,7 @@ pub(crate) enum ReadHalf {
     Memory(memory::ReadHalf),
 }
 
-/// See [`ReadHalf`].
+/// The writing half of a socket. See [`ReadHalf`].
 #[derive(Debug)]
 pub(crate) enum WriteHalf {
     Tcp(tcp::OwnedWriteHalf),

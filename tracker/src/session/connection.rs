@@ -46,7 +46,7 @@ pub struct Connection {
     claimed_us: AtomicU64,
     /// The [`ClosedBy`] that another task asked for, or [`NO_REQUEST`].
     close_request: AtomicU8,
-    /// See [`Handle::keeps_peer`].
+    /// Whether the connection's peer stays in the swarm without announces. See [`Handle::keeps_peer`].
     keeps_peer: AtomicBool,
     /// The client has asked to be told of peers that are gone, and may be named as one.
     hears_of_gone: AtomicBool,
@@ -217,7 +217,7 @@ impl Connection {
         }
     }
 
-    /// See [`Handle::keeps_peer`].
+    /// Sets whether the connection's peer stays in the swarm without announces. See [`Handle::keeps_peer`].
     pub(super) fn set_keeps_peer(&self, keeps: bool) {
         self.keeps_peer.store(keeps, Ordering::Relaxed);
     }
@@ -330,7 +330,8 @@ impl Connection {
         self.unfinished_ms.store(since_ms, Ordering::Relaxed);
     }
 
-    /// See [`set_unfinished`](Self::set_unfinished).
+    /// When a message that is still incomplete began to arrive, in milliseconds, or `None` if all messages have
+    /// arrived in full.
     pub(crate) fn unfinished_ms(&self) -> Option<u64> {
         Some(self.unfinished_ms.load(Ordering::Relaxed))
             .filter(|since| *since != NO_UNFINISHED_MESSAGE)
@@ -377,7 +378,7 @@ impl Connection {
         self.heard_us() / 1000
     }
 
-    /// See the field.
+    /// When the socket last accepted bytes that had waited in the outbox, in microseconds.
     pub(crate) fn drained_us(&self) -> u64 {
         self.drained_us.load(Ordering::Relaxed)
     }

@@ -109,7 +109,7 @@ impl Document {
     }
 }
 
-/// Also returns when the document was last used.
+/// Answers a request to load a document. Also returns when the document was last used.
 pub(super) fn load(db: &mut Statements<'_>, load: &Load) -> Outcome<(Loaded, Option<u64>)> {
     let Some(document) = Document::find(db, load.key.id)? else {
         let (length, records) = (Length::default(), Vec::new());
