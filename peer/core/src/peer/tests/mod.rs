@@ -221,6 +221,7 @@ fn a_room_that_has_made_an_offer_is_no_excuse_for_going_on_alone_after_five_seco
     let [host, guest] = room.line()[..] else {
         unreachable!()
     };
+    room.go_offline(guest, 3 * SECOND, (false, false));
     room.world.sleep(host);
     room.until(|room| room.world.degree(guest) == 0);
     room.run(SECOND);
