@@ -62,9 +62,10 @@ async fn peers_link_and_stay_linked_at_a_round_trip_of_three_seconds() {
     }
 }
 
-/// Two members join at the same moment, pass the role on, and lose the host. They must never both be the host.
+/// Once two members have met, they must never both be the host. At a round trip of 3 s, the first link takes longer than
+/// the 12 s for which a newcomer waits, so the newcomer is its own host until then.
 #[tokio::test(start_paused = true)]
-async fn a_slow_network_has_one_host_through_a_join_a_resignation_and_a_host_timeout() {
+async fn a_slow_network_has_one_host_through_a_resignation_and_a_host_timeout() {
     let distant = Line {
         latency: ms(1500),
         ..Line::default()
@@ -74,7 +75,11 @@ async fn a_slow_network_has_one_host_through_a_join_a_resignation_and_a_host_tim
         queue: seconds(1),
         ..Line::default()
     };
-    for (line, timeout) in [(distant, seconds(5)), (narrow, seconds(3))] {
+    // A distant host gets so long to answer a ping that the default may come first: 9 s of silence and 5 s to refute.
+    for (line, timeout, limit) in [
+        (distant, seconds(5), seconds(16)),
+        (narrow, seconds(3), seconds(6)),
+    ] {
         for udp in [Udp::Works, Udp::Blocked] {
             let (tracker, case) = (Tracker::start(), format!("{timeout:?}, {udp:?}"));
             let change = |options: &mut Options| options.host_timeout = Some(timeout);
@@ -84,8 +89,6 @@ async fn a_slow_network_has_one_host_through_a_join_a_resignation_and_a_host_tim
                 assert!(!(near.peer.is_host() && far.peer.is_host()), "{case}");
                 member.peer.is_host()
             };
-            let is_known = || has_role(&near) && far.peer.host() == near.peer.host();
-            until("the first host", is_known).await;
             settle(&[&near, &far]).await;
             let (resigned, _) = tokio::join!(
                 near.peer.resign(),
@@ -102,10 +105,7 @@ async fn a_slow_network_has_one_host_through_a_join_a_resignation_and_a_host_tim
             far.host.set_partition(1, true);
             let took = until("the next host", || has_role(&near)).await;
             println!("{case}: {took:?}");
-            assert!(
-                took < timeout + seconds(2) + 4 * line.latency,
-                "{case}: {took:?}"
-            );
+            assert!(took < limit, "{case}: {took:?}");
         }
     }
 }
