@@ -28,6 +28,7 @@ fn a_host_with_a_timeout_of_three_seconds_steps_down_and_is_replaced_in_about_fo
                 simulate(|| async {
                     let room = Room::open(case).await;
                     let (old, guests) = room.devices.split_first().unwrap();
+                    room.trace.note("the host falls silent");
                     hit(&room, 0, mishap, true);
                     let took = until("the next host", || {
                         guests.iter().any(|it| it.peer.is_host())
@@ -37,7 +38,11 @@ fn a_host_with_a_timeout_of_three_seconds_steps_down_and_is_replaced_in_about_fo
                     let took =
                         took + until("the others", || Room::agree(&Vec::from_iter(guests))).await;
                     println!("{case}: {took:?}");
-                    assert!((seconds(3)..ms(4600)).contains(&took), "{case}: {took:?}");
+                    assert!(
+                        (seconds(3)..ms(4600)).contains(&took),
+                        "{case}: {took:?}\n{}",
+                        room.trace.text.lock().unwrap()
+                    );
                     hit(&room, 0, mishap, false);
                     until("the old host", || room.is_whole()).await;
                     assert!(!old.peer.is_host(), "{case}");
