@@ -143,6 +143,24 @@ fn members_that_are_no_neighbours_of_the_host_replace_it_as_soon() {
 }
 
 #[test]
+fn a_guest_whose_only_link_leads_to_a_frozen_host_follows_the_next_host_in_the_usual_time() {
+    let (mut room, line) = room_with(&[Some(3000); 4], false);
+    let (host, successor, guest) = (line[0], line[1], line[3]);
+    room.tracker().unreachable = Some(guest);
+    (room.world).cut_where(|ends| ends.contains(&guest) && !ends.contains(&host));
+    room.run(10 * SECOND);
+    room.world.sleep(host);
+    let replaced = room.until(|room| room.world.is_host(successor));
+    assert!(replaced < 5 * SECOND, "{replaced:?}");
+    room.tracker().unreachable = None;
+    let followed = room.until(|room| {
+        assert_eq!(room.hosts(), 1);
+        room.world.host(guest) == Some(successor)
+    });
+    assert!(replaced + followed < 13 * SECOND, "{followed:?}");
+}
+
+#[test]
 fn a_host_without_a_timeout_gets_the_usual_time_from_guests_that_have_one() {
     let (mut room, line) = room_with(&[None, Some(2000), Some(2000)], false);
     go_offline(&mut room, line[0]);

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 use super::super::{ms, seconds, until};
 use super::case::{Case, Mishap, Setting};
 use super::play::hit;
-use super::room::Room;
+use super::room::{Device, Room};
 use super::simulate;
 use crate::simulation::Stack;
 use crate::{Easypeers, JoinError};
@@ -19,6 +19,20 @@ fn with_timeout(setting: Setting, mishap: Mishap, members: usize) -> Case {
     }
 }
 
+/// Whether the guests reach each other without the host, which they may not in a new room. A guest whose only link leads
+/// to a silent host cannot tell that from its own outage, so it does not rely on the timeout.
+fn are_connected(guests: &[Device]) -> bool {
+    let has_link = |from: &Device, to: &Device| {
+        (from.peer.peers().iter()).any(|neighbor| neighbor.address == to.peer.address())
+    };
+    let (mut reached, mut rest) = (vec![&guests[0]], Vec::from_iter(&guests[1..]));
+    while let Some(guest) = reached.pop() {
+        reached
+            .extend(rest.extract_if(.., |other| has_link(guest, other) && has_link(other, guest)));
+    }
+    rest.is_empty()
+}
+
 #[test]
 fn a_host_with_a_timeout_of_three_seconds_steps_down_and_is_replaced_in_about_four() {
     for setting in [Setting::Default, Setting::Fallback, Setting::Cluster] {
@@ -28,6 +42,7 @@ fn a_host_with_a_timeout_of_three_seconds_steps_down_and_is_replaced_in_about_fo
                 simulate(|| async {
                     let room = Room::open(case).await;
                     let (old, guests) = room.devices.split_first().unwrap();
+                    until("links among the guests", || are_connected(guests)).await;
                     room.trace.note("the host falls silent");
                     hit(&room, 0, mishap, true);
                     let took = until("the next host", || {
