@@ -604,6 +604,8 @@ repeat_failure() { # STEP
   local output=$scratch/$1.output
   [ -e "$output" ] && grep -q FAILED "$scratch/$1.row" || return 0
   printf '\n== why %s failed\n' "$1"
+  # Node's list leaves out an error that was thrown after its test had ended.
+  grep -a -m 5 '^ℹ Error: ' "$output"
   grep -a -m 2 -A 40 -E 'failing tests:|^ +Summary .* (failed|timed out)' "$output" ||
     grep -a -m 2 -B 40 '^This part failed: ' "$output" || tail -n 40 "$output"
 }

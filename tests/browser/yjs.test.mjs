@@ -43,6 +43,13 @@ function plainPeer (topic, more) {
   return peer
 }
 
+/** Closes unwanted links as they come up. That can happen after the test, when the peer is closing and `provider.peer` is null. */
+function cutLinks (peer, isUnwanted) {
+  peer.on('connect', address => {
+    if (isUnwanted(address)) peer.disconnect(address).catch(error => assert.equal(error.code, 'closed'))
+  })
+}
+
 const text = ({ doc }) => doc.getText('text')
 const read = provider => text(provider).toString()
 const reads = (provider, expected) => until(`a document is ${expected.slice(0, 40)}`, () => read(provider) === expected, LONG)
@@ -212,7 +219,7 @@ test('editors that are linked only through a peer without the document agree', {
     const end = open(topic, {}, doc)
     await until('it is linked to the relay', () => end.peer.peers().some(({ address }) => address === relay.address), LONG)
     // The ends also find each other over the mesh, so that link is cut whenever it comes up.
-    end.peer.on('connect', address => { if (address !== relay.address) end.peer.disconnect(address) })
+    cutLinks(end.peer, address => address !== relay.address)
     await end.peer.pauseTrackers()
     ends.push(end)
   }
@@ -318,6 +325,7 @@ test('newcomers that meet each other first are synced only with the document', {
   const topic = hex20()
   // They keep no link to it, and reach it through a peer without the document.
   const elder = open(topic)
+  const elderAddress = elder.peer.address
   const gate = plainPeer(topic)
   text(elder).insert(0, 'the minutes')
   await Promise.all([elder.peer.ready(), gate.ready()])
@@ -325,7 +333,7 @@ test('newcomers that meet each other first are synced only with the document', {
   const newcomers = [0, 1, 2].map(() => open(topic))
   for (const newcomer of newcomers) {
     newcomer.once('synced', () => found.push(read(newcomer)))
-    newcomer.peer.on('connect', address => { if (address === elder.peer.address) newcomer.peer.disconnect(address) })
+    cutLinks(newcomer.peer, address => address === elderAddress)
   }
   await until('all are synced', () => found.length === 3, LONG)
   assert.deepEqual(found, Array(3).fill('the minutes'))
