@@ -55,6 +55,8 @@ export async function lobby (site, count = 1000) {
   try {
     while (tabs.length < 2) {
       const tab = await browser.newPage()
+      // Beside the request for the icon, Chromium may open a spare socket and never use it, which the tracker counts as a timeout.
+      await tab.route('**/favicon.ico', route => route.abort())
       await tab.goto(`${site.tracker.http}stats.json`)
       const address = await tab.evaluate(async ([topic, options]) => {
         const { Easypeers } = await import('/easypeers.mjs')
