@@ -9,18 +9,21 @@ use crate::mesh::LinkId;
 impl Members {
     /// Stores the timeout that the neighbour `from` has sent. Returns `false` unless it is that of the first candidate.
     ///
-    /// The frame is not signed. So the word of another member counts only if we do not hear the host ourselves, and
-    /// only until the host's next record.
-    pub(crate) fn note_host_timeout(&mut self, from: PeerId, frame: HostTimeout) -> bool {
+    /// The frame is not signed. So the word of another member counts only until the host's next record, and only if
+    /// the host could not tell us itself: we have no link to it, or the link `is_new` and has had no heartbeat.
+    pub(crate) fn note_host_timeout(
+        &mut self,
+        from: PeerId,
+        frame: HostTimeout,
+        is_new: bool,
+    ) -> bool {
         let timeout = Some((frame.timeout_ms as u32, from == frame.host));
-        if self
-            .list
-            .get(frame.host)
-            .is_some_and(|it| it.host_timeout == timeout)
-        {
+        let known = self.list.get(frame.host).and_then(|it| it.host_timeout);
+        if known == timeout {
             return true;
         }
         let is_believed = (from == frame.host
+            || (is_new && known.is_none())
             || self.links.values().all(|it| it.peer != frame.host))
             && self.candidates().min().is_some_and(|it| it.1 == frame.host);
         if let Some(entry) = self.list.get_mut(frame.host).filter(|_| is_believed) {

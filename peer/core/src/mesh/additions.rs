@@ -120,6 +120,12 @@ impl Mesh {
         Some((id, self.neighbors.get(id)?.last_heard()))
     }
 
+    /// How long the link to a neighbour had been up when something last arrived on it.
+    pub(crate) fn age_when_last_heard(&self, member: PeerId) -> Option<Duration> {
+        let link = self.neighbors.get(self.neighbors.link_to(member)?)?;
+        Some(link.last_heard().saturating_sub(link.up_since()?))
+    }
+
     /// Notes that this link may be the only one to another part of the room.
     pub(crate) fn note_bridge(&mut self, link: LinkId) {
         if self.has_link(link) {

@@ -20,7 +20,7 @@ use crate::members::Members;
 use crate::mesh::{Input, LinkId};
 use crate::message::Class;
 use crate::reasons::{CloseReason, ResyncReason};
-use crate::time::{Mono, Now};
+use crate::time::{Mono, Now, ms};
 
 /// How long a member that a tracker has named is watched. Its report has run out well before.
 const WATCH_TIME: Duration = Duration::from_secs(10);
@@ -90,7 +90,7 @@ impl Peer {
             let is_pair = self.members.digest().count == 2;
             let is_online = match is_pair {
                 true => self.room.election.is_only_guest(it.since),
-                false => self.mesh.answered_at() > it.since,
+                false => ms(self.mesh.answered_at()) >= ms(it.since),
             };
             if heard_at > it.since || now >= it.since + WATCH_TIME {
                 self.members.void_hints(|member| member == it.member);
@@ -102,10 +102,13 @@ impl Peer {
                     .push_back(Output::Close(link, None, CloseReason::Removed));
                 self.tell_mesh(Input::LinkClosed(link));
             } else {
-                if it.report_at.take_if(|at| *at <= now).is_some() {
+                // Another member's report starts the host's timeout, which may end before a new or slow link is due.
+                let has_timeout = self.members.has_host_timeout(it.member);
+                let is_reported = has_timeout && self.members.suspects(it.member);
+                if (it.report_at.take_if(|at| is_reported || *at <= now)).is_some() {
                     self.members.report_member(now, it.member);
                     match is_pair {
-                        _ if !self.members.has_host_timeout(it.member) => {}
+                        _ if !has_timeout => {}
                         true => self.ask_trackers(false),
                         false => self.mesh.ping_all(self.now),
                     }

@@ -16,6 +16,9 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
 /// A host that has been silent for this long is pinged. In a hidden browser tab its heartbeats are late, but it answers.
 const PING_AFTER_SILENCE: Duration = Duration::from_millis(400);
 
+/// A link gets its first heartbeat within this time, even from a hidden browser tab.
+const FIRST_HEARTBEAT_WITHIN: Duration = Duration::from_secs(2);
+
 #[derive(Debug, Default)]
 pub(super) struct Heartbeats {
     next: Mono,
@@ -36,11 +39,17 @@ impl Peer {
 
     pub(super) fn on_host_timeout(&mut self, from: PeerId, frame: HostTimeout) {
         let timeout = Duration::from_millis(frame.timeout_ms);
-        if HOST_TIMEOUTS.contains(&timeout)
-            && self.members.note_host_timeout(from, frame)
-            && from == frame.host
+        let is_new = (self.mesh.age_when_last_heard(frame.host))
+            .is_some_and(|age| age < FIRST_HEARTBEAT_WITHIN);
+        if !HOST_TIMEOUTS.contains(&timeout) || !self.members.note_host_timeout(from, frame, is_new)
         {
+            return;
+        }
+        if from == frame.host {
             self.heartbeats.source = Some((from, timeout));
+        } else if is_new {
+            // The host may have fallen silent before its first heartbeat to us. A report follows this frame.
+            self.watch_once(frame.host);
         }
     }
 
@@ -73,9 +82,13 @@ impl Peer {
         if self.now.mono < due {
             return Some(due);
         }
+        self.watch_once(host);
+        None
+    }
+
+    fn watch_once(&mut self, host: PeerId) {
         if self.watched.iter().all(|it| it.member != host) {
             self.watch(host);
         }
-        None
     }
 }

@@ -142,6 +142,58 @@ fn members_that_are_no_neighbours_of_the_host_replace_it_as_soon() {
     assert!(took < 4 * SECOND + 8 * STEP, "{took:?}");
 }
 
+/// A path of four members, of which the first is the host. The third then gets a link to the host, which freezes after `age`.
+fn freeze_host_after_new_link(timeout: Option<Duration>, phase: Duration, age: Duration) -> World {
+    let mut world = World::room(8, 1);
+    for at in 0..4usize {
+        join(&mut world, false, at.checked_sub(1));
+    }
+    world.nodes[0].peer.set_hosting(true, timeout);
+    world.run(10 * SECOND + phase);
+    world.link_with_latency(2, 0, 40);
+    world.run(age);
+    world.sleep(0);
+    world
+}
+
+/// Depending on its age, the link has had no heartbeat yet, or its round trip has not been measured.
+#[test]
+fn a_guest_that_links_to_the_host_just_before_it_freezes_replaces_it_as_soon() {
+    for timeout in [2 * SECOND, 3 * SECOND, 8 * SECOND] {
+        for phase in [0, 100, 200].map(Duration::from_millis) {
+            for age in [0, 20, 60, 100, 140, 200, 300, 500, 1900, 2100].map(Duration::from_millis) {
+                let mut world = freeze_host_after_new_link(Some(timeout), phase, age);
+                let took = until(&mut world, |it| (1..4).all(|at| it.host(at) == Some(1)));
+                assert!(
+                    (timeout..timeout + SECOND + 8 * STEP).contains(&took),
+                    "{timeout:?}, {phase:?}, {age:?}: {took:?}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn an_invented_timeout_counts_only_on_a_new_link_and_only_until_the_host_answers() {
+    for (age_ms, is_believed) in [(1700, true), (2100, false)] {
+        let mut world =
+            freeze_host_after_new_link(None, Duration::ZERO, Duration::from_millis(age_ms));
+        let (host, link) = (world.nodes[0].me, *world.nodes[3].links().first().unwrap());
+        world.wake(0, Duration::ZERO);
+        world.act(0, |peer, now| peer.mesh.ping_all(now));
+        world.run(2 * STEP);
+        let frame = HostTimeout::new(host, 2000).into();
+        world.deliver(2, link, Arrival::Frame(Outgoing::Addition(frame)));
+        let believes = |world: &World| world.nodes[2].peer.members.has_host_timeout(host);
+        assert_eq!(believes(&world), is_believed);
+        world.act(2, |peer, now| peer.members.report_member(now.mono, host));
+        world.run(10 * SECOND);
+        let mut events = world.nodes.iter().flat_map(|it| &it.events);
+        assert!(!events.any(|it| matches!(it, Output::Unlisted(_))));
+        assert!(!believes(&world) && world.is_host(0) && world.degree(0) == 2);
+    }
+}
+
 #[test]
 fn a_guest_whose_only_link_leads_to_a_frozen_host_follows_the_next_host_in_the_usual_time() {
     let (mut room, line) = room_with(&[Some(3000); 4], false);
