@@ -90,7 +90,7 @@ async fn the_operator_is_served_by_a_full_tracker_and_without_a_proxy() {
     assert_eq!(top(&server, "/swarms").await.len(), 1);
 }
 
-/// These columns of a list.
+/// Fetches the list at `path`, and returns its columns with these names.
 async fn columns(server: &TestServer, path: &str, names: &[&str]) -> Value {
     let rows = top(server, path).await;
     let row = |row: &Value| Value::from_iter(names.iter().map(|name| row[name].clone()));

@@ -28,7 +28,7 @@ impl RawClient {
         Self::upgrade(address, "X-Nothing: at all").await.0
     }
 
-    /// The same with a further header line; also the head of the answer.
+    /// Opens a WebSocket with a further header line, and also returns the head of the response.
     ///
     /// # Panics
     /// When that fails.

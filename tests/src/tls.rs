@@ -29,7 +29,7 @@ pub async fn connect(
     connect_after(address, b"", root).await
 }
 
-/// The same, but sends `first` before anything else.
+/// Connects like [`connect`], but sends `first` before anything else.
 ///
 /// # Errors
 /// Of the system or of TLS.

@@ -483,7 +483,7 @@ mod tests {
         assert!(dropped > 500, "{dropped}");
     }
 
-    /// It may have missed any number of messages, and cannot know how large they are.
+    /// A neighbour may have missed any number of messages, and cannot know how large they are.
     #[test]
     fn who_asks_for_many_messages_is_not_to_blame() {
         let pull = Frame::from(Pull {
@@ -504,7 +504,7 @@ mod tests {
         assert!(verdicts.contains(&Verdict::Overdrawn), "questions alone");
     }
 
-    /// It stays just below what is punished.
+    /// The flooder stays just below the rate that is penalised.
     #[test]
     fn a_steady_flooder_leaves_room_for_the_questions_of_others() {
         let keys = Frame::from(Keys {

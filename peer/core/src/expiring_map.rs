@@ -327,7 +327,7 @@ mod tests {
     }
 
     proptest! {
-        /// It behaves like a map from keys to times and values, at any size and where the numbers wrap
+        /// An expiring map behaves like a map from keys to times and values, at any size and where the numbers wrap
         /// around.
         #[test]
         fn behaves_like_a_btree_map(

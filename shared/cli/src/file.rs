@@ -73,7 +73,7 @@ impl Line<'_> {
 /// Reads a file as text.
 ///
 /// # Errors
-/// Those of [`read_bytes`].
+/// The errors of [`read_bytes`].
 pub fn read(path: &Path) -> io::Result<Text> {
     read_bytes(path).map(|bytes| Text::new(&bytes))
 }
@@ -81,7 +81,7 @@ pub fn read(path: &Path) -> io::Result<Text> {
 /// Reads a list with one entry on each line, which may be larger than other files.
 ///
 /// # Errors
-/// Those of [`read_bytes`].
+/// The errors of [`read_bytes`].
 pub fn read_list(path: &Path) -> io::Result<Text> {
     read_up_to(path, MAX_LIST_MIB).map(|bytes| Text::new(&bytes))
 }
@@ -89,7 +89,7 @@ pub fn read_list(path: &Path) -> io::Result<Text> {
 /// Reads a file as it is.
 ///
 /// # Errors
-/// Those of the system, a file that is too large, or a pipe or device that does not end.
+/// If the system reports an error, the file is too large, or it is a pipe or device that does not end.
 pub fn read_bytes(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
     read_up_to(path, MAX_FILE_MIB)
 }

@@ -29,7 +29,7 @@ pub const fn reachable(ip: IpAddr) -> IpAddr {
 /// although it was asked to listen on `::`, because the host has no IPv6.
 ///
 /// # Errors
-/// Those of the system.
+/// If the system reports an error.
 pub fn connect(address: SocketAddr, or_ipv4: bool) -> io::Result<TcpStream> {
     let to = |ip| TcpStream::connect_timeout(&SocketAddr::new(ip, address.port()), TIMEOUT);
     let ip = reachable(address.ip());
@@ -45,7 +45,7 @@ pub fn connect(address: SocketAddr, or_ipv4: bool) -> io::Result<TcpStream> {
 /// Asks for `/healthz` and reads the first line of the answer.
 ///
 /// # Errors
-/// Those of the stream.
+/// If the stream reports an error.
 pub fn status_line(stream: &mut (impl Read + Write)) -> io::Result<String> {
     stream.write_all(http::get("localhost", "/healthz").as_bytes())?;
     let mut answer = Vec::new();

@@ -175,7 +175,7 @@ const fn payload(msg: &[u8]) -> Payload<'_, 'static> {
     }
 }
 
-/// These records as one. None may have 4 GiB.
+/// Joins records into one bundle. Each record must be smaller than 4 GiB.
 #[must_use]
 pub fn bundle(records: &[Vec<u8>]) -> Vec<u8> {
     let mut bundle = vec![BUNDLE];

@@ -90,7 +90,7 @@ impl Ids {
         }
     }
 
-    /// The same in letters and digits, whatever its owner uses.
+    /// The id in letters and digits, whichever form its owner uses.
     pub(crate) fn token(&self, id: Id) -> Bytes {
         self.digits(id).map(|digit| ALPHABET[usize::from(digit)])
     }

@@ -251,7 +251,7 @@ fn proxy(door: PathBuf, to: PathBuf) -> JoinHandle<()> {
     slow_proxy(door, to, Duration::ZERO)
 }
 
-/// The same, but each answer takes `delay` longer.
+/// A proxy in which each answer takes `delay` longer.
 fn slow_proxy(door: PathBuf, to: PathBuf, delay: Duration) -> JoinHandle<()> {
     let listener = tokio::net::UnixListener::bind(door).unwrap();
     tokio::spawn(async move {

@@ -105,7 +105,7 @@ impl Redis {
         self.try_ask(words).unwrap()
     }
 
-    /// The same where the engine may hang up, as it does when it changes its role.
+    /// Sends one command to an engine that may hang up, as it does when it changes its role.
     pub(crate) fn try_ask<W: AsRef<[u8]>>(&self, words: &[W]) -> io::Result<String> {
         let mut socket = UnixStream::connect(self.socket())?;
         socket.set_read_timeout(Some(Duration::from_secs(60)))?;

@@ -119,7 +119,7 @@ fn the_nodes_restart_in_turn() {
     assert_eq!(refused.unwrap_or(0), 0, "requests were refused");
 }
 
-/// These run with `--full`.
+/// The tests that run only with `--full`.
 mod full {
     use super::cluster::{CLUSTER_PORT, STORE_PORT};
     use super::*;

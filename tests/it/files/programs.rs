@@ -97,7 +97,7 @@ async fn nothing_is_overwritten_without_the_flag_and_the_offer_stays() {
     assert_eq!(fs::read(to.path("a")).unwrap(), b"new");
 }
 
-/// The same number with other words.
+/// Returns a code with the number of `code`, but with other words.
 fn wrong(code: &str) -> String {
     let other = if code.ends_with("otter") {
         "lemon"

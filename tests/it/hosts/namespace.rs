@@ -27,7 +27,7 @@ impl Host {
         host
     }
 
-    /// The same command, to be run on this host.
+    /// Returns a command that runs `command` on this host.
     pub(crate) fn enter(&self, command: &Command) -> Command {
         let mut inside = Command::new("nsenter");
         inside.args(["--net", "--mount", "--target", &self.0.id().to_string()]);

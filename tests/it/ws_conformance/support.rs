@@ -22,7 +22,7 @@ pub(super) enum Frame {
     Client(u8, Vec<u8>),
     /// A client frame that announces more payload than it brings.
     Short(u8, Vec<u8>, u64),
-    /// These bytes.
+    /// Bytes that are used as they are.
     Raw(Vec<u8>),
 }
 
@@ -132,7 +132,7 @@ impl Outcome {
         self
     }
 
-    /// These bytes were to be sent.
+    /// Expects these bytes to be sent.
     pub(super) fn out(mut self, bytes: impl AsRef<[u8]>) -> Self {
         self.out.extend(bytes.as_ref());
         self

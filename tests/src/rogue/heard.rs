@@ -18,21 +18,21 @@ use super::{now_ms, write};
 /// What the neighbour did because of the attack, by how often.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Effects {
-    /// It answered offers of peers that do not exist, and so made a connection for each.
+    /// The neighbour answered offers of peers that do not exist, and so made a connection for each.
     answers: u64,
-    /// It made offers to peers that do not exist.
+    /// The neighbour made offers to peers that do not exist.
     invitations: u64,
-    /// It asked for messages that do not exist.
+    /// The neighbour asked for messages that do not exist.
     misled: u64,
-    /// It asked for our messages, and got them.
+    /// The neighbour asked for our messages, and got them.
     served: u64,
-    /// It sent a message that we had.
+    /// The neighbour sent a message that we had.
     copies: u64,
-    /// It sent a piece of a large broadcast.
+    /// The neighbour sent a piece of a large broadcast.
     pieces: u64,
-    /// It acknowledged our sealed message, which is repeated from then on.
+    /// The neighbour acknowledged our sealed message, which is repeated from then on.
     receipts: u64,
-    /// It asked what messages we have, and got names that we made up.
+    /// The neighbour asked what messages we have, and got names that we made up.
     digests: u64,
 }
 

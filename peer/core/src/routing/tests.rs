@@ -316,7 +316,7 @@ fn invented_senders_push_out_no_route() {
     assert_eq!(way, Some(LinkId(2)));
 }
 
-/// It says that it is next to the receiver, and passes nothing on.
+/// The liar says that it is next to the receiver, and passes nothing on.
 #[test]
 fn a_liar_on_the_way_is_avoided_once_another_way_worked() {
     let mut world = World::new(2);

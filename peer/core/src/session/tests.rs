@@ -38,7 +38,7 @@ fn channel(role: Role, local: u8, remote: u8) -> Channel {
     }
 }
 
-/// The same, with a v1 peer.
+/// The channel of a member with a peer of Easypeers 1.
 fn v1_channel(role: Role) -> Channel {
     Channel {
         remote: None,

@@ -406,7 +406,7 @@ mod tests {
         );
     }
 
-    /// They hold up each attempt for as long as they can, and may name any member.
+    /// Strangers hold up each attempt for as long as they can, and may name any member.
     #[test]
     fn strangers_take_no_place_of_members_that_the_mesh_has_found() {
         let mut attempts = Attempts::default();

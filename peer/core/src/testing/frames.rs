@@ -31,7 +31,7 @@ pub struct Outcome {
     pub refused: usize,
     /// Broadcasts that reached the application.
     pub delivered: usize,
-    /// Those of them that came in pieces.
+    /// Delivered broadcasts that came in pieces.
     pub large: usize,
     /// Broadcasts that went to another neighbour.
     pub forwarded: usize,

@@ -155,7 +155,7 @@ impl Builder {
     /// ```
     ///
     /// # Errors
-    /// Those of [`join`](Self::join), and [`JoinError::Thread`].
+    /// The errors of [`join`](Self::join), and [`JoinError::Thread`].
     #[cfg(not(target_family = "wasm"))]
     pub fn spawn(self) -> Result<Easypeers, JoinError> {
         let spawner = Spawner::on_new_thread().map_err(JoinError::Thread)?;

@@ -121,7 +121,7 @@ impl<T: Payload> Channel<T> {
     /// [`try_send`](Self::try_send) with options.
     ///
     /// # Errors
-    /// Those of [`try_send`](Self::try_send).
+    /// The errors of [`try_send`](Self::try_send).
     pub fn try_send_with(&self, value: &T, options: ChannelOptions) -> Result<(), AppError> {
         // The command queue stays open while the peer says goodbye, although nothing reads it.
         if self.peer.states().lock().is_closed {

@@ -42,7 +42,7 @@ impl Easypeers {
     /// [`send_file`](Self::send_file) under another name, which may be a relative path with `/`.
     ///
     /// # Errors
-    /// Those of `send_file`.
+    /// The errors of `send_file`.
     #[cfg(not(target_family = "wasm"))]
     pub async fn send_file_as(
         &self,

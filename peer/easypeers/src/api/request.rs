@@ -145,7 +145,7 @@ impl Easypeers {
     /// runs the handler. While there is no host, the request waits for one. A request that may have run is never repeated.
     ///
     /// # Errors
-    /// Those of [`request`](Self::request) with their causes, and [`AppError::NoHost`].
+    /// The errors of [`request`](Self::request) with their causes, and [`AppError::NoHost`].
     pub async fn request_host<Q: Payload, A: Payload>(
         &self,
         name: &str,
@@ -157,7 +157,7 @@ impl Easypeers {
     /// Asks a member or the host, with a timeout of an hour at most.
     ///
     /// # Errors
-    /// Those of [`request`](Self::request) with their causes, and [`AppError::NoHost`].
+    /// The errors of [`request`](Self::request) with their causes, and [`AppError::NoHost`].
     pub async fn request_with<Q: Payload, A: Payload>(
         &self,
         timeout: Duration,

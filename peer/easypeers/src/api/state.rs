@@ -112,7 +112,7 @@ impl SharedState {
     /// ```
     ///
     /// # Errors
-    /// Those of [`set`](Self::set), and [`AppError::BadValue`] if the present value is not a `T`. Then nothing has changed.
+    /// The errors of [`set`](Self::set), and [`AppError::BadValue`] if the present value is not a `T`. Then nothing has changed.
     pub fn update<T: Payload>(
         &self,
         key: &str,
@@ -149,7 +149,7 @@ impl SharedState {
     /// Deletes a key, also one that has not arrived here yet.
     ///
     /// # Errors
-    /// Those of [`set`](Self::set).
+    /// The errors of [`set`](Self::set).
     pub fn delete(&self, key: &str) -> Result<(), AppError> {
         self.write(key, self.peer.states().wall_ms(), "", Documents::set)
     }

@@ -108,7 +108,7 @@ enum Call {
     Block(String),
     Unblock(String),
     IceServers,
-    /// These two read their fields themselves, which takes less code in a page.
+    /// `SendFile` and `AcceptFile` read their fields themselves, which keeps the browser package smaller.
     SendFile(Json),
     AcceptFile(Json),
     /// The number of a transfer, and the bytes that JavaScript knows of.

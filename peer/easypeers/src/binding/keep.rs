@@ -22,10 +22,13 @@ pub(super) enum Verb {
     Status,
     /// Another member has changed the document.
     Noticed,
-    /// These four wait for the end of an attempt to save: after a local change, without one, at once, and as the page is left.
+    /// Wait for the end of an attempt to save a local change.
     Changed,
+    /// Wait for the end of an attempt to save, although nothing has changed locally.
     Check,
+    /// Save at once, and wait for the end of the attempt.
     Hurry,
+    /// Save because the user is leaving the page, and wait for the end of the attempt.
     Rescue,
     /// Replace the log by a snapshot.
     Compact,

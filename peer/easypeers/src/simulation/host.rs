@@ -98,7 +98,7 @@ struct Inner {
     busy: Mutex<[Instant; 2]>,
     tracker: mpsc::Sender<DuplexStream>,
     tracker_bytes: AtomicUsize,
-    /// It stands for a whole test network: see `test_network`.
+    /// The host stands for a whole test network: see `test_network`.
     is_template: AtomicBool,
     /// Held by the connection that a browser is opening.
     opening: tokio::sync::Mutex<()>,

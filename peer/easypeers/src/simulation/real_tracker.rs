@@ -26,7 +26,7 @@ type Process = (oneshot::Sender<()>, JoinHandle<()>);
 pub(crate) struct RealTracker {
     settings: Settings,
     connections: mpsc::Sender<DuplexStream>,
-    /// That of the process that runs now.
+    /// The listener of the process that runs now.
     listener: Arc<Mutex<Listener>>,
     process: Cell<Option<Process>>,
     _store: Option<Folder>,

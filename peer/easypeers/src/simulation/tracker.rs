@@ -27,13 +27,13 @@ type Socket = WebSocketStream<BufReader<DuplexStream>>;
 /// What the tracker does to the links that it carries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Attack {
-    /// These three alter the next large record, and then the tracker behaves again.
+    /// `FlipBit`, `Replay` and `Drop` alter only the next large record.
     FlipBit,
     Replay,
     Drop,
-    /// It runs a handshake of its own with each end, and passes the plaintext on.
+    /// The tracker runs a handshake of its own with each end, and passes the plaintext on.
     SwapKeys,
-    /// It joins sockets whose names differ.
+    /// The tracker joins sockets whose names differ.
     WrongPair,
 }
 

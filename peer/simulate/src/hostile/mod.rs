@@ -225,7 +225,7 @@ pub(crate) struct Attackers {
 }
 
 impl Attackers {
-    /// These peers attack from now on.
+    /// Makes `peers` attack from now on.
     pub(crate) fn begin(&mut self, now: Time, kind: AttackKind, peers: &[u32]) {
         self.began = Some(now);
         self.kind = Some(kind);

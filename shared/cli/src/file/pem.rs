@@ -38,7 +38,7 @@ impl Text {
     /// The PEM blocks and the text between them.
     ///
     /// # Errors
-    /// Those of [`pem`](Self::pem).
+    /// The errors of [`pem`](Self::pem).
     pub fn pem_file(&self) -> io::Result<PemFile<'_>> {
         let (mut beginnings, mut others, mut is_literal) = (Vec::new(), Vec::new(), false);
         let mut strict = Zeroizing::new(String::with_capacity(2 * self.bytes.len()));

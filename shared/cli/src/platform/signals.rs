@@ -24,7 +24,7 @@ impl Signals {
     /// INT and TERM. On Windows Ctrl-C, Ctrl-Break, a closed console and a shutdown.
     ///
     /// # Errors
-    /// Those of the system.
+    /// If the system reports an error.
     pub fn stop() -> io::Result<Self> {
         Ok(Self {
             stops: system::stop()?,
@@ -50,7 +50,7 @@ impl Signals {
     /// HUP. Windows has no such signal.
     ///
     /// # Errors
-    /// Those of the system.
+    /// If the system reports an error.
     pub fn reload() -> io::Result<Self> {
         Ok(Self {
             stops: Vec::new(),
@@ -81,7 +81,7 @@ impl Signals {
 /// log that reaches `ulimit -f` gets XFSZ.
 ///
 /// # Errors
-/// Those of the system.
+/// If the system reports an error.
 pub fn ignore_others() -> io::Result<()> {
     // The handlers stay when their sources are dropped.
     system::others().map(drop)

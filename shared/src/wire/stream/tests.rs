@@ -11,7 +11,7 @@ fn decode<'a>(
     feed(Decoder::new(), pieces)
 }
 
-/// The same for v1 peers.
+/// Feeds the pieces to the decoder for peers of Easypeers 1.
 fn decode_v1<'a>(
     pieces: impl IntoIterator<Item = &'a [u8]>,
 ) -> (Vec<Event<'a>>, Option<StreamError>, Decoder) {

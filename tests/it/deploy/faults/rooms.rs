@@ -58,7 +58,7 @@ impl Shared {
 pub(super) struct Rooms {
     shared: Arc<Shared>,
     members: Vec<Vec<Easypeers>>,
-    /// These end by themselves once the run is ending.
+    /// The senders end by themselves once the run is ending.
     senders: JoinSet<()>,
     listeners: JoinSet<()>,
 }

@@ -33,7 +33,7 @@ struct Sender {
     bucket: Bucket,
     sent: usize,
     throttled: Option<Limit>,
-    /// It sends no bulk data during a pause, as our peers do.
+    /// The client sends no bulk data during a pause, as our peers do.
     obeys: bool,
 }
 

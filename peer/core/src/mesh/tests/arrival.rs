@@ -100,7 +100,7 @@ fn a_neighbour_that_returns_confirms_what_it_has() {
     assert_eq!((world.delivered(1, id), world.costs.pulled), (1, 0));
 }
 
-/// They do not fit into one offer.
+/// So many messages do not fit into one offer.
 #[test]
 fn a_neighbour_that_returns_confirms_hundreds_of_messages() {
     let mut world = World::new(2, 6, 44);

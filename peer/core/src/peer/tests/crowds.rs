@@ -298,7 +298,7 @@ fn members_that_close_together_are_off_every_list_within_two_seconds() {
     }
 }
 
-/// These members get no turn for this long, and then they all get one.
+/// Gives `members` no turn for `time`, and then gives them all one.
 fn stall(world: &mut World, members: &[usize], time: Duration) {
     members.iter().for_each(|at| world.sleep(*at));
     world.run(time);

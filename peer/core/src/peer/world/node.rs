@@ -67,7 +67,7 @@ pub(crate) struct Account {
     pub(super) answer_at: Option<Mono>,
     /// How many removals the tracker has told it.
     pub(super) told: usize,
-    /// It runs a changed program that drops all removals.
+    /// The node runs a changed program that drops all removals.
     pub(crate) ignores_removals: bool,
 }
 
@@ -82,13 +82,13 @@ pub(crate) struct Node {
     pub(crate) topic: InfoHash,
     pub(crate) is_alive: bool,
     pub(crate) is_asleep: bool,
-    /// It runs in a hidden browser tab.
+    /// The node runs in a hidden browser tab.
     pub(crate) is_hidden: bool,
     pub(super) blocked: Option<PeerId>,
     /// What has arrived during its sleep.
     pub(crate) unread: Vec<(LinkId, Arrival)>,
     pub(super) last_read: LinkId,
-    /// It can reach the tracker and the store.
+    /// The node can reach the tracker and the store.
     pub(crate) is_online: bool,
     pub(crate) client: Client,
     pub(crate) account: Account,
@@ -102,11 +102,11 @@ pub(crate) struct Node {
     pub(crate) skew_ms: i64,
     /// How far its monotonic clock is behind, because it started later or the machine slept.
     pub(crate) slept: Duration,
-    /// It neither sends nor takes additions, like a peer of the first release.
+    /// The node neither sends nor takes additions, like a peer of the first release.
     pub(crate) is_old: bool,
-    /// It does not advertise support for the broadcast tree, like a peer of the second release.
+    /// The node does not advertise support for the broadcast tree, like a peer of the second release.
     pub(crate) lacks_tree: bool,
-    /// It keeps a member list, but never comes in, like a peer of the second release.
+    /// The node keeps a member list, but never comes in, like a peer of the second release.
     pub(crate) lacks_states: bool,
     /// How long it keeps the broadcasts of others before it passes them on.
     pub(crate) delay: Duration,

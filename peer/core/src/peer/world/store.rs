@@ -8,7 +8,7 @@ use crate::peer::keep::Trouble;
 pub(crate) struct Store {
     pub(crate) records: Vec<(Mark, Vec<u8>)>,
     pub(crate) is_full: bool,
-    /// It refuses every request with this code.
+    /// The store refuses every request with this code.
     pub(crate) refusal: Option<&'static str>,
     marks: u128,
 }

@@ -40,7 +40,7 @@ impl Rogue {
         Self::join_with(number, client, None).await
     }
 
-    /// The same, as a peer that names capabilities.
+    /// Answers the peer's offer, and becomes a neighbour that names these capabilities.
     pub(super) async fn join_with(
         number: u8,
         client: &mut Client,
@@ -62,7 +62,7 @@ impl Rogue {
         rogue
     }
 
-    /// The same under any address. It is a peer of Easypeers 1 if the address is not its own.
+    /// Connects under any address. The rogue counts as a peer of Easypeers 1 if the address is not its own.
     pub(super) async fn connect(
         address: PeerId,
         identity: Arc<Identity>,
@@ -103,7 +103,7 @@ impl Rogue {
         self.hears().await.expect("open")
     }
 
-    /// The same; `None` when the peer has closed the link.
+    /// Reads once. Returns whether the peer admitted us, or `None` if it has closed the link.
     pub(super) async fn hears(&mut self) -> Option<bool> {
         let received = tokio::time::timeout(TEST_TIMEOUT, self.receiver.recv()).await;
         let LinkEvent::Data(data) = received.expect("something in time")? else {

@@ -35,7 +35,7 @@ impl Tracker {
         Self::welcome(stream).await
     }
 
-    /// The same for a peer that also asks for STUN and TURN servers, which gets `ice` as the answer.
+    /// Accepts the next peer, and answers its request for STUN and TURN servers with `ice`.
     pub(super) async fn accept_naming(&self, ice: &str) -> Client {
         let (mut client, mut asked) = (None, false);
         while client.is_none() || !asked {

@@ -62,7 +62,7 @@ fn a_short_sleep_of_a_guest_does_not_delay_the_next_host() {
     }
 }
 
-/// It usually takes 1 to 2.6 s, and a second more if the first offer is ignored. A stalled socket or attempt takes 5 s.
+/// The answer usually takes 1 to 2.6 s, and a second more if the first offer is ignored. A stalled socket or attempt takes 5 s.
 #[test]
 fn a_member_that_wakes_waits_for_no_stalled_socket_or_attempt() {
     for (mishap, seconds) in [

@@ -21,8 +21,8 @@ const PATIENCE: Duration = seconds(240);
 /// A room has not recovered as long as a line takes longer to reach everybody.
 const MAX_LINE_LATENCY: Duration = seconds(2);
 
-/// The same for the later checks. A healthy room may need this long when a link of its tree is replaced, because a member
-/// tells each neighbour only every 4 s what it has, and the gap may lie several links away.
+/// The latency that the later checks allow. A healthy room may need this long when a link of its tree is replaced, because
+/// a member tells each neighbour only every 4 s what it has, and the gap may lie several links away.
 const MAX_REPAIRED_LINE_LATENCY: Duration = seconds(10);
 
 /// A busy room talks until this long after the mishap. During a longer mishap than the second time, it falls quiet.

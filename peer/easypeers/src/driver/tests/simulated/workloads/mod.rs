@@ -32,7 +32,7 @@ fn size<T>(usual: T, full: T) -> T {
 /// What the members of a room have reported.
 #[derive(Default)]
 struct Reports {
-    /// Those that have closed their peer, and so may be reported as gone.
+    /// The members that have closed their peer, and so may be reported as gone.
     closed: HashSet<PeerId>,
     hosts: HashSet<PeerId>,
     faults: Vec<String>,
