@@ -1,7 +1,5 @@
 //! Making links: from [`LinkOptions`] and the other side's description to our own description, and
 //! then an open [`Link`](super::Link).
-//!
-//! The settings, each of which was measured: see `docs/` for the figures.
 
 use std::fmt;
 use std::io;
