@@ -359,8 +359,8 @@ impl Mesh {
     }
 
     fn topology_input(&mut self, now: Now, input: topology::Input) {
-        let busy = self.broadcast.busy_links(now.mono, &self.neighbors);
-        self.topology.set_busy_links(busy);
+        let is_busy = self.broadcast.is_busy(now.mono);
+        (self.topology).note_tree(&self.neighbors, self.broadcast.tree(), is_busy);
         let mut cx = topology::Context {
             neighbors: &self.neighbors,
             routes: self.routing.routes(),

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
-use easypeers_proto::wire::frame::{Addition, Graft, IHave, Prune, Summary};
+use easypeers_proto::wire::frame::{Addition, Graft, IHave, Prefix, Prune, Summary};
 
 use super::missing::{Timeouts, padded};
 use super::{Broadcast, send, supports_tree};
@@ -15,7 +15,7 @@ use crate::count::add;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
-use crate::tree::pace;
+use crate::tree::{Tree, pace};
 
 /// How long we wait for an announced message at full load, in addition to the latency of the links.
 const ARRIVAL_MARGIN: Duration = Duration::from_millis(200);
@@ -56,11 +56,17 @@ impl Broadcast {
         self.on_tree_change(now, neighbors, None);
     }
 
-    /// Returns our links in the tree if the room is busy, and otherwise none.
-    pub(crate) fn busy_links(&self, now: Mono, neighbors: &Neighbors) -> Vec<LinkId> {
-        let links = neighbors.mesh_links().map(|(id, _)| id);
-        let is_busy = self.traffic.is_busy(now);
-        links.filter(|id| is_busy && self.tree.has(*id)).collect()
+    pub(crate) const fn tree(&self) -> &Tree {
+        &self.tree
+    }
+
+    /// See [`Tree::take_lost_root`].
+    pub(crate) const fn take_lost_root(&mut self) -> Option<Prefix> {
+        self.tree.take_lost_root()
+    }
+
+    pub(crate) fn is_busy(&self, now: Mono) -> bool {
+        self.traffic.is_busy(now)
     }
 
     pub(crate) const fn set_room_size(&mut self, size: u32) {

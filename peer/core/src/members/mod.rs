@@ -496,6 +496,14 @@ impl Members {
         (1..=few).contains(&silent.count())
     }
 
+    /// Reports the member whose address begins with these bytes, unless it is a neighbour. Returns whether any member is
+    /// a suspect now.
+    pub(crate) fn report_prefix(&mut self, now: Mono, start: [u8; 4]) -> bool {
+        let now = self.clock.read(now);
+        self.report_matching(now, &|it| prefix(it.record.address()) == start);
+        self.list.suspects > 0
+    }
+
     /// Reports every listed member that `matches`, except our neighbours.
     fn report_matching(&mut self, now: Mono, matches: &dyn Fn(&Entry) -> bool) {
         let absent = self.list.listed().filter(|it| matches(it));

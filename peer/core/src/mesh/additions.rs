@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::PublicKeys;
-use easypeers_proto::wire::frame::{Addition, Capabilities, Latest};
+use easypeers_proto::wire::frame::{Addition, Capabilities, Latest, Prefix};
 
 use super::{LinkId, Mesh, Output};
 use crate::budget::Verdict;
@@ -124,6 +124,16 @@ impl Mesh {
     pub(crate) fn age_when_last_heard(&self, member: PeerId) -> Option<Duration> {
         let link = self.neighbors.get(self.neighbors.link_to(member)?)?;
         Some(link.last_heard().saturating_sub(link.up_since()?))
+    }
+
+    /// Returns the root of the broadcast tree, if this peer has lost every path to it since the last call.
+    pub(crate) const fn take_lost_root(&mut self) -> Option<Prefix> {
+        self.broadcast.take_lost_root()
+    }
+
+    /// Notes that the room may have split, so that earlier beacons no longer make a new link look useless.
+    pub(crate) const fn note_possible_split(&mut self, now: Now) {
+        self.topology.note_possible_split(now);
     }
 
     /// Notes that this link may be the only one to another part of the room.

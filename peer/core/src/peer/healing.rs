@@ -9,6 +9,9 @@
 //!
 //! **A split.** [`Search`](super::search::Search) decides when to look for the other part. A link that brings members
 //! back is a *bridge*, which the mesh keeps.
+//!
+//! **A split without a broken link.** Links that are closed on purpose cause no report, but they too can be the last ones
+//! between two parts. The only sign is that one part loses the root of the broadcast tree, so that part reports the root.
 
 use std::time::Duration;
 
@@ -147,7 +150,21 @@ impl Peer {
         }
     }
 
+    /// Reports the root of the tree if this peer has lost its path to it, and no report explains that. A root that is
+    /// within reach refutes the report before the search makes its first offer.
+    fn report_lost_root(&mut self) {
+        if let Some(root) = self.mesh.take_lost_root()
+            && self.members.suspect_count() == 0
+            && self.mesh.neighbors().next().is_some()
+            && self.members.report_prefix(self.now.mono, root)
+        {
+            self.search.on_root_lost();
+            self.mesh.note_possible_split(self.now);
+        }
+    }
+
     pub(super) fn advance_search(&mut self) {
+        self.report_lost_root();
         let (listed, suspects) = (self.members.digest().count, self.members.suspect_count());
         let reach = Reach {
             reachable: (listed as usize).saturating_sub(suspects).max(1),

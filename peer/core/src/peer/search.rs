@@ -43,8 +43,9 @@ const ROUND_PAUSES: [Duration; 4] = [
     Duration::from_secs(8),
 ];
 
-/// After an outage, this many rounds ignore the count, because it lacks the members that are still reconnecting.
-const ROUNDS_AFTER_OUTAGE: usize = 3;
+/// How many rounds ignore the count. After an outage, the count lacks the members that are still reconnecting. After the
+/// loss of the tree's root, the list still has the members of the other part.
+const ROUNDS_WITHOUT_COUNT: usize = 3;
 
 /// The burst covers a split of about 40 minutes. Afterwards, a room makes fewer offers than its usual probes, whatever
 /// its trackers and members claim.
@@ -74,7 +75,8 @@ pub(super) struct Search {
     strangers: usize,
     /// When the next round is due, and how many came before it.
     round: Option<(Mono, usize)>,
-    follows_outage: bool,
+    /// The next rounds ignore the count, because this peer has had an outage or has lost the root of the tree.
+    ignores_count: bool,
     /// A link has broken, and no tracker has answered since.
     is_unconfirmed: bool,
     /// The connection to a tracker has ended since the last count.
@@ -91,7 +93,7 @@ impl Search {
             counted: 0,
             strangers: 0,
             round: None,
-            follows_outage: false,
+            ignores_count: false,
             is_unconfirmed: false,
             has_lost_tracker: false,
             out_of_reach: 0,
@@ -132,6 +134,11 @@ impl Search {
         self.missing.remove(&member);
     }
 
+    /// This peer has reported the root of the tree, although no link has broken.
+    pub(super) const fn on_root_lost(&mut self) {
+        self.ignores_count = true;
+    }
+
     pub(super) const fn on_tracker_lost(&mut self) {
         self.has_lost_tracker = true;
     }
@@ -141,7 +148,7 @@ impl Search {
         self.missing
             .retain(|_, since| now < *since + REMEMBER_MISSING_FOR);
         if std::mem::take(&mut self.is_unconfirmed) & std::mem::take(&mut self.has_lost_tracker) {
-            (self.follows_outage, self.round) = (true, Some((now, 0)));
+            (self.ignores_count, self.round) = (true, Some((now, 0)));
         }
         self.counted = counted;
     }
@@ -176,9 +183,9 @@ impl Search {
             0
         };
         self.strangers = self.strangers.min(surplus);
-        self.follows_outage &= lost > 0;
+        self.ignores_count &= lost > 0;
         let has_surplus = surplus.saturating_sub(self.strangers) >= clearly;
-        if !(self.follows_outage || (has_surplus && (reach.has_list || lost > 0))) {
+        if !(self.ignores_count || (has_surplus && (reach.has_list || lost > 0))) {
             self.round = None;
             return None;
         }
@@ -199,11 +206,11 @@ impl Search {
         };
         self.round = Some((now + *pause, done.saturating_add(1)));
         // Only the neighbours of the lost members have noticed an outage.
-        let searchers = match self.follows_outage {
+        let searchers = match self.ignores_count {
             true => reach.reachable.min(lost.saturating_mul(reach.max_peers)),
             false => reach.reachable,
         };
-        self.follows_outage &= done.saturating_add(1) < ROUNDS_AFTER_OUTAGE;
+        self.ignores_count &= done.saturating_add(1) < ROUNDS_WITHOUT_COUNT;
         let share = OFFERS_PER_ROUND as f64 / searchers.max(OFFERS_PER_ROUND) as f64;
         self.rounds.take(now, ROUND_RATE).then_some(share)
     }

@@ -59,6 +59,7 @@ mod signals;
 mod surplus;
 #[cfg(test)]
 mod tests;
+mod tree_links;
 mod unasked;
 mod walk;
 
@@ -71,6 +72,7 @@ use crate::count::add;
 use crate::message::{LinkId, Signed};
 use crate::neighbors::{Neighbors, Penalty, Reason};
 use crate::time::{Mono, Now};
+use crate::tree::Tree;
 use beacons::Beacons;
 use bulk_link::BulkLinks;
 use demand::Demand;
@@ -434,9 +436,13 @@ impl Topology {
         self.surplus.note_bridge(link);
     }
 
-    /// Marks the links that carry a busy room's broadcasts. Splits and flips prefer to replace other links.
-    pub(crate) fn set_busy_links(&mut self, links: Vec<LinkId>) {
-        self.surplus.busy = links;
+    pub(crate) const fn note_possible_split(&mut self, now: Now) {
+        self.beacons.note_broken(now);
+    }
+
+    /// Notes which links are in the broadcast tree, and whether the room is busy. Call it before each input.
+    pub(crate) fn note_tree(&mut self, neighbors: &Neighbors, tree: &Tree, is_busy: bool) {
+        self.surplus.tree.update(neighbors, tree, is_busy);
     }
 
     fn look_for_links(&mut self, now: Mono, cx: &mut Context<'_>) {

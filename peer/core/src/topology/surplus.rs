@@ -5,6 +5,7 @@
 //! graph: Law and Siu, INFOCOM 2003). If the partner fails, we try another. If none succeeds, we close the
 //! guest's link, provided that it has other links.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use easypeers_proto::{MessageId, PeerId};
@@ -14,6 +15,7 @@ use rand::seq::IndexedRandom;
 use super::Context;
 use super::bulk_link::BulkLinks;
 use super::exchange::CONNECT_TIMEOUT;
+use super::tree_links::TreeLinks;
 use crate::expiring_map::ExpiringMap;
 use crate::map::Map;
 use crate::message::LinkId;
@@ -148,8 +150,7 @@ pub(super) struct Surplus {
     guests: ExpiringMap<PeerId, u8>,
     /// The neighbours that were recently asked to be partners.
     asked: Map<LinkId, TokenBucket>,
-    /// The links that carry a busy room's broadcasts. Replacing one delays the members behind it by a second.
-    pub(super) busy: Vec<LinkId>,
+    pub(super) tree: TreeLinks,
     /// The latest links that may each be the only one to another part of the room.
     bridges: Vec<LinkId>,
 }
@@ -161,7 +162,7 @@ impl Surplus {
             kept: None,
             guests: ExpiringMap::new(MAX_REMEMBERED_GUESTS, REMEMBER_GUEST_FOR),
             asked: Map::default(),
-            busy: Vec::new(),
+            tree: TreeLinks::default(),
             bridges: Vec::new(),
         }
     }
@@ -441,8 +442,8 @@ impl Surplus {
                 )
             })
             .collect();
-        if free.iter().any(|(id, _)| !self.busy.contains(id)) {
-            free.retain(|(id, _)| !self.busy.contains(id));
+        if free.iter().any(|(id, _)| !self.tree.is_busy(*id)) {
+            free.retain(|(id, _)| !self.tree.is_busy(*id));
         }
         let old: Vec<LinkId> = (free.iter())
             .filter(|(_, old)| *old)
@@ -456,7 +457,8 @@ impl Surplus {
     /// Chooses the link to close when more than `most` are up, and returns it with any flip that depends on
     /// it.
     ///
-    /// Bridges go last. Links whose split has failed go first, then those of the neighbours with the most links.
+    /// Bridges go last, and before them the other links whose loss may split the room. Of the rest, links whose split has
+    /// failed go first, then those of the neighbours with the most links.
     /// Ties go against the newest, because a link that has lasted is likely to last. A neighbour's only link is never
     /// chosen.
     pub(super) fn least_needed(
@@ -482,7 +484,8 @@ impl Surplus {
             })
             .max_by_key(|(id, link)| {
                 let has_failed = self.links.contains_key(id);
-                (!self.is_bridge(*id), has_failed, link.said().links, *id)
+                let risk = Reverse((self.is_bridge(*id), self.tree.split_risk(*id)));
+                (risk, has_failed, link.said().links, *id)
             })?;
         let ended = match self.links.get(&id) {
             Some(SurplusLink::Splitting {

@@ -108,6 +108,8 @@ pub(crate) struct Tree {
     last: Option<(Rank, (u32, usize))>,
     /// While we have no way to the root: when we give it up.
     gives_up: Option<Mono>,
+    /// The root that we have given up last, until [`Self::take_lost_root`] is called.
+    lost_root: Option<Prefix>,
     /// The neighbours have not heard of our place yet.
     is_news: bool,
     settles: Mono,
@@ -122,6 +124,7 @@ impl Tree {
             parent: None,
             last: None,
             gives_up: None,
+            lost_root: None,
             is_news: false,
             settles: Mono::ZERO,
             updates: TokenBucket::full(Mono::ZERO, PATH_UPDATE_RATE),
@@ -270,7 +273,7 @@ impl Tree {
                 if path.len() > cheapest.1.saturating_add(MAX_DETOUR_HOPS)
                     || is_cut && offer.cost() > cheapest.0.saturating_add(MAX_DETOUR_COST)
                 {
-                    return self.take_root(neighbors, current.0.saturating_add(1));
+                    return self.replace_root(neighbors, current);
                 }
                 if is_cut {
                     path.remove(1);
@@ -280,7 +283,7 @@ impl Tree {
             }
             None if root == me => {}
             None if lost == Some(root) || self.gives_up.is_some_and(|end| end <= now) => {
-                self.take_root(neighbors, current.0.saturating_add(1));
+                self.replace_root(neighbors, current);
             }
             None => {
                 let end = self.gives_up.unwrap_or(now + ROOT_LOSS_TIMEOUT);
@@ -288,6 +291,17 @@ impl Tree {
                 self.gives_up = Some(end);
             }
         }
+    }
+
+    /// Gives up the root of this tree, and starts the next generation.
+    fn replace_root(&mut self, neighbors: &Neighbors, (generation, Reverse(root)): Rank) {
+        self.lost_root = Some(root);
+        self.take_root(neighbors, generation.saturating_add(1));
+    }
+
+    /// Returns the root that we have given up since the last call, because we found no path to it.
+    pub(crate) const fn take_lost_root(&mut self) -> Option<Prefix> {
+        self.lost_root.take()
     }
 
     fn take_root(&mut self, neighbors: &Neighbors, generation: u64) {

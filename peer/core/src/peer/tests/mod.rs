@@ -7,9 +7,9 @@
 //! - `room` has the application and its invariants, and `tally` and `successor` add two more.
 //! - `parts` detects the one case in which a stale host is tolerated, or *excused*.
 //! - `mishaps` injects the faults.
-//! - The scripted tests cover changes of the host (`host`, `takeover`, `blocking`, `options`), partitions that heal (`healing`), members with
-//!   old data (`stale`), large and overloaded rooms (`crowds`), authentication (`passes`) and the last messages before a
-//!   close (`leaving`).
+//! - The scripted tests cover changes of the host (`host`, `takeover`, `blocking`, `options`), partitions that heal (`healing`, `sparse`),
+//!   members with old data (`stale`), large and overloaded rooms (`crowds`), authentication (`passes`) and the last messages
+//!   before a close (`leaving`).
 
 mod blocking;
 mod crowds;
@@ -21,6 +21,7 @@ mod options;
 mod parts;
 mod passes;
 mod room;
+mod sparse;
 mod stale;
 mod successor;
 mod takeover;

@@ -1,0 +1,126 @@
+//! In a room whose members keep few links, a link that is closed on purpose can be the last one between two parts. No
+//! link breaks then, so nobody is reported as usual. Each test chooses all links itself.
+
+use std::time::Duration;
+
+use super::takeover::{join, until};
+use crate::mesh::LinkId;
+use crate::peer::Output;
+use crate::peer::world::{Arrival, Plain, SECOND, STEP, World};
+use crate::reasons::Explanation;
+use crate::signal;
+use crate::tracker::TrackerId;
+
+/// Two groups of `size` members who keep three links. Within a group, everybody is linked to everybody. The newest link
+/// joins the groups, and is returned. Its ends have the highest peer addresses, so neither is the root of the tree.
+fn two_groups(size: usize, seed: u64) -> (World, LinkId) {
+    let mut world = World::room(3, seed);
+    for group in [0, size] {
+        for at in group..group + size {
+            join(&mut world, false, (at > group).then_some(group));
+            (group + 1..at).for_each(|other| _ = world.link(at, other));
+        }
+    }
+    let highest = |group: usize| (group..group + size).max_by_key(|at| world.nodes[*at].me);
+    let [first, second] = [0, size].map(|group| highest(group).unwrap());
+    let between = world.link(first, second);
+    until(&mut world, lists_are_whole);
+    for at in 0..2 * size {
+        let (tracker, size) = (TrackerId::new(0), 2 * size);
+        world.act(at, |peer, now| {
+            peer.handle_signal(now, signal::Input::SwarmSize { tracker, size }, &Plain);
+        });
+    }
+    // Members that have only just been heard of would pass a roll call.
+    world.run(15 * SECOND);
+    world.nodes.iter_mut().for_each(|it| it.events.clear());
+    (world, between)
+}
+
+fn listed(world: &World, at: usize) -> usize {
+    world.nodes[at].peer.members().list().count()
+}
+
+fn lists_are_whole(world: &World) -> bool {
+    (0..world.nodes.len()).all(|at| listed(world, at) == world.nodes.len() - 1)
+}
+
+fn close_on_purpose(world: &mut World, link: LinkId) {
+    for end in world.ends[&link] {
+        world.deliver(end, link, Arrival::Closed { is_goodbye: true });
+    }
+}
+
+fn has_happened(world: &World, is_meant: impl Fn(&Output) -> bool) -> bool {
+    world.nodes.iter().flat_map(|it| &it.events).any(is_meant)
+}
+
+fn has_made_offer(world: &World) -> bool {
+    has_happened(world, |it| {
+        matches!(it, Output::Signal(signal::Output::MakeOffer { .. }))
+    })
+}
+
+fn has_seen_leave(world: &World) -> bool {
+    has_happened(world, |it| {
+        matches!(it, Output::Explain(Explanation::Leave(..)))
+    })
+}
+
+#[test]
+fn members_with_a_surplus_link_keep_the_only_link_between_two_groups() {
+    for seed in 0..10 {
+        let (mut world, between) = two_groups(4, seed);
+        world.run(90 * SECOND);
+        assert!(world.ends.contains_key(&between));
+        assert!((0..8).all(|at| world.degree(at) <= 3));
+        assert_eq!(world.reachable(0, |_| true).len(), 8);
+    }
+}
+
+#[test]
+fn a_room_that_a_goodbye_has_split_makes_an_offer_and_loses_nobody() {
+    for seed in 0..10 {
+        let (mut world, between) = two_groups(3, seed);
+        let [first, second] = world.ends[&between];
+        close_on_purpose(&mut world, between);
+        let took = until(&mut world, has_made_offer);
+        assert!(took < 5 * SECOND / 2, "{took:?}");
+
+        world.link(first, second);
+        world.run(60 * SECOND);
+        assert!(lists_are_whole(&world) && !has_seen_leave(&world));
+    }
+}
+
+#[test]
+fn if_no_offer_helps_the_part_without_the_root_learns_that_the_other_is_out_of_reach() {
+    let (mut world, between) = two_groups(3, 1);
+    close_on_purpose(&mut world, between);
+    let took = until(&mut world, |it| {
+        (0..6).filter(|at| listed(it, *at) == 2).count() == 3
+    });
+    assert!(took < 17 * SECOND, "{took:?}");
+}
+
+/// A neighbour of the root gives the root up as soon as their link ends, although another path remains. The search that
+/// this starts would make its first offer after a second.
+#[test]
+fn a_root_that_is_within_reach_ends_the_search_before_its_first_offer() {
+    let searches = (0..6).map(|index| {
+        let (mut world, _) = two_groups(3, 1);
+        let link = *world.ends.keys().nth(index).unwrap();
+        close_on_purpose(&mut world, link);
+        let (end, mut searched) = (world.now + 20 * SECOND, Duration::ZERO);
+        while world.now < end {
+            world.step();
+            if world.nodes.iter().any(|it| it.peer.search.is_running()) {
+                searched += STEP;
+            }
+        }
+        assert!(!has_seen_leave(&world), "{link:?}");
+        searched
+    });
+    let longest = searches.max().unwrap();
+    assert!((STEP..SECOND).contains(&longest), "{longest:?}");
+}

@@ -1,0 +1,57 @@
+//! Says which links a member should spare because they are in the broadcast tree.
+//!
+//! The tree reaches every member, so closing a link outside it never splits the room. A link of the tree may be the only
+//! one between two parts. In a busy room, replacing it also delays the members behind it by a second.
+
+use crate::message::LinkId;
+use crate::neighbors::Neighbors;
+use crate::tree::Tree;
+
+/// Up to this `max_peers`, a mesh is *sparse*: a few surplus links can be all that joins two parts of it. In a denser
+/// mesh, it is better to close the link to the fullest neighbour, which then needs no replacement.
+const MAX_PEERS_OF_SPARSE_MESH: usize = 4;
+
+/// How likely it is that closing a link splits the room, from lowest to highest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SplitRisk {
+    Negligible,
+    /// The neighbour reaches the root through us, and we do not know whether it has another path.
+    Child,
+    /// We reach the root through the neighbour. If all our other links lead to children, we know of no other path.
+    Parent,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct TreeLinks {
+    /// Our links in the tree. They are recorded only in a busy room or a sparse mesh.
+    links: Vec<LinkId>,
+    parent: Option<LinkId>,
+    is_busy: bool,
+    is_sparse: bool,
+}
+
+impl TreeLinks {
+    pub(super) fn update(&mut self, neighbors: &Neighbors, tree: &Tree, is_busy: bool) {
+        let is_sparse = neighbors.max_peers() <= MAX_PEERS_OF_SPARSE_MESH;
+        let links = neighbors.mesh_links().map(|(id, _)| id);
+        *self = Self {
+            links: (links.filter(|id| (is_busy || is_sparse) && tree.has(*id))).collect(),
+            parent: tree.parent(),
+            is_busy,
+            is_sparse,
+        };
+    }
+
+    /// Whether this link carries the broadcasts of a busy room.
+    pub(super) fn is_busy(&self, link: LinkId) -> bool {
+        self.is_busy && self.links.contains(&link)
+    }
+
+    pub(super) fn split_risk(&self, link: LinkId) -> SplitRisk {
+        match self.is_sparse && self.links.contains(&link) {
+            false => SplitRisk::Negligible,
+            true if self.parent == Some(link) => SplitRisk::Parent,
+            true => SplitRisk::Child,
+        }
+    }
+}
