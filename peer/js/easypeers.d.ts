@@ -577,8 +577,8 @@ export interface Options {
    */
   token?: (tracker: string, peer: CredentialRequest) => string | Promise<string>
   /**
-   * How many links this peer keeps, from 2 to 64. It does not limit the size of the room. Default: 6. With 2, a room can fall apart for
-   * minutes. Unless you set it, a peer in a room of more than seven keeps only about three links through the tracker.
+   * How many links this peer keeps, from 2 to 64. It does not limit the size of the room. Default: 6. With 2, a room falls apart now and
+   * then. Unless you set it, a peer in a room of more than seven keeps only about three links through the tracker.
    */
   maxPeers?: number
   /** Milliseconds between two announces to the tracker, unless the tracker asks for another interval. Default: 30,000. */
