@@ -43,6 +43,9 @@ pub use interface::{Goodbye, Input, NeighborView, Output, Penalty, Reason};
 /// Links above `max_peers` that are accepted while neighbours are exchanged for them.
 pub const SLACK: usize = 2;
 
+/// See [`Neighbors::is_sparse`].
+const MAX_PEERS_OF_SPARSE_MESH: usize = 4;
+
 /// Silence after which a neighbour is probed.
 const PROBE_AFTER_SILENCE: Duration = Duration::from_secs(5);
 
@@ -532,6 +535,11 @@ impl Neighbors {
     #[must_use]
     pub const fn max_peers(&self) -> usize {
         self.max_peers
+    }
+
+    /// Whether members keep so few links that some surplus ones can be all that joins two parts of the room.
+    pub(crate) const fn is_sparse(&self) -> bool {
+        self.max_peers <= MAX_PEERS_OF_SPARSE_MESH
     }
 
     /// Links that came up since the start.

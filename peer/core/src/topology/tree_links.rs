@@ -7,10 +7,6 @@ use crate::message::LinkId;
 use crate::neighbors::Neighbors;
 use crate::tree::Tree;
 
-/// Up to this `max_peers`, a mesh is *sparse*: a few surplus links can be all that joins two parts of it. In a denser
-/// mesh, it is better to close the link to the fullest neighbour, which then needs no replacement.
-const MAX_PEERS_OF_SPARSE_MESH: usize = 4;
-
 /// How likely it is that closing a link splits the room, from lowest to highest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SplitRisk {
@@ -32,7 +28,7 @@ pub(super) struct TreeLinks {
 
 impl TreeLinks {
     pub(super) fn update(&mut self, neighbors: &Neighbors, tree: &Tree, is_busy: bool) {
-        let is_sparse = neighbors.max_peers() <= MAX_PEERS_OF_SPARSE_MESH;
+        let is_sparse = neighbors.is_sparse();
         let links = neighbors.mesh_links().map(|(id, _)| id);
         *self = Self {
             links: (links.filter(|id| (is_busy || is_sparse) && tree.has(*id))).collect(),
@@ -47,6 +43,8 @@ impl TreeLinks {
         self.is_busy && self.links.contains(&link)
     }
 
+    /// A dense mesh ignores the tree. It is better off closing the link to the fullest neighbour, which then needs no
+    /// replacement.
     pub(super) fn split_risk(&self, link: LinkId) -> SplitRisk {
         match self.is_sparse && self.links.contains(&link) {
             false => SplitRisk::Negligible,

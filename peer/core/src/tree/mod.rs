@@ -282,6 +282,14 @@ impl Tree {
                 self.settle(Some(link), Place::new(rank.0, offer.cost(), path));
             }
             None if root == me => {}
+            // The link was probably exchanged for another one, so the root does not count as lost. A sparse mesh cannot rely
+            // on that, because the neighbour's path may be closing at the same moment.
+            None if lost == Some(root)
+                && !neighbors.is_sparse()
+                && self.has_other_path(root, me) =>
+            {
+                self.take_root(neighbors, current.0.saturating_add(1));
+            }
             None if lost == Some(root) || self.gives_up.is_some_and(|end| end <= now) => {
                 self.replace_root(neighbors, current);
             }
@@ -291,6 +299,12 @@ impl Tree {
                 self.gives_up = Some(end);
             }
         }
+    }
+
+    /// Whether a neighbour has a path from `root` that does not lead through `me`.
+    fn has_other_path(&self, root: Prefix, me: Prefix) -> bool {
+        let mut paths = self.theirs.values().map(|it| &it.place.path);
+        paths.any(|path| path.first() == Some(&root) && !path.contains(&me))
     }
 
     /// Gives up the root of this tree, and starts the next generation.

@@ -11,10 +11,10 @@ use crate::reasons::Explanation;
 use crate::signal;
 use crate::tracker::TrackerId;
 
-/// Two groups of `size` members who keep three links. Within a group, everybody is linked to everybody. The newest link
-/// joins the groups, and is returned. Its ends have the highest peer addresses, so neither is the root of the tree.
-fn two_groups(size: usize, seed: u64) -> (World, LinkId) {
-    let mut world = World::room(3, seed);
+/// Two groups of `size` members. Within a group, everybody is linked to everybody. The newest link joins the groups, and
+/// is returned. Its ends have the highest peer addresses, so neither is the root of the tree.
+fn two_groups(size: usize, max_peers: usize, seed: u64) -> (World, LinkId) {
+    let mut world = World::room(max_peers, seed);
     for group in [0, size] {
         for at in group..group + size {
             join(&mut world, false, (at > group).then_some(group));
@@ -61,6 +61,10 @@ fn has_made_offer(world: &World) -> bool {
     })
 }
 
+fn is_searching(world: &World) -> bool {
+    world.nodes.iter().any(|it| it.peer.search.is_running())
+}
+
 fn has_seen_leave(world: &World) -> bool {
     has_happened(world, |it| {
         matches!(it, Output::Explain(Explanation::Leave(..)))
@@ -70,7 +74,7 @@ fn has_seen_leave(world: &World) -> bool {
 #[test]
 fn members_with_a_surplus_link_keep_the_only_link_between_two_groups() {
     for seed in 0..10 {
-        let (mut world, between) = two_groups(4, seed);
+        let (mut world, between) = two_groups(4, 3, seed);
         world.run(90 * SECOND);
         assert!(world.ends.contains_key(&between));
         assert!((0..8).all(|at| world.degree(at) <= 3));
@@ -81,7 +85,7 @@ fn members_with_a_surplus_link_keep_the_only_link_between_two_groups() {
 #[test]
 fn a_room_that_a_goodbye_has_split_makes_an_offer_and_loses_nobody() {
     for seed in 0..10 {
-        let (mut world, between) = two_groups(3, seed);
+        let (mut world, between) = two_groups(3, 3, seed);
         let [first, second] = world.ends[&between];
         close_on_purpose(&mut world, between);
         let took = until(&mut world, has_made_offer);
@@ -95,7 +99,7 @@ fn a_room_that_a_goodbye_has_split_makes_an_offer_and_loses_nobody() {
 
 #[test]
 fn if_no_offer_helps_the_part_without_the_root_learns_that_the_other_is_out_of_reach() {
-    let (mut world, between) = two_groups(3, 1);
+    let (mut world, between) = two_groups(3, 3, 1);
     close_on_purpose(&mut world, between);
     let took = until(&mut world, |it| {
         (0..6).filter(|at| listed(it, *at) == 2).count() == 3
@@ -103,24 +107,54 @@ fn if_no_offer_helps_the_part_without_the_root_learns_that_the_other_is_out_of_r
     assert!(took < 17 * SECOND, "{took:?}");
 }
 
-/// A neighbour of the root gives the root up as soon as their link ends, although another path remains. The search that
-/// this starts would make its first offer after a second.
-#[test]
-fn a_root_that_is_within_reach_ends_the_search_before_its_first_offer() {
+/// Closes each link within the groups in a room of its own, and returns the longest time for which anybody searched.
+/// A neighbour of the root gives the root up as soon as their link ends, although another path remains.
+fn longest_needless_search(max_peers: usize) -> Duration {
     let searches = (0..6).map(|index| {
-        let (mut world, _) = two_groups(3, 1);
+        let (mut world, _) = two_groups(3, max_peers, 1);
         let link = *world.ends.keys().nth(index).unwrap();
         close_on_purpose(&mut world, link);
         let (end, mut searched) = (world.now + 20 * SECOND, Duration::ZERO);
         while world.now < end {
             world.step();
-            if world.nodes.iter().any(|it| it.peer.search.is_running()) {
+            if is_searching(&world) {
                 searched += STEP;
             }
         }
         assert!(!has_seen_leave(&world), "{link:?}");
         searched
     });
-    let longest = searches.max().unwrap();
+    searches.max().unwrap()
+}
+
+/// The search would make its first offer after a second.
+#[test]
+fn a_root_that_is_within_reach_ends_the_search_before_its_first_offer() {
+    let longest = longest_needless_search(4);
     assert!((STEP..SECOND).contains(&longest), "{longest:?}");
+}
+
+/// Links are exchanged all the time, and a report with its refutation passes through the whole room.
+#[test]
+fn a_member_with_more_links_does_not_report_a_root_that_another_neighbour_reaches() {
+    assert_eq!(longest_needless_search(5), Duration::ZERO);
+}
+
+/// The last link between the groups starts at each member in turn, so in one of the rooms it starts at the root.
+#[test]
+fn a_member_with_more_links_reports_a_root_that_its_neighbours_reach_only_through_it() {
+    for at in 0..6 {
+        let (mut world, between) = two_groups(3, 6, 1);
+        let is_across = |other: &usize| other / 3 != at / 3;
+        let other = (0..6).find(|it| is_across(it) && !world.ends[&between].contains(it));
+        let link = world.link(at, other.unwrap());
+        world.run(5 * SECOND);
+        close_on_purpose(&mut world, between);
+        world.run(15 * SECOND);
+        assert!(!is_searching(&world));
+
+        close_on_purpose(&mut world, link);
+        let took = until(&mut world, is_searching);
+        assert!(took < 3 * SECOND / 2, "{took:?}");
+    }
 }
