@@ -130,8 +130,10 @@ fn longest_needless_search(max_peers: usize) -> Duration {
 /// The search would make its first offer after a second.
 #[test]
 fn a_root_that_is_within_reach_ends_the_search_before_its_first_offer() {
-    let longest = longest_needless_search(4);
-    assert!((STEP..SECOND).contains(&longest), "{longest:?}");
+    for max_peers in [3, 4] {
+        let longest = longest_needless_search(max_peers);
+        assert!((STEP..SECOND).contains(&longest), "{longest:?}");
+    }
 }
 
 /// Links are exchanged all the time, and a report with its refutation passes through the whole room.
