@@ -43,8 +43,7 @@ const ROUND_PAUSES: [Duration; 4] = [
     Duration::from_secs(8),
 ];
 
-/// How many rounds ignore the count. After an outage, the count lacks the members that are still reconnecting. After the
-/// loss of the tree's root, the list still has the members of the other part.
+/// How many rounds ignore the count after a [`Trigger`].
 const ROUNDS_WITHOUT_COUNT: usize = 3;
 
 /// The burst covers a split of about 40 minutes. Afterwards, a room makes fewer offers than its usual probes, whatever
@@ -65,6 +64,15 @@ pub(super) struct Reach {
     pub(super) has_list: bool,
 }
 
+/// An event after which this peer searches even if the count is no higher than the list.
+#[derive(Debug, Clone, Copy)]
+enum Trigger {
+    /// This peer has had an outage, so the count lacks the members that are still reconnecting.
+    Outage,
+    /// This peer has reported the root of the tree, and the list still has the other members of the root's part.
+    LostRoot,
+}
+
 #[derive(Debug)]
 pub(super) struct Search {
     /// When each missing member left the list.
@@ -75,8 +83,8 @@ pub(super) struct Search {
     strangers: usize,
     /// When the next round is due, and how many came before it.
     round: Option<(Mono, usize)>,
-    /// The next rounds ignore the count, because this peer has had an outage or has lost the root of the tree.
-    ignores_count: bool,
+    /// Why the next rounds ignore the count, if they do.
+    trigger: Option<Trigger>,
     /// A link has broken, and no tracker has answered since.
     is_unconfirmed: bool,
     /// The connection to a tracker has ended since the last count.
@@ -93,7 +101,7 @@ impl Search {
             counted: 0,
             strangers: 0,
             round: None,
-            ignores_count: false,
+            trigger: None,
             is_unconfirmed: false,
             has_lost_tracker: false,
             out_of_reach: 0,
@@ -135,8 +143,8 @@ impl Search {
     }
 
     /// This peer has reported the root of the tree, although no link has broken.
-    pub(super) const fn on_root_lost(&mut self) {
-        self.ignores_count = true;
+    pub(super) fn on_root_lost(&mut self) {
+        self.trigger.get_or_insert(Trigger::LostRoot);
     }
 
     pub(super) const fn on_tracker_lost(&mut self) {
@@ -148,7 +156,7 @@ impl Search {
         self.missing
             .retain(|_, since| now < *since + REMEMBER_MISSING_FOR);
         if std::mem::take(&mut self.is_unconfirmed) & std::mem::take(&mut self.has_lost_tracker) {
-            (self.ignores_count, self.round) = (true, Some((now, 0)));
+            (self.trigger, self.round) = (Some(Trigger::Outage), Some((now, 0)));
         }
         self.counted = counted;
     }
@@ -183,9 +191,12 @@ impl Search {
             0
         };
         self.strangers = self.strangers.min(surplus);
-        self.ignores_count &= lost > 0;
+        self.trigger = self.trigger.filter(|trigger| match trigger {
+            Trigger::Outage => lost > 0,
+            Trigger::LostRoot => reach.suspects > 0,
+        });
         let has_surplus = surplus.saturating_sub(self.strangers) >= clearly;
-        if !(self.ignores_count || (has_surplus && (reach.has_list || lost > 0))) {
+        if !(self.trigger.is_some() || (has_surplus && (reach.has_list || lost > 0))) {
             self.round = None;
             return None;
         }
@@ -205,12 +216,16 @@ impl Search {
             return None;
         };
         self.round = Some((now + *pause, done.saturating_add(1)));
-        // Only the neighbours of the lost members have noticed an outage.
-        let searchers = match self.ignores_count {
-            true => reach.reachable.min(lost.saturating_mul(reach.max_peers)),
-            false => reach.reachable,
+        let searchers = match self.trigger {
+            // Members that have heard our report do not report the root themselves, so we may be the only searcher.
+            Some(Trigger::LostRoot) if reach.suspects == 1 => 1,
+            // Only the neighbours of the lost members have noticed the loss.
+            Some(_) => reach.reachable.min(lost.saturating_mul(reach.max_peers)),
+            None => reach.reachable,
         };
-        self.ignores_count &= done.saturating_add(1) < ROUNDS_WITHOUT_COUNT;
+        if done.saturating_add(1) >= ROUNDS_WITHOUT_COUNT {
+            self.trigger = None;
+        }
         let share = OFFERS_PER_ROUND as f64 / searchers.max(OFFERS_PER_ROUND) as f64;
         self.rounds.take(now, ROUND_RATE).then_some(share)
     }
@@ -297,6 +312,34 @@ mod tests {
         assert!(!search.needs_tracker());
         assert_eq!(search.advance(Mono::ZERO, reach(199)), Some(0.5));
         assert_eq!(rounds(&mut search, 199, 0..100), [1, 3]);
+    }
+
+    /// The probabilities of an offer in a room of 200, whose root is reported at first and a suspect for `seconds`.
+    fn offers_after_lost_root(missing_before: u8, suspects: usize, seconds: u64) -> Vec<f64> {
+        let mut search = missing(missing_before, 200);
+        search.on_root_lost();
+        let offers = (0..100).filter_map(|second| {
+            let suspects = if second < seconds { suspects } else { 0 };
+            let reach = Reach {
+                suspects,
+                ..reach(200 - suspects)
+            };
+            search.advance(Mono::from_secs(second), reach)
+        });
+        offers.collect()
+    }
+
+    #[test]
+    fn the_member_that_reports_the_root_offers_in_each_round_unless_others_are_lost_too() {
+        assert_eq!(offers_after_lost_root(0, 1, 100), [1.0; 3]);
+        assert_eq!(offers_after_lost_root(30, 1, 100), [1.0; 3]);
+        assert_eq!(offers_after_lost_root(0, 2, 100), [0.25; 3]);
+    }
+
+    #[test]
+    fn a_refutation_of_the_root_ends_the_search_although_members_have_vanished_earlier() {
+        assert_eq!(offers_after_lost_root(30, 1, 1).len(), 0);
+        assert_eq!(offers_after_lost_root(30, 1, 2).len(), 1);
     }
 
     #[test]

@@ -84,12 +84,12 @@ fn members_with_a_surplus_link_keep_the_only_link_between_two_groups() {
 
 #[test]
 fn a_room_that_a_goodbye_has_split_makes_an_offer_and_loses_nobody() {
-    for seed in 0..10 {
-        let (mut world, between) = two_groups(3, 3, seed);
+    for (max_peers, seed) in (0..10).flat_map(|seed| [3, 4, 6].map(|most| (most, seed))) {
+        let (mut world, between) = two_groups(3, max_peers, seed);
         let [first, second] = world.ends[&between];
         close_on_purpose(&mut world, between);
         let took = until(&mut world, has_made_offer);
-        assert!(took < 5 * SECOND / 2, "{took:?}");
+        assert!(took < 5 * SECOND / 2, "{max_peers}, {seed}: {took:?}");
 
         world.link(first, second);
         world.run(60 * SECOND);
@@ -154,9 +154,12 @@ fn a_member_with_more_links_reports_a_root_that_its_neighbours_reach_only_throug
         close_on_purpose(&mut world, between);
         world.run(15 * SECOND);
         assert!(!is_searching(&world));
+        world.nodes.iter_mut().for_each(|it| it.events.clear());
 
         close_on_purpose(&mut world, link);
         let took = until(&mut world, is_searching);
         assert!(took < 3 * SECOND / 2, "{took:?}");
+        let took = until(&mut world, has_made_offer);
+        assert!(took < 3 * SECOND / 2, "the first offer took {took:?}");
     }
 }
