@@ -1,5 +1,5 @@
 // The same messages to this tracker and to the server of npm bittorrent-tracker, which is the
-// protocol's specification. Where the replies differ, a table in docs/spec/protocol.md says how and why.
+// protocol's specification. Where the replies differ, a table in docs/internals/tracker.md says how and why.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -163,9 +163,9 @@ async function replies (tracker, steps) {
   return all.join(', ') || 'nothing'
 }
 
-/** The table of docs/spec/protocol.md: what is sent, and the replies of both. */
+/** The table of docs/internals/tracker.md: what is sent, and the replies of both. */
 async function documented () {
-  const text = await readFile(new URL('../../docs/spec/protocol.md', import.meta.url), 'utf8')
+  const text = await readFile(new URL('../../docs/internals/tracker.md', import.meta.url), 'utf8')
   const [, section] = text.split('\n## Differences from bittorrent-tracker\n')
   const rows = section.split('\n## ')[0].split('\n').filter(line => line.startsWith('| ')).slice(2)
   return Object.fromEntries(rows.map(row => {
@@ -184,7 +184,7 @@ after(async () => {
   await ours?.stop()
 })
 
-test('the replies differ from those of bittorrent-tracker exactly where docs/spec/protocol.md says', { skip }, async () => {
+test('the replies differ from those of bittorrent-tracker exactly where docs/internals/tracker.md says', { skip }, async () => {
   const differences = {}
   for (const [sent, steps] of Object.entries(cases)) {
     const hash = randomBytes(20).toString('latin1')

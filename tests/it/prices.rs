@@ -1,5 +1,5 @@
-//! docs/spec/peer-protocol.md has the price of every frame and the caps on what is under way. `UPDATE_DOCS=1` writes
-//! the tables anew.
+//! docs/spec/peer-protocol.md has the price of every frame, and docs/internals/tuning.md has the caps on what is under
+//! way. `UPDATE_DOCS=1` writes the tables anew.
 
 use std::fs;
 use std::path::Path;
@@ -43,24 +43,30 @@ fn grouped(number: usize) -> String {
     }
 }
 
-#[test]
-fn the_protocol_has_the_prices_and_caps_that_there_are() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/spec/peer-protocol.md");
+/// Compares the table that follows `mark` with `table`, and returns the text of the page.
+fn check_table(page: &str, mark: &str, table: &str) -> String {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page);
     let mut text = fs::read_to_string(&path).unwrap();
-    for (mark, table) in [("<!-- prices -->\n", prices()), ("<!-- caps -->\n", caps())] {
-        let start = text.find(mark).unwrap() + mark.len();
-        let end = start + text[start..].find("\n\n").unwrap() + 1;
-        if std::env::var_os("UPDATE_DOCS").is_some() {
-            text.replace_range(start..end, &table);
-            fs::write(&path, &text).unwrap();
-        } else {
-            let same = text[start..end] == table;
-            assert!(
-                same,
-                "docs/spec/peer-protocol.md is stale: run this test with UPDATE_DOCS=1"
-            );
-        }
+    let start = text.find(mark).unwrap() + mark.len();
+    let end = start + text[start..].find("\n\n").unwrap() + 1;
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        text.replace_range(start..end, table);
+        fs::write(&path, &text).unwrap();
+    } else {
+        let same = text[start..end] == *table;
+        assert!(same, "{page} is stale: run this test with UPDATE_DOCS=1");
     }
+    text
+}
+
+#[test]
+fn the_manual_has_the_caps_of_the_code() {
+    check_table("docs/internals/tuning.md", "<!-- caps -->\n", &caps());
+}
+
+#[test]
+fn the_protocol_has_the_prices_of_the_code() {
+    let text = check_table("docs/spec/peer-protocol.md", "<!-- prices -->\n", &prices());
     for rate in [PER_LINK, IN_ALL] {
         let burst = format!("{} points", grouped(rate.burst as usize));
         assert!(text.contains(&burst), "{rate:?}");
