@@ -60,6 +60,21 @@ async function talk (peers, seconds) {
   return { copies: 1 + duplicates / heard, sends: sends / heard, late }
 }
 
+/**
+ * Talks in rounds of 6 s until no link has opened or closed for three rounds, and resolves to the counts of the last one. A new room exchanges
+ * links, and the members that lose their path in the tree graft other links, which bring spare copies for several seconds.
+ */
+function talkUntilCalm (peers) {
+  const links = async () => String(await inAll(peers, () => [globalThis.easypeers.stats().linksOpened, globalThis.easypeers.wireCount]))
+  let calmRounds = 0
+  return until('the links stay as they are', async () => {
+    const before = await links()
+    const counts = await talk(peers, 6)
+    calmRounds = await links() === before ? calmRounds + 1 : 0
+    return calmRounds === 3 && counts
+  }, 2 * PATIENCE)
+}
+
 /** Four times as many busy processes as a small machine has cores, for 5 s. */
 const overload = () => Promise.all(Array.from({ length: 8 }, () =>
   once(spawn(process.execPath, ['-e', 'for (const end = Date.now() + 5000; Date.now() < end;);'], { detached: true }), 'exit')))
@@ -70,8 +85,7 @@ test('12 pages at 20 a second get one copy of a value, in shared packets, also a
   await inAll(peers, listen)
   await until('the mesh is whole', async () =>
     (await inAll(peers, () => globalThis.easypeers.members().length === 11 && globalThis.easypeers.wireCount >= 4)).every(Boolean), PATIENCE)
-  await talk(peers, 4)
-  const calm = await talk(peers, 6)
+  const calm = await talkUntilCalm(peers)
   const [overloaded] = await Promise.all([talk(peers, 5), overload()])
   const afterwards = await talk(peers, 6)
   t.diagnostic(JSON.stringify({ calm, overloaded, afterwards }))
