@@ -75,8 +75,12 @@ function load () {
   })
 }
 
-// If this fails, the first `usePeer` tries again and reports it.
-if (typeof RTCPeerConnection === 'function') load().catch(ignore)
+// This is the condition under which module.js downloads the WebAssembly. It includes browsers without WebRTC.
+const isBrowser = typeof RTCPeerConnection === 'function' || (typeof XMLHttpRequest === 'function' && !globalThis.process?.versions?.node)
+
+// The import starts at once, so that no lazy part of the application can import the package first and block the page. If it fails, the
+// first `usePeer` tries again and reports the error.
+if (isBrowser) load().catch(ignore)
 
 // ---------------------------------------------------------------- the peer
 

@@ -60,30 +60,40 @@ test('two lazy parts share the peer that a module exports', { timeout }, async t
   await says(await open(await serve(t, { 'main.jsx': LAZY, 'room.js': ROOM, ...parts })), 'main', /^(\w{40};)\1$/)
 })
 
-test('with the hooks, the page and its lazy parts run during the download', { timeout }, async t => {
-  let allow
-  const allowed = new Promise(resolve => { allow = resolve })
-  const page = await open(await serve(t, {
-    'main.jsx': `import { usePeer } from 'easypeers/react'
-      import { Suspense, lazy } from 'react'
-      import { createRoot } from 'react-dom/client'
-      const parts = [lazy(() => import('./notes.jsx')), lazy(() => import('./tasks.jsx'))]
-      function App () {
-        const peer = usePeer(topic, options)
-        return [peer ? '' : 'waiting;', ...parts.map(Part => <Suspense><Part peer={peer} /></Suspense>)]
-      }
-      createRoot(document.querySelector('main')).render(<App />)`,
-    ...partsOf(name => `${YJS}; import { useMemo } from 'react'
-      export default ({ peer }) => useMemo(() => peer && new EasypeersProvider(peer, new Doc(), { channel: '${name}' }).roomName, [peer])`)
-  }, () => {
-    allowed.isRequested = true
-    return allowed
-  }))
-  await until('the download has begun', () => allowed.isRequested)
-  await says(page, 'main', /^waiting;$/)
-  allow()
-  await says(page, 'main', /^notestasks$/)
-})
+for (const [when, start] of Object.entries({
+  'after the first render': 'render()',
+  'before the first render': 'Promise.all(imports.map(load => load())).then(render)'
+})) {
+  test(`with the hooks, the page runs during the download, and so do lazy parts that are imported ${when}`, { timeout }, async t => {
+    let allow
+    let downloads = 0
+    const allowed = new Promise(resolve => { allow = resolve })
+    const page = await open(await serve(t, {
+      'main.jsx': `import { usePeer } from 'easypeers/react'
+        import { Suspense, lazy } from 'react'
+        import { createRoot } from 'react-dom/client'
+        const imports = [() => import('./notes.jsx'), () => import('./tasks.jsx')]
+        const parts = imports.map(load => lazy(load))
+        function App () {
+          const peer = usePeer(topic, options)
+          return [peer ? '' : 'waiting;', ...parts.map(Part => <Suspense><Part peer={peer} /></Suspense>)]
+        }
+        const render = () => createRoot(document.querySelector('main')).render(<App />)
+        ${start}`,
+      ...partsOf(name => `${YJS}; import { useMemo } from 'react'
+        export default ({ peer }) => useMemo(() => peer && new EasypeersProvider(peer, new Doc(), { channel: '${name}' }).roomName, [peer])`)
+    }, () => {
+      downloads++
+      return allowed
+    }))
+    await until('the download has begun', () => downloads > 0)
+    await says(page, 'main', /^waiting;$/)
+    // A request that blocks the page times out after 10 s, and is then repeated.
+    assert.equal(downloads, 1)
+    allow()
+    await says(page, 'main', /^notestasks$/)
+  })
+}
 
 test('a failed download can be repeated, and Chromium never blocks for it', { timeout }, async t => {
   let isDown = true
