@@ -57,22 +57,23 @@ impl Broadcast {
 
     /// Skips the gaps that have timed out, and sends the MISSED frames that are due.
     ///
-    /// The first request for a gap goes to one neighbour. The second goes to the author, and only
-    /// if it is a neighbour and we are not overloaded.
+    /// The first request for a gap goes to the neighbour that brought the message behind it. Unless
+    /// we are overloaded, a second one goes to another neighbour, preferably the author.
     pub(super) fn ask_for_gaps(&mut self, clocks: Now, neighbors: &Neighbors) {
         for request in self.order.on_timeout(clocks, &mut self.out) {
             let is_overloaded = self.traffic.is_overloaded(clocks.mono);
             let links = neighbors.mesh_links().map(|(id, _)| id);
-            let mut able = links.filter(|id| supports_extensions(neighbors, *id));
+            let able = links.filter(|id| supports_extensions(neighbors, *id));
+            // The neighbour that sent us a message is the most likely to have its predecessors.
+            let brought = self.cache.link(&request.waiting);
             let link = if request.is_repeated {
                 let author = neighbors.link_to(request.frame.author);
-                able.find(|id| Some(*id) == author && !is_overloaded)
+                let best = able.max_by_key(|id| (Some(*id) != brought, Some(*id) == author));
+                best.filter(|_| !is_overloaded)
             } else {
                 if is_overloaded {
                     self.missing.on_gap(clocks.mono);
                 }
-                // The neighbour that sent us a message is the most likely to have its predecessors.
-                let brought = self.cache.link(&request.waiting);
                 able.max_by_key(|id| Some(*id) == brought)
             };
             (self.additions).extend(link.map(|link| (vec![link], request.frame.into())));

@@ -1,5 +1,5 @@
-//! Anti-entropy: neighbours compare their caches when their link comes up and then twice a minute,
-//! and pull what they lack.
+//! Anti-entropy: neighbours compare their caches when their link comes up, twice a minute, and
+//! after one of them has lost another link. Each pulls what it lacks.
 //!
 //! This resynchronises a room after a partition, and gives a newcomer the history that it asks for.
 //!
@@ -151,8 +151,15 @@ impl Digests {
         self.catches_up_until = now + CATCH_UP_TIME;
     }
 
-    pub(super) fn forget_link(&mut self, link: LinkId) {
-        self.links.remove(&link);
+    /// Forgets a link, and schedules a comparison on another one. A message that was in flight on
+    /// the link is lost, but the other neighbours assume that we have it and do not announce it.
+    pub(super) fn forget_link(&mut self, now: Mono, link: LinkId) {
+        if self.links.remove(&link).is_some()
+            && let Some(other) = self.links.values_mut().next()
+        {
+            let soon = now + SECOND_DIGEST_DELAY;
+            other.due = Some(other.due.map_or(soon, |due| soon.min(due.into())).into());
+        }
     }
 
     /// Sends the digests that are due.
@@ -328,6 +335,26 @@ mod tests {
         assert!(matches!(action, DigestAction::Reconcile { theirs, .. } if theirs == [missed.id]));
         let action = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
         assert_eq!(action, DigestAction::Penalize, "it was not asked again");
+    }
+
+    #[test]
+    fn a_member_that_loses_a_link_compares_with_another_neighbour_soon() {
+        let mut rng = Random::seed_from_u64(1);
+        let (mut neighbors, mut out) = (neighbors(6), Vec::new());
+        let mut digests = Digests::new(1_000_000_000, Duration::ZERO);
+        let links = [1, 2].map(|number| link_up(&mut neighbors, &mut rng, number, 2));
+        for link in links {
+            digests.add_link(Mono::ZERO, &neighbors, link);
+        }
+        let now = Duration::from_secs(10);
+        let clocks = Now {
+            mono: now,
+            wall_ms: 1_000_010_000,
+        };
+        digests.on_timeout(clocks, &neighbors, &mut Cache::new(), AT_REST, &mut out);
+        assert_eq!(digests.deadline(), Some(now + DIGEST_INTERVAL));
+        digests.forget_link(now, links[0]);
+        assert_eq!(digests.deadline(), Some(now + SECOND_DIGEST_DELAY));
     }
 
     #[test]

@@ -461,7 +461,7 @@ impl Broadcast {
         self.grafts.forget_link(link);
         self.announcements.forget_link(link);
         self.missing.forget_link(link);
-        self.digests.forget_link(link);
+        self.digests.forget_link(now, link);
     }
 
     /// Returns the totals since the start.
