@@ -94,7 +94,7 @@ use entering::Entering;
 use exodus::Exodus;
 use link::{Link, send_members};
 use list::{Entry, List};
-use roll_call::{DUPLICATE_ANSWER_WINDOW, RollCall};
+use roll_call::RollCall;
 
 /// The minimum time between two records that we sign to change our profile or to refute a report.
 const MIN_SIGN_INTERVAL: Duration = Duration::from_millis(250);
@@ -440,10 +440,7 @@ impl Members {
     fn note_present(&mut self, now: Mono, from: Option<LinkId>, prefix: [u8; 4]) {
         let mut is_news = false;
         for entry in self.list.with_prefix(prefix) {
-            if entry
-                .answered_at
-                .is_none_or(|last| now >= last + DUPLICATE_ANSWER_WINDOW)
-            {
+            if !self.roll_call.is_duplicate(now, entry.answered_at) {
                 entry.answered_at = Some(now);
                 is_news = true;
             }

@@ -23,8 +23,8 @@ const MIN_CALL_INTERVAL: Duration = Duration::from_secs(25);
 /// be in an earlier call and ignore this one.
 const EARLY_ANSWER_WINDOW: Duration = Duration::from_secs(13);
 
-/// A member's answer that arrives again within this time is a duplicate, and is not forwarded.
-pub(super) const DUPLICATE_ANSWER_WINDOW: Duration = Duration::from_secs(8);
+/// A member's answer that arrives again within this time, and in the same call, is not forwarded.
+const DUPLICATE_ANSWER_WINDOW: Duration = Duration::from_secs(8);
 
 /// A call that we join this soon after a sleep may have waited in a buffer.
 const BUFFERED_CALL_WINDOW: Duration = Duration::from_secs(3);
@@ -60,6 +60,14 @@ impl RollCall {
     /// When we started or joined the running call, if there is one.
     pub(super) fn started_at(&self) -> Option<Mono> {
         self.last_call.filter(|_| self.is_running)
+    }
+
+    /// Whether an answer need not be forwarded, because the same member's answer was forwarded at
+    /// `answered_at`. One from before the call does not count, because our neighbours may have
+    /// dropped it as a duplicate of a still older one.
+    pub(super) fn is_duplicate(&self, now: Mono, answered_at: Option<Mono>) -> bool {
+        answered_at >= self.last_call
+            && answered_at.is_some_and(|at| now < at + DUPLICATE_ANSWER_WINDOW)
     }
 
     /// Whether it is time to start a call.

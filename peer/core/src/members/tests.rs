@@ -261,6 +261,23 @@ fn a_member_whose_answer_to_a_roll_call_is_lost_stays_listed() {
 }
 
 #[test]
+fn an_answer_from_before_a_roll_call_does_not_suppress_the_answer_to_it() {
+    let mut world = chain(5);
+    let last = prefix(list(&world, 4).own.address());
+    // The first member drops the second answer as a duplicate, which the others have not seen yet.
+    for (at, link) in [(0, LinkId(1)), (2, LinkId(3))] {
+        world.edit_list(at, |list, now| {
+            let now = list.clock.read(now.mono);
+            list.note_present(now, Some(link), last);
+        });
+        run(&mut world, 7 * SECOND);
+    }
+    world.edit_list(0, |list, _| list.roll_call.request());
+    run(&mut world, 30 * SECOND);
+    assert_no_changes(&world);
+}
+
+#[test]
 fn parts_of_equal_size_exchange_their_lists_as_soon_as_they_meet() {
     let mut world = chain(0);
     for _ in 0..4 {
