@@ -7,8 +7,8 @@
 //! so the room gets a new host. From then on the member is *away*.
 //!
 //! A member that seemed to be gone and shows up at a tracker gets a shorter excuse, to finish its
-//! new link. And after this peer has itself been paused, every member that it loses counts as away
-//! until it has found the room again.
+//! new link. And after this peer has itself been paused or cut off, every member that it loses
+//! counts as away until it has found the room again.
 //!
 //! A member gets each kind of excuse once for each *incarnation*, which is the version number of
 //! its signed entry in the member list. It can get another only by signing a new entry, which shows
@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 
-use super::deadlines::{AWAY, HINTED_PING, RETURN};
+use super::deadlines::{AWAY, HIDDEN_STALL, HINTED_PING, RETURN};
 use crate::map::Map;
 use crate::time::Mono;
 
@@ -75,8 +75,10 @@ pub(crate) struct Absences {
     excuses: Map<PeerId, Excuse>,
     /// The members that are away, with their last incarnations.
     away: Map<PeerId, u64>,
-    /// This peer has woken, and keeps listing the others until it has found the room again.
+    /// This peer has woken or lost its links, and lists the others until it has found them again.
     catching_up_until: Option<Mono>,
+    /// A late timer has already extended the wait for the members that are away.
+    has_waited_again: bool,
 }
 
 impl Absences {
@@ -197,8 +199,9 @@ impl Absences {
             })
     }
 
-    /// This peer has woken. Whoever it loses until it is in again is probably still in the room.
-    pub(crate) fn on_wake(&mut self, now: Mono) {
+    /// This peer has woken or lost its links. Whoever it loses until it is in again is probably
+    /// still in the room.
+    pub(crate) fn start_catching_up(&mut self, now: Mono) {
         self.catching_up_until = Some(now + AWAY);
     }
 
@@ -254,6 +257,13 @@ impl Absences {
 
     /// Returns the members whose time is up, and which are therefore gone.
     pub(crate) fn overdue(&mut self, now: Mono) -> Vec<PeerId> {
+        // A hidden page without links cannot tell a short sleep from a late timer. If it has slept,
+        // a member may have tried in vain to return, and needs time for another attempt.
+        let is_late = self.next_end().is_some_and(|end| end + HIDDEN_STALL <= now);
+        if is_late && !self.has_waited_again {
+            self.catching_up_until = self.catching_up_until.max(Some(now + RETURN));
+        }
+        self.has_waited_again = !self.away.is_empty() && (self.has_waited_again || is_late);
         self.catching_up_until.take_if(|until| *until <= now);
         (self.away.iter())
             .filter(|&(&member, &incarnation)| self.away_until(member, incarnation) <= Some(now))
@@ -261,11 +271,16 @@ impl Absences {
             .collect()
     }
 
-    pub(crate) fn deadline(&self) -> Option<Mono> {
+    /// When the first absence ends.
+    fn next_end(&self) -> Option<Mono> {
         let ends = (self.away.iter()).map(|(&member, &incarnation)| {
             self.away_until(member, incarnation).unwrap_or_default()
         });
+        ends.min()
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Mono> {
         let repeat_at = self.own_page.and_then(|page| page.repeat_at);
-        ends.chain(repeat_at).min()
+        self.next_end().into_iter().chain(repeat_at).min()
     }
 }

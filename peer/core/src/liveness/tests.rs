@@ -215,6 +215,21 @@ fn a_liar_gets_one_bounded_excuse_of_each_kind_for_an_incarnation() {
 }
 
 #[test]
+fn a_timer_that_fires_late_extends_an_absence_once() {
+    for (lateness, waits_again) in [(HIDDEN_STALL - TICK, false), (HIDDEN_STALL, true)] {
+        let mut absences = Absences::default();
+        absences.excuse(START, BEN, 7, AWAY);
+        assert!(absences.on_lost(START, BEN, 7));
+        let woken = START + AWAY + lateness;
+        assert_eq!(absences.overdue(woken).is_empty(), waits_again);
+        if waits_again {
+            assert_eq!(absences.deadline(), Some(woken + RETURN));
+            assert_eq!(absences.overdue(woken + 60 * SECOND), [BEN]);
+        }
+    }
+}
+
+#[test]
 fn a_hidden_page_falls_silent_after_half_a_minute() {
     let mut absences = Absences::default();
     let told = (0..600).filter_map(|second| absences.set_hidden(START + second * SECOND, true));

@@ -11,6 +11,7 @@
 //! member is *away* meanwhile. An excuse applies to one *incarnation*, which is the version number
 //! of the member's signed entry in the member list.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
@@ -149,6 +150,18 @@ impl Peer {
             .push_back(Output::Explain(Explanation::Away(member)));
         self.find_host();
         true
+    }
+
+    /// Empties the member list, because this peer has had no link for some time.
+    ///
+    /// A member that nobody has reported was not a neighbour, and may be well. If a tracker counts
+    /// other members, the application keeps listing it while this peer looks for new links.
+    pub(super) fn forget_unreachable(&mut self) {
+        let is_unreported = |record: &Arc<Record>| !self.members.suspects(record.address());
+        if self.room.election.count.others > Some(0) && self.members.list().any(is_unreported) {
+            self.liveness.absences.start_catching_up(self.now.mono);
+        }
+        self.members.forget_others(self.now.mono);
     }
 
     /// Takes a member that is away off the application's list.

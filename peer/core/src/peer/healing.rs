@@ -103,8 +103,8 @@ impl Peer {
         }
     }
 
-    /// Notes that the connection whose loss was just handled has ended without a Close frame, so
-    /// that its tracker may tell the room that this peer is gone.
+    /// Notes that the connection whose loss was just handled has broken, so that its tracker
+    /// may tell the room that this peer is gone.
     #[doc(hidden)]
     pub const fn on_tracker_broken(&mut self) {
         self.liveness.self_check.on_tracker_broken();

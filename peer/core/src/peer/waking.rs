@@ -26,6 +26,9 @@ use crate::time::{Mono, Now, ms};
 /// The time that fetching the missed messages takes, during which the oldest ones may expire.
 const FETCH_TIME: Duration = Duration::from_secs(2);
 
+/// How many offers announce this peer's return. A single one may reach a member that is away too.
+const OFFERS_ON_RETURN: usize = 2;
+
 /// A time in which this peer has been asleep, or has had neither a link nor a tracker.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Outage {
@@ -55,7 +58,7 @@ impl Peer {
     fn on_pause(&mut self, pause: Pause) {
         let now = self.now.mono;
         self.mesh.expect_missed_broadcasts(self.now);
-        self.liveness.absences.on_wake(now);
+        self.liveness.absences.start_catching_up(now);
         // The answers of the hinted members may be waiting to be read.
         self.liveness.watch.neighbors.clear();
         self.members.void_all_hints();
@@ -148,7 +151,7 @@ impl Peer {
             };
             match self.liveness.self_check.poll(self.now.mono, facts) {
                 Some(Remedy::Resynchronize(cause)) => {
-                    self.liveness.absences.on_wake(self.now.mono);
+                    self.liveness.absences.start_catching_up(self.now.mono);
                     self.ask_trackers(false);
                     self.resynchronize(match cause {
                         Cause::TrackerLost => ResyncReason::LinksLost,
@@ -162,7 +165,7 @@ impl Peer {
         }
     }
 
-    /// Starts to connect a replacement for each link that can have one, and publishes an offer
+    /// Starts to connect a replacement for each link that can have one, and publishes offers
     /// through a tracker.
     fn replace_links(&mut self) {
         self.mesh.expect_missed_broadcasts(self.now);
@@ -172,7 +175,7 @@ impl Peer {
         }
         // An offer also tells the room that this peer is returning.
         if !self.members.has_left() && !self.lacks_pass() {
-            self.signal.offer_by_chance(self.now.mono, 1.0);
+            self.signal.offer_now(self.now.mono, OFFERS_ON_RETURN);
         }
     }
 

@@ -144,10 +144,15 @@ impl Signal {
 
     /// With this probability, publishes one offer although this peer may have all its links.
     pub(crate) fn offer_by_chance(&mut self, now: Mono, probability: f64) {
-        if self.rng.random::<f64>() < probability
-            && let Some(tracker) = self.policy.fullest_tracker(&mut self.rng)
-        {
-            self.plan_announce(now, tracker, 1);
+        if self.rng.random::<f64>() < probability {
+            self.offer_now(now, 1);
+        }
+    }
+
+    /// Publishes this many offers, although this peer may have all its links.
+    pub(crate) fn offer_now(&mut self, now: Mono, count: usize) {
+        if let Some(tracker) = self.policy.fullest_tracker(&mut self.rng) {
+            self.plan_announce(now, tracker, count);
             self.out.extend(self.offers.announce(now));
             self.due = self.next_due();
         }

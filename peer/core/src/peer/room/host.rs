@@ -190,7 +190,7 @@ impl Peer {
                 self.close_links(now.saturating_sub(LINK_SILENCE_TIMEOUT));
                 self.members.advance(now, &self.mesh.member_neighbors());
             }
-            Action::ForgetMembers => self.members.forget_others(now),
+            Action::ForgetMembers => self.forget_unreachable(),
             Action::EnterAlone { are_others_counted } => {
                 self.out
                     .extend(are_others_counted.then_some(Output::Unreached));
