@@ -46,6 +46,10 @@ type Reply = (u16, Vec<u8>, Option<RefusalCode>);
 /// The close code that a browser reports for a connection which has ended without a Close frame.
 const ABNORMAL_CLOSURE: u16 = 1006;
 
+/// The close code of a browser or a proxy that gives up a connection. A tracker that shuts down
+/// uses it too, but adds a reason.
+const GOING_AWAY: u16 = 1001;
+
 /// Why a connection to a tracker has failed to open, or has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ended {
@@ -64,7 +68,8 @@ pub(crate) enum Cause {
     Offline,
     /// The tracker's host has refused the TCP connection. Browsers do not reveal this.
     NotListening,
-    /// An open connection has ended without a Close frame, or has fallen silent.
+    /// An open connection has ended or fallen silent, although neither this peer nor the tracker
+    /// has closed it.
     Broken,
     /// The tracker refuses this peer's access token or origin.
     AccessRefused,
@@ -118,11 +123,11 @@ pub(crate) enum Received {
 /// The end of a connection that the tracker closed, with its reason if it gave one.
 fn closed_by_tracker(close_code: Option<u16>, reason: Option<String>) -> Received {
     let reason = reason.filter(|reason| !reason.is_empty());
-    let reason = reason.unwrap_or_else(|| "closed by the tracker".to_owned());
-    let cause = match close_code {
-        Some(ABNORMAL_CLOSURE) => Cause::Broken,
+    let cause = match (close_code, &reason) {
+        (Some(ABNORMAL_CLOSURE), _) | (Some(GOING_AWAY), None) => Cause::Broken,
         _ => Cause::Other,
     };
+    let reason = reason.unwrap_or_else(|| "closed by the tracker".to_owned());
     Received::Closed(Ended {
         code: close_code.and_then(RefusalCode::of_close),
         ..Ended::new(cause, reason)
@@ -149,4 +154,22 @@ fn access_refused(status: u16, body: &[u8]) -> Option<Ended> {
 
 fn no_answer(patience: Duration) -> String {
     format!("no answer in {} s", patience.as_secs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_connection_is_broken_unless_the_tracker_has_closed_it() {
+        for (code, reason, cause) in [
+            (1006, "", Cause::Broken),
+            (1001, "", Cause::Broken),
+            (1001, "server is shutting down", Cause::Other),
+            (1000, "", Cause::Other),
+        ] {
+            let received = closed_by_tracker(Some(code), Some(reason.to_owned()));
+            assert!(matches!(received, Received::Closed(ended) if ended.cause == cause));
+        }
+    }
 }

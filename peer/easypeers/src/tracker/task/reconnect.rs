@@ -49,6 +49,10 @@ const ATTEMPTS_PER_PATIENT_ATTEMPT: u32 = 6;
 const MAX_PAUSE_AFTER_BREAK: Duration = Duration::from_millis(250);
 const MIN_WORKING_TIME: Duration = Duration::from_secs(2);
 
+/// How often the pause may be that short before the backoff applies. A proxy that keeps cutting its
+/// connections would otherwise make all peers behind it reconnect every few seconds for good.
+const MAX_SHORT_PAUSES: u32 = 8;
+
 /// The backoff is reset after a connection that has lasted this long.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(30);
 
@@ -72,6 +76,7 @@ impl Task {
         }
         self.is_prepared = true;
         let mut backoff = Backoff::default();
+        let mut short_pauses = 0;
         let (mut told_offline, mut was_refused) = (None, false);
         loop {
             let since = self.clock.now();
@@ -95,6 +100,7 @@ impl Task {
             let lasted = self.clock.now().saturating_sub(since);
             if lasted > BACKOFF_RESET_AFTER {
                 backoff.reset();
+                short_pauses = 0;
             }
             let is_resting = matches!(*wishes.borrow_and_update(), Wish::Rest(_));
             let is_offline = ended.cause == Cause::Offline && self.routes.is_empty() && !is_resting;
@@ -107,7 +113,9 @@ impl Task {
                     return Duration::ZERO;
                 }
                 let random = rt::fraction();
-                if ended.cause == Cause::Broken && lasted >= MIN_WORKING_TIME {
+                let has_broken = ended.cause == Cause::Broken && lasted >= MIN_WORKING_TIME;
+                if has_broken && short_pauses < MAX_SHORT_PAUSES {
+                    short_pauses += 1;
                     return MAX_PAUSE_AFTER_BREAK.mul_f64(random);
                 }
                 // Add jitter, so that peers that were refused together do not all return at the

@@ -106,6 +106,22 @@ fn halves_of_a_new_room_stay_together_after_they_have_met_through_one_member() {
 }
 
 #[test]
+fn a_peer_backs_off_from_a_proxy_that_keeps_cutting_its_connections() {
+    simulate(|| async {
+        let room = Room::open(Setup::new(2)).await;
+        let series = "connections_opened_total";
+        let before = room.trackers[0].metric(series).await;
+        for _ in 0..100 {
+            room.devices[1].host.cut_websockets();
+            sleep(seconds(3)).await;
+        }
+        let opened = room.trackers[0].metric(series).await - before;
+        assert!((9.0..80.0).contains(&opened), "{opened} connections");
+        assert_undisturbed(&room);
+    });
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_short_sleep_of_a_guest_does_not_delay_the_next_host() {
     for nap in [0, 3, 5, 9] {
