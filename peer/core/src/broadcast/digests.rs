@@ -151,14 +151,18 @@ impl Digests {
         self.catches_up_until = now + CATCH_UP_TIME;
     }
 
-    /// Forgets a link, and schedules a comparison on another one. A message that was in flight on
-    /// the link is lost, but the other neighbours assume that we have it and do not announce it.
-    pub(super) fn forget_link(&mut self, now: Mono, link: LinkId) {
+    pub(super) fn forget_link(&mut self, link: LinkId) {
+        self.links.remove(&link);
+    }
+
+    /// Brings the next comparison on another link forward, because this link is closing. A message
+    /// that is in flight on it will be lost, but the other neighbours assume that we have it.
+    pub(super) fn compare_without(&mut self, now: Mono, link: LinkId) {
+        let due = |comparison: &Comparison| comparison.due.map_or(Mono::MAX, Mono::from);
         if self.links.remove(&link).is_some()
-            && let Some(other) = self.links.values_mut().next()
+            && let Some(next) = self.links.values_mut().min_by_key(|other| due(other))
         {
-            let soon = now + SECOND_DIGEST_DELAY;
-            other.due = Some(other.due.map_or(soon, |due| soon.min(due.into())).into());
+            next.due = Some(due(next).min(now + SECOND_DIGEST_DELAY).into());
         }
     }
 
@@ -353,7 +357,7 @@ mod tests {
         };
         digests.on_timeout(clocks, &neighbors, &mut Cache::new(), AT_REST, &mut out);
         assert_eq!(digests.deadline(), Some(now + DIGEST_INTERVAL));
-        digests.forget_link(now, links[0]);
+        digests.compare_without(now, links[0]);
         assert_eq!(digests.deadline(), Some(now + SECOND_DIGEST_DELAY));
     }
 

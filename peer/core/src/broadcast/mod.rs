@@ -461,7 +461,11 @@ impl Broadcast {
         self.grafts.forget_link(link);
         self.announcements.forget_link(link);
         self.missing.forget_link(link);
-        self.digests.forget_link(now, link);
+        // In a busy room, the next announcements and messages reveal a loss.
+        if !self.traffic.is_busy(now) {
+            self.digests.compare_without(now, link);
+        }
+        self.digests.forget_link(link);
     }
 
     /// Returns the totals since the start.
