@@ -26,10 +26,26 @@ case $* in
 esac
 cargo build --locked "${build[@]}"
 
+judge() { # PEERS SCENARIO SEEDS
+  "${CARGO_TARGET_DIR:-target}/$profile/simulate" --seed 1 --seeds "$3" --peers "$1" --scenario "$2"
+}
+
+# Most limits are for the median, which a single seed can miss by chance. So a scenario that misses one is judged again by the median and
+# the worst of twenty seeds, which include the first.
+judge_with_more_seeds_if_needed() { # PEERS SCENARIO
+  local report scenario missed
+  report=$(judge "$1" "$2" "$seeds") && echo "$report" && return
+  echo "$report"
+  missed=$(awk -F: '/^[a-z0-9-]+: / { name = $1 } /^ .* MISSED$/ { print name }' <<<"$report" | uniq)
+  # A run that has crashed prints no count of the missed limits.
+  [ "$seeds" -eq 1 ] && [ -n "$missed" ] && grep -q 'scenarios miss a bar$' <<<"$report" || return 1
+  for scenario in $missed; do judge "$1" "$scenario" 20 || return; done
+}
+
 simulate() { # [PEERS SCENARIO]...
   local status=0
   while [ $# -gt 0 ]; do
-    "${CARGO_TARGET_DIR:-target}/$profile/simulate" --seed 1 --seeds "$seeds" --peers "$1" --scenario "$2" || status=1
+    judge_with_more_seeds_if_needed "$1" "$2" || status=1
     shift 2
   done
   return "$status"
