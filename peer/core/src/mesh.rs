@@ -663,7 +663,7 @@ impl Mesh {
     fn forget_link(&mut self, now: Now, link: LinkId) {
         self.routing.forget_link(now.mono, link);
         self.budget.forget_link(link);
-        self.broadcast.forget_link(now.mono, link);
+        self.broadcast.forget_link(now.mono, &self.neighbors, link);
         self.topology.forget_link(link);
         self.broadcast_input(now, broadcast::Input::CopiesLost(link));
     }

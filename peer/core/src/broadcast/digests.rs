@@ -50,8 +50,10 @@ const MIN_REPLY_INTERVAL: Duration = Duration::from_secs(1);
 struct Comparison {
     /// When we send the next digest. Only the side that offered the link sends them regularly.
     due: Option<Short>,
-    /// The next digest includes the messages that may still be in flight.
+    /// The next digest covers the whole cache.
     is_catching_up: bool,
+    /// The next digest includes the messages that may still be in flight.
+    includes_young: bool,
     /// The window of our latest digest, or of the one that we are about to send. It is empty once
     /// the digest is answered.
     asked: Span,
@@ -89,6 +91,8 @@ pub(super) struct Digests {
     links: Map<LinkId, Comparison>,
     /// Until this time, a digest of the whole cache is sent along each new link at once.
     catches_up_until: Mono,
+    /// When the latest comparison that follows the loss of a link was or is due.
+    compares_after_loss_at: Mono,
 }
 
 impl Digests {
@@ -98,6 +102,7 @@ impl Digests {
             history,
             links: Map::default(),
             catches_up_until: Mono::ZERO,
+            compares_after_loss_at: Mono::ZERO,
         }
     }
 
@@ -155,14 +160,20 @@ impl Digests {
         self.links.remove(&link);
     }
 
-    /// Brings the next comparison on another link forward, because this link is closing. A message
-    /// that is in flight on it will be lost, but the other neighbours assume that we have it.
-    pub(super) fn compare_without(&mut self, now: Mono, link: LinkId) {
-        let due = |comparison: &Comparison| comparison.due.map_or(Mono::MAX, Mono::from);
-        if self.links.remove(&link).is_some()
-            && let Some(next) = self.links.values_mut().min_by_key(|other| due(other))
-        {
-            next.due = Some(due(next).min(now + SECOND_DIGEST_DELAY).into());
+    /// Schedules a comparison on every other link, because this one is closing. A message that is
+    /// in flight on it will be lost, but the other neighbours assume that we have it. It needs
+    /// `delay` to reach them.
+    pub(super) fn compare_without(&mut self, now: Mono, link: LinkId, delay: Duration) {
+        if self.links.remove(&link).is_none() || now < self.compares_after_loss_at {
+            return;
+        }
+        // The replies on a slow link must not fall behind by more than one digest.
+        let earliest = self.compares_after_loss_at + SECOND_DIGEST_DELAY;
+        let soon = earliest.max(now + delay.max(MIN_REPLY_INTERVAL));
+        self.compares_after_loss_at = soon;
+        for other in self.links.values_mut() {
+            other.due = Some(other.due.map_or(soon, |due| soon.min(due.into())).into());
+            other.includes_young = true;
         }
     }
 
@@ -206,6 +217,7 @@ impl Digests {
                 // The latest messages of a neighbour whose clock is ahead lie in our future.
                 let behind_ms = neighbors.clock_offset_to(*id).min(0).unsigned_abs();
                 let from_ms = recent.flatten().unwrap_or(0).max(whole.0);
+                let includes_young = std::mem::take(&mut link.includes_young);
                 let (from_ms, to_ms) = match std::mem::take(&mut link.is_catching_up) {
                     // A distant author's wrong clock may date a missed message before our start, or
                     // in our future.
@@ -213,6 +225,7 @@ impl Digests {
                         clocks.wall_ms.saturating_sub(ms(cache::MAX_AGE)),
                         clocks.wall_ms.saturating_add(MAX_CLOCK_SKEW_MS),
                     ),
+                    false if includes_young => (from_ms, clocks.wall_ms),
                     false => (from_ms, whole.1),
                 };
                 link.asked = (from_ms, to_ms.saturating_add(behind_ms));
@@ -342,11 +355,11 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_loses_a_link_compares_with_another_neighbour_soon() {
+    fn a_member_that_loses_a_link_compares_its_latest_messages_with_all_neighbours() {
         let mut rng = Random::seed_from_u64(1);
         let (mut neighbors, mut out) = (neighbors(6), Vec::new());
         let mut digests = Digests::new(1_000_000_000, Duration::ZERO);
-        let links = [1, 2].map(|number| link_up(&mut neighbors, &mut rng, number, 2));
+        let links = [1, 2, 3].map(|number| link_up(&mut neighbors, &mut rng, number, 2));
         for link in links {
             digests.add_link(Mono::ZERO, &neighbors, link);
         }
@@ -357,8 +370,16 @@ mod tests {
         };
         digests.on_timeout(clocks, &neighbors, &mut Cache::new(), AT_REST, &mut out);
         assert_eq!(digests.deadline(), Some(now + DIGEST_INTERVAL));
-        digests.compare_without(now, links[0]);
-        assert_eq!(digests.deadline(), Some(now + SECOND_DIGEST_DELAY));
+        digests.compare_without(now, links[0], Duration::ZERO);
+        assert_eq!(digests.deadline(), Some(now + MIN_REPLY_INTERVAL));
+        out.clear();
+        let later = Now {
+            mono: now + MIN_REPLY_INTERVAL,
+            wall_ms: 1_000_011_000,
+        };
+        digests.on_timeout(later, &neighbors, &mut Cache::new(), AT_REST, &mut out);
+        assert_eq!(out.len(), 2);
+        assert_eq!(digest(&mut out).to_ms, later.wall_ms);
     }
 
     #[test]

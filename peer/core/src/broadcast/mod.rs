@@ -455,7 +455,7 @@ impl Broadcast {
         self.handover.expire(now);
     }
 
-    pub(crate) fn forget_link(&mut self, now: Mono, link: LinkId) {
+    pub(crate) fn forget_link(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
         self.authors.forget_link(link);
         self.large.forget_link(now, link);
         self.grafts.forget_link(link);
@@ -463,7 +463,8 @@ impl Broadcast {
         self.missing.forget_link(link);
         // In a busy room, the next announcements and messages reveal a loss.
         if !self.traffic.is_busy(now) {
-            self.digests.compare_without(now, link);
+            let delay = self.time_in_flight(now, neighbors);
+            self.digests.compare_without(now, link, delay);
         }
         self.digests.forget_link(link);
     }
