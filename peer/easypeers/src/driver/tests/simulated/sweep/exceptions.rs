@@ -226,9 +226,20 @@ impl Exceptions {
         (self.mishaps.iter().find(wakes)).map_or(time, |mishap| self.origin + ms(mishap.at_ms))
     }
 
+    /// On the fallback, a member has three neighbours. If all of them are away together, it needs a
+    /// new link to refute a report, which takes too long with a round trip of 1.5 s.
+    fn may_lack_neighbors(&self, time: Instant) -> bool {
+        let recent = self.recent(time, RETURN_TIME);
+        let absences = recent.filter(|mishap| mishap.stops() || mishap.cuts_off());
+        self.setup.network == Network::Distant
+            && self.setup.setting == Setting::Fallback
+            && absences.count() >= 3
+    }
+
     /// Whether a `leave` of this member is right, because it has been silent for too long.
     pub(super) fn may_leave(&self, member: usize, time: Instant) -> bool {
         self.has_own_outage(member, time) && self.is_returning(member)
+            || self.may_lack_neighbors(time)
             || self
                 .recent_of(member, time)
                 .any(|mishap| match mishap.kind {
