@@ -83,8 +83,8 @@ impl Members {
             let may_be_from_partition = self.entering.is_in
                 && known.is_none_or(|entry| !entry.is_listed())
                 && rank::of(&record).is_some();
-            if known.is_some_and(|entry| entry.status() == Status::Absent) && !record.has_left() {
-                self.on_absent_member_back();
+            if known.is_some() && self.is_lost(record.address()) && !record.has_left() {
+                self.on_lost_member_back();
             }
             self.list.put(now, &record, &mut self.out);
             self.batches.on_record(now);
@@ -123,10 +123,12 @@ impl Members {
         }
     }
 
-    /// A member that missed a roll call is back, so a partition has probably healed. This allows
-    /// the other absent members to be fetched again, and requests a roll call to check them.
-    fn on_absent_member_back(&mut self) {
-        self.list.forget_absent();
+    /// A lost member is back. If any have missed a roll call, a partition has probably healed.
+    /// This allows them to be fetched again, and requests a roll call to check them.
+    fn on_lost_member_back(&mut self) {
+        if !self.list.forget_absent() {
+            return;
+        }
         self.roll_call.request();
         self.links
             .values_mut()

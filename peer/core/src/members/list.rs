@@ -261,10 +261,12 @@ impl List {
     }
 
     /// Deletes the tombstones of the members that have missed a roll call or lost their place on a
-    /// full list, so that their records are accepted again.
-    pub(super) fn forget_absent(&mut self) {
+    /// full list, so that their records are accepted again. Returns whether there were any.
+    pub(super) fn forget_absent(&mut self) -> bool {
+        let count = self.entries.len();
         self.entries
             .retain(|entry| entry.status() != Status::Absent);
+        self.entries.len() < count
     }
 
     /// Deletes the tombstones of the members that were removed with neither a goodbye nor a hint.

@@ -319,6 +319,19 @@ fn members_behind_a_partition_leave_within_a_minute_and_join_when_it_heals() {
 }
 
 #[test]
+fn members_that_have_missed_a_roll_call_are_listed_again_as_soon_as_a_reported_one_is_back() {
+    let mut world = chain(10);
+    (0..10).for_each(|at| world.edit_list(at, Members::rank_last));
+    run(&mut world, 30 * SECOND);
+    world.cut(LinkId(5));
+    run(&mut world, 17 * SECOND);
+    assert_eq!(counts(&world)[..10], [4; 10]);
+    world.link(4, 5);
+    run(&mut world, 3 * SECOND);
+    assert_eq!(counts(&world)[..10], [9; 10]);
+}
+
+#[test]
 fn a_second_failure_right_after_a_roll_call_is_found_by_the_next() {
     let mut world = chain(9);
     isolate(&mut world, 8);
