@@ -68,6 +68,14 @@ impl Room {
         }
     }
 
+    /// Whether the host has just taken over a later write from another part, which is lower than
+    /// this other member's count and has yet to reach it.
+    pub(super) fn has_count_of_another_part(&self, host: usize, other: usize) -> bool {
+        let mut meetings = self.members[host].meetings.iter();
+        meetings.any(|meeting| self.world.now < meeting.at + SECOND)
+            && self.was_written_apart(self.count_and_author(host), other)
+    }
+
     /// Whether the member was outside the part in which this count was written.
     fn was_written_apart(&self, count_and_author: (u64, usize), member: usize) -> bool {
         let part = self.written_in.get(&count_and_author);
@@ -91,6 +99,30 @@ fn a_newcomer_and_its_links_are_no_excuse_for_a_host_that_lags_behind() {
     // The host loses its count, as a fault in the peer might make it.
     room.world.set(line[0], "count", "0 0");
     room.raise(line[0]);
+}
+
+#[test]
+#[should_panic = "is ahead"]
+fn a_meeting_is_no_excuse_for_a_later_host_that_lags_behind_its_guest() {
+    let mut room = Room::new(1, 1, false);
+    room.world.nodes[0].is_online = false;
+    room.run(SECOND);
+    let other = room.add(false);
+    room.until(|room| room.world.is_host(other));
+    room.world.nodes[0].is_online = true;
+    room.world.link(0, other);
+    room.run(3 * SECOND);
+    let [host, guest] = room.line()[..] else {
+        unreachable!()
+    };
+    for (old, new) in [(host, guest), (guest, host)] {
+        room.resign(old);
+        assert!(room.until(|room| room.world.is_host(new)) < SECOND);
+        room.run(SECOND);
+    }
+    // The host loses its count, as a fault in the peer might make it.
+    room.world.set(host, "count", &format!("0 {host}"));
+    room.raise(host);
 }
 
 #[test]

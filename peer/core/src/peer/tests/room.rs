@@ -465,7 +465,9 @@ impl Room {
             let ahead =
                 current.find(|other| self.count(*other) > count && !self.members[*other].is_viewer);
             assert!(
-                ahead.is_none() || self.has_met_another_part(at),
+                ahead.is_none_or(|other| {
+                    self.has_met_another_part(at) || self.has_count_of_another_part(at, other)
+                }),
                 "{now:?}: host {at} counts on from {count}, although {ahead:?} is ahead"
             );
             self.is_excused |= ahead.is_some();
