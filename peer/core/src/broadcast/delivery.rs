@@ -57,8 +57,9 @@ impl Broadcast {
 
     /// Skips the gaps that have timed out, and sends the MISSED frames that are due.
     ///
-    /// The first request for a gap goes to the neighbour that brought the message behind it. Unless
-    /// we are overloaded, a second one goes to another neighbour, preferably the author.
+    /// The first request for a gap goes to the neighbour that brought the message behind it. If the
+    /// author is a neighbour and we are not overloaded, a second one goes to the author, or to
+    /// another neighbour if the author has had the first.
     pub(super) fn ask_for_gaps(&mut self, clocks: Now, neighbors: &Neighbors) {
         for request in self.order.on_timeout(clocks, &mut self.out) {
             let is_overloaded = self.traffic.is_overloaded(clocks.mono);
@@ -69,7 +70,7 @@ impl Broadcast {
             let link = if request.is_repeated {
                 let author = neighbors.link_to(request.frame.author);
                 let best = able.max_by_key(|id| (Some(*id) != brought, Some(*id) == author));
-                best.filter(|_| !is_overloaded)
+                best.filter(|_| author.is_some() && !is_overloaded)
             } else {
                 if is_overloaded {
                     self.missing.on_gap(clocks.mono);

@@ -225,7 +225,7 @@ impl Digests {
                         clocks.wall_ms.saturating_sub(ms(cache::MAX_AGE)),
                         clocks.wall_ms.saturating_add(MAX_CLOCK_SKEW_MS),
                     ),
-                    false if includes_young => (from_ms, clocks.wall_ms),
+                    false if includes_young && !is_busy => (from_ms, clocks.wall_ms),
                     false => (from_ms, whole.1),
                 };
                 link.asked = (from_ms, to_ms.saturating_add(behind_ms));
