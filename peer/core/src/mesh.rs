@@ -632,6 +632,9 @@ impl Mesh {
     /// link.
     fn close_link(&mut self, now: Now, link: LinkId, reason: Option<Reason>) {
         let goodbye = reason.map(|reason| self.neighbors.goodbye(reason));
+        if goodbye.is_some() {
+            (self.broadcast).on_closing(now.mono, &self.neighbors, link);
+        }
         self.out.push_back(Output::Close { link, goodbye });
         self.remove_link(now, link);
     }
@@ -663,7 +666,7 @@ impl Mesh {
     fn forget_link(&mut self, now: Now, link: LinkId) {
         self.routing.forget_link(now.mono, link);
         self.budget.forget_link(link);
-        self.broadcast.forget_link(now.mono, &self.neighbors, link);
+        self.broadcast.forget_link(now.mono, link);
         self.topology.forget_link(link);
         self.broadcast_input(now, broadcast::Input::CopiesLost(link));
     }

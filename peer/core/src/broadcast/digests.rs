@@ -1,5 +1,5 @@
 //! Anti-entropy: neighbours compare their caches when their link comes up, twice a minute, and
-//! after one of them has lost another link. Each pulls what it lacks.
+//! after one of them has closed another link. Each pulls what it lacks.
 //!
 //! This resynchronises a room after a partition, and gives a newcomer the history that it asks for.
 //!
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_loses_a_link_compares_its_latest_messages_with_all_neighbours() {
+    fn a_member_that_closes_a_link_compares_its_latest_messages_with_all_neighbours() {
         let mut rng = Random::seed_from_u64(1);
         let (mut neighbors, mut out) = (neighbors(6), Vec::new());
         let mut digests = Digests::new(1_000_000_000, Duration::ZERO);

@@ -455,17 +455,21 @@ impl Broadcast {
         self.handover.expire(now);
     }
 
-    pub(crate) fn forget_link(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
+    /// Prepares to recover the messages that are in flight on a working link, which we are about to
+    /// close. In a busy room, the next announcements and messages reveal their loss.
+    pub(crate) fn on_closing(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
+        if !self.traffic.is_busy(now) {
+            let delay = self.time_in_flight(now, neighbors);
+            self.digests.compare_without(now, link, delay);
+        }
+    }
+
+    pub(crate) fn forget_link(&mut self, now: Mono, link: LinkId) {
         self.authors.forget_link(link);
         self.large.forget_link(now, link);
         self.grafts.forget_link(link);
         self.announcements.forget_link(link);
         self.missing.forget_link(link);
-        // In a busy room, the next announcements and messages reveal a loss.
-        if !self.traffic.is_busy(now) {
-            let delay = self.time_in_flight(now, neighbors);
-            self.digests.compare_without(now, link, delay);
-        }
         self.digests.forget_link(link);
     }
 
