@@ -314,23 +314,25 @@ fn peers_of_easypeers_1_are_none_of_the_tree() {
 
 #[test]
 fn a_busy_room_exchanges_links_that_are_outside_its_tree() {
-    let mut world = World::new(40, 6, 1);
-    world.connect_randomly(6);
-    world.run(Duration::from_secs(90));
     let (mut exchanged, mut of_the_tree) = (0, 0);
-    for turn in 0..1500 {
-        let links: Vec<_> = world.ends.keys().copied().collect();
-        let tree: Vec<_> = (0..40).flat_map(|at| eager(&world, at)).collect();
-        publish(&mut world, turn % 40);
-        world.run(Duration::from_millis(80));
-        for link in links
-            .iter()
-            .filter(|link| turn > 100 && !world.ends.contains_key(link))
-        {
-            exchanged += 1;
-            of_the_tree += usize::from(tree.contains(link));
+    for seed in 1..=3 {
+        let mut world = World::new(40, 6, seed);
+        world.connect_randomly(6);
+        world.run(Duration::from_secs(90));
+        for turn in 0..1500 {
+            let links: Vec<_> = world.ends.keys().copied().collect();
+            let tree: Vec<_> = (0..40).flat_map(|at| eager(&world, at)).collect();
+            publish(&mut world, turn % 40);
+            world.run(Duration::from_millis(80));
+            for link in links
+                .iter()
+                .filter(|link| turn > 100 && !world.ends.contains_key(link))
+            {
+                exchanged += 1;
+                of_the_tree += usize::from(tree.contains(link));
+            }
         }
     }
     println!("{of_the_tree} of {exchanged} exchanged links were in the tree");
-    assert!(exchanged >= 15 && of_the_tree * 8 <= exchanged);
+    assert!(exchanged >= 45 && of_the_tree * 8 <= exchanged);
 }
