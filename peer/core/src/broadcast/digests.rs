@@ -91,7 +91,7 @@ pub(super) struct Digests {
     links: Map<LinkId, Comparison>,
     /// Until this time, a digest of the whole cache is sent along each new link at once.
     catches_up_until: Mono,
-    /// When the latest comparison that follows the loss of a link was or is due.
+    /// When the latest comparison that follows the closing of a link was or is due.
     compares_after_loss_at: Mono,
 }
 

@@ -141,8 +141,8 @@ impl SelfCheck {
         true
     }
 
-    /// Notes that the lost connection to a tracker has ended without a Close frame. The tracker
-    /// sends a hint then, but not when it has closed the connection itself.
+    /// Notes that the lost connection to a tracker has broken. The tracker sends a hint then,
+    /// but not when it has closed the connection itself.
     pub(crate) const fn on_tracker_broken(&mut self) {
         if let Some(check) = &mut self.0 {
             check.may_be_hinted = true;
