@@ -43,6 +43,8 @@ export class Failures {
   #reported = new Set()
   /** @type {Status | undefined} */
   #status
+  /** Whether the peer still had a link just before its status got its current code. */
+  #wasLinked = false
   /** @type {any} */
   #timer
   /** The last error that the function `token` or `pass` has thrown. @type {unknown} */
@@ -62,6 +64,7 @@ export class Failures {
     const [warning] = status?.reason.match(CLOCK_WARNING) ?? []
     if (warning) warnOnce(`${warning}.`)
     const isNew = status?.code !== this.#status?.code
+    if (isNew) this.#wasLinked = Boolean(this.#status?.links)
     this.#status = status
     if (!isNew) return
     clearTimeout(this.#timer)
@@ -77,9 +80,11 @@ export class Failures {
   /**
    * Call this when the peer becomes the host. A peer that cannot connect to the other members
    * becomes the host of a room that looks empty, so that failure is reported now, without the grace
-   * period.
+   * period. A peer that has only just lost its last link keeps the grace period, because the cause
+   * may be the absence of the previous host.
    */
   onHost () {
+    if (this.#wasLinked) return
     if (this.#status?.code === 'link_failed' || this.#status?.code === 'no_network') this.#reportOnce()
   }
 

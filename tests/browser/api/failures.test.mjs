@@ -18,7 +18,7 @@ describe('the rules', () => {
     const failures = new Failures(({ code }) => codes.push(code))
     /** The peer has this status for so many milliseconds. */
     const stay = (code, time = 0) => {
-      failures.note(code && { code, reason: 'a reason' })
+      failures.note(code && { code, reason: 'a reason', links: code === 'connected' ? 1 : 0 })
       t.mock.timers.tick(time)
     }
     return { codes, failures, stay }
@@ -56,10 +56,23 @@ describe('the rules', () => {
     assert.deepEqual(codes, [])
     stay('link_failed', 5000)
     assert.deepEqual(codes, ['link_failed'])
-    stay('connected')
-    stay('link_failed')
+    for (const code of ['connected', 'linking', 'link_failed']) stay(code)
     failures.onHost()
     assert.deepEqual(codes, ['link_failed', 'link_failed'])
+  })
+
+  test('a peer that replaces a silent host reports its lost link only if that status lasts', t => {
+    const { codes, failures, stay } = watch(t)
+    const replaceHost = statusTime => {
+      for (const code of ['connected', 'link_failed', 'link_failed']) stay(code)
+      failures.onHost()
+      stay('link_failed', statusTime)
+      stay('alone', 60_000)
+    }
+    replaceHost(4999)
+    assert.deepEqual(codes, [])
+    replaceHost(5000)
+    assert.deepEqual(codes, ['link_failed'])
   })
 })
 

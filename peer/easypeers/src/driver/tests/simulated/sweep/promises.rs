@@ -11,7 +11,8 @@ use super::exceptions::Exceptions;
 use super::room::{Device, Room};
 
 /// The JavaScript library reports a status with one of these codes as an `error`, once it has
-/// lasted this long. It does so at once if the peer becomes the host.
+/// lasted this long. It does so at once if the peer becomes the host, unless the status began with
+/// the loss of the last link.
 const ERROR_CODES: [&str; 4] = ["link_failed", "no_tracker", "identity_in_use", "no_network"];
 const ERROR_DELAY: Duration = seconds(5);
 
@@ -43,6 +44,10 @@ struct Watch {
     is_stopped: bool,
     is_acting: bool,
     was_host: Option<bool>,
+    /// The code and the number of links in the last status.
+    last_status: Option<(&'static str, usize)>,
+    /// Whether the member still had a link just before its status got its current code.
+    was_linked: bool,
     checked_leaves: usize,
     has_error_code_since: Option<Instant>,
     has_dead_links_since: Option<Instant>,
@@ -161,7 +166,8 @@ impl Promises {
     }
 
     fn check_status(&mut self, room: &Room, device: &Device) {
-        let (number, code) = (device.number, device.peer.status().code);
+        let status = device.peer.status();
+        let (number, code) = (device.number, status.code);
         let is_checked =
             !device.process.is_stopped() && !self.exceptions.has_own_outage(number, Instant::now());
         // Nobody can tell at once that a neighbour has frozen, or has lost its network.
@@ -180,8 +186,13 @@ impl Promises {
             && !self.exceptions.may_have_error(number, code);
         let was_host = watch.was_host.replace(device.is_host());
         let has_become_host = was_host == Some(false) && device.is_host();
+        if let Some((last_code, last_links)) = watch.last_status.replace((code, status.links))
+            && last_code != code
+        {
+            watch.was_linked = last_links > 0;
+        }
         let is_error = lasted(&mut watch.has_error_code_since, has_error_code) >= ERROR_DELAY
-            || (has_error_code && code == "link_failed" && has_become_host);
+            || (has_error_code && code == "link_failed" && has_become_host && !watch.was_linked);
         let dead_for = lasted(
             &mut watch.has_dead_links_since,
             is_checked && has_dead_links,
