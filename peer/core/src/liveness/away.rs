@@ -71,6 +71,8 @@ struct OwnPage {
 #[derive(Debug, Default)]
 pub(crate) struct Absences {
     own_page: Option<OwnPage>,
+    /// Our own page has been hidden at some time.
+    was_hidden: bool,
     hidden: Map<PeerId, HiddenNeighbor>,
     excuses: Map<PeerId, Excuse>,
     /// The members that are away, with their last incarnations.
@@ -88,6 +90,7 @@ impl Absences {
         if !is_hidden {
             return self.own_page.take().map(|_| Duration::ZERO);
         }
+        self.was_hidden = true;
         let page = self.own_page.get_or_insert(OwnPage {
             hidden_at: now,
             repeat_at: Some(now),
@@ -97,7 +100,13 @@ impl Absences {
         self.own_interval()
     }
 
-    /// The interval that a new neighbour has to be told, if our page is hidden.
+    /// The interval that a new neighbour has to be told, if any. A page that is visible again says
+    /// so too, because the neighbour may have lost that news with an earlier link.
+    pub(crate) fn interval_for_new_link(&self) -> Option<Duration> {
+        (self.was_hidden).then(|| self.own_interval().unwrap_or_default())
+    }
+
+    /// The longest time between two of our frames, if our page is hidden.
     pub(crate) fn own_interval(&self) -> Option<Duration> {
         let page = self.own_page?;
         Some(page.repeat_at.map_or(MAX_INTERVAL, |_| REPEAT_INTERVAL))
@@ -126,6 +135,24 @@ impl Absences {
         (self.hidden).retain(|neighbor, hidden| {
             now < hidden.silent_since() + AWAY || heard_at(*neighbor).is_some()
         });
+    }
+
+    /// Notes that this peer may have been paused or cut off. Its hidden neighbours may then have
+    /// been running until now without being heard.
+    pub(crate) fn on_own_interruption(&mut self, now: Mono) {
+        for (neighbor, hidden) in self.hidden.iter_mut() {
+            if now >= hidden.silent_since() + AWAY {
+                continue;
+            }
+            hidden.heard_at = hidden.heard_at.max(now.saturating_sub(hidden.interval));
+            if let Some(excuse) = self
+                .excuses
+                .get_mut(neighbor)
+                .filter(|excuse| excuse.is_hidden)
+            {
+                excuse.until = excuse.until.max(hidden.silent_since().min(now) + AWAY);
+            }
+        }
     }
 
     /// Notes a tracker's hint. Returns whether it has to be ignored, because the member is expected

@@ -191,6 +191,17 @@ fn a_hidden_neighbour_is_listed_for_twelve_seconds_after_its_socket_has_broken()
 }
 
 #[test]
+fn a_silence_during_our_own_interruption_does_not_count_unless_the_page_is_overdue() {
+    for (silence, patience) in [(AWAY - TICK, Some(AWAY)), (AWAY, None)] {
+        let mut absences = Absences::default();
+        absences.on_hidden(START, BEN, SECOND);
+        let now = START + SECOND + silence;
+        absences.on_own_interruption(now);
+        assert_eq!(absences.patience_with(now, BEN), patience);
+    }
+}
+
+#[test]
 fn a_page_that_is_visible_again_gets_no_patience() {
     let mut absences = Absences::default();
     absences.on_hidden(START, BEN, SECOND);

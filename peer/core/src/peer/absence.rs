@@ -55,10 +55,15 @@ impl Peer {
         }
     }
 
-    /// Tells a new neighbour whether our page is hidden, and whom the room is waiting for.
+    /// Tells a new neighbour whether our page is hidden, and whom the room is waiting for. If it is
+    /// our only neighbour, we may have been cut off until now.
     pub(super) fn tell_absences(&mut self, link: LinkId) {
-        let absences = &self.liveness.absences;
-        let hidden = (absences.own_interval()).map(|interval| Hidden::new(ms(interval)).into());
+        let absences = &mut self.liveness.absences;
+        if self.mesh.neighbors().nth(1).is_none() {
+            absences.on_own_interruption(self.now.mono);
+        }
+        let hidden =
+            (absences.interval_for_new_link()).map(|interval| Hidden::new(ms(interval)).into());
         let excuses = (absences.excuses(self.now.mono)).map(|(member, incarnation, remaining)| {
             Away::new(member, incarnation, ms(remaining).max(1)).into()
         });

@@ -96,6 +96,7 @@ impl Peer {
     /// Begins to check whether the links still work, and whether the room still has this peer.
     /// `silent_for` is how long this peer has already been silent.
     pub(super) fn check_self(&mut self, cause: Cause, silent_for: Duration) {
+        self.liveness.absences.on_own_interruption(self.now.mono);
         // The room ignores hints about a hidden page.
         let hinted_silence = match self.liveness.absences.own_interval() {
             Some(_) => self.long_silence(),

@@ -130,6 +130,26 @@ fn a_hidden_page_leaves_after_twelve_seconds_and_not_after_ten() {
 }
 
 #[test]
+fn a_host_that_is_killed_after_an_app_switch_is_no_longer_taken_for_hidden() {
+    for room in rooms(2).into_iter().chain(rooms(3)) {
+        for changes_network in [false, true] {
+            let absence = Absence {
+                changes_network,
+                ..Absence::APP_SWITCH
+            };
+            let mut scenario = room.with(Kind::Away(absence), 0, 2000);
+            // The room ignores hints about a member for a minute after a wrong one.
+            scenario.mishaps.push(Mishap {
+                at_ms: 70_000,
+                ..Mishap::new(Kind::Crash, vec![0], 20_000)
+            });
+            let removal = check(&scenario).removal.unwrap();
+            assert!(removal < seconds(5), "{scenario:?}: {removal:?}");
+        }
+    }
+}
+
+#[test]
 fn a_file_that_is_chosen_during_half_a_minute_in_the_file_picker_arrives() {
     for setup in rooms(2) {
         simulate(|| async {
