@@ -103,6 +103,10 @@ const MIN_SIGN_INTERVAL: Duration = Duration::from_millis(250);
 /// miss it, the room is probably partitioned, and reports would not reach them.
 const MEMBERS_PER_REPORTED_SILENCE: usize = 8;
 
+/// If at most one member in this many has answered a running roll call, this peer has probably been
+/// cut off from the others.
+const MEMBERS_PER_ANSWER_WHEN_CUT_OFF: usize = 4;
+
 /// A frame to send or an event to handle, from [`Members::poll_output`].
 #[derive(Debug)]
 #[non_exhaustive]
@@ -188,6 +192,9 @@ pub struct Members {
     /// The earliest time at which a changed digest is sent to the neighbours.
     send_digest_at: Option<Mono>,
     roll_call: RollCall,
+    /// How many members have answered the running roll call, including this peer, if its interim
+    /// count has found only a few.
+    minority: Option<usize>,
     exodus: Exodus,
     entering: Entering,
     out: Outputs,
@@ -230,6 +237,7 @@ impl Members {
             last_digest: (Roster::default(), Mono::ZERO),
             send_digest_at: None,
             roll_call: RollCall::default(),
+            minority: None,
             exodus: Exodus::default(),
             entering: Entering::default(),
             out: Outputs::new(),
@@ -534,6 +542,9 @@ impl Members {
         if let Some(cutoff) = cutoff {
             self.report_silent_host(now, cutoff);
         }
+        if self.roll_call.take_interim_count(now) || self.minority.is_some() {
+            self.minority = self.count_minority();
+        }
         if self.roll_call.is_due(now) {
             self.join_roll_call(now, None);
         }
@@ -559,6 +570,24 @@ impl Members {
             .filter(|entry| entry.last_heard() < cutoff);
         let few = self.list.digest.count as usize / MEMBERS_PER_REPORTED_SILENCE;
         (1..=few).contains(&silent.count())
+    }
+
+    /// Counts the members that have answered the running roll call, if they are only a few. Under
+    /// overload, the other answers may just be late.
+    fn count_minority(&self) -> Option<usize> {
+        let cutoff = (self.roll_call.cutoff()).filter(|_| !self.clock.is_out_of_step())?;
+        let others = (self.list.listed()).filter(|entry| entry.last_heard() >= cutoff);
+        let answered = others.count().saturating_add(1);
+        let few = self.digest().count as usize / MEMBERS_PER_ANSWER_WHEN_CUT_OFF;
+        (answered <= few).then_some(answered)
+    }
+
+    /// How many of the listed members seem to be out of reach, because they have been reported, or
+    /// because hardly anybody answers a roll call.
+    pub(crate) fn unreachable_count(&self) -> usize {
+        let listed = self.digest().count as usize;
+        let silent = (self.minority).map_or(0, |answered| listed.saturating_sub(answered));
+        silent.max(self.suspect_count())
     }
 
     /// Reports the member whose address begins with these bytes, unless it is a neighbour. Returns

@@ -15,6 +15,10 @@ use crate::time::Mono;
 /// How long a member collects answers. It ignores further calls during this time.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// When a member counts the answers so far, to find out whether it has been cut off from most of
+/// the room. That leaves it time for a new link before the call ends.
+const INTERIM_COUNT_DELAY: Duration = Duration::from_secs(4);
+
 /// The minimum time from one call until we start another. By then the earlier answers no longer
 /// count, so a member that was cut off after answering misses the new call.
 const MIN_CALL_INTERVAL: Duration = Duration::from_secs(25);
@@ -34,6 +38,8 @@ pub(super) struct RollCall {
     /// When we last started or joined a call.
     last_call: Option<Mono>,
     is_running: bool,
+    /// When the interim count of the running call is due. It is `None` afterwards.
+    interim_count_at: Option<Mono>,
     /// We have to start a call as soon as [`MIN_CALL_INTERVAL`] allows.
     is_requested: bool,
     woke_at: Option<Mono>,
@@ -48,10 +54,12 @@ impl RollCall {
         self.woke_at = Some(now);
     }
 
-    /// When the running call ends, or else when the requested call starts.
+    /// When the running call has its interim count or ends, or else when the requested call starts.
     pub(super) fn deadline(&self) -> Option<Mono> {
         match self.last_call {
-            Some(last_call) if self.is_running => Some(last_call + ANSWER_TIMEOUT),
+            Some(last_call) if self.is_running => {
+                (self.interim_count_at).or(Some(last_call + ANSWER_TIMEOUT))
+            }
             last_call => (self.is_requested)
                 .then(|| last_call.map_or(Mono::ZERO, |last_call| last_call + MIN_CALL_INTERVAL)),
         }
@@ -60,6 +68,17 @@ impl RollCall {
     /// When we started or joined the running call, if there is one.
     pub(super) fn started_at(&self) -> Option<Mono> {
         self.last_call.filter(|_| self.is_running)
+    }
+
+    /// Returns `true` once for each call, when its interim count is due.
+    pub(super) fn take_interim_count(&mut self, now: Mono) -> bool {
+        self.interim_count_at.take_if(|due| *due <= now).is_some()
+    }
+
+    /// The cutoff of the running call, if there is one. Members that were last heard before that
+    /// time have yet to answer.
+    pub(super) fn cutoff(&self) -> Option<Mono> {
+        Some(self.started_at()?.saturating_sub(EARLY_ANSWER_WINDOW))
     }
 
     /// Whether an answer need not be forwarded, because the same member's answer was forwarded at
@@ -88,21 +107,22 @@ impl RollCall {
         });
         self.last_call = Some(now);
         self.is_running = true;
+        self.interim_count_at = Some(now + INTERIM_COUNT_DELAY);
         true
     }
 
-    /// Ends the running call if its time is up, and returns the cutoff: members that were last
-    /// heard before that time have missed the call.
+    /// Ends the running call if its time is up, and returns its cutoff.
     pub(super) fn finish(&mut self, now: Mono) -> Option<Mono> {
         let last_call = self
             .last_call
             .filter(|last_call| self.is_running && *last_call + ANSWER_TIMEOUT <= now)?;
+        let cutoff = self.cutoff();
         self.is_running = false;
         // A device that was asleep may have lost the answers with its links, so we repeat the call.
         // A timer that fires this late is a sign of a sleep too.
         let has_slept = (self.woke_at).is_some_and(|at| last_call < at + BUFFERED_CALL_WINDOW);
         let is_late = has_slept || now > last_call + MIN_CALL_INTERVAL;
         self.is_requested |= is_late;
-        (!is_late).then(|| last_call.saturating_sub(EARLY_ANSWER_WINDOW))
+        cutoff.filter(|_| !is_late)
     }
 }

@@ -228,7 +228,8 @@ impl Peer {
     /// this peer may publish an offer through a tracker.
     pub(super) fn advance_search(&mut self) {
         self.report_lost_root();
-        let (listed, suspects) = (self.members.digest().count, self.members.suspect_count());
+        let listed = self.members.digest().count;
+        let suspects = self.members.unreachable_count();
         let reach = Reach {
             reachable: (listed as usize).saturating_sub(suspects).max(1),
             suspects,

@@ -69,8 +69,10 @@ const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The figures from the member list and the mesh that the search needs.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reach {
-    /// The listed members that nobody has reported, including this peer.
+    /// The listed members that are not suspects, including this peer.
     pub(super) reachable: usize,
+    /// The listed members that have been reported. If hardly anybody answers a roll call, all the
+    /// silent members count too.
     pub(super) suspects: usize,
     pub(super) max_peers: usize,
     /// This peer has a member list that can be compared with a count.

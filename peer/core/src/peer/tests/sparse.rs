@@ -172,3 +172,42 @@ fn a_member_with_more_links_reports_a_root_that_its_neighbours_reach_only_throug
         assert!(took < 3 * SECOND / 2, "the first offer took {took:?}");
     }
 }
+
+/// A chain of members, each linked to the two before it. The only way from the first `small` ones
+/// to the `large` rest leads through the member with the number `small`, which then crashes.
+fn chain_with_crash(small: usize, large: usize, seed: u64) -> World {
+    let mut world = World::room(4, seed);
+    let size = small + 1 + large;
+    for at in 0..size {
+        join(&mut world, false, at.checked_sub(1));
+        if at >= 2 && at != small + 1 {
+            world.link(at, at - 2);
+        }
+    }
+    until(&mut world, lists_are_whole);
+    for at in 0..size {
+        world.act(at, |peer, now| {
+            peer.on_swarm_size(now, TrackerId::new(0), size, &Plain);
+        });
+    }
+    world.run(15 * SECOND);
+    world.crash(small);
+    world
+}
+
+#[test]
+fn a_small_part_that_a_crash_has_cut_off_searches_before_its_roll_call_ends() {
+    for seed in 0..5 {
+        let mut world = chain_with_crash(3, 9, seed);
+        until(&mut world, |world| world.nodes[0].peer.search.is_running());
+        // The first offer takes a second, and the link may take a few more.
+        world.run(4 * SECOND);
+        world.link(0, 12);
+        for _ in 0..30 {
+            world.run(SECOND);
+            for at in [0, 1, 2, 12] {
+                assert_eq!(listed(&world, at), 11, "member {at}, seed {seed}");
+            }
+        }
+    }
+}
