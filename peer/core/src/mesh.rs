@@ -564,6 +564,11 @@ impl Mesh {
         self.neighbors.note_throttled(now, link);
     }
 
+    /// Notes that the connection of this link has ended, so that any new link replaces it.
+    pub(crate) fn note_ended(&mut self, link: LinkId) {
+        self.neighbors.note_ended(link);
+    }
+
     /// Notes whether the tracker that carries this link has paused its bulk data.
     pub(crate) fn set_paused(&mut self, link: LinkId, is_paused: bool) {
         self.neighbors.set_paused(link, is_paused);

@@ -18,6 +18,7 @@
 //!
 //! - If the links name different *epochs* (start times of the other peer), that peer has restarted,
 //!   and the link with the later epoch stays.
+//! - A link whose connection has ended gives way to a new one.
 //! - The link with the higher ordinal stays. The module `replacement` explains ordinals.
 //! - If each peer made one of the offers, the link offered by the lower peer address stays.
 //! - The link with the higher token stays. The token is a number that both ends of a link know and
@@ -396,7 +397,9 @@ impl Neighbors {
             std::cmp::Ordering::Less => return Stays::Old,
             std::cmp::Ordering::Equal => {}
         }
-        let new_stays = if new.ordinal() != old.ordinal() {
+        let new_stays = if old.has_ended() {
+            true
+        } else if new.ordinal() != old.ordinal() {
             new.ordinal() > old.ordinal()
         } else if new.offered == old.offered {
             new.token > old.token

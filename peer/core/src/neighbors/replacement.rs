@@ -50,6 +50,8 @@ pub(super) struct Replacement {
     /// suspected.
     pub(super) is_busy: bool,
     pub(super) is_in_doubt: bool,
+    /// The connection has ended, and the link only waits for its successor.
+    has_ended: bool,
     /// The tracker that carries the link has asked both ends to pause their bulk data.
     is_paused: bool,
     /// The link is neither probed nor closed for silence before this time, because its tracker
@@ -66,6 +68,11 @@ impl Link {
     /// Whether the link goes through a tracker, whose operator pays for every byte.
     pub(crate) fn is_through_tracker(&self) -> bool {
         self.ordinal().is_multiple_of(2)
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.replacement
+            .is_some_and(|replacement| replacement.has_ended)
     }
 
     pub(crate) fn is_paused(&self) -> bool {
@@ -113,6 +120,7 @@ impl Neighbors {
             ordinal,
             is_busy: false,
             is_in_doubt: false,
+            has_ended: false,
             is_paused: false,
             excused_until: None,
         });
@@ -134,6 +142,12 @@ impl Neighbors {
         self.note_heard(now, id, false);
         if let Some(replacement) = self.replacement(id) {
             replacement.excused_until = Some((now + THROTTLE_GRACE).into());
+        }
+    }
+
+    pub(crate) fn note_ended(&mut self, id: LinkId) {
+        if let Some(replacement) = self.replacement(id) {
+            replacement.has_ended = true;
         }
     }
 

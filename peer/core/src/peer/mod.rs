@@ -362,6 +362,12 @@ impl Peer {
         self.mesh.note_throttled(now.mono, link);
     }
 
+    /// Notes that the connection of a link has ended, while the driver waits for its replacement.
+    #[doc(hidden)]
+    pub fn on_connection_ended(&mut self, link: LinkId) {
+        self.mesh.note_ended(link);
+    }
+
     /// The tracker that carries this link has asked both ends to pause their bulk data, or to
     /// resume.
     #[doc(hidden)]

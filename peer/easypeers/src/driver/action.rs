@@ -51,6 +51,8 @@ pub(super) enum Action {
     Watch(LinkId, Origin, Arc<Outbox>),
     /// The connection of this link has ended or is about to end, so the link must be replaced.
     Broken(LinkId),
+    /// The connection of this link has ended, but the mesh keeps the link until it is replaced.
+    Ended(LinkId),
     /// Bytes are moving on this link, so the neighbour is alive, although no whole frame has
     /// arrived.
     Progress(LinkId),

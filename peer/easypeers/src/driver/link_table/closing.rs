@@ -76,6 +76,19 @@ impl LinkTable {
         entry.outbox.close(goodbye.map(frames::encode_goodbye));
     }
 
+    /// Closes a link whose neighbour does not answer.
+    ///
+    /// If the link has never come up, the neighbour may have frozen during the handshake, and will
+    /// complete it when it wakes. A goodbye keeps it from taking the link for a working one.
+    pub(in crate::driver) fn close_unanswered(&self, link: LinkId) {
+        let is_opening = (self.links.get(&link)).is_some_and(|entry| entry.attempt.is_some());
+        let goodbye = is_opening.then(|| Goodbye {
+            reason: Reason::Full,
+            peers: Vec::new(),
+        });
+        self.say_goodbye(link, goodbye.as_ref(), &CloseReason::Unanswered);
+    }
+
     /// Handles the end of a link's task. `error` says why its handshake has failed, if it has.
     ///
     /// A link that may get a successor *lingers* in the table and in the mesh for
@@ -100,7 +113,7 @@ impl LinkTable {
             if is_up && error.is_none() && (entry.is_replaced || entry.is_websocket()) {
                 entry.lingers_until = Some(now + SUCCESSOR_TIMEOUT);
                 entry.on_end = None;
-                return vec![Action::Broken(link)];
+                return vec![Action::Ended(link), Action::Broken(link)];
             }
         }
         // An aborted handshake normally counts as a failed guess at the password. Do not count it

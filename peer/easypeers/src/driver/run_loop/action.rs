@@ -50,6 +50,7 @@ impl Membership {
                 (self.successors).watch(self.clock.now(), link, origin, outbox);
             }
             Action::Broken(link) => self.successors.on_broken(link),
+            Action::Ended(link) => self.peer.on_connection_ended(link),
             Action::Progress(link) => self.on_progress(link),
             Action::Throttled(link) => {
                 self.peer.on_throttled(self.clock.both(), link);

@@ -71,10 +71,11 @@ impl Membership {
                 (self.io.links).send_datagram(link, frames::encode_addition(&frame.into()));
             }
             Output::Release(link) => self.io.links.release(link),
+            Output::Close(link, None, CloseReason::Unanswered) => {
+                self.io.report.on_link_lost();
+                self.io.links.close_unanswered(link);
+            }
             Output::Close(link, goodbye, reason) => {
-                if goodbye.is_none() && reason == CloseReason::Unanswered {
-                    self.io.report.on_link_lost();
-                }
                 self.io.links.say_goodbye(link, goodbye.as_ref(), &reason);
             }
             Output::Signal(output) => {
