@@ -9,12 +9,13 @@ use super::super::{ms, seconds};
 use super::scenario::{Kind, Mishap, Network, Page, Setting, Setup, Sockets};
 
 /// The name of each exception in the guide.
-const NAMES: [&str; 5] = [
+const NAMES: [&str; 6] = [
     "A split",
     "A crash",
     "An outage of your own",
     "A slow network",
     "A change of network",
+    "An interrupted return",
 ];
 
 /// How long a hidden page may be away without a `leave`.
@@ -60,6 +61,20 @@ impl Exceptions {
         self.setup.network != Network::Fast
             || self.has_unnoticed_change()
             || self.mishaps.iter().any(is_split)
+    }
+
+    /// **An interrupted return.** An author that freezes just after it has got a link again may
+    /// have sent its latest broadcast, and not yet those that were missed. Readers do not wait for
+    /// it.
+    pub(super) fn has_interrupted_catching_up(&self, author: usize) -> bool {
+        let own = (self.mishaps.iter()).filter(|mishap| mishap.victims.contains(&author));
+        own.filter(|mishap| mishap.stops() || mishap.cuts_off())
+            .any(|mishap| {
+                let start = ms(mishap.at_ms);
+                let ends = self.mishaps.iter().map(|earlier| ms(earlier.end_ms()));
+                ends.filter(|end| *end < start)
+                    .any(|end| start < end + RETURN_TIME)
+            })
     }
 
     /// Whether a member may have this error for a reason other than another member's absence: its
@@ -236,6 +251,16 @@ impl Exceptions {
             && absences.count() >= 3
     }
 
+    /// Whether every other member has a mishap when this one begins, or has only just had one. A
+    /// page then has no working link on which it could say that it is hidden.
+    fn has_no_witness(&self, mishap: &Mishap) -> bool {
+        let mut others = (0..self.setup.members).filter(|other| !mishap.victims.contains(other));
+        others.all(|other| {
+            let mut recent = self.recent(self.origin + ms(mishap.at_ms), RETURN_TIME);
+            recent.any(|earlier| earlier.victims.contains(&other))
+        })
+    }
+
     /// Whether a `leave` of this member is right, because it has been silent for too long.
     pub(super) fn may_leave(&self, member: usize, time: Instant) -> bool {
         self.has_own_outage(member, time) && self.is_returning(member)
@@ -244,11 +269,11 @@ impl Exceptions {
                 .recent_of(member, time)
                 .any(|mishap| match mishap.kind {
                     Kind::Away(_) if self.interrupts_return(member, mishap) => true,
-                    // On a slow network, a page may freeze before the news that it is hidden has
-                    // got out.
+                    // A page may freeze before the news that it is hidden has got out.
                     Kind::Away(absence)
                         if absence.page == Page::JustHidden
-                            && self.setup.network != Network::Fast =>
+                            && (self.setup.network != Network::Fast
+                                || self.has_no_witness(mishap)) =>
                     {
                         true
                     }

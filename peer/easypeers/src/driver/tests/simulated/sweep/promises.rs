@@ -283,7 +283,14 @@ impl Promises {
             let highest = last.entry(run).or_insert(number);
             *highest = number.max(*highest);
             let is_in_order = *highest == number;
-            let is_told = may_be_late && reader.activity.record().late.contains(&name);
+            let author = room
+                .devices
+                .iter()
+                .find(|device| device.activity.run == run);
+            let is_interrupted = author
+                .is_some_and(|author| self.exceptions.has_interrupted_catching_up(author.number));
+            let is_told =
+                (may_be_late || is_interrupted) && reader.activity.record().late.contains(&name);
             if !all.insert(name) || !(is_in_order || is_told) {
                 let what = format!("{} reads {name:?} twice or out of order", reader.number);
                 self.fail(room, Promise::Delivery, &what);
@@ -305,7 +312,7 @@ impl Promises {
 mod tests {
     use super::super::super::until;
     use super::super::play::play;
-    use super::super::scenario::{Kind, Setting, Setup};
+    use super::super::scenario::{Absence, Kind, Mishap, Setting, Setup};
     use super::super::simulate;
     use super::*;
 
@@ -328,6 +335,26 @@ mod tests {
         assert!(split.contains(&Promise::OneHost) && split.contains(&Promise::Presence));
         assert!(broken_by(Kind::Offline, 40_000).contains(&Promise::NoError));
         assert!(broken_by(Kind::Freeze, 400_000).contains(&Promise::Delivery));
+    }
+
+    #[test]
+    fn an_interrupted_return_excuses_only_mishaps_within_two_seconds_of_it() {
+        for (at_ms, is_excused) in [(4999, true), (5001, false)] {
+            let mut scenario = Setup::new(2).with(Kind::Freeze, 0, 3000);
+            scenario.mishaps.push(Mishap {
+                at_ms,
+                ..Mishap::new(Kind::Away(Absence::APP_SWITCH), vec![1], 6000)
+            });
+            let origin = Instant::now();
+            let exceptions = Exceptions {
+                setup: scenario.room,
+                mishaps: scenario.mishaps,
+                origin,
+            };
+            assert_eq!(exceptions.has_interrupted_catching_up(1), is_excused);
+            assert!(!exceptions.has_interrupted_catching_up(0));
+            assert_eq!(exceptions.may_leave(1, origin + seconds(8)), is_excused);
+        }
     }
 
     /// Lets `misbehave` act in a room of two, whose guest counts as just returned.
@@ -366,6 +393,13 @@ mod tests {
             promises.check_at_rest(room);
         });
         assert_eq!(repeated, [Promise::Delivery]);
+        let late = broken_in(async |room, promises| {
+            let run = room.devices[0].activity.run;
+            room.devices[1].activity.record().received = vec![(run, 2), (run, 1)];
+            room.devices[1].activity.record().late.extend([(run, 1)]);
+            promises.check_at_rest(room);
+        });
+        assert_eq!(late, [Promise::Delivery]);
         let deceived = broken_in(async |room, promises| {
             // The guest cannot learn that the host has dropped their link.
             room.devices[1].host.set_down(true);
