@@ -141,6 +141,9 @@ impl Election {
         }
         let (now, is_in, others) = (clocks.mono, facts.rank.is_some(), self.others(facts));
         let is_offline = self.count.is_complete && others.is_none();
+        // The host has left our list while we may have been offline, and a link is back before any
+        // tracker has answered. So it was probably we who were gone, and the room has a host.
+        let was_replaced = is_in && self.is_taking_over() && self.may_be_offline(facts);
         let (is_empty, state) = (self.is_counted_empty(facts), &mut self.isolation);
         if let Stage::Waiting(wait) = &mut self.stage {
             wait.take_if(|_| facts.is_linked || is_offline);
@@ -151,7 +154,7 @@ impl Election {
             state.loss = None;
             state.last_linked_ms = clocks.wall_ms;
             state.silent_room = None;
-            return None;
+            return was_replaced.then_some(Action::Resynchronize(ResyncReason::LinksLost));
         }
         // The last link has just broken. The steps of `LinkLoss` follow from here, each at its
         // time.
