@@ -92,6 +92,8 @@ pub(super) enum Action {
     LinkRefused(SessionError),
     /// Record why a connection failed, for the status.
     LinkFailed(String),
+    /// The other peer has left during the handshake, which may count as a failed connection.
+    HandshakeAborted(String),
     /// Report why this peer cannot make any connection, or with `None` that it can again.
     Obstacle(Option<String>),
     /// The statistics in the `View` (the snapshot that the application reads) are out of date.

@@ -194,6 +194,16 @@ impl Dialer {
         self.since_last_link.clear();
     }
 
+    /// Returns whether a failure is the first since a neighbour has disconnected. Neither that
+    /// failure nor those of the other running attempts are reported.
+    pub(super) fn excuse_failure(&mut self) -> bool {
+        let is_excused = std::mem::take(&mut self.has_lost_neighbor);
+        if is_excused {
+            self.since_last_link.clear();
+        }
+        is_excused
+    }
+
     /// A WebRTC connection has replaced a link through the tracker.
     pub(super) fn on_upgraded(&self) {
         self.usable_transports.udp.note_working();
@@ -616,11 +626,7 @@ impl Dialer {
             } => {
                 tracing::debug!(%error, "connection failed");
                 let failed = Action::Signal(Input::AttemptFailed { attempt });
-                let mut is_news = self.since_last_link.remove(&attempt);
-                if is_news && std::mem::take(&mut self.has_lost_neighbor) {
-                    self.since_last_link.clear();
-                    is_news = false;
-                }
+                let is_news = self.since_last_link.remove(&attempt) && !self.excuse_failure();
                 match error {
                     DialError::Refused(error) => vec![Action::LinkRefused(error), failed],
                     _ if !is_news => vec![failed],

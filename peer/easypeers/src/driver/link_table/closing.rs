@@ -126,7 +126,7 @@ impl LinkTable {
             // Without a password there is nothing to guess, and users do leave during the
             // handshake. Report a failed connection instead of a refusal.
             SessionError::Left if !self.credentials.secret.is_password() => {
-                Action::LinkFailed(error.to_string())
+                Action::HandshakeAborted(error.to_string())
             }
             error => Action::LinkRefused(error),
         }));

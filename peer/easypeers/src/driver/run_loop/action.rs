@@ -79,6 +79,11 @@ impl Membership {
             // record one now, or the status would show a stale failure later.
             Action::LinkFailed(_) if self.peer.mesh().neighbors().next().is_some() => {}
             Action::LinkFailed(reason) => self.io.report.on_failed(&reason),
+            Action::HandshakeAborted(reason) => {
+                if !self.dialer.excuse_failure() {
+                    self.act(Action::LinkFailed(reason));
+                }
+            }
             Action::Obstacle(obstacle) => {
                 self.io.report.on_obstacle(obstacle);
                 self.tell_status();
