@@ -428,6 +428,9 @@ impl Members {
         if !self.roll_call.join(now) {
             return;
         }
+        if self.clock.is_out_of_step() {
+            self.roll_call.skip_interim_count();
+        }
         self.batches.is_urgent = true;
         self.queue_news(from, |link| link.present.is_call = true);
         let me = prefix(self.own.address());

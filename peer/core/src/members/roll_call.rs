@@ -70,6 +70,10 @@ impl RollCall {
         self.last_call.filter(|_| self.is_running)
     }
 
+    pub(super) const fn skip_interim_count(&mut self) {
+        self.interim_count_at = None;
+    }
+
     /// Returns `true` once for each call, when its interim count is due.
     pub(super) fn take_interim_count(&mut self, now: Mono) -> bool {
         self.interim_count_at.take_if(|due| *due <= now).is_some()
