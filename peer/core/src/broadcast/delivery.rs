@@ -104,6 +104,11 @@ impl Broadcast {
         self.order.restart_gaps(now);
     }
 
+    /// Compares the whole cache on the links that come up in the next seconds.
+    pub(crate) fn compare_whole_cache(&mut self, now: Mono) {
+        self.digests.expect_missed(now);
+    }
+
     /// Returns and resets the number of gaps whose messages are lost for good.
     pub(crate) const fn take_missed(&mut self) -> u64 {
         self.order.take_missed()

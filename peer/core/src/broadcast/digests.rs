@@ -9,7 +9,8 @@
 //! back to the start of the window, the older part is compared a second later.
 //!
 //! A member that has been disconnected or asleep does not wait for the other side. It sends a
-//! digest along each new link at once, whose window covers the whole cache.
+//! digest along each new link at once, whose window covers the whole cache. So does a member that
+//! has found a lost member again.
 
 use std::time::Duration;
 
@@ -151,7 +152,7 @@ impl Digests {
         self.links.insert(id, comparison);
     }
 
-    /// Starts catching up, because this peer has been disconnected or asleep.
+    /// Starts catching up, because this peer has been out of touch with its room or a part of it.
     pub(super) fn expect_missed(&mut self, now: Mono) {
         self.catches_up_until = now + CATCH_UP_TIME;
     }

@@ -179,6 +179,11 @@ impl Mesh {
         }
     }
 
+    /// Compares all cached broadcasts on the links that come up in the next seconds.
+    pub(crate) fn compare_whole_cache(&mut self, now: Mono) {
+        self.broadcast.compare_whole_cache(now);
+    }
+
     pub(crate) fn learn_keys(&mut self, now: Mono, peer: PeerId, keys: PublicKeys) {
         self.routing.learn_keys(now, peer, keys);
     }
