@@ -202,6 +202,12 @@ impl Broadcast {
         );
         let refused = (self.missing).add(now, from, ids, may_come, &mut self.out);
         add(&mut self.counters.rejected, refused);
+        // A neighbour on an eager link announces only what it will not push, such as the messages
+        // from before it became our parent. So we stop waiting for the timeout that started when
+        // another neighbour announced the same message.
+        if supports_tree(neighbors, link) && self.is_eager(link) {
+            self.missing.hurry(now, |source| source == link);
+        }
     }
 
     /// Whether so few messages flow that we act on the first sign of a broken tree, although it may

@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Digest, Frame, IHave, MAX_MESSAGES, Ping, Pong, Pull, Pushed};
+use easypeers_proto::wire::frame::{
+    Addition, Capabilities, Digest, Frame, IHave, MAX_MESSAGES, Ping, Pong, Pull, Pushed, Summary,
+    Tree,
+};
 use easypeers_proto::{MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
 
@@ -13,7 +16,7 @@ use crate::message::{LinkId, Signed};
 use crate::neighbors::{self, Neighbors};
 use crate::random::Random;
 use crate::rate::AUTHOR_RATE;
-use crate::testing::{clocks, link_up, message, neighbors};
+use crate::testing::{clocks, link_up, link_up_with, message, neighbors};
 use crate::time::{Mono, Now};
 
 /// A message whose author is far away.
@@ -629,4 +632,33 @@ fn a_neighbour_that_answers_probes_late_is_not_waited_for() {
         assert!(member.now < Duration::from_secs(65), "{:?}", member.now);
         asked += member.handle(Input::Timeout).len();
     }
+}
+
+#[test]
+fn a_message_that_the_parent_announces_is_pulled_at_once_although_others_announced_it_first() {
+    let mut member = Member::new(0, 19);
+    let now = clocks(member.now);
+    let receive = |member: &mut Member, link, frame: Addition| {
+        (member.broadcast).on_addition(now, &member.neighbors, link, frame);
+        member.handle(Input::Timeout);
+        member.broadcast.take_additions()
+    };
+    // All three neighbours are children of the same root, and the first has the cheapest path.
+    let [parent, first, second] = [1, 2, 3].map(|number| {
+        let (neighbors, rng) = (&mut member.neighbors, &mut member.rng);
+        let link = link_up_with(neighbors, rng, (number.into(), 2), Capabilities::TREE);
+        member.handle(Input::LinkUp(link));
+        let place = Tree::new(0, u32::from(number) * 4, vec![[0; 4], [number; 4]]);
+        receive(&mut member, link, place.into());
+        link
+    });
+    let eager = [parent, first, second].map(|link| member.broadcast.is_eager(link));
+    assert_eq!(eager, [true, false, false]);
+
+    let summary = |is_request| Addition::from(Summary::new(vec![[7; 4]], is_request));
+    // The tree may still bring a message that only lazy links have announced.
+    assert_eq!(receive(&mut member, first, summary(false)), []);
+    assert_eq!(receive(&mut member, second, summary(false)), []);
+    let pulls = receive(&mut member, parent, summary(false));
+    assert_eq!(pulls, [(vec![parent], summary(true))]);
 }
