@@ -2,7 +2,7 @@
 //! because they are probably misspelt.
 
 use super::command;
-use super::sources::{Environment, settings, variable};
+use super::sources::{Environment, variable};
 use crate::settings::file::nearest;
 
 const PREFIX: &str = "EASYPEERS_";
@@ -24,15 +24,18 @@ const FOREIGN_VARIABLES: [&str; 10] = [
 /// A warning for each variable that is probably misspelt.
 #[must_use]
 pub fn unknown_variables(environment: &Environment) -> Vec<String> {
-    let command = command();
-    let names = settings(&command);
+    // These names come from the variables and not from the flags, because the variable of
+    // `--domain` has another name.
+    let names: Vec<String> = (command().get_arguments())
+        .filter_map(|argument| argument.get_env()?.to_str()?.strip_prefix(PREFIX))
+        .map(spell_as_flag)
+        .collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let warning = |name: &str| {
         let rest = name.strip_prefix(PREFIX)?;
         let value = variable(environment, name.as_ref())?.to_string_lossy();
-        let long = rest.replace('_', "-").to_lowercase();
-        let is_known = names.contains(&&*long)
-            || matches!(rest, "CONFIG" | "ACME_DOMAIN")
-            || FOREIGN_VARIABLES.contains(&rest);
+        let long = spell_as_flag(rest);
+        let is_known = names.contains(&&*long) || FOREIGN_VARIABLES.contains(&rest);
         if is_known || is_of_service(rest, &value) {
             return None;
         }
@@ -46,6 +49,11 @@ pub fn unknown_variables(environment: &Environment) -> Vec<String> {
     };
     let names = environment.iter().filter_map(|(name, _)| name.to_str());
     names.filter_map(warning).collect()
+}
+
+/// Turns `MAX_OFFERS` into `max-offers`.
+fn spell_as_flag(name: &str) -> String {
+    name.replace('_', "-").to_lowercase()
 }
 
 /// Whether Kubernetes made the variable for a Service whose name begins with `easypeers`, such as
@@ -96,6 +104,17 @@ mod tests {
             ),
         ] {
             assert_eq!(warnings(&[(name, value)]), [warning]);
+        }
+    }
+
+    #[test]
+    fn every_variable_is_suggested_for_its_own_misspelling() {
+        let command = command();
+        for name in command.get_arguments().filter_map(clap::Arg::get_env) {
+            let name = name.to_str().unwrap();
+            let misspelt = format!("{name}X");
+            let warning = format!("{misspelt} is not a setting; did you mean {name}?");
+            assert_eq!(warnings(&[(&misspelt, "x")]), [warning]);
         }
     }
 
