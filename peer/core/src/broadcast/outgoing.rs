@@ -282,7 +282,11 @@ impl Broadcast {
                 source.is_first && self.authors.needs_backing(now, self.traffic.is_busy(now));
             self.flood(now, neighbors, message, is_first)
         } else {
-            self.traffic.note(now, false);
+            // Our beacons do not count as traffic, as those of other members do not. We would
+            // otherwise stop flooding in a room that is just below the threshold.
+            if message.kind != Kind::Beacon {
+                self.traffic.note(now, false);
+            }
             let is_first = self
                 .last_published
                 .is_none_or(|at| now >= at + FLOOD_AFTER_SILENCE);

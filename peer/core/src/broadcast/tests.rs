@@ -662,3 +662,22 @@ fn a_message_that_the_parent_announces_is_pulled_at_once_although_others_announc
     let pulls = receive(&mut member, parent, summary(false));
     assert_eq!(pulls, [(vec![parent], summary(true))]);
 }
+
+#[test]
+fn our_own_beacon_does_not_end_the_flooding_of_a_large_room() {
+    for (kind, floods) in [(Kind::Beacon, true), (Kind::Broadcast, false)] {
+        let mut member = Member::new(1, 20);
+        member.broadcast.traffic.room_size = 200;
+        for sequence in 1..=20 {
+            member.pass(Duration::from_secs(1));
+            let message = member.message(1, 1, sequence);
+            member.handle(arrival(member.links[0], &message));
+        }
+        let mut message = member.message(2, 1, 1);
+        Arc::get_mut(&mut message).unwrap().kind = kind;
+        let chunks = Vec::new();
+        member.handle(Input::Publish { message, chunks });
+        let traffic = &member.broadcast.traffic;
+        assert_eq!(traffic.may_flood(member.now), floods, "{kind:?}");
+    }
+}
