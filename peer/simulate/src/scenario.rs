@@ -295,6 +295,8 @@ pub(crate) struct Bar {
     /// A looser upper limit for the worst of several seeds, if the measure depends on luck. The
     /// other limits then apply to the median.
     pub(crate) worst_at_most: Option<f64>,
+    /// A looser lower limit for the worst of several seeds.
+    pub(crate) worst_at_least: Option<f64>,
     /// The attacks to which this bar does not apply.
     #[serde(default)]
     except: Vec<AttackKind>,

@@ -2,7 +2,7 @@
 //! lucky seed.
 //!
 //! A *bar* is the scenario's limit for a measured value. The median over all runs must keep it. So
-//! must the worst run, unless the bar has a separate limit `worst_at_most`.
+//! must the worst run, unless the bar has a separate limit `worst_at_most` or `worst_at_least`.
 
 use std::fmt;
 
@@ -34,7 +34,10 @@ impl Row {
                 1.0,
                 Limit::AtMost(most.max(bar.worst_at_most.unwrap_or(most))),
             ),
-            Limit::AtLeast(_) => (-1.0, limit),
+            Limit::AtLeast(least) => (
+                -1.0,
+                Limit::AtLeast(least.min(bar.worst_at_least.unwrap_or(least))),
+            ),
         };
         let value = |report: &Report| {
             let value = report.measures.get(&bar.measure).copied();
@@ -141,5 +144,11 @@ mod tests {
         assert!(!kept(&[21.0, 1.0, 11.0, 9.0]));
         assert!(!kept(&[20.0, 1.0, 12.0, 9.0]));
         assert!(!kept(&[11.0]));
+
+        let kept = |values: &[f64]| summary("at_least = [10]\nworst_at_least = 5", values).kept();
+        assert!(kept(&[5.0, 20.0, 9.0, 11.0]));
+        assert!(!kept(&[4.0, 20.0, 9.0, 11.0]));
+        assert!(!kept(&[5.0, 20.0, 8.0, 11.0]));
+        assert!(!kept(&[9.0]));
     }
 }
