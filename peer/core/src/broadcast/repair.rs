@@ -202,10 +202,11 @@ impl Broadcast {
         );
         let refused = (self.missing).add(now, from, ids, may_come, &mut self.out);
         add(&mut self.counters.rejected, refused);
-        // A neighbour on an eager link announces only what it will not push, such as the messages
-        // from before it became our parent. So we stop waiting for the timeout that started when
-        // another neighbour announced the same message.
-        if supports_tree(neighbors, link) && self.is_eager(link) {
+        // Our parent announces only what it will not push, such as the messages from before it
+        // became our parent. So we stop waiting for the timeout that started when another neighbour
+        // announced the same message. A grafted link must not do that, because only overdue
+        // messages lead to the further grafts that route around a faulty member.
+        if self.tree.parent() == Some(link) {
             self.missing.hurry(now, |source| source == link);
         }
     }
