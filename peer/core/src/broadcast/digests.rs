@@ -65,6 +65,8 @@ struct Comparison {
     is_older_part: bool,
     /// When we last replied to a digest from this neighbour.
     answered: Option<Short>,
+    /// We have offered the messages that a slow clock has dated before this neighbour's start.
+    has_offered_backdated: bool,
 }
 
 /// What the caller must do about a received digest.
@@ -150,6 +152,13 @@ impl Digests {
             ..Comparison::default()
         };
         self.links.insert(id, comparison);
+    }
+
+    /// Records that the backdated messages are offered along this link. Returns whether that is the
+    /// first time.
+    pub(super) fn note_backdated_offer(&mut self, id: LinkId) -> bool {
+        let link = self.links.get_mut(&id);
+        link.is_some_and(|link| !std::mem::replace(&mut link.has_offered_backdated, true))
     }
 
     /// Starts catching up, because this peer has been out of touch with its room or a part of it.

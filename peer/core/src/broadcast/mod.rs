@@ -333,6 +333,7 @@ impl Broadcast {
             }
             Input::Answered(link, token) => {
                 self.on_round_trip(now, neighbors, link);
+                self.offer_backdated(clocks, neighbors, link);
                 // The PONG confirms the broadcasts that we sent before its PING. Messages that are
                 // still unconfirmed and have no copy in flight are offered to this neighbour or, if
                 // it is unreliable, preferably to another one.

@@ -17,14 +17,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Gossip, Pushed};
+use easypeers_proto::wire::frame::{Gossip, IHave, MAX_MESSAGES, Pushed};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::announcements::Announced;
 use super::publisher::Pending;
 use super::{
     Arrival, Broadcast, FORCED_EVICTION_DELAY, MAX_HAS_LEN, Output, Source, Unsent, class, large,
-    supports_extensions, supports_tree,
+    send, supports_extensions, supports_tree,
 };
 use crate::count::add;
 use crate::message::{Class, LinkId, Signed};
@@ -417,6 +417,38 @@ impl Broadcast {
                 message: Arc::clone(message),
                 class: Class::Own,
             });
+        }
+    }
+
+    /// Offers a new neighbour the messages that were sent after its start, but that their author's
+    /// slow clock has dated before it. The comparison of caches goes by timestamps, and would leave
+    /// these messages out.
+    ///
+    /// This is done once for each link, as soon as we know the neighbour's clock.
+    pub(super) fn offer_backdated(&mut self, clocks: Now, neighbors: &Neighbors, link: LinkId) {
+        let (Some(neighbor), Some(their_ms)) =
+            (neighbors.get(link), neighbors.wall_ms_at(clocks, link))
+        else {
+            return;
+        };
+        if !self.digests.note_backdated_offer(link) {
+            return;
+        }
+        let started_ms = neighbor.said().epoch;
+        let uptime_ms = their_ms.saturating_sub(started_ms);
+        let is_backdated = |message: &Signed| {
+            message.time_ms < started_ms
+                && (self.order.clock_if_slow(clocks, message, their_ms))
+                    .is_some_and(|clock| clock.time_ms.saturating_sub(message.time_ms) <= uptime_ms)
+        };
+        let mut ids: Vec<MessageId> = (self.cache.since(0))
+            .filter(|message| is_backdated(message) && understands(neighbors, link, message))
+            .map(|message| message.id)
+            .collect();
+        // The latest messages are enough, because the neighbour asks for their predecessors.
+        ids.drain(..ids.len().saturating_sub(MAX_MESSAGES));
+        if !ids.is_empty() {
+            self.out.push(send(link, IHave { ids, pull: true }));
         }
     }
 

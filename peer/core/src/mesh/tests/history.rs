@@ -89,6 +89,41 @@ fn an_author_whose_clock_is_off_is_heard_from_the_start_and_not_from_before() {
     }
 }
 
+/// The author's clock dates these broadcasts before the start of the newcomer, which has no link to
+/// the author. A clock that is behind by less than two seconds counts as right.
+#[test]
+fn a_newcomer_gets_what_a_slow_clock_sent_while_it_was_connecting() {
+    let cases = [
+        (-1800, 1, false),
+        (-2200, 1, true),
+        (-200_000, 1, true),
+        (-200_000, 150, true),
+    ];
+    for (skew_ms, count, is_heard) in cases {
+        for (offerer, answerer) in [(1, 2), (2, 1)] {
+            let (mut world, links) = chain(3, &[], 96);
+            world.cut(links[1]);
+            world.nodes[0].skew_ms = skew_ms;
+            world.overlook_sleep();
+            world.run(20 * SECOND);
+            world.say(0, 10, None);
+            world.run(SECOND);
+            world.restart(2, Duration::ZERO);
+            world.run(SECOND / 2);
+            let mut sent = vec![world.say(0, 70_000, None).id];
+            for _ in 0..count {
+                sent.push(world.say(0, 10, None).id);
+                world.run(SECOND / 10);
+            }
+            world.run(10 * SECOND);
+            world.link(offerer, answerer);
+            world.run(5 * SECOND);
+            let expected = if is_heard { &sent[..] } else { &[] };
+            assert_eq!(world.heard(2), expected, "{skew_ms} ms, offerer {offerer}");
+        }
+    }
+}
+
 #[test]
 fn a_member_that_returns_gets_what_it_missed_and_nothing_again() {
     let (mut world, links) = chain(2, &[], 94);

@@ -108,13 +108,12 @@ impl Activity {
                 let Some(interval) = record.lock().unwrap().interval else {
                     return;
                 };
-                let now = Instant::now();
-                process.spawn(broadcast(
-                    channel.clone(),
-                    Arc::clone(&record),
-                    (run, number),
-                    now,
-                ));
+                let (channel, noted, now) = (channel.clone(), Arc::clone(&record), Instant::now());
+                process.spawn(async move {
+                    if channel.send(&(run, number)).await.is_ok() {
+                        noted.lock().unwrap().sent.push((number, now));
+                    }
+                });
                 if now >= next_request {
                     next_request = now + ms(2000);
                     state.set(&key, &number).unwrap();
@@ -129,18 +128,6 @@ impl Activity {
         });
     }
 
-    /// Makes the member broadcast this number once.
-    pub(super) fn send(device: &Device, number: u32) {
-        let this = &device.activity;
-        let (channel, record) = (this.channel.clone(), Arc::clone(&this.record));
-        device.process.spawn(broadcast(
-            channel,
-            record,
-            (this.run, number),
-            Instant::now(),
-        ));
-    }
-
     /// The members of a large room act less often, because the work grows with its square.
     pub(super) fn set_pace(&self, room: &Room, pace: Pace) {
         let interval = match pace {
@@ -153,13 +140,6 @@ impl Activity {
 
     pub(super) fn stop(&self) {
         self.record().interval = None;
-    }
-}
-
-/// Sends a broadcast, and records it if the peer has accepted it.
-async fn broadcast(channel: Channel<Name>, record: Arc<Mutex<Record>>, name: Name, now: Instant) {
-    if channel.send(&name).await.is_ok() {
-        record.lock().unwrap().sent.push((name.1, now));
     }
 }
 

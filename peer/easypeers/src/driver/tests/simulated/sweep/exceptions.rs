@@ -6,18 +6,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::super::{ms, seconds};
-use super::room::Device;
 use super::scenario::{Kind, Mishap, Network, Page, Setting, Setup, Sockets};
 
 /// The name of each exception in the guide.
-const NAMES: [&str; 7] = [
+const NAMES: [&str; 6] = [
     "A split",
     "A crash",
     "An outage of your own",
     "A slow network",
     "A change of network",
     "An interrupted return",
-    "A slow clock",
 ];
 
 /// How long a hidden page may be away without a `leave`.
@@ -309,20 +307,6 @@ impl Exceptions {
     /// ones of a crashed author with a fast clock may take minutes to reach everybody.
     pub(super) const fn may_delay_last_words(&self) -> bool {
         self.setup.has_wrong_clocks
-    }
-
-    /// **A slow clock** dates a broadcast before the start of a newcomer that had no link yet. The
-    /// newcomer takes it for history, until it learns the author's clock from a link to the author
-    /// or from the author's next broadcast.
-    pub(super) fn may_seem_like_history(
-        &self,
-        author: &Device,
-        reader: &Device,
-        at: Instant,
-    ) -> bool {
-        self.setup.clock_error_ms(author.number) < self.setup.clock_error_ms(reader.number)
-            && reader.seen().first_link.is_some_and(|linked| at < linked)
-            && !reader.has_link_to(author)
     }
 
     /// **A crash** takes along the messages and writes that no survivor has.

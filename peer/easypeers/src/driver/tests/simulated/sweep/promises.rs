@@ -231,8 +231,6 @@ impl Promises {
                     reader.number != author.number
                         && reader.started < at
                         && !names.contains(&name)
-                        && (names.range(name..(name.0, u32::MAX)).next().is_some()
-                            || !self.exceptions.may_seem_like_history(author, reader, at))
                         && !(self.exceptions.may_have_expired()
                             && (reader.seen().has_lagged || author.seen().has_lagged))
                 };
@@ -312,9 +310,8 @@ impl Promises {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::{ms, until};
-    use super::super::activity::Activity;
-    use super::super::play::{hit, play};
+    use super::super::super::until;
+    use super::super::play::play;
     use super::super::scenario::{Absence, Kind, Mishap, Setting, Setup};
     use super::super::simulate;
     use super::*;
@@ -358,60 +355,6 @@ mod tests {
             assert!(!exceptions.has_interrupted_catching_up(0));
             assert_eq!(exceptions.may_leave(1, origin + seconds(8)), is_excused);
         }
-    }
-
-    #[test]
-    fn a_newcomer_gets_what_a_slow_clock_dated_before_its_start_with_the_next_broadcast() {
-        simulate(|| async {
-            let setup = Setup {
-                setting: Setting::Fallback,
-                has_wrong_clocks: true,
-                ..Setup::new(16)
-            };
-            let mut room = Room::open(setup).await;
-            hit(&room, 4, Kind::Crash, 0, true);
-            tokio::time::sleep(seconds(30)).await;
-            room.crashed.push(room.devices.remove(4));
-            let newcomer = room.start(4).await;
-            room.devices.insert(4, newcomer);
-            let promises = Promises::new(Exceptions {
-                setup,
-                mishaps: Vec::new(),
-                origin: Instant::now(),
-            });
-            let first_missing = || promises.first_missing(&room, Instant::now());
-            let (newcomer, authors) = (
-                &room.devices[4],
-                [2, 7, 12].map(|number| &room.devices[number]),
-            );
-            let read_from = |author: &Device| {
-                let received = newcomer.activity.record().received.clone();
-                let own = received
-                    .into_iter()
-                    .filter(|(run, _)| *run == author.activity.run);
-                own.map(|(_, number)| number).collect::<Vec<_>>()
-            };
-
-            tokio::time::sleep(ms(100)).await;
-            authors.iter().for_each(|author| Activity::send(author, 0));
-            tokio::time::sleep(seconds(10)).await;
-            assert_eq!(first_missing(), None);
-
-            authors.iter().for_each(|author| Activity::send(author, 1));
-            tokio::time::sleep(seconds(5)).await;
-            assert_eq!(authors.map(read_from), [[0, 1]; 3]);
-
-            // The exception covers neither a gap, nor a broadcast from after the first link.
-            let received = newcomer.activity.record().received.clone();
-            for author in authors {
-                for number in [0, 1] {
-                    let lost = (author.activity.run, number);
-                    let others = received.iter().copied().filter(|name| *name != lost);
-                    newcomer.activity.record().received = others.collect();
-                    assert_eq!(first_missing(), Some((4, lost)));
-                }
-            }
-        });
     }
 
     /// Lets `misbehave` act in a room of two, whose guest counts as just returned.

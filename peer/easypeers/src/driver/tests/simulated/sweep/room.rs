@@ -14,6 +14,9 @@ use super::scenario::{Network, Setting, Setup};
 use crate::simulation::{Host, Line, Process, RealTracker, Stack, Tracker, Udp};
 use crate::{Easypeers, Event, IceServers, Identity, PeerId, Transport};
 
+/// How far the clocks of members 0, 1, 2 and so on are ahead, if clocks are wrong.
+const CLOCK_ERRORS_MS: [i64; 5] = [0, 90_000, -130_000, 20_000, 140_000];
+
 /// The events that a member's application has had.
 #[derive(Default)]
 pub(super) struct Seen {
@@ -26,8 +29,6 @@ pub(super) struct Seen {
     /// The values of the event `role`.
     pub(super) roles: Vec<bool>,
     pub(super) has_lagged: bool,
-    /// When it had its first `connect`.
-    pub(super) first_link: Option<Instant>,
 }
 
 /// One run of a member's process.
@@ -230,7 +231,11 @@ impl Room {
                 options.transports = vec![Transport::WebRtc];
             }
         });
-        let process = Process::new(self.draw_seed(), setup.clock_error_ms(number));
+        let error_ms = CLOCK_ERRORS_MS[number % CLOCK_ERRORS_MS.len()];
+        let process = Process::new(
+            self.draw_seed(),
+            error_ms * i64::from(setup.has_wrong_clocks),
+        );
         let peer = process.run(builder.join()).await.unwrap();
         let (mut events, seen) = (peer.events(), Arc::<Mutex<Seen>>::default());
         let observe = self.observer(number, Arc::clone(&seen));
@@ -274,10 +279,7 @@ impl Room {
         move |event| {
             let mut seen = seen.lock().unwrap();
             let what = match event {
-                Event::Connect(peer) => {
-                    seen.first_link.get_or_insert_with(Instant::now);
-                    format!("links to {}", number_of(peer))
-                }
+                Event::Connect(peer) => format!("links to {}", number_of(peer)),
                 Event::Disconnect(peer) => format!("loses its link to {}", number_of(peer)),
                 Event::Join(member) => {
                     seen.members.insert(member.address);

@@ -177,12 +177,6 @@ impl Absence {
 }
 
 impl Setup {
-    /// How far the clock of this member is ahead.
-    pub(super) fn clock_error_ms(&self, number: usize) -> i64 {
-        const ERRORS_MS: [i64; 5] = [0, 90_000, -130_000, 20_000, 140_000];
-        ERRORS_MS[number % ERRORS_MS.len()] * i64::from(self.has_wrong_clocks)
-    }
-
     /// A room of browsers that is a few seconds old.
     pub(super) const fn new(members: usize) -> Self {
         Self {
