@@ -125,13 +125,13 @@ packages() {
   cargo check --offline
 }
 
-# Each release has all that the one before it had. The version number is ignored, because 0.x would allow any break.
+# The library has all that its last release had. The version number is ignored, because 0.x would allow any break.
 semver() {
-  local release=0f845146 tools=${CARGO_TARGET_DIR:-target}/semver-tool
+  local release=47282365 tools=${CARGO_TARGET_DIR:-target}/semver-tool
   PATH=$PATH:$(realpath -m "$tools/bin")
   command -v cargo-semver-checks >/dev/null ||
     CARGO_PROFILE_DEV_DEBUG=false cargo install cargo-semver-checks --version 0.46.0 --locked --debug --root "$tools"
-  cargo semver-checks --baseline-rev "$release" --release-type minor -p easypeers-proto -p easypeers-core -p easypeers
+  cargo semver-checks --baseline-rev "$release" --release-type minor -p easypeers
 }
 
 case ${1:-} in

@@ -1,4 +1,4 @@
-# A tag such as v0.1.8 publishes that version: programs and packages for each platform, npm packages, crates and images. All of it is
+# A tag such as v0.2.0 publishes that version: programs and packages for each platform, npm packages, crates and images. All of it is
 # made by deploy/release.sh and deploy/packages.sh, which run on any machine.
 #
 # Needs the environment `release` with the secret CARGO_REGISTRY_TOKEN. npm needs no token, but each package must name this workflow as
@@ -43,14 +43,14 @@ jobs:
           grep -qx "repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"" Cargo.toml
       - name: Install Rust
         run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - name: The crates break nothing that the version number does not allow
+      - name: The crate easypeers breaks nothing that the version number does not allow
         run: |
           last=$(git describe --tags --abbrev=0 --match 'v*' HEAD^) || {
             echo 'There is no version before this one.'
             exit
           }
           cargo +stable install cargo-semver-checks --locked
-          cargo semver-checks --baseline-rev "$last" -p easypeers-proto -p easypeers-core -p easypeers
+          cargo semver-checks --baseline-rev "$last" -p easypeers
 
   build:
     name: ${{ matrix.platform }}

@@ -1,6 +1,6 @@
-//! The two promises of docs/compatibility.md: what was written against a release keeps working, and
-//! what was stored with it opens. The fixtures in `tests/released` are the releases'. Never change
-//! one to make a test pass.
+//! The two promises of docs/compatibility.md: what follows the manual of the last release keeps
+//! working, and what was stored with any release opens. The fixtures in `tests/released` are the
+//! releases'. Never change one to make a test pass.
 
 mod cluster;
 mod library;
@@ -15,17 +15,8 @@ use e2e::TempDir;
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
 
-/// What the names of each release's fixtures start with.
-const RELEASES: [&str; 8] = [
-    "",
-    "8ddc3df/",
-    "81061a3/",
-    "43ee9ada/",
-    "60eee247/",
-    "392c3994/",
-    "1fa00d03/",
-    "0f845146/",
-];
+/// The folder of the last release, among the fixtures.
+const LAST: &str = "47282365";
 
 fn fixture(name: &str) -> String {
     fs::read_to_string(Path::new(FIXTURES).join(name)).unwrap()

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # ESLint on all JavaScript, and `tsc --checkJs --strict` on tests/style.mjs and all that is not in tests/. New files are found by themselves.
 # exempt.txt lists the files that are older than these checks. It also checks that the bundles of the tracker's page and docs/api.md are up to date,
-# the types of the code in the manual, and that programs for the released types still compile.
+# and the types of the code in today's manual and in that of the last release.
 #
 # If a source file imports the types of a package, add that package to deploy/js/package.json, or its `@types` to package.json here.
 set -euo pipefail

@@ -2,13 +2,13 @@
 // in it. Each fragment is a module of its own, and may use the names in fragments.d.ts without declaring them. Reports name the page's line.
 // Whole programs are run instead, by tests/browser/manual/manual.test.mjs.
 //
-//   node tests/js/fragments.mjs
+//   node tests/js/fragments.mjs [FOLDER]     FOLDER has the manual of another version, as tests/released/manual.mjs extracts it
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { blocks, pages } from '../browser/manual.mjs'
 
 const here = import.meta.dirname
+const { blocks, pages } = await import(path.resolve(process.argv[2] ?? path.join(here, '../..'), 'tests/browser/manual.mjs'))
 const folder = path.join(here, 'node_modules/.fragments')
 /** Its blocks call other libraries, and tests/browser/manual/manual.test.mjs runs them. */
 const OTHER_LIBRARIES = 'docs/clients.md'

@@ -1,35 +1,20 @@
 // Has a browser tab of a release keep a state and a Yjs document in a new store. make.sh runs it, with that release's tracker.
 //
-//   node record-store.mjs COMMIT STORE [KEYS [PRIVATE_PEM]]
+//   node record-store.mjs COMMIT STORE KEYS
 //
-// With KEYS, the room has an edit key, and both of its keys are written to that file. With PRIVATE_PEM, the tab gets that key by logging in.
-// A release that can update, compact and erase does that too.
+// The room's edit key and view key are written to the file KEYS.
 /* global easypeers, yjs */
-import { readFileSync, writeFileSync } from 'node:fs'
-import { servePasses } from '../browser/accounts.mjs'
+import { writeFileSync } from 'node:fs'
 import { Lab } from '../browser/harness.mjs'
-import { addYjs, releasedServer } from '../browser/released.mjs'
+import { addYjs } from '../browser/released.mjs'
 
-const [release, store, keysFile, privateFile] = process.argv.slice(2)
-const lab = await new Lab().start({ args: ['--store', store, ...privateFile ? ['--token-key', privateFile] : []] })
-
-/** Returns the room's edit key, if it has one, and the options with which the tab joins. */
-async function chooseAccess () {
-  if (!keysFile) return { access: { password: 'correct horse' } }
-  if (!privateFile) {
-    const key = await (await lab.browserPeer('another room')).page.evaluate(() => easypeers.constructor.newKey())
-    return { key, access: { key } }
-  }
-  const { Issuer } = await releasedServer(release)
-  const key = await Issuer.newKey()
-  const backend = await servePasses(new Issuer({ privateKey: readFileSync(privateFile), tracker: lab.ws }), key)
-  return { key, access: backend.as('anna') }
-}
+const [release, store, keysFile] = process.argv.slice(2)
+const lab = await new Lab().start({ args: ['--no-stun', '--store', store] })
 
 try {
-  const { key, access } = await chooseAccess()
-  const peer = await lab.browserPeer('released', access)
-  if (key) writeFileSync(keysFile, `${key}\n${await peer.page.evaluate(() => easypeers.viewKey)}\n`)
+  const key = await (await lab.browserPeer('another room')).page.evaluate(() => easypeers.constructor.newKey())
+  const peer = await lab.browserPeer('released', { key })
+  writeFileSync(keysFile, `${key}\n${await peer.page.evaluate(() => easypeers.viewKey)}\n`)
   await addYjs(peer, release)
   await peer.page.evaluate(async () => {
     const [board, doc] = [easypeers.state('board', { keep: true }), new yjs.Doc()]
@@ -44,22 +29,18 @@ try {
     await saved(board, () => board.set('scores', [3, 1]))
     await saved(board, () => board.set('winner', 'Anna'))
     await saved(board, () => board.delete('draft'))
-    if (board.update) {
-      for (let visit = 0; visit < 3; visit++) await saved(board, () => board.update('visits', visits => (visits ?? 0) + 1))
-      await saved(board, () => board.update('scores', scores => [...scores, 4]))
-    }
+    for (let visit = 0; visit < 3; visit++) await saved(board, () => board.update('visits', visits => (visits ?? 0) + 1))
+    await saved(board, () => board.update('scores', scores => [...scores, 4]))
     // Enough for a snapshot, with changes after it.
     for (let line = 0; line < 12; line++) await saved(provider, () => doc.getText('text').insert(0, `${line} Grüße\n`.repeat(1000)))
     await saved(provider, () => doc.getText('text').delete(0, 10_000))
-    if (provider.compact) {
-      await provider.compact()
-      await saved(provider, () => doc.getText('text').insert(0, 'compacted '))
-      const state = easypeers.state('erased board', { keep: true })
-      const notes = new yjs.EasypeersProvider(easypeers, new yjs.Doc(), { channel: 'erased notes', keep: true })
-      await saved(state, () => state.set('winner', 'Ben'))
-      await saved(notes, () => notes.doc.getText('text').insert(0, 'secret'))
-      for (const kept of [state, notes]) await kept.erase()
-    }
+    await provider.compact()
+    await saved(provider, () => doc.getText('text').insert(0, 'compacted '))
+    const state = easypeers.state('erased board', { keep: true })
+    const notes = new yjs.EasypeersProvider(easypeers, new yjs.Doc(), { channel: 'erased notes', keep: true })
+    await saved(state, () => state.set('winner', 'Ben'))
+    await saved(notes, () => notes.doc.getText('text').insert(0, 'secret'))
+    for (const kept of [state, notes]) await kept.erase()
     await provider.destroy()
     await easypeers.close()
   })

@@ -1,8 +1,7 @@
-// Plays the same absences in Chromium with today's package, with those of releases 0.1.6 and 0.1.7, and in mixed rooms.
+// Plays absences of a page in Chromium.
 //
 //   node tests/bench/healing/absences.mjs [TEXT]     plays the absences whose names contain the text, and prints a table
 import { Lab } from '../../browser/harness.mjs'
-import { EIGHTH, SEVENTH, serveReleased } from '../../browser/released.mjs'
 import { playAbsence } from '../../browser/rooms/absence.mjs'
 
 const APP_SWITCH = { isHidden: true, losesSockets: true }
@@ -33,28 +32,8 @@ const describe = ({ lost, isInOrder, leave, newHost, actsAfterSuccessor, back, h
 ].filter(Boolean).join(', ')
 
 const lab = await new Lab().start({ throttled: true })
-const [v6, v7] = await Promise.all([SEVENTH, EIGHTH].map(release => serveReleased(release)))
-const today = lab.tracker.http
-
-/** The package of the member that is away, and that of the others. */
-const ROOMS = {
-  '0.1.6': [v6.http, v6.http],
-  '0.1.7': [v7.http, v7.http],
-  today: [today, today],
-  'today among 0.1.7': [today, v7.http],
-  '0.1.7 among today': [v7.http, today]
-}
-
-console.log(`| Absence | ${Object.keys(ROOMS).join(' | ')} |\n|${' --- |'.repeat(6)}`)
+console.log('| Absence | Outcome |\n| --- | --- |')
 for (const [name, absence] of Object.entries(ABSENCES).filter(([name]) => name.includes(process.argv[2] ?? ''))) {
-  const cells = []
-  for (const [own, others] of Object.values(ROOMS)) {
-    const origins = Array.from({ length: absence.members }, (_, number) => number === absence.victim ? own : others)
-    const lacksOption = own === v6.http && 'options' in absence && 'hostTimeout' in absence.options
-    cells.push(lacksOption ? '' : describe(await playAbsence(lab, origins, absence)))
-  }
-  console.log(`| ${name} | ${cells.join(' | ')} |`)
+  console.log(`| ${name} | ${describe(await playAbsence(lab, absence))} |`)
 }
-v6.stop()
-v7.stop()
 await lab.stop()

@@ -13,7 +13,6 @@ const { values: options, positionals } = parseArgs({
     rounds: { type: 'string', default: '5' },
     members: { type: 'string', default: '2' },
     libraries: { type: 'string', default: 'easypeers,trystero,server' },
-    mixed: { type: 'string' },
     foreign: { type: 'boolean' },
     'host-timeout': { type: 'string' }
   }
@@ -123,8 +122,8 @@ async function loseHost (library, name) {
   return Math.max(...await Promise.all(times)) - began
 }
 
-function startProcess (program, side, topic) {
-  const child = spawn('ip', ['netns', 'exec', `${lab}-${side}`, program, topic, '--json', '--tracker', `ws://${HUB}:${options.foreign ? 3002 : 3000}`], { stdio: ['pipe', 'pipe', 'ignore'] })
+function startProcess (side, topic) {
+  const child = spawn('ip', ['netns', 'exec', `${lab}-${side}`, `${BIN}/peer`, topic, '--json', '--tracker', `ws://${HUB}:${options.foreign ? 3002 : 3000}`], { stdio: ['pipe', 'pipe', 'ignore'] })
   const peer = { members: 0, lines: new Set(), say: line => child.stdin.write(`${line}\n`) }
   child.stdin.on('error', () => {})
   createInterface({ input: child.stdout }).on('line', line => {
@@ -162,8 +161,7 @@ const PARTS = {
   async split (_, round) {
     const [peers, topic] = [[], randomUUID()]
     while (peers.length < 16) {
-      const program = (peers.length % 4 >= 2 && options.mixed) || `${BIN}/peer`
-      peers.push(startProcess(program, ['far', 'near'][peers.length % 2], topic))
+      peers.push(startProcess(['far', 'near'][peers.length % 2], topic))
       await sleep(500)
     }
     const whole = () => until('whole lists', () => peers.every(peer => peer.members === peers.length - 1), 300_000)

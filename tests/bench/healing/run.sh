@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
 # Measures with real browsers and processes how long a room needs to recover. It needs root.
 #
-#   bash tests/bench/healing/run.sh [--rounds 5] [--members 2] [--libraries easypeers,trystero,server] [--mixed PEER] [--foreign]
+#   bash tests/bench/healing/run.sh [--rounds 5] [--members 2] [--libraries easypeers,trystero,server] [--foreign]
 #     [--host-timeout MS] [PART...]
 #
 # The parts are join, crash, freeze, wake and split, and all run by default. measure.mjs describes them. BIN names a
-# folder that has the programs tracker, peer and wan, and saves the build. With --mixed, half of the peers on each side of a
-# split are this program, such as that of an earlier release. With --foreign, the peers of a split use the server of npm
-# bittorrent-tracker. --host-timeout gives the tabs that option.
+# folder that has the programs tracker, peer and wan, and saves the build. With --foreign, the peers of a split use the
+# server of npm bittorrent-tracker. --host-timeout gives the tabs that option.
 #
 #   namespace far --- 50 ms round trip --- namespace hub: tracker --- 50 ms round trip --- namespace near
 set -euo pipefail

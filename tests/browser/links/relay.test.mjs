@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { startFirefox } from '../firefox.mjs'
 import { Lab, hex20, pagePeer, running, standIn, startPeer, until } from '../harness.mjs'
-import { missing, serveReleased } from '../released.mjs'
+import { missing, releasedPeer } from '../released.mjs'
 
 const skip = standIn || running ? 'needs a tracker of its own' : false
 const lab = new Lab()
@@ -59,21 +59,30 @@ test('a page on UDP, a page on TCP and a native peer talk through the relay alon
   await lab.clean()
 })
 
-test('so do Firefox and a page of the last release', { skip: skip || missing, timeout: 120_000 }, async () => {
-  const [firefox, released] = await Promise.all([startFirefox(), serveReleased()])
+/** Each of two peers sends a message to the other. */
+async function talk (one, other) {
+  for (const [from, to] of [[one, other], [other, one]]) {
+    await from.meets(to.address)
+    await from.send(`from ${from.address}`)
+    await to.hears(`from ${from.address}`)
+  }
+}
+
+test('so does Firefox', { skip, timeout: 120_000 }, async () => {
+  const firefox = await startFirefox()
   try {
     const [topic, options] = [hex20(), { trackers: lab.ws, relayOnly: true }]
-    const old = await pagePeer(await lab.open('peer', `#${released.http}`, only('udp')), topic, options)
-    const fox = await pagePeer(await firefox.open(`${lab.site.url}/peer.html#${lab.tracker.http}`), topic, options)
-    for (const [from, to] of [[old, fox], [fox, old]]) {
-      await from.meets(to.address)
-      await from.send(`from ${from.address}`)
-      await to.hears(`from ${from.address}`)
-    }
+    const chromium = await lab.browserPeer(topic, options, only('udp'))
+    await talk(chromium, await pagePeer(await firefox.open(`${lab.site.url}/peer.html#${lab.tracker.http}`), topic, options))
   } finally {
     await firefox.stop()
-    released.stop()
   }
+  await lab.clean()
+})
+
+test('so do two pages of the last release', { skip: skip || missing, timeout: 120_000 }, async () => {
+  const [topic, options] = [hex20(), { relayOnly: true, transports: ['webrtc'] }]
+  await talk(await releasedPeer(lab, topic, options, only('udp')), await releasedPeer(lab, topic, options, only('tcp')))
   await lab.clean()
 })
 

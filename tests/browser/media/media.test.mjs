@@ -274,7 +274,7 @@ test("muting holds across switches of the microphone, with the manual's function
   assert.deepEqual(seen, [[4, true, false, false, true, true, false, false], [4, true, false, false, true, true, false]])
 })
 
-test('a program for 0.1.4 that follows "When you upgrade" stays audible after it has replaced a disabled track', { skip, timeout }, async () => {
+test('a track that has replaced a disabled one can be enabled by itself', { skip, timeout }, async () => {
   await meet([ann, bob], hex20(), direct)
   assert.deepEqual(await ann.run(async () => {
     const enabled = []

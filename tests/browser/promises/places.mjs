@@ -3,23 +3,16 @@
 import { startFirefox } from '../firefox.mjs'
 import { openHideable, openNode } from '../harness.mjs'
 import { withoutAddon } from '../project.mjs'
-import { EIGHTH, serveReleased } from '../released.mjs'
 import { startWebKit } from '../webkit.mjs'
 import { RustApps, startRust } from './rust.mjs'
 
-const pageOf = ({ lab }, origin = lab.tracker.http) => `${lab.site.url}/peer.html#${origin}`
+const pageOf = ({ lab }) => `${lab.site.url}/peer.html#${lab.tracker.http}`
 
 export const node = async ({ lab }) => openNode(await lab.nodeFolder())
 
 export const nodeWithoutAddon = async room => openNode(await room.shared('no addon', async () => withoutAddon(await room.lab.nodeFolder(), 'plain')))
 
 export const chromium = async room => ({ ...await openHideable(room.lab.browser, pageOf(room)), cachesPages: true })
-
-export async function released (room) {
-  const server = await serveReleased(EIGHTH)
-  room.atEnd(server.stop)
-  return { ...await openHideable(room.lab.browser, pageOf(room, server.http)), release: EIGHTH }
-}
 
 export async function firefox (room) {
   const browser = await startFirefox()

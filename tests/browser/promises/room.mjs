@@ -49,7 +49,7 @@ export class Room {
   async install (place) {
     if (place.apps) return
     await place.page.evaluate(app.prepare, this.stories.map(sourceOf))
-    await addYjs(place, place.release)
+    await addYjs(place)
   }
 
   member (name, place) {
@@ -69,10 +69,9 @@ export class Room {
     await this.trackers.beforeArrival?.()
   }
 
-  /** The unexpected warnings and errors since the last call. Those of a release cannot be mended any more. */
+  /** The unexpected warnings and errors since the last call. */
   async takeProblems () {
-    const places = this.#places.filter(({ release }) => !release)
-    const found = await Promise.all(places.map(async ({ page, errors = [] }) => [...errors.splice(0), ...await page?.evaluate(() => problems.splice(0)) ?? []]))
+    const found = await Promise.all(this.#places.map(async ({ page, errors = [] }) => [...errors.splice(0), ...await page?.evaluate(() => problems.splice(0)) ?? []]))
     return found.flat().filter(problem => !this.expected.some(pattern => pattern.test(problem)))
   }
 }

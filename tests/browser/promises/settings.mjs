@@ -86,7 +86,6 @@ const runtime = {
   Chromium: { Anna: places.chromium, Ben: places.chromium },
   Firefox: { Ben: places.firefox },
   WebKit: { Ben: places.webKit },
-  'release 0.1.7': { Anna: places.released, Ben: places.chromium },
   'the terminal': { hasTerminal: true },
   Rust: { Anna: places.rust, Ben: places.rust, lacksYjs: true }
 }

@@ -52,17 +52,16 @@ function isInOrder ({ read }) {
 
 /**
  * @param lab a Lab that is `throttled`
- * @param {string[]} origins for each member, where its package is served
- * @param absence `victim` is away for `seconds`. Its page `isHidden` before, and its sockets stay open unless it `losesSockets`.
+ * @param absence Of `members`, the one with the number `victim` is away for `seconds`. Its page `isHidden` before, and its sockets stay open unless it `losesSockets`.
  *   `prepare` and `finish` get the pages before and afterwards.
  */
-export async function playAbsence (lab, origins, { victim, seconds, isHidden, losesSockets, options, prepare, finish }) {
+export async function playAbsence (lab, { members, victim, seconds, isHidden, losesSockets, options, prepare, finish }) {
   const [topic, proxy, pages] = [hex20(), await startReverseProxy(lab.tracker), []]
   const inAll = (call, argument) => Promise.all(pages.map(({ page }) => page.evaluate(call, argument)))
   const isWhole = async () => (await inAll(() => easypeers.members().length)).every(count => count === pages.length - 1)
   try {
-    for (const [number, origin] of origins.entries()) {
-      pages.push(await openHideable(lab.browser, `${lab.site.url}/peer.html#${origin}`))
+    for (let number = 0; number < members; number++) {
+      pages.push(await openHideable(lab.browser, `${lab.site.url}/peer.html#${lab.tracker.http}`))
       await pages[number].page.evaluate(play, [topic, { trackers: number === victim ? proxy.ws : lab.ws, iceServers: [], ...options }, number])
     }
     await until('the room is whole', isWhole)

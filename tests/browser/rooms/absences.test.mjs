@@ -10,7 +10,7 @@ const lab = new Lab()
 before(() => lab.start({ throttled: true }))
 after(() => lab.stop())
 
-const play = (members, absence) => playAbsence(lab, Array(members).fill(lab.tracker.http), { isHidden: true, losesSockets: true, ...absence })
+const play = (members, absence) => playAbsence(lab, { members, isHidden: true, losesSockets: true, ...absence })
 const NO_HARM = { lost: 0, isInOrder: true, actsAfterSuccessor: false, errors: [] }
 
 function assertHas (outcome, expected) {

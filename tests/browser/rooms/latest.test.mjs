@@ -1,10 +1,9 @@
-// Values with `latest` between Chromium, Firefox, native peers and released ones. Pages lose and reorder their datagrams.
+// Values with `latest` between Chromium, Firefox and native peers. Pages lose and reorder their datagrams.
 /* global easypeers, got, line */
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 import { startFirefox } from '../firefox.mjs'
 import { Lab, hex20, pagePeer, standIn, until } from '../harness.mjs'
-import { SECOND, THIRD, missing, serveReleased } from '../released.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : false
 const timeout = 240_000
@@ -58,7 +57,7 @@ async function page (opened, topic) {
   return listening(await pagePeer(opened, topic, { trackers: lab.ws }))
 }
 
-const chromium = async (topic, origin = lab.tracker.http) => page(await lab.open('peer', `#${origin}`), topic)
+const chromium = async topic => page(await lab.open('peer', `#${lab.tracker.http}`), topic)
 const native = async topic => listening(await lab.nodePeer(topic))
 
 async function linked (peers) {
@@ -150,19 +149,5 @@ for (const [kind, start] of Object.entries({ 'a page': chromium, 'a native peer'
     await play([page, other])
     await until('all are counted', async () => await other.run(() => easypeers.stats().rejected) === 4)
     assert.deepEqual((await other.log()).disconnected, [])
-  })
-}
-
-for (const release of [SECOND, THIRD]) {
-  test(`a page of ${release.slice(0, 7)} takes part without datagrams`, { skip: skip || missing, timeout }, async t => {
-    const released = await serveReleased(release)
-    t.after(released.stop)
-    const topic = hex20()
-    const peers = [await chromium(topic), await chromium(topic, released.http), await native(topic)]
-    await linked(peers)
-    await play(peers)
-    assert.ok(await peers[0].run(() => line.sent > 0 && line.arrived > 0), 'the others still use them')
-    // The released page counts the walks that it drops.
-    for (const peer of [peers[0], peers[2]]) assert.equal(await peer.run(() => easypeers.stats().rejected), 0)
   })
 }

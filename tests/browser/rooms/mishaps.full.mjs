@@ -1,35 +1,25 @@
 // Real Node processes in rooms of two to four ask their host for numbers, while they are stopped, killed, reloaded and cut off, and
-// the tracker restarts. Some have only the fallback, and some run the last release. TEST_SEED chooses the mishaps, and MISHAPS
-// their number in each room.
+// the tracker restarts. Some have only the fallback. TEST_SEED chooses the mishaps, and MISHAPS their number in each room.
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import path from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { hex20, install, until } from '../harness.mjs'
-import { EIGHTH, missing, releasedFile } from '../released.mjs'
 import { startStore } from '../store.mjs'
 
 const MISHAPS = Number(process.env.MISHAPS ?? 12)
 const LONG = 180_000
-const packages = {}
-/** How the requests of today's members and of released ones have ended. */
-const outcomes = { today: {}, released: {} }
-let folder
+/** How the members' requests have ended. */
+const outcomes = {}
+let folder, library
 
 before(async () => {
   folder = await install()
-  packages.today = path.join(folder, 'node_modules/easypeers/node.mjs')
-  if (missing) return
-  const released = path.join(folder, 'released')
-  await mkdir(released)
-  for (const name of ['node.mjs', 'node.cjs', 'node-wasm.cjs', 'node-thread.cjs', 'easypeers.wasm']) {
-    await writeFile(path.join(released, name), releasedFile(`tracker/web/pkg/${name}`, EIGHTH))
-  }
-  packages.released = path.join(released, 'node.mjs')
+  library = path.join(folder, 'node_modules/easypeers/node.mjs')
 })
 after(async () => {
   console.log('requests:', outcomes)
@@ -81,14 +71,13 @@ async function play (t, seed, kinds) {
 
   function start (member) {
     const options = { trackers: member.line.ws, iceServers: [], transports: member.kind === 'fallback' ? ['websocket'] : undefined }
-    const args = [packages[member.kind] ?? packages.today, topic, JSON.stringify(options)]
+    const args = [library, topic, JSON.stringify(options)]
     member.child = fork(new URL('mishaps-member.mjs', import.meta.url), args, { stdio: ['ignore', 'inherit', 'ignore', 'ipc'] })
     member.isRunning = once(member.child, 'message')
     member.child.on('exit', code => { if (code) faults.push(`a member has ended with the code ${code}`) })
     member.child.on('message', report => {
       if (report.fault) faults.push(report.fault)
-      const counts = outcomes[member.kind] ?? outcomes.today
-      if (report.outcome) counts[report.outcome] = (counts[report.outcome] ?? 0) + 1
+      if (report.outcome) outcomes[report.outcome] = (outcomes[report.outcome] ?? 0) + 1
       if (report.outcome === 'answered') member.answers++
       saved = Math.max(saved, report.saved ?? 0)
     })
@@ -138,7 +127,7 @@ async function play (t, seed, kinds) {
   for (const member of members) await end(member, 'close')
   assert.deepEqual(faults, [])
 
-  const { Easypeers } = await import(packages.today)
+  const { Easypeers } = await import(library)
   const visitor = new Easypeers(topic, { trackers: store.ws, iceServers: [] })
   const game = visitor.state('game', { keep: true })
   await game.loaded.finally(() => visitor.close())
@@ -150,11 +139,11 @@ describe('the count never falls, and every member is served again', { concurrenc
     ['native', 'native'],
     ['fallback', 'native'],
     ['fallback', 'fallback', 'native'],
-    ['native', 'released', 'fallback'],
-    ['native', 'native', 'fallback', 'released']
+    ['native', 'native', 'fallback'],
+    ['native', 'native', 'fallback', 'native']
   ]
   for (const [at, kinds] of rooms.entries()) {
-    const options = { timeout: MISHAPS * 90_000 + 2 * LONG, skip: kinds.includes('released') && missing }
+    const options = { timeout: MISHAPS * 90_000 + 2 * LONG }
     test(kinds.join(', '), options, t => play(t, Number(process.env.TEST_SEED ?? 1) * 7919 + at * 104729, kinds))
   }
 })

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'
 import { Lab, hex20, standIn, until } from '../harness.mjs'
-import { SECOND, missing, serveReleased, startChain, startKind } from '../released.mjs'
 
 const skip = standIn ? 'the stand-in serves no peer' : false
 const lab = new Lab()
@@ -112,22 +111,4 @@ test('a page that comes back has its state, and another swarm does not get it', 
     await easypeers.state('board').loaded
     return [easypeers.host, easypeers.state('board').toJSON()]
   }, await bob.run(() => easypeers.identifier)), [bob.address, {}])
-})
-
-test('a member of the second release is never the host, and a state crosses it', { skip: skip || missing, timeout: 180_000 }, async t => {
-  const released = await serveReleased(SECOND)
-  t.after(() => released.stop())
-  const write = ({ page }) => page.evaluate(async () => {
-    await easypeers.joined()
-    easypeers.state('board').set('turn', 3)
-    await easypeers.flush()
-  })
-  const [first, old, last] = await startChain((...args) => startKind(lab, released, ...args), ['new page', 'old page', 'new Node'], {}, write)
-  assert.deepEqual(await last.page.evaluate(async () => {
-    await easypeers.state('board').loaded
-    return [easypeers.host, easypeers.members().length, easypeers.state('board').toJSON()]
-  }), [first.address, 2, { turn: 3 }])
-  await until('the old one lists both', () => old.page.evaluate(() => easypeers.members().length === 2))
-  await first.page.evaluate(() => easypeers.close())
-  await until('the last one is the host', () => last.page.evaluate(() => easypeers.isHost))
 })

@@ -12,7 +12,7 @@ use easypeers_proto::cluster::{
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use serde_json::value::RawValue;
 
-use super::fixture;
+use super::{LAST, fixture};
 use crate::cluster::redis::{Redis, are_together};
 
 fn released(name: &str) -> Vec<u8> {
@@ -76,10 +76,10 @@ fn entries_of_the_directory_have_the_same_bytes() {
     assert_eq!(NodeStatus::decode(&released("status")), Ok(status));
 }
 
-/// The frames of this kind that two nodes of 8ddc3df exchanged. `record-cluster.mjs` has what their
-/// clients did.
+/// The frames of this kind that two nodes of the last release exchanged. `record-cluster.mjs` has
+/// what their clients did.
 fn recorded(kind: &str) -> Vec<Vec<u8>> {
-    let all = fixture("8ddc3df/cluster.txt");
+    let all = fixture(&format!("{LAST}/cluster.txt"));
     let frames = all.lines().filter_map(|line| line.strip_prefix(kind));
     let frames = frames.map(|hex| HEXLOWER.decode(hex.trim().as_bytes()).unwrap());
     frames.collect()

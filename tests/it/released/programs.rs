@@ -1,22 +1,24 @@
-//! Scripts, units and dashboards that were written against the releases' programs.
+//! Scripts, units and dashboards that were written against the programs of the last release.
 
 use std::collections::HashSet;
-use std::path::Path;
-use std::process::Command;
 
 use e2e::{TempDir, TestServer};
 use serde_json::{Value, json};
 
-use super::{FIXTURES, RELEASES, fixture};
+use super::{FIXTURES, LAST, fixture};
 use crate::binary::process::{Tracker, run};
 use crate::deploy::free_port;
 use crate::mesh::process::Process;
 use crate::program::command;
 
+fn last(name: &str) -> String {
+    fixture(&format!("{LAST}/{name}"))
+}
+
 /// Fails with the lines of the fixture that are not among `present`.
 fn assert_kept<'a>(name: &str, present: impl Iterator<Item = &'a str>) {
     let present: HashSet<_> = present.collect();
-    let released = fixture(name);
+    let released = last(name);
     let gone: Vec<_> = (released.lines())
         .filter(|line| !present.contains(line))
         .collect();
@@ -43,73 +45,62 @@ fn assert_same_shape(path: &str, released: &Value, present: &Value) {
 
 #[test]
 fn every_command_flag_and_variable_is_there() {
-    for (name, program, arguments) in [
-        ("tracker", "tracker", &["--help"][..]),
-        ("tracker-token", "tracker", &["token", "--help"]),
-        ("peer", "peer", &["--help"]),
+    for name in [
+        "tracker",
+        "tracker-token",
+        "tracker-backup",
+        "tracker-restore",
+        "peer",
     ] {
-        let (status, help, errors) = run(command(program, arguments));
+        let words: Vec<_> = name.split('-').chain(["--help"]).collect();
+        let (status, help, errors) = run(command(words[0], &words[1..]));
         assert!(status.success(), "{errors}");
         let words = help.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
-        for release in RELEASES {
-            assert_kept(&format!("{release}{name}-names.txt"), words.clone());
-        }
-    }
-    for (release, subcommand) in [("81061a3", "backup"), ("43ee9ada", "restore")] {
-        let (_, help, _) = run(command("tracker", &[subcommand, "--help"]));
-        let words = help.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
-        assert_kept(&format!("{release}/tracker-{subcommand}-names.txt"), words);
+        assert_kept(&format!("{name}-names.txt"), words);
     }
 }
 
 #[tokio::test]
 async fn the_tracker_has_its_routes_counts_and_metrics() {
     let tracker = Tracker::start(&[]);
-    for release in RELEASES {
-        let metrics = tracker.get("/metrics").await.body;
-        assert_kept(&format!("{release}tracker-metrics.txt"), series(&metrics));
-        let stats = tracker.get("/stats.json?history").await.body;
-        let released = fixture(&format!("{release}stats.json"));
-        let [released, present] = [released, stats].map(|text| text.parse().unwrap());
-        assert_same_shape("stats", &released, &present);
-        assert_routes(&tracker, &format!("{release}routes.txt")).await;
-    }
+    let metrics = tracker.get("/metrics").await.body;
+    assert_kept("tracker-metrics.txt", series(&metrics));
+    let stats = tracker.get("/stats.json?history").await.body;
+    let [released, present] = [last("stats.json"), stats].map(|text| text.parse().unwrap());
+    assert_same_shape("stats", &released, &present);
+    assert_routes(&tracker, "routes.txt").await;
 }
 
 async fn assert_routes(tracker: &Tracker, name: &str) {
-    for line in fixture(name).lines() {
+    for line in last(name).lines() {
         let path = line.split(' ').next().unwrap();
         let answer = tracker.get(path).await;
         let kind = answer.header("content-type");
-        // The pages of a site had no charset, so browsers showed their UTF-8 wrongly.
-        let line = match line.ends_with(" text/html") {
-            true => format!("{line}; charset=utf-8"),
-            false => line.to_owned(),
-        };
         assert_eq!(format!("{path} {} {kind}", answer.status).trim_end(), line);
     }
 }
 
-/// tests/browser/releases/released-rooms.test.mjs reads the documents of this store.
+/// tests/browser/releases/stores.test.mjs reads the documents of this store.
 #[tokio::test]
 async fn a_tracker_with_a_site_and_a_store_has_its_routes_metrics_and_documents() {
-    let (folder, site) = (TempDir::new(), format!("{FIXTURES}/81061a3/site"));
+    let (folder, site) = (TempDir::new(), format!("{FIXTURES}/{LAST}/site"));
     let store = folder.path("documents.db");
-    std::fs::copy(format!("{FIXTURES}/81061a3/documents.db"), &store).unwrap();
+    std::fs::copy(format!("{FIXTURES}/{LAST}/documents.db"), &store).unwrap();
     let (store, admin) = (
         store.to_str().unwrap(),
         format!("127.0.0.1:{}", free_port()),
     );
     let tracker = Tracker::start(&["--site", &site, "--store", store, "--admin-listen", &admin]);
-    assert_routes(&tracker, "81061a3/site-routes.txt").await;
+    assert_routes(&tracker, "site-routes.txt").await;
     let metrics = tracker.get("/metrics").await.body;
-    assert_kept("81061a3/store-metrics.txt", series(&metrics));
+    assert_kept("store-metrics.txt", series(&metrics));
 
-    let released: Value = fixture("81061a3/documents.json").parse().unwrap();
+    let released: Value = last("documents.json").parse().unwrap();
     let present = admin_list(&admin, "documents").await;
     assert_same_shape("documents", &released, &present);
     let [released, present] = [&released, &present].map(|list| list.as_array().unwrap());
-    assert_eq!((released.len(), present.len()), (2, 2));
+    assert!(released.len() >= 2);
+    assert_eq!(released.len(), present.len());
     for (released, present) in released.iter().zip(present) {
         assert_same_shape("document", released, present);
         assert_eq!(released["id"], present["id"]);
@@ -137,30 +128,8 @@ async fn the_lists_of_the_admin_address_have_their_fields() {
     e2e::http::exchange(stream.unwrap(), &head).await.unwrap();
     for name in ["addresses", "origins", "refusals"] {
         let present = admin_list(&admin, name).await;
-        for release in ["392c3994", "1fa00d03", "0f845146"] {
-            let released: Value = fixture(&format!("{release}/{name}.json")).parse().unwrap();
-            assert_same_shape(name, &released[0], &present[0]);
-        }
-    }
-}
-
-/// The real scripts take minutes, so each is replaced by one that prints its argument.
-#[test]
-fn the_scripts_for_packagers_run_under_their_old_paths() {
-    let (folder, root) = (TempDir::new(), Path::new(FIXTURES).join("../.."));
-    for name in ["tests", "deploy"] {
-        std::fs::create_dir(folder.path(name)).unwrap();
-    }
-    for name in ["book", "packages", "release", "wasm"] {
-        let [old, new] = ["tests", "deploy"].map(|folder| format!("{folder}/{name}.sh"));
-        assert!(root.join(&new).exists(), "{new}");
-        folder.write(&new, format!("echo {name} \"$1\""));
-        let script = folder.write(&old, std::fs::read_to_string(root.join(&old)).unwrap());
-        let output = Command::new("bash").arg(script).arg("a folder").output();
-        assert_eq!(
-            output.unwrap().stdout,
-            format!("{name} a folder\n").as_bytes()
-        );
+        let released: Value = last(&format!("{name}.json")).parse().unwrap();
+        assert_same_shape(name, &released[0], &present[0]);
     }
 }
 
@@ -200,8 +169,6 @@ async fn peers_take_the_values_of_their_flags_and_have_their_metrics() {
         let stream = e2e::tls::connect(address, None).await.unwrap();
         let head = "GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close";
         let metrics = e2e::http::exchange(stream, head).await.unwrap();
-        for release in RELEASES {
-            assert_kept(&format!("{release}peer-metrics.txt"), series(&metrics.body));
-        }
+        assert_kept("peer-metrics.txt", series(&metrics.body));
     }
 }

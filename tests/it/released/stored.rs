@@ -56,6 +56,7 @@ fn settings_mean_the_same_in_a_file_as_flags_and_as_variables() {
         ("60eee247/", 4),
         ("392c3994/", 8),
         ("1fa00d03/", 2),
+        ("47282365/", 2),
     ] {
         assert_settings_mean_the_same(release, keys);
     }
@@ -65,7 +66,8 @@ fn assert_settings_mean_the_same(release: &str, keys: usize) {
     let folder = installed();
     folder.write("tracker.toml", fixture(&format!("{release}tracker.toml")));
     fs::create_dir(folder.path("site")).unwrap();
-    folder.write("site/index.html", fixture("81061a3/site/index.html"));
+    folder.write("site/index.html", fixture("47282365/site/index.html"));
+    folder.write("networks.txt", fixture("47282365/networks.txt"));
     let released = fixture(&format!("{release}settings.txt"));
     let expected = settings(&released, "file");
     assert_eq!(expected.len(), keys, "{expected:?}");
@@ -110,6 +112,7 @@ async fn the_example_config_files_start_a_tracker() {
         "392c3994/example.toml",
         "1fa00d03/example.toml",
         "0f845146/example.toml",
+        "47282365/example.toml",
     ] {
         folder.write("tracker.toml", fixture(name));
         let tracker = start(&folder, &["--config", "tracker.toml"]);
@@ -149,6 +152,36 @@ async fn lists_deny_and_allow_the_same() {
     assert!(refusal(&mut client, 0xbb).await.contains("not served"));
     assert_eq!(client.announce(&announce(0xcc)).await, (0, 1));
     assert!(refusal(&mut client, 0xdd).await.contains("not served"));
+}
+
+#[tokio::test]
+async fn a_networks_file_joins_the_same_addresses() {
+    let folder = TempDir::new();
+    for name in ["tracker.toml", "networks.txt"] {
+        folder.write(name, fixture(&format!("47282365/{name}")));
+    }
+    let arguments = ["--config", "tracker.toml", "--trusted-proxy", "127.0.0.1"];
+    let tracker = start(&folder, &arguments);
+    let school = ["192.0.2.1", "2001:db8:1:7::1", "203.0.113.127"];
+    let library = ["198.51.100.10", "198.51.100.20", "192.0.2.130"];
+    let (mut clients, mut id) = (Vec::new(), 0);
+    // With `--nearby only`, an announce counts the peers of its own network.
+    for network in [
+        &school[..],
+        &library,
+        &["198.51.100.21"],
+        &["203.0.113.128"],
+    ] {
+        for (address, count) in network.iter().zip(1..) {
+            let stream = e2e::tls::connect(tracker.address(), None).await.unwrap();
+            let client = Client::upgrade(stream, "/", &[("x-forwarded-for", address)]).await;
+            let mut client = client.unwrap();
+            id += 1;
+            let announce = Announce::new(e2e::hash(1), peer(id));
+            assert_eq!(client.announce(&announce).await, (0, count), "{address}");
+            clients.push(client);
+        }
+    }
 }
 
 #[tokio::test]
