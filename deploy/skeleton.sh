@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 cp Cargo.toml Cargo.lock "$output"
 cp deploy/build-static.sh deploy/static-names.c "$output/deploy"
 find shared tracker peer tests \( -name node_modules -o -name target \) -prune -o -type f \
-  \( -name Cargo.toml -o -name lib.rs -o -name main.rs -o -name build.rs -o -path '*/benches/*.rs' \) -print |
+  \( -name Cargo.toml -o -name lib.rs -o -name main.rs -o -name build.rs \) -print |
   while read -r file; do
     mkdir -p "$output/$(dirname "$file")"
     case $file in

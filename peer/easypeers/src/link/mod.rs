@@ -46,7 +46,7 @@ pub(crate) use self::browser::has_webrtc;
 use self::native::Datagrams;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) use self::native::HEARD_WITHIN;
-// Not part of the API: the benchmark `link_cost` measures these.
+// Not part of the API.
 #[cfg(target_family = "wasm")]
 #[doc(hidden)]
 pub use self::browser::{Link, LinkReceiver, LinkSender, PendingAnswer, PendingOffer, Transport};
