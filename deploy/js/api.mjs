@@ -62,14 +62,12 @@ function declarations (lines) {
   return found
 }
 
-/** Shows `update` as its callers see it, because the type parameter `Use` matters only to mocks. @param {string} text */
-const asCalled = text => text.replace(", Use extends string = 'call'", '').replaceAll('Missing<Use>', 'undefined')
 /**
  * Returns a declaration as the page shows it: on one line, without `export`, and with DOM names for
  * our stand-ins.
  * @param {string[]} lines
  */
-const oneLine = lines => asCalled(lines.join(' ')).replace(/\s+/g, ' ').replace(/^(export )?(function )?/, '')
+const oneLine = lines => lines.join(' ').replace(/\s+/g, ' ').replace(/^(export )?(function )?/, '')
   .replace(/\( /g, '(').replace(/ \)/g, ')').replace(/^([\w ]+(?:<.*?>)?) \(/, '$1(').replace(/\w+/g, word => Object.hasOwn(STAND_INS, word) ? STAND_INS[word] : word)
 /** @param {string} text */
 const flowing = text => text.replaceAll('\n', ' ').trim()

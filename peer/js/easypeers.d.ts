@@ -272,14 +272,6 @@ export interface StateChange<T = Record<string, any>> {
   from: string
 }
 
-// Both overloads of `update` need the parameter `Use`, or TypeScript cannot infer the parameters of a mock.
-/**
- * The result of an update function that leaves a missing key missing. In a call, `Use` has its default, so this type is `undefined`.
- * Mocks, `Parameters` and `ReturnType` see the constraint of `Use` instead, and get `any`. No stricter type fits both the mocks for
- * release 0.1.5, which never expect `undefined`, and those for 0.1.6, which may return it.
- */
-type Missing<Use> = Use extends 'call' ? undefined : any
-
 /**
  * A map of JSON values that all members share, from `peer.state()`. It holds at most 10,000 keys and 1.1 MB, and the last write to a
  * key wins. Nothing checks at run time that other members write a `T`.
@@ -331,7 +323,7 @@ export interface SharedState<T = Record<string, any>> {
    * const myLikes = peer.state('likes').update(peer.address, count => (count ?? 0) + 1)
    * ```
    */
-  update<Key extends keyof T & string, Use extends string = 'call'> (key: Key, change: (value: T[Key] | undefined) => T[Key]): T[Key]
+  update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key]): T[Key]
   /**
    * Changes a value only if it exists, so that a deleted item stays deleted.
    * @param key The map key.
@@ -341,9 +333,7 @@ export interface SharedState<T = Record<string, any>> {
    * peer.state('todos').update('milk', todo => todo && { ...todo, done: true })
    * ```
    */
-  update<Key extends keyof T & string, Use extends string = 'call'> (
-    key: Key, change: (value: T[Key] | undefined) => T[Key] | Missing<Use>
-  ): T[Key] | Missing<Use>
+  update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key] | undefined): T[Key] | undefined
   /**
    * Removes a key for all members.
    * @param key The map key.

@@ -1,11 +1,5 @@
 import type { Channel, ChannelContext, Easypeers, EasypeersError, LoginOptions, Member, Options, Status } from 'easypeers'
 
-// Without this line, a declaration file also exports its private types.
-export {}
-
-/** This is `undefined` in a call of `update`, and `any` in a mock. The type of the same name in easypeers.d.ts explains why. */
-type Missing<Use> = Use extends 'call' ? undefined : any
-
 /** The options of `usePeer` for a user who logs in. */
 export interface UseLoginOptions extends LoginOptions {
   /**
@@ -122,7 +116,7 @@ export interface SharedMap<T = Record<string, any>> extends Persistence {
   /** Writes a value at once. */
   set: <Key extends keyof T & string>(key: Key, value: T[Key]) => void
   /** Waits until the state is loaded and `current`, and then calls `state.update`. During an outage, `values` already shows the result. */
-  update: <Key extends keyof T & string, Use extends string = 'call'>(key: Key, next: (now: T[Key] | undefined) => T[Key] | Missing<Use>) => void
+  update: <Key extends keyof T & string>(key: Key, next: (now: T[Key] | undefined) => T[Key] | undefined) => void
   /** Removes a key at once. */
   delete: (key: keyof T & string) => void
 }

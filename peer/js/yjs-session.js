@@ -556,10 +556,9 @@ export class Session {
       if (this.#ourHash() !== before) this.compare()
       return true
     } catch (cause) {
-      const { code, reason, cause: thrown } = /** @type {any} */ (cause)
-      // That member has closed the document, or never had it. A member with release 0.1.5 gives
-      // only this reason, and no such code, if it closes the document while the request is waiting.
-      if (code === 'no_handler' || reason === 'it is no longer available') {
+      const { code, cause: thrown } = /** @type {any} */ (cause)
+      // That member has closed the document, or never had it.
+      if (code === 'no_handler') {
         if (hash !== UNKNOWN_HASH) this.#stopFetchingFrom(from)
         return hash === UNKNOWN_HASH
       }

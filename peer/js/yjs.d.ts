@@ -106,7 +106,7 @@ export class EasypeersProvider {
   /**
    * Saves the document and removes its deleted content from the tracker's store. Call it before you hand out a key, because a new member can
    * otherwise read recently deleted text.
-   * @throws Rejects like `erase()`, except that it also works with older trackers.
+   * @throws Rejects like `erase()`.
    * @example
    * ```js
    * await provider.compact()
