@@ -1,8 +1,8 @@
-// The README's commands that install from git, each in an empty folder. What they give must join a topic.
+// The manual's commands that install from git, each in an empty folder. What they give must join a topic.
 // The repository is a copy of the working tree, so changes are tested before they are committed.
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -13,22 +13,28 @@ import { promisify } from 'node:util'
 import { Lab, hex20, until } from '../browser/harness.mjs'
 
 const root = path.resolve(import.meta.dirname, '../..')
-const readme = await readFile(path.join(root, 'README.md'), 'utf8')
 const scratch = await mkdtemp(path.join(tmpdir(), 'easypeers-install-'))
 const repository = path.join(scratch, 'easypeers')
 // All builds share their dependencies with the other release builds.
 const target = path.resolve(root, process.env.CARGO_TARGET_DIR || 'target')
-const env = { ...process.env, CARGO_TARGET_DIR: target, CARGO_PROFILE_RELEASE_CODEGEN_UNITS: '4', npm_config_cache: path.join(scratch, 'npm') }
+const env = { ...process.env, EASYPEERS_NATIVE: undefined, CARGO_TARGET_DIR: target, CARGO_PROFILE_RELEASE_CODEGEN_UNITS: '4', npm_config_cache: path.join(scratch, 'npm') }
 const lab = new Lab()
 const children = []
 
 const run = (cwd, [program, ...args], more) => promisify(execFile)(program, args, { cwd, env: { ...env, ...more }, maxBuffer: 2 ** 26 })
 
-/** The README's command that begins with these words, for this repository. */
-function command (words) {
-  const line = readme.split('\n').find(line => line.startsWith(words) && line.includes('$REPOSITORY'))
-  assert.ok(line, `README.md has no line "${words} ... $REPOSITORY"`)
-  return line.replace(/\s+#.*/, '').split(/\s+/).map(word => word.replace('$REPOSITORY', pathToFileURL(repository).href))
+/** The command on a page that begins with these words, for this repository. */
+function command (words, page = 'README.md') {
+  const line = readFileSync(path.join(root, page), 'utf8').split('\n').find(line => line.startsWith(words) && line.includes('$REPOSITORY'))
+  assert.ok(line, `${page} has no line "${words} ... $REPOSITORY"`)
+  return ['env', ...line.replace(/\s+#.*/, '').split(/\s+/).map(word => word.replace('$REPOSITORY', pathToFileURL(repository).href))]
+}
+
+/** Returns variables with which `cargo` is a program that fails. */
+async function withBrokenCargo (name) {
+  const folder = await emptyFolder(name)
+  await writeFile(path.join(folder, 'cargo'), '#!/bin/sh\nexit 1', { mode: 0o755 })
+  return { PATH: `${folder}:${process.env.PATH}` }
 }
 
 async function emptyFolder (name) {
@@ -64,9 +70,9 @@ after(async () => {
   await rm(scratch, { recursive: true, force: true })
 })
 
-test('npm install without the native peer gives a package for pages and for Node', async () => {
+test('npm install compiles nothing, and gives a package for pages and for Node', async () => {
   const folder = await emptyFolder('page')
-  await run(folder, command('npm install'), { EASYPEERS_NATIVE: '0', npm_config_cache: path.join(scratch, 'npm-for-pages') })
+  await run(folder, command('npm install'), await withBrokenCargo('unused cargo'))
   const room = hex20()
   const program = `const peer = new (require('easypeers'))('${room}', { trackers: '${lab.ws}' }).on('connect', () => peer.send(peer.peers()[0].transport))`
   await reachesPage(room, 'websocket', folder, 'node', '-e', program)
@@ -95,11 +101,20 @@ test('npm install without the native peer gives a package for pages and for Node
   }
 })
 
-test('npm install gives a peer for Node', async () => {
+test('npm install fails with the reason if it cannot give the native peer that was asked for', async () => {
+  const folder = await emptyFolder('refused')
+  const broken = await withBrokenCargo('broken cargo')
+  await assert.rejects(run(folder, command('EASYPEERS_NATIVE=1', 'docs/install.md'), broken), /cargo could not build the native peer/)
+  await assert.rejects(run(folder, command('npm install'), { EASYPEERS_NATIVE: 'yes' }), /EASYPEERS_NATIVE is "yes". Set it to 1/)
+})
+
+test('the step for Node adds WebRTC to an installed package', async () => {
   const [folder, topic] = [await emptyFolder('node'), hex20()]
   await run(folder, command('npm install'))
+  await run(folder, ['npm', 'uninstall', 'easypeers'])
+  await run(folder, command('EASYPEERS_NATIVE=1', 'docs/install.md'))
   await writeFile(path.join(folder, 'main.mjs'), `import Easypeers from 'easypeers'
-    const peer = new Easypeers('${topic}', { trackers: '${lab.ws}', iceServers: [] }).on('connect', () => peer.send('from Node'))`)
+    const peer = new Easypeers('${topic}', { trackers: '${lab.ws}', iceServers: [], transports: ['webrtc'] }).on('connect', () => peer.send('from Node'))`)
   await reachesPage(topic, 'from Node', folder, 'node', 'main.mjs')
 })
 
