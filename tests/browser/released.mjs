@@ -17,19 +17,19 @@ const releasedFile = (path, release = LAST) => git('show', `${release}:${path}`)
 /** The module `easypeers/server` of a release. */
 export const releasedServer = release => import(`data:text/javascript;base64,${releasedFile('tracker/web/pkg/server.mjs', release).toString('base64')}`)
 
-/** Opens a link to the tracker's page, with the page and all of its files taken from the last release. */
+/** Opens a link to the tracker's page, with the page and all of its files taken from the last release. A reload gives today's page. */
 export async function openReleasedPage (lab, link) {
   const types = { js: 'text/javascript', mjs: 'text/javascript', css: 'text/css', wasm: 'application/wasm' }
   const paths = String(git('ls-tree', '-r', '--name-only', '--full-tree', LAST, 'tracker/web')).split('\n')
   const opened = await lab.openUrl('about:blank', {}, 'own page')
   // To Chromium, a page that no server sent is one from the internet.
   await opened.page.context().grantPermissions(['local-network-access'])
-  await opened.page.route(({ pathname }) => pathname === '/' || pathname.startsWith('/released/'), route => {
+  const body = String(releasedFile('tracker/web/index.html')).replaceAll('{assets}', 'released/')
+  await opened.page.route(({ pathname }) => pathname === '/', route => route.fulfill({ contentType: 'text/html', body }), { times: 1 })
+  await opened.page.route('**/released/*', route => {
     const name = new URL(route.request().url()).pathname.split('/').pop()
-    if (!name) {
-      const body = String(releasedFile('tracker/web/index.html')).replaceAll('{assets}', 'released/')
-      return route.fulfill({ contentType: 'text/html', body })
-    }
+    // The tracker makes this file itself, and names its address in the local network there, if it has one.
+    if (name === 'network.json') return route.fulfill({ json: { host: null } })
     const path = ['', 'dist/', 'pkg/'].map(folder => `tracker/web/${folder}${name}`).find(path => paths.includes(path))
     return route.fulfill({ contentType: types[name.split('.').pop()], body: releasedFile(path) })
   })

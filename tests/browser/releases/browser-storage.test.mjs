@@ -66,7 +66,6 @@ test('version 2, as the page of the last release writes it', { skip: skip || mis
   await other.page.locator('#messages').getByText('are ripe').waitFor()
   await other.close()
 
-  await opened.page.unrouteAll()
   const user = visitor(opened)
   await user.reload()
   await shows(user, ['You: The <b>pears</b> are ripe 🍐'])
