@@ -1,4 +1,4 @@
-# Issues passes and removes users from a Python backend. docs/authentication.md describes the formats.
+# Issues passes and removes users from a Python backend. docs/passes.md describes the formats.
 import hashlib
 import json
 import os

@@ -1,6 +1,6 @@
 // `easypeers/server`: authentication for an application's backend. The backend signs a *pass* for
 // each user who may enter a room, and posts a *removal* to the tracker to revoke a user's earlier
-// passes. docs/authentication.md has the formats.
+// passes. docs/passes.md has the formats.
 //
 // The class `Issuer` makes both. A removal is a JWT, and a pass holds two JWTs and the room's key.
 //

@@ -2,7 +2,7 @@
 // belongs to, and whether a *removal* (the backend's signed revocation of a user) applies to it.
 //
 // This tracker has no public key, so it checks no signature. The peers do verify signatures.
-// docs/authentication.md describes the JWT claims.
+// docs/passes.md describes the JWT claims.
 import { Buffer } from 'node:buffer'
 
 /** @typedef {{ id: string, canWrite: boolean, iat: number, infohashes: string[] }} User */

@@ -1,5 +1,5 @@
 //! Passes and removals: the JWTs with which an application's backend admits users to a room and
-//! removes them. docs/authentication.md has the formats, version 1.
+//! removes them. docs/passes.md has the formats, version 1.
 //!
 //! The *issuers* are the public keys with which the backend signs. A [`Pass`] says which user a
 //! peer address belongs to in one room, and a [`Removal`] voids a user's earlier passes. Both are

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Then open <http://localhost:3000> in two windows. The query may name a `topic` and a `tracker`.
-//! docs/rust.md shows how to build such an application in a project of your own.
+//! docs/rust-browser.md shows how to build such an application in a project of your own.
 
 #[cfg(target_family = "wasm")]
 mod app;
