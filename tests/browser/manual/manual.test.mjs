@@ -262,7 +262,8 @@ test(`${WITH_PUBLIC_TRACKERS}: the chat works through bittorrent-tracker`, { ski
   const opened = []
   await SCENARIOS['README.md chat.html']({
     async open () {
-      opened.push(await lab.openUrl(url, {}, 'manual'))
+      opened.push(await lab.openUrl(opened[0]?.page.url() ?? url, {}, 'manual'))
+      await opened.at(-1).page.waitForURL(/#[\w-]{36}$/)
       return opened.at(-1).page
     }
   })
