@@ -75,7 +75,7 @@ export type StatusCode =
   /** This peer has no valid pass. */
   | 'pass_failed' | 'removed'
   /** No link comes up. */
-  | 'password_mismatch' | 'link_failed' | 'no_network'
+  | 'password_mismatch' | 'other_version' | 'link_failed' | 'no_network'
   | 'wrong_clock' | 'closed'
 
 /** A neighbour, which is a member that this peer has a link to. */
@@ -518,7 +518,7 @@ export type ErrorCode =
   /** The peer cannot run here, as when `transports` allows only WebRTC and there is none. */
   | 'unsupported' | 'network'
   /** The peer cannot reach its room, as its event `error` reports. It may also be `token_failed`. */
-  | 'password_mismatch' | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'link_failed' | 'no_network' | 'wrong_clock'
+  | 'password_mismatch' | 'other_version' | 'no_tracker' | 'tracker_refused' | 'identity_in_use' | 'link_failed' | 'no_network' | 'wrong_clock'
   /** The option `pass` has returned no usable pass, or the backend has removed this user. */
   | 'pass_failed' | 'removed'
   /** `issuer.remove` failed. It may also be `unreachable`, `timeout` or `unavailable`. */

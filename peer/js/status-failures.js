@@ -15,6 +15,7 @@ const GRACE_PERIOD_MS = 5000
  */
 const FAILURES = {
   password_mismatch: [0, 'Check that all members use the same password or key.'],
+  other_version: [GRACE_PERIOD_MS],
   tracker_refused: [0, 'Check the option "token" or "pass", and the access settings of the tracker.'],
   token_failed: [0],
   removed: [0, 'The peer returns if your backend issues a new pass.'],
@@ -85,7 +86,7 @@ export class Failures {
    */
   onHost () {
     if (this.#wasLinked) return
-    if (this.#status?.code === 'link_failed' || this.#status?.code === 'no_network') this.#reportOnce()
+    if (['link_failed', 'no_network', 'other_version'].includes(this.#status?.code ?? '')) this.#reportOnce()
   }
 
   #reportOnce () {

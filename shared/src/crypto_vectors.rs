@@ -3,14 +3,16 @@
 
 use serde_json::Value;
 
+use crate::InfoHash;
 use crate::crypto::admission::{Party, Role, Transcript};
-use crate::crypto::envelope::{Content, Draft, Envelope, Kind, bridged_id};
+use crate::crypto::envelope::{Content, Draft, Envelope, Kind, Recipient, bridged_id};
 use crate::crypto::manifest::{CHUNK, Manifest};
 use crate::crypto::part::Part;
+use crate::crypto::pass::UserMark;
+use crate::crypto::place::{Lane, Place};
 use crate::crypto::{Identity, Secret, TopicKey, hmac_sha256, seal};
 use crate::wire::description::Hello;
 use crate::wire::frame::{Auth, Frame};
-use crate::{InfoHash, PeerId};
 
 fn vectors() -> Value {
     serde_json::from_str(include_str!("../vectors/crypto.json")).unwrap()
@@ -146,8 +148,6 @@ fn envelopes() {
     let [alice, _] = identities(&vectors);
     for case in vectors["envelopes"].as_array().unwrap() {
         let name = text(&case["name"]);
-        let recipients = case["recipients"].as_array().unwrap().iter();
-        let recipients: Vec<PeerId> = recipients.map(|id| text(id).parse().unwrap()).collect();
         let payload = bytes(&case["payload"]);
         let kinds = [
             Kind::Broadcast,
@@ -165,8 +165,20 @@ fn envelopes() {
             epoch: number("epoch"),
             sequence: number("sequence"),
             time_ms: number("time_ms"),
-            recipients: &recipients,
-            nonce: array(&case["nonce"]),
+            user: case.get("user").map(|user| UserMark(array(user))),
+            lane: Lane(number("lane") as u32),
+            recipient: case.get("recipient").map(|address| Recipient {
+                address: text(address).parse().unwrap(),
+                behind: number("behind"),
+            }),
+            place: match (case.get("distance"), case.get("latest")) {
+                (Some(_), _) => Some(Place::Ordered {
+                    distance: number("distance"),
+                    age_ms: number("age_ms"),
+                }),
+                (_, Some(_)) => Some(Place::Latest(number("latest") as u32)),
+                _ => None,
+            },
             payload: &payload,
         };
         let envelope = bytes(&case["envelope"]);

@@ -24,32 +24,15 @@ pub fn is_ok(status_line: &str) -> bool {
     status_line.starts_with("HTTP/1.") && matches!(status, Some("200" | "204"))
 }
 
-/// The body of an answer that [`is_ok`].
-#[deprecated(note = "use an HTTP client such as hyper")]
-#[must_use]
-pub fn body(answer: &[u8]) -> Option<&[u8]> {
-    let head = answer.windows(4).position(|end| end == b"\r\n\r\n")?;
-    is_ok(&status_line(answer)).then(|| &answer[head + 4..])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    #[expect(deprecated, reason = "it must keep working")]
-    fn only_a_good_answer_has_a_body() {
-        let body_of = |text: &'static str| body(text.as_bytes());
-        let good = "HTTP/1.1 200 OK\r\nServer: x\r\n\r\n{}\r\n\r\n";
-        assert_eq!(body_of(good), Some(&b"{}\r\n\r\n"[..]));
-        for bad in [
-            "",
-            "HTTP/1.1 200 OK\r\n",
-            "HTTP/1.1 404 Not Found\r\n\r\n200",
-            "HTTP/1.1\r\n\r\n",
-            "SSH-2.0 200\r\n\r\n",
-        ] {
-            assert_eq!(body_of(bad), None, "{bad}");
+    fn only_200_and_204_are_ok() {
+        assert!(is_ok("HTTP/1.1 200 OK") && is_ok("HTTP/1.0 204 No Content"));
+        for bad in ["", "HTTP/1.1 404 Not Found", "HTTP/1.1", "SSH-2.0 200"] {
+            assert!(!is_ok(bad), "{bad}");
         }
     }
 

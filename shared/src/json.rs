@@ -5,7 +5,7 @@
 //! A derived `Deserialize` would not: it refuses a repeated key, where `JSON.parse` takes the last
 //! value, and it accepts an array in place of an object.
 //!
-//! The public `Json` type is one such unparsed value. Its own parsing methods are deprecated.
+//! The public `Json` type is one such unparsed value.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -115,91 +115,28 @@ impl<'a> Json<'a> {
     pub const fn get(self) -> &'a str {
         self.0
     }
-
-    /// Reads a text with one value. `None` if it is malformed, or nested more than 64 deep.
-    #[deprecated = "read a `&RawValue` with serde_json, and use `Json::from`"]
-    #[must_use]
-    pub fn read(text: &'a str) -> Option<Self> {
-        let raw = is_shallow(text, 64).then(|| Self(text).raw())?;
-        raw.map(Self::from)
-    }
-
-    /// The values of these keys of an object. If a key is repeated, its last value counts, as in
-    /// `JSON.parse`. `None` if this is no object, or if a key is not Unicode.
-    #[deprecated = "pass `get()` to serde_json"]
-    #[must_use]
-    pub fn fields<const N: usize>(self, keys: [&str; N]) -> Option<[Option<Self>; N]> {
-        Some(fields(self.0, keys)?.map(|field| field.map(Self::from)))
-    }
-
-    /// The keys and values of an object.
-    #[deprecated = "pass `get()` to serde_json"]
-    #[must_use]
-    pub fn entries(self) -> Option<Vec<(Self, Self)>> {
-        let entries = entries(self.0)?.into_iter();
-        Some(
-            entries
-                .map(|(key, value)| (key.into(), value.into()))
-                .collect(),
-        )
-    }
-
-    /// The items of an array.
-    #[deprecated = "pass `get()` to serde_json"]
-    #[must_use]
-    pub fn items(self) -> Option<Vec<Self>> {
-        let items: Vec<&RawValue> = serde_json::from_str(self.0).ok()?;
-        Some(items.into_iter().map(Self::from).collect())
-    }
-
-    /// Reads a string. Returns `None` for another type, or for invalid Unicode such as an escaped
-    /// lone surrogate.
-    #[deprecated = "pass `get()` to serde_json"]
-    #[must_use]
-    pub fn text(self) -> Option<Cow<'a, str>> {
-        text(self.raw()?)
-    }
-
-    /// Reads a `u32`, and drops any fraction. Exponents are not supported, because `JSON.stringify`
-    /// writes none for a number in this range.
-    #[deprecated = "pass `get()` to serde_json"]
-    #[must_use]
-    pub fn number(self) -> Option<u32> {
-        number(self.raw()?)
-    }
-
-    fn raw(self) -> Option<&'a RawValue> {
-        serde_json::from_str(self.0).ok()
-    }
-}
-
-/// A text as a JSON string.
-#[deprecated = "use `serde_json::to_string`"]
-#[must_use]
-pub fn quote(text: &str) -> String {
-    serde_json::to_string(text).unwrap_or_default()
 }
 
 #[cfg(test)]
-#[expect(deprecated, reason = "released, so it has to keep working")]
 mod tests {
     use super::*;
 
+    fn raw(json: &str) -> &RawValue {
+        serde_json::from_str(json).unwrap()
+    }
+
     #[test]
     fn the_last_value_of_a_key_counts() {
-        let json = Json::read(r#" {"a":1, "\u0062":[ "x" ], "a" : {"b":2}} "#).unwrap();
-        let [a, b, c] = json.fields(["a", "b", "c"]).unwrap();
-        assert_eq!(a.unwrap().get(), r#"{"b":2}"#);
-        assert_eq!(b.unwrap().items().unwrap()[0].text().unwrap(), "x");
-        assert_eq!(c, None);
-        for text in [r#"["a"]"#, r#""a""#, "7", r#"{"\ud800":1}"#] {
-            assert_eq!(Json::read(text).unwrap().fields(["a"]), None, "{text}");
-        }
+        let json = r#" {"a":1, "\u0062":[ "x" ], "a" : {"b":2}} "#;
+        let found = fields(json, ["a", "b", "c"])
+            .unwrap()
+            .map(|field| field.map(RawValue::get));
+        assert_eq!(found, [Some(r#"{"b":2}"#), Some(r#"[ "x" ]"#), None]);
     }
 
     #[test]
     fn numbers_lose_their_fraction() {
-        for (text, number) in [
+        for (text, expected) in [
             ("120", Some(120)),
             ("1.9", Some(1)),
             ("-1", None),
@@ -207,42 +144,45 @@ mod tests {
             ("4294967296", None),
             (r#""1""#, None),
         ] {
-            assert_eq!(Json::read(text).unwrap().number(), number, "{text}");
+            assert_eq!(number(raw(text)), expected, "{text}");
         }
     }
 
     #[test]
     fn nesting_is_limited() {
         let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
-        assert!(Json::read(&nested(64)).is_some());
-        assert!(Json::read(&nested(65)).is_none());
-        assert!(Json::read(&nested(1_000_000)).is_none());
+        assert!(is_shallow(&nested(64), 64));
+        assert!(!is_shallow(&nested(65), 64));
     }
 
     #[test]
     fn strings_are_borrowed_unless_they_have_escapes() {
-        let text = |json| Json::read(json).unwrap().text();
-        assert!(matches!(text(r#""a""#), Some(Cow::Borrowed("a"))));
+        assert!(matches!(text(raw(r#""a""#)), Some(Cow::Borrowed("a"))));
         let original = "\"\\\n\0\u{1f600}";
-        let quoted = quote(original);
-        assert_eq!(text(&quoted).unwrap(), original);
-        assert_eq!((text(r#""\ud800""#), text("7")), (None, None));
+        let quoted = serde_json::to_string(original).unwrap();
+        assert_eq!(text(raw(&quoted)).unwrap(), original);
+        assert_eq!((text(raw(r#""\ud800""#)), text(raw("7"))), (None, None));
     }
 
     #[test]
     fn entries_keep_their_order_and_their_text() {
-        let entries = Json::read(r#"{"b": 1.0, "\u0061": []}"#).unwrap().entries();
-        let texts = entries
-            .unwrap()
-            .into_iter()
-            .map(|(key, value)| [key.get(), value.get()]);
+        let entries = entries(r#"{"b": 1.0, "\u0061": []}"#).unwrap().into_iter();
+        let texts = entries.map(|(key, value)| [key.get(), value.get()]);
         assert!(texts.eq([[r#""b""#, "1.0"], [r#""\u0061""#, "[]"]]));
     }
 
     #[test]
-    fn malformed_texts_are_refused() {
-        for text in ["", "{", "{}x", "[1,]", r#"{"a"}"#, "01", "\"\n\""] {
-            assert_eq!(Json::read(text), None, "{text}");
+    fn anything_but_an_object_is_refused() {
+        for text in [
+            "",
+            "{",
+            "{}x",
+            r#"{"a"}"#,
+            r#"["a"]"#,
+            r#""a""#,
+            "7",
+            r#"{"\ud800":1}"#,
+        ] {
             assert!(fields(text, ["a"]).is_none(), "{text}");
         }
     }

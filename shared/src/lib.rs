@@ -11,9 +11,7 @@
 //! - [`tracker`]: the WebTorrent tracker dialect, both directions.
 //! - [`limits`]: limits that the decoders enforce.
 //! - [`rate`]: token buckets.
-//!
-//! The module `store`, which is hidden from the documentation, has the requests for the documents
-//! that a tracker stores.
+//! - [`store`]: the requests for the documents that a tracker stores.
 //!
 //! With the feature `peer`, which the tracker does not need:
 //!
@@ -21,8 +19,6 @@
 //! - `crypto`: identities, authentication of links, and signed and encrypted messages.
 //! - `nickname`: readable names for peers, such as "Teal Otter".
 //! - `wire`: the bytes on a link between two peers.
-
-#![deny(missing_docs)]
 
 #[cfg(feature = "peer")]
 pub mod bencode;
@@ -42,7 +38,6 @@ pub mod nickname;
 pub mod rate;
 #[cfg(feature = "peer")]
 mod sdp_attribute;
-#[doc(hidden)]
 pub mod store;
 pub mod tracker;
 #[cfg(feature = "peer")]

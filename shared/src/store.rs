@@ -37,7 +37,6 @@ const ERASE: u8 = 4;
 const APPEND: u8 = 2;
 
 /// Whether this encoded request appends a record.
-#[doc(hidden)]
 #[must_use]
 pub fn is_append(request: &[u8]) -> bool {
     request.get(MAGIC.len()) == Some(&APPEND)
@@ -153,7 +152,6 @@ impl<'a> Request<'a> {
     }
 
     /// The body of a request that erases this document, whatever `action` says.
-    #[doc(hidden)]
     #[must_use]
     pub fn encode_erase(mut self) -> Vec<u8> {
         self.action = Action::Load { after: START };
@@ -165,7 +163,6 @@ impl<'a> Request<'a> {
     }
 
     /// The document that a body asks to erase. `None` for any other body.
-    #[doc(hidden)]
     #[must_use]
     pub fn decode_erase(body: &'a [u8]) -> Option<Self> {
         let request = Self::decode_with(body, ERASE).ok()?;

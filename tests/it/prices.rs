@@ -4,12 +4,12 @@
 use std::fs;
 use std::path::Path;
 
-use easypeers_core::budget::{ADDITION_PRICES, ANY, CAPS, IN_ALL, PER_LINK, PRICES};
+use easypeers_core::budget::{ANY, CAPS, IN_ALL, PER_LINK, PRICES};
 
 fn prices() -> String {
     let mut table =
         "| frame | points | spreads | what it causes |\n| --- | --- | --- | --- |\n".to_owned();
-    for price in PRICES.iter().chain(ADDITION_PRICES) {
+    for price in PRICES {
         let spreads = if price.spreads { "yes" } else { "" };
         table += &format!(
             "| {} | {} | {spreads} | {} |\n",

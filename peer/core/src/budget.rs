@@ -19,9 +19,9 @@
 //! random.
 
 use easypeers_proto::wire::frame::{
-    Addition, Away, Beacons, Capabilities, ChunkRequest, Clock, Digest, Extra, Flip, Frame, Graft,
-    Hidden, HostTimeout, IHave, Index, Keys, Latest, LinkRequest, Missed, Mute, Neighbor, Ping,
-    Prune, Pull, Roster, Route, Shuffle, ShuffleReply, Signal, Split, Summary, Tree, Who,
+    Away, Beacons, Capabilities, ChunkRequest, Clock, Digest, Extra, Flip, Frame, Graft, Hidden,
+    HostTimeout, IHave, Index, Keys, Latest, LinkRequest, Missed, Neighbor, Ping, Prune, Pull,
+    Roster, Route, Shuffle, ShuffleReply, Signal, Split, Summary, Tree, Who,
 };
 
 use crate::map::Map;
@@ -109,7 +109,7 @@ const fn words(text: &'static str) -> &'static str {
 
 /// The price of every kind that costs more than its bytes.
 #[rustfmt::skip]
-pub const PRICES: [Price; 18] = [
+pub const PRICES: &[Price] = &[
     price(Neighbor::KIND, "NEIGHBOR", 1.0, false, "looks at our links again"),
     price(LinkRequest::KIND, "LINK_REQUEST", 4.0, true, "a walk goes on, or we connect to its author"),
     price(Signal::KIND, "SIGNAL", 4.0, true, "a description goes on, or we connect to its author"),
@@ -128,13 +128,7 @@ pub const PRICES: [Price; 18] = [
     price(Beacons::KIND, "BEACONS", 10.0, false, "two meshes may be joined"),
     price(Ping::KIND, "PING", 1.0, false, "we answer"),
     price(ChunkRequest::KIND, "CHUNK_REQUEST", 1.0, false, "none while it fetches a message: each piece goes out at most twice"),
-];
-
-/// The prices of the [`Addition`] frames that cost more than their bytes. None of these frames
-/// spreads. DIRECT, RECEIPT and PROGRESS cost only their bytes.
-#[rustfmt::skip]
-pub const ADDITION_PRICES: &[Price] = &[
-    price(Capabilities::KIND, "CAPABILITIES", 1.0, false, "we note what the neighbour can do"),
+    price(Capabilities::KIND, "CAPABILITIES", 1.0, false, "we may start a side channel"),
     price(Extra::KIND, "EXTRA", 25.0, false, "we may make extra connections, within their own limits"),
     price(Roster::KIND, "ROSTER", 1.0, false, "we may send INDEX"),
     price(Index::KIND, "INDEX", 100.0, false, "we send up to 768 KiB of records"),
@@ -142,7 +136,6 @@ pub const ADDITION_PRICES: &[Price] = &[
     price(Hidden::KIND, "HIDDEN", 1.0, false, "we note that the neighbour's page is hidden"),
     price(Away::KIND, "AWAY", 1.0, false, "we wait for a member, and forward the frame once"),
     price(Clock::KIND, "CLOCK", 0.1, false, "we note the author's time"),
-    price(Mute::KIND, "MUTE", 1.0, false, "we announce an author's messages in place of sending them"),
     price(Missed::KIND, "MISSED", 10.0, false, "we look through what we keep"),
     price(Tree::KIND, "TREE", 2.0, false, "we may take another parent, and tell our neighbours"),
     price(Summary::KIND, "SUMMARY", 1.0, false, "0.02 for each id, and 1 for each KiB of the messages that we send"),
@@ -330,7 +323,8 @@ impl Budget {
         let Some(price) = price_of(frame) else {
             return Verdict::Paid;
         };
-        let points = price.points + extra(frame, answer);
+        let request = price.points + extra(frame);
+        let points = request + answer as f32 / BYTES_PER_POINT;
         if points == 0.0 {
             return Verdict::Paid;
         }
@@ -341,9 +335,9 @@ impl Budget {
         if left < points {
             // A neighbour cannot know how large the messages are that it has missed. If it cannot
             // pay for them, it pays only for its request and is not penalised.
-            let asks = matches!(frame, Frame::Pull(_)) && left >= price.points;
+            let asks = left >= request;
             if asks {
-                bucket.charge(now, PER_LINK, price.points);
+                bucket.charge(now, PER_LINK, request);
             }
             return if asks {
                 Verdict::Crowded
@@ -373,48 +367,6 @@ impl Budget {
         Verdict::Paid
     }
 
-    /// Charges a neighbour for an addition (a frame type of a later release). `answer` is how many
-    /// bytes of messages it asks for.
-    pub(crate) fn charge_addition(
-        &mut self,
-        now: Mono,
-        link: LinkId,
-        frame: &Addition,
-        answer: usize,
-    ) -> Verdict {
-        let mut prices = ADDITION_PRICES.iter();
-        let Some(price) = prices.find(|price| price.kind == frame.kind()) else {
-            return Verdict::Paid;
-        };
-        let Some([bucket, _]) = self.links.get_mut(&link) else {
-            return Verdict::Crowded;
-        };
-        let ids = match frame {
-            Addition::Summary(summary) => summary.ids.len(),
-            _ => 0,
-        };
-        let (points, answer) = (
-            price.points + ids as f32 * POINTS_PER_SUMMARY_PREFIX,
-            answer as f32 / BYTES_PER_POINT,
-        );
-        let left = bucket.level(now, PER_LINK);
-        if left < points {
-            return Verdict::Overdrawn;
-        }
-        // As with PULL, a neighbour cannot know how large the messages are.
-        let is_paid = left >= points + answer;
-        bucket.charge(
-            now,
-            PER_LINK,
-            if is_paid { points + answer } else { points },
-        );
-        if is_paid {
-            Verdict::Paid
-        } else {
-            Verdict::Crowded
-        }
-    }
-
     /// Whether we may send a frame of our own now. If we flooded more frames than this allows, the
     /// neighbours would drop them and penalise us.
     pub(crate) fn may_send(&mut self, now: Mono, frame: &Frame) -> bool {
@@ -426,7 +378,7 @@ impl Budget {
         let Some(price) = price_of(frame).filter(|_| is_flood) else {
             return true;
         };
-        let points = price.points + extra(frame, 0);
+        let points = price.points + extra(frame);
         // We may also use the points that are left over from forwarding for other members.
         [(&mut self.own, OWN_FLOOD_RATE), (&mut self.all, IN_ALL)]
             .into_iter()
@@ -445,10 +397,10 @@ fn price_of(frame: &Frame) -> Option<&'static Price> {
 }
 
 /// The points that are charged in addition to the frame's fixed price.
-fn extra(frame: &Frame, answer: usize) -> f32 {
+fn extra(frame: &Frame) -> f32 {
     match frame {
         Frame::IHave(have) => have.ids.len() as f32 * POINTS_PER_ANNOUNCED_ID,
-        Frame::Pull(_) => answer as f32 / BYTES_PER_POINT,
+        Frame::Summary(summary) => summary.ids.len() as f32 * POINTS_PER_SUMMARY_PREFIX,
         Frame::Route(route) if route.flood => {
             FLOOD_FANOUT * (1.0 + route.sealed.body.len() as f32 / BYTES_PER_POINT)
         }

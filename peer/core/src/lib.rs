@@ -3,7 +3,7 @@
 //!
 //! The code that runs these state machines and does their I/O is called the *driver*.
 //!
-//! - `peer`: combines the modules below into a whole peer. It is not part of the API.
+//! - [`peer`]: combines the modules below into a whole peer.
 //! - [`mesh`]: a peer's links to other peers and the forwarding of messages, composed of
 //!   [`neighbors`], [`topology`], [`broadcast`] and [`routing`].
 //! - [`direct`]: messages to one member, delivered once, in order and with a receipt.
@@ -19,7 +19,6 @@
 //! - [`map`], [`expiring_map`], [`window`]: a compact map, a map whose entries expire, and sets of
 //!   sequence numbers.
 
-#![deny(missing_docs)]
 #![cfg_attr(
     not(test),
     warn(clippy::arithmetic_side_effects, clippy::indexing_slicing)
@@ -40,7 +39,6 @@ pub mod mesh;
 pub mod message;
 pub mod neighbors;
 mod passes;
-#[doc(hidden)]
 pub mod peer;
 pub mod random {
     //! The source of all random choices in this crate.
@@ -49,7 +47,6 @@ pub mod random {
     pub use rand::rngs::StdRng as Random;
 }
 pub mod rate;
-#[doc(hidden)]
 pub mod reasons;
 pub mod routing;
 pub mod schedule;
@@ -63,6 +60,5 @@ pub mod time;
 pub mod topology;
 pub mod tracker;
 mod tree;
-#[doc(hidden)]
 pub mod vegas;
 pub mod window;

@@ -21,17 +21,18 @@
 //! routing     direct messages and the routes along which they travel
 //! ```
 
-mod additions;
 mod broadcasts;
 mod interface;
+mod links;
 mod queries;
 #[cfg(test)]
 mod tests;
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Capabilities, Chunk, Frame, Signal};
+use easypeers_proto::wire::frame::{Chunk, Frame, Latest, Signal};
 use rand::SeedableRng;
 
 use crate::broadcast::{self, Broadcast};
@@ -43,15 +44,14 @@ use crate::random::Random;
 use crate::routing::{self, Basis, Routing};
 use crate::time::{Mono, Now};
 use crate::topology::{self, Topology};
-use additions::Effects;
 
 pub use crate::broadcast::{Delivered, Headline, Refusal, Unsent};
 pub use crate::message::LinkId;
 pub use crate::neighbors::{Goodbye, NeighborView, Reason};
 pub use crate::routing::{MAX_SENDS, Opened, SHORT};
 pub use crate::tree::pace::Pace;
-pub use additions::{Effect, Near, Neighbor};
-pub use interface::{Counters, Input, Output, Settings};
+pub use interface::{Counters, Input, Neighbor, Output, Settings};
+pub use links::Near;
 
 /// The parts of the mesh, and the outputs that wait for the driver.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ pub struct Mesh {
     /// Frames that were dropped because the budget was used up, although nobody had broken a rule.
     frames_over_budget: u64,
     rng: Random,
-    out: Effects,
+    out: VecDeque<Output>,
 }
 
 impl Mesh {
@@ -95,7 +95,7 @@ impl Mesh {
             rejected: 0,
             frames_over_budget: 0,
             rng: Random::seed_from_u64(seed),
-            out: Effects::default(),
+            out: VecDeque::new(),
         }
     }
 
@@ -112,6 +112,11 @@ impl Mesh {
             }
         );
         self.turn(now, sign_of_life, |mesh| mesh.dispatch(now, input));
+    }
+
+    /// Returns the next output, if there is one.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.out.pop_front()
     }
 
     /// Runs `act`, then the timers that are due. `sign_of_life` says that `act` handles only a
@@ -152,11 +157,6 @@ impl Mesh {
                 token,
             } => {
                 self.budget.add_link(now.mono, link);
-                if keys.is_some() {
-                    // The capabilities are sent before NEIGHBOR, so that the other side knows them
-                    // when the link comes up.
-                    self.send_addition(vec![link], Capabilities::ALL.into(), Class::Control);
-                }
                 let admitted = neighbors::Input::Admitted {
                     link,
                     peer,
@@ -182,9 +182,9 @@ impl Mesh {
                     self.broadcast_input(now, broadcast::Input::Gossip(arrival));
                 }
             }
-            Input::Duplicate { link, id, pushed } => {
+            Input::Duplicate { link, id } => {
                 self.neighbors.heard(now.mono, link);
-                let input = broadcast::Input::Duplicate { link, id, pushed };
+                let input = broadcast::Input::Duplicate { link, id };
                 self.broadcast_input(now, input);
             }
             Input::Refused(headline, refusal) => {
@@ -255,6 +255,14 @@ impl Mesh {
                 | Frame::Neighbor(_)
                 | Frame::Digest(_)
                 | Frame::LinkRequest(_)
+                | Frame::Members(_)
+                | Frame::Roster(_)
+                | Frame::Present(_)
+                | Frame::HostTimeout(_)
+                | Frame::Hidden(_)
+                | Frame::Away(_)
+                | Frame::Tree(_)
+                | Frame::Summary(_)
         );
         if !self.neighbors.note_heard(now.mono, link, is_data) || !self.is_paid(now, link, &frame) {
             return;
@@ -268,6 +276,10 @@ impl Mesh {
                 self.neighbors_input(now, neighbors::Input::Pong(link, pong));
                 self.broadcast_input(now, broadcast::Input::Answered(link, pong.token));
             }
+            // The driver's link has handled these frames, which are only charged to the budget here.
+            Frame::Capabilities(_) | Frame::Extra(_) => {}
+            // A datagram may overtake the NEIGHBOR frame that brings its link up.
+            Frame::Latest(_) if !self.neighbors.is_up(link) => {}
             _ if !self.neighbors.is_up(link) => add(&mut self.rejected, 1),
             Frame::LinkRequest(request) => {
                 self.topology_input(now, topology::Input::LinkRequest(link, request));
@@ -296,6 +308,29 @@ impl Mesh {
             Frame::ChunkRequest(request) => {
                 self.broadcast_input(now, broadcast::Input::ChunkRequest(link, request));
             }
+            Frame::Missed(gap) => self.broadcast_input(now, broadcast::Input::Missed(link, gap)),
+            Frame::Tree(place) => self.broadcast_input(now, broadcast::Input::Tree(link, place)),
+            Frame::Summary(summary) => {
+                self.broadcast_input(now, broadcast::Input::Summary(link, summary));
+            }
+            Frame::Clock(clock) => self.broadcast_input(now, broadcast::Input::Clock(clock)),
+            Frame::Members(_)
+            | Frame::Roster(_)
+            | Frame::Index(_)
+            | Frame::Present(_)
+            | Frame::HostTimeout(_)
+            | Frame::Hidden(_)
+            | Frame::Away(_)
+            | Frame::Latest(Latest::ToAll(_)) => {
+                let from = self.member_at(link);
+                self.out.extend(from.map(|from| Output::Frame(from, frame)));
+            }
+            Frame::Direct(_) | Frame::Receipt(_) | Frame::Latest(_) => {
+                if let Some(from) = self.member_at(link) {
+                    self.topology_input(now, topology::Input::Used(link, from.peer));
+                    self.out.push_back(Output::Frame(from, frame));
+                }
+            }
             Frame::Route(route) => self.routing_input(now, routing::Input::Route(link, route)),
             Frame::Ack(ack) => self.routing_input(now, routing::Input::Ack(link, ack)),
             Frame::RouteError(error) => {
@@ -309,6 +344,8 @@ impl Mesh {
             | Frame::Goodbye(_)
             | Frame::Gossip(_)
             | Frame::Chunk(_)
+            | Frame::Passes(_)
+            | Frame::Progress(_)
             | Frame::Unknown(_) => add(&mut self.rejected, 1),
         }
     }
@@ -318,6 +355,7 @@ impl Mesh {
     fn is_paid(&mut self, now: Now, link: LinkId, frame: &Frame) -> bool {
         let answer = match frame {
             Frame::Pull(pull) => self.broadcast.answer_len(pull),
+            Frame::Summary(summary) if summary.asks => self.broadcast.summary_answer_len(summary),
             Frame::ChunkRequest(request) if self.broadcast.is_free_request(link, request) => {
                 return true;
             }
@@ -405,7 +443,6 @@ impl Mesh {
                     self.close_link(now, link, Some(Reason::Protocol));
                 }
                 Wanted::TooManyLinks(most) => self.let_links_go(now, most),
-                Wanted::Incomplete => {}
                 Wanted::RouteLearnt(peer, link, hops) => {
                     let way = (peer, link, hops);
                     (self.routing).learn_route(now.mono, &self.neighbors, way, Basis::Hearsay);
@@ -428,9 +465,6 @@ impl Mesh {
     }
 
     fn route_broadcasts(&mut self, now: Now) {
-        for (links, frame) in self.broadcast.take_additions() {
-            self.send_addition(links, frame, Class::Control);
-        }
         for output in self.broadcast.take_outputs() {
             self.route_broadcast(now, output);
         }

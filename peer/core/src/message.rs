@@ -9,9 +9,8 @@
 use std::sync::Arc;
 
 use easypeers_proto::crypto::PublicKeys;
-use easypeers_proto::crypto::envelope::{
-    Content, Envelope, EnvelopeError, FIRST_EXTENSION, KIND_AT, Kind, NONCE_AT,
-};
+use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, EnvelopeError, Kind};
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::place::{Lane, Place};
 use easypeers_proto::{MessageId, PeerId};
 
@@ -49,6 +48,12 @@ pub struct Signed {
     pub time_ms: u64,
     /// The number of this message among the author's messages of this epoch.
     pub sequence: u64,
+    /// Which user wrote the message, in a room with passes.
+    pub user: Option<UserMark>,
+    /// An author's messages are ordered within each lane, and each channel has its own.
+    pub lane: Lane,
+    /// The message's place in its lane, if it is one of the application's.
+    pub place: Option<Place>,
     /// The envelope as it travels.
     pub bytes: Arc<[u8]>,
     /// Where its payload lies in `bytes`.
@@ -68,60 +73,39 @@ impl Signed {
     /// decoded from.
     #[must_use]
     pub fn new(envelope: &Envelope<'_>, bytes: Arc<[u8]>) -> Self {
+        let (id, payload) = (envelope.id(), envelope.payload_range());
+        Self::from_draft(id, *envelope.keys(), envelope.draft(), bytes, payload)
+    }
+
+    /// Creates a message from its parts. Simulations use this to do without real signatures.
+    #[must_use]
+    pub fn from_draft(
+        id: MessageId,
+        keys: PublicKeys,
+        draft: &Draft<'_>,
+        bytes: Arc<[u8]>,
+        payload: std::ops::Range<usize>,
+    ) -> Self {
         Self {
-            id: envelope.id(),
-            origin: envelope.from(),
-            keys: *envelope.keys(),
-            kind: envelope.kind(),
-            content: envelope.content(),
-            epoch: envelope.epoch(),
-            time_ms: envelope.time_ms(),
-            sequence: envelope.sequence(),
-            payload: envelope.payload_range(),
+            id,
+            origin: keys.address(),
+            keys,
+            kind: draft.kind,
+            content: draft.content,
+            epoch: draft.epoch,
+            time_ms: draft.time_ms,
+            sequence: draft.sequence,
+            user: draft.user,
+            lane: draft.lane,
+            place: draft.place,
             bytes,
+            payload,
         }
-    }
-
-    /// The bytes before its payload.
-    fn header(&self) -> &[u8] {
-        self.bytes.get(..self.payload.start).unwrap_or_default()
-    }
-
-    /// The message's kind on the wire, if the message is an *extension*, which is a broadcast of a
-    /// library feature such as a channel.
-    ///
-    /// The mesh forwards extensions, and delivers only those that its driver listens for.
-    #[must_use]
-    pub fn extension(&self) -> Option<u8> {
-        let kind = self.header().get(KIND_AT).copied();
-        kind.filter(|kind| *kind >= FIRST_EXTENSION)
-    }
-
-    /// The message's kind on the wire and its nonce, which together encode its lane and its place.
-    /// `None` for the kinds of message that are never ordered.
-    fn marks(&self) -> Option<(u8, [u8; 8])> {
-        let nonce = self.header().get(NONCE_AT..)?.first_chunk()?;
-        let has_order = matches!(self.kind, Kind::Broadcast | Kind::Manifest);
-        has_order.then_some((*self.header().get(KIND_AT)?, *nonce))
-    }
-
-    /// The message's *lane*. An author's messages are ordered within each lane, and each channel
-    /// has its own.
-    #[must_use]
-    pub fn lane(&self) -> Lane {
-        (self.marks()).map_or(Lane::PLAIN, |(kind, nonce)| Lane::read(kind, nonce))
-    }
-
-    /// The message's place in its lane, if its author keeps an order.
-    #[must_use]
-    pub fn place(&self) -> Option<Place> {
-        let (kind, nonce) = self.marks()?;
-        Place::read(kind, nonce)
     }
 
     /// Whether later broadcasts in the same lane wait for this one before they are delivered.
     pub(crate) fn is_ordered(&self) -> bool {
-        matches!(self.place(), Some(Place::Ordered { .. }))
+        matches!(self.place, Some(Place::Ordered { .. }))
     }
 
     /// Whether this is a lookup that searches for another member, as opposed to the answer to a

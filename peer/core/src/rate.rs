@@ -4,6 +4,5 @@ pub use easypeers_proto::rate::{Rate, TokenBucket};
 
 /// How many broadcasts a member may send: enough for a cursor at 60 frames a second, and some more.
 ///
-/// Peers of the first release cut off an author above 100 a second. The members of a room may agree
-/// on another rate.
+/// The members of a room may agree on another rate.
 pub const AUTHOR_RATE: Rate = Rate::new(70.0, 200.0);

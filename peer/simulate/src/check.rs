@@ -17,7 +17,7 @@
 use std::collections::{HashMap, HashSet};
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Addition, Digest, Frame, IHave, Prefix};
+use easypeers_proto::wire::frame::{Digest, Frame, IHave, Prefix};
 use easypeers_proto::{MessageId, PeerId};
 
 use crate::packet::Packet;
@@ -78,7 +78,7 @@ pub(crate) struct Checks {
     asked_short: HashSet<(Side, Prefix)>,
     /// For each peer and message, the list `has` of the first copy that the peer received. It names
     /// the peers that already have the message.
-    has: HashMap<(u32, MessageId), Vec<PeerId>>,
+    has: HashMap<(u32, MessageId), Vec<Prefix>>,
     /// The messages that each peer has delivered to its application.
     delivered: HashSet<(u32, MessageId)>,
     /// The highest sequence number that a peer has delivered, for each author and epoch (the
@@ -133,7 +133,7 @@ impl Checks {
                 self.accepted.insert(side);
             }
             Packet::Gossip { message, .. } => return self.on_copy(p, side, to, message),
-            Packet::Frame(_) | Packet::Addition(_) => {}
+            Packet::Frame(_) => {}
         }
         Ok(())
     }
@@ -149,7 +149,10 @@ impl Checks {
         if self.asked.remove(&(side, id)) || self.asked_short.remove(&(side, [a, b, c, d])) {
             return Ok(());
         }
-        let named = self.has.get(&(p, id)).is_some_and(|has| has.contains(&to));
+        let named = self
+            .has
+            .get(&(p, id))
+            .is_some_and(|has| has.iter().any(|prefix| to.as_bytes().starts_with(prefix)));
         match () {
             () if !new && !is_flooded => Err("a copy to a neighbor that has it"),
             () if message.origin == to => Err("a copy to its author"),
@@ -189,10 +192,10 @@ impl Checks {
             Packet::Frame(Frame::Pull(pull)) => {
                 self.asked.extend(pull.ids.iter().map(|id| (side, *id)));
             }
-            Packet::Addition(Addition::Summary(summary)) if summary.asks => {
+            Packet::Frame(Frame::Summary(summary)) if summary.asks => {
                 (self.asked_short).extend(summary.ids.iter().map(|id| (side, *id)));
             }
-            Packet::Frame(_) | Packet::Addition(_) => {}
+            Packet::Frame(_) => {}
         }
     }
 
@@ -300,7 +303,7 @@ mod tests {
         PeerId::new([number; 20])
     }
 
-    fn copy(has: Vec<PeerId>) -> Packet {
+    fn copy(has: Vec<Prefix>) -> Packet {
         let message = Signed {
             id: MessageId::new([1; 20]),
             origin: peer(9),
@@ -310,6 +313,9 @@ mod tests {
             epoch: 0,
             time_ms: 0,
             sequence: 1,
+            user: None,
+            lane: easypeers_proto::crypto::place::Lane::PLAIN,
+            place: None,
             bytes: vec![0; 8].into(),
             payload: 0..8,
         };
@@ -354,7 +360,7 @@ mod tests {
         let ids = vec![id];
         let announced = Packet::Frame(IHave { ids, pull: false }.into());
         checks.on_taken(1, (1, 0), true, &announced);
-        checks.on_taken(1, (2, 0), true, &copy(vec![peer(3)]));
+        checks.on_taken(1, (2, 0), true, &copy(vec![[3; 4]]));
         let plain = copy(Vec::new());
         assert!(
             checks.on_sent(1, (1, 0), peer(1), &plain).is_err(),

@@ -81,12 +81,12 @@ pub(crate) fn arrive(world: &mut World, conn: u32, side: usize, parcel: u32) {
     let node = world.peers[p].node.as_ref();
     let knows = |id: &MessageId| node.is_some_and(|node| node.knows(id));
     match world.packets.arrive(parcel, admitted, knows) {
-        Some(Arrived::Duplicate { id, pushed }) => {
+        Some(Arrived::Duplicate(id)) => {
             world.broadcasts.count_copy(&id);
             if check::ON {
                 world.checks.on_duplicate((conn, side), id);
             }
-            let input = mesh::Input::Duplicate { link, id, pushed };
+            let input = mesh::Input::Duplicate { link, id };
             turn::take(world, p, |turn| {
                 turn.receive(conn);
                 turn.mesh(input);

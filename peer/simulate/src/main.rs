@@ -40,10 +40,6 @@ struct Arguments {
     /// Write all measures to this file
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Send small broadcasts to all neighbors even in busy rooms, to compare that with the
-    /// broadcast tree
-    #[arg(long)]
-    flood: bool,
     /// Print all measured values, not only those for which the scenario sets a limit
     #[arg(long, conflicts_with = "seeds")]
     verbose: bool,
@@ -83,9 +79,6 @@ fn report(arguments: &Arguments, out: &mut impl Write) -> anyhow::Result<ExitCod
             arguments.scenario
         );
     }
-    scenarios
-        .iter_mut()
-        .for_each(|scenario| scenario.floods = arguments.flood);
     let (mut reports, mut missed) = (Vec::new(), 0);
     for scenario in &scenarios {
         let seeds = (0..arguments.seeds).map(|offset| arguments.seed.wrapping_add(offset));

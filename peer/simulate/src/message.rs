@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use easypeers_core::message::Signed;
 use easypeers_core::peer::Crypto;
-use easypeers_proto::crypto::envelope::{Content, Draft, Kind, NONCE_AT};
+use easypeers_proto::crypto::envelope::{Draft, Kind};
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::{InfoHash, MessageId, PeerId};
@@ -52,43 +52,28 @@ impl Author {
         sequence: u64,
         now: Time,
     ) -> Arc<Signed> {
-        let draft = Draft {
-            kind,
-            content: Content::Binary,
-            epoch: EPOCH_MS + self.born / MS,
-            sequence,
-            time_ms: EPOCH_MS + now / MS,
-            recipients: &[],
-            nonce: [0; 8],
-            payload,
-        };
-        Arc::new(envelope(rng, self.id, self.keys, &draft))
+        let numbers = (EPOCH_MS + self.born / MS, sequence);
+        let draft = Draft::new(kind, numbers, EPOCH_MS + now / MS, payload);
+        Arc::new(envelope(rng, self.keys, &draft))
     }
 }
 
 /// Builds an envelope (the wire form of a signed message) of realistic size. It has a random id,
-/// and zeros except for its nonce and payload.
-fn envelope(rng: &mut StdRng, origin: PeerId, keys: PublicKeys, draft: &Draft<'_>) -> Signed {
+/// and zeros except for its payload.
+fn envelope(rng: &mut StdRng, keys: PublicKeys, draft: &Draft<'_>) -> Signed {
     let payload = PAYLOAD_OFFSET..PAYLOAD_OFFSET + draft.payload.len();
     let mut bytes = vec![0; draft.payload.len() + ENVELOPE_BYTES];
     bytes[payload.clone()].copy_from_slice(draft.payload);
-    bytes[NONCE_AT..][..draft.nonce.len()].copy_from_slice(&draft.nonce);
-    Signed {
-        id: MessageId::new(rng.random()),
-        origin,
+    Signed::from_draft(
+        MessageId::new(rng.random()),
         keys,
-        kind: draft.kind,
-        content: draft.content,
-        epoch: draft.epoch,
-        sequence: draft.sequence,
-        time_ms: draft.time_ms,
-        bytes: bytes.into(),
+        draft,
+        bytes.into(),
         payload,
-    }
+    )
 }
 
-/// The fake signer and verifier of one peer. It ignores the kind of an extension message, because
-/// no scenario sends one.
+/// The fake signer and verifier of one peer.
 #[derive(Debug)]
 pub(crate) struct Signatures {
     pub(crate) rng: StdRng,
@@ -97,10 +82,9 @@ pub(crate) struct Signatures {
 }
 
 impl Crypto for Signatures {
-    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, _: u8) -> Option<Signed> {
+    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>) -> Option<Signed> {
         self.unpaid.fetch_add(1, Ordering::Relaxed);
-        let (origin, keys) = (identity.address(), *identity.public());
-        Some(envelope(&mut self.rng, origin, keys, draft))
+        Some(envelope(&mut self.rng, *identity.public(), draft))
     }
 
     fn verify(&self, _: &Record, _: &InfoHash) -> bool {

@@ -11,7 +11,7 @@ use easypeers_core::message::Signed;
 // bytes.
 pub(crate) use easypeers_core::peer::Outgoing as Packet;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Addition, Frame, Gossip, IHave, Pushed};
+use easypeers_proto::wire::frame::{Frame, Gossip, IHave};
 use easypeers_proto::{MessageId, PeerId};
 use slab::Slab;
 
@@ -30,7 +30,7 @@ pub(crate) fn is_control(packet: &Packet) -> bool {
     match packet {
         Packet::Gossip { message, .. } => message.kind == Kind::Beacon,
         Packet::Frame(Frame::Chunk(_)) => false,
-        Packet::Frame(_) | Packet::Addition(_) => true,
+        Packet::Frame(_) => true,
     }
 }
 
@@ -39,10 +39,9 @@ pub(crate) fn is_control(packet: &Packet) -> bool {
 pub(crate) fn is_relayed(packet: &Packet, me: PeerId, is_ours: impl Fn(&[u8]) -> bool) -> bool {
     let frame = match packet {
         Packet::Gossip { message, .. } => return message.origin != me,
-        Packet::Addition(Addition::Summary(summary)) => {
+        Packet::Frame(Frame::Summary(summary)) => {
             return !summary.asks && !summary.ids.iter().any(|prefix| is_ours(prefix));
         }
-        Packet::Addition(_) => return false,
         Packet::Frame(frame) => frame,
     };
     match frame {
@@ -59,10 +58,7 @@ pub(crate) fn is_relayed(packet: &Packet, me: PeerId, is_ours: impl Fn(&[u8]) ->
 #[derive(Debug)]
 pub(crate) enum Arrived {
     /// A copy of a broadcast that the receiver already has.
-    Duplicate {
-        id: MessageId,
-        pushed: Pushed,
-    },
+    Duplicate(MessageId),
     Packet(Packet),
 }
 
@@ -87,7 +83,6 @@ impl Packets {
         self.scratch.clear();
         let mut described = 0;
         match packet {
-            Packet::Addition(frame) => frame.encode(&mut self.scratch),
             Packet::Frame(frame) => {
                 frame.encode(&mut self.scratch);
                 if let Frame::Signal(signal) = frame
@@ -132,7 +127,7 @@ impl Packets {
     pub(crate) fn message(&self, parcel: u32) -> Option<&Signed> {
         match &self.parcels.get(parcel as usize)?.packet {
             Packet::Gossip { message, .. } => Some(message),
-            Packet::Frame(_) | Packet::Addition(_) => None,
+            Packet::Frame(_) => None,
         }
     }
 
@@ -148,9 +143,7 @@ impl Packets {
         waiting.receivers -= 1;
         let last = waiting.receivers == 0;
         let known = match &waiting.packet {
-            Packet::Gossip {
-                message, pushed, ..
-            } if wanted && knows(&message.id) => Some((message.id, *pushed)),
+            Packet::Gossip { message, .. } if wanted && knows(&message.id) => Some(message.id),
             _ => None,
         };
         let shared = (wanted && !last && known.is_none()).then(|| waiting.packet.clone());
@@ -161,7 +154,7 @@ impl Packets {
             shared
         };
         match known {
-            Some((id, pushed)) => Some(Arrived::Duplicate { id, pushed }),
+            Some(id) => Some(Arrived::Duplicate(id)),
             None => whole.filter(|_| wanted).map(Arrived::Packet),
         }
     }

@@ -26,10 +26,6 @@ pub struct Scenario {
     /// scenarios do without.
     #[serde(default)]
     pub(crate) members: bool,
-    /// Whether the peers flood small broadcasts instead of using the broadcast tree, for
-    /// comparison. They then do not announce the tree capability.
-    #[serde(skip)]
-    pub floods: bool,
     #[serde(default)]
     pub(crate) network: NetworkModel,
     #[serde(default)]

@@ -53,8 +53,6 @@ pub(crate) struct World {
     pub(crate) history: Time,
     /// The peers keep member lists.
     pub(crate) has_members: bool,
-    /// Whether the peers flood broadcasts instead of using the broadcast tree.
-    pub(crate) floods_all: bool,
     /// The processing time of a packet at each of its ends.
     pub(crate) packet_cost: Time,
     /// When the run ends.
@@ -87,7 +85,6 @@ impl World {
             max_peers,
             history: from_seconds(scenario.history_s),
             has_members: scenario.members,
-            floods_all: scenario.floods,
             packet_cost: scenario.network.packet_us,
             end,
         }

@@ -19,9 +19,9 @@ use crate::crypto::topic::MAC_LEN;
 pub const NONCE_LEN: usize = 32;
 /// Length of the SHA-256 fingerprint of a DTLS certificate in bytes.
 pub const FINGERPRINT_LEN: usize = 32;
-/// The version of the peer protocol. It is part of the transcript, so nobody in between can
+/// The version of the peer protocol. Peers link only if they have the same one. It is part of the transcript, so nobody in between can
 /// downgrade it.
-pub const WIRE_VERSION: u8 = 2;
+pub const WIRE_VERSION: u8 = 3;
 
 const LABEL: &[u8; 16] = b"easypeers/2 auth";
 const PARTY_LEN: usize = 64 + NONCE_LEN + FINGERPRINT_LEN;

@@ -5,13 +5,15 @@
 //!
 //! | field | bytes |
 //! | --- | --- |
-//! | version, kind, content | 1 each |
+//! | kind, flags | 1 each |
 //! | public keys of the author | 64 |
-//! | nonce | 8: random, or the [place](super::place) of a broadcast |
 //! | epoch | number: milliseconds since 1970 when the author started |
 //! | time | number: milliseconds since the epoch |
 //! | sequence | number: counts the author's messages since the epoch |
-//! | recipients | number and 20 bytes each |
+//! | user | 3, with flag 2 |
+//! | lane | 4, with flag 4 |
+//! | recipient | 20 and a number, with flag 8 |
+//! | [place](super::place) | two numbers with flag 16, or 4 with flag 32 |
 //! | payload | up to the signature |
 //! | signature | 64: Ed25519 over a label and all bytes before it |
 //!
@@ -20,44 +22,32 @@
 //! Easypeers 1 (v1), the older JavaScript library, and a member has wrapped it in an envelope. Its
 //! id is the first 20 bytes of its payload, which are [made](bridged_id) from its v1 id. The same
 //! v1 message therefore has the same id, whichever member bridges it.
-//!
-//! Kinds from [`FIRST_EXTENSION`] on are *extensions*: broadcasts that members pass on without
-//! knowing what they mean. If their content byte is 2, the payload is a manifest, which lists the
-//! chunk hashes of a large broadcast. Otherwise the payload is the data itself, at most one chunk
-//! of 16 KiB.
 
 use std::ops::Range;
 
 use sha1::{Digest, Sha1};
 
+use super::pass::UserMark;
+use super::place::{Lane, Place};
 use super::{Identity, PublicKeys, RecentKeys, Signature};
 use crate::id::ID_LEN;
 use crate::varint::{self, ReadError, Reader};
 use crate::{MessageId, PeerId};
 
-/// The version of the envelope.
-pub const VERSION: u8 = 1;
-
 /// Largest payload in bytes.
 pub const MAX_PAYLOAD: usize = 64 << 10;
 
-/// Largest number of recipients of one message.
-pub const MAX_RECIPIENTS: usize = 32;
-
-/// The lowest kind on the wire that is an extension.
-pub const FIRST_EXTENSION: u8 = 7;
-
-/// The byte offset of the kind in an envelope.
-pub const KIND_AT: usize = 1;
-/// The byte offset of the nonce in an envelope.
-pub const NONCE_AT: usize = 67;
-
-/// The content byte of an extension whose payload is a manifest.
-const MANIFEST_CONTENT: u8 = 2;
+/// The flags of an envelope. All but the first say that an optional field is present.
+const BINARY: u8 = 1;
+const HAS_USER: u8 = 2;
+const HAS_LANE: u8 = 4;
+const HAS_RECIPIENT: u8 = 8;
+const ORDERED: u8 = 16;
+const LATEST: u8 = 32;
 
 const SIGNATURE_LEN: usize = 64;
-const SIGNATURE_LABEL: &[u8] = b"easypeers/2 envelope";
-const ID_LABEL: &[u8] = b"easypeers/2 message id";
+const SIGNATURE_LABEL: &[u8] = b"easypeers/3 envelope";
+const ID_LABEL: &[u8] = b"easypeers/3 message id";
 const BRIDGED_LABEL: &[u8] = b"easypeers/1 message id";
 
 /// The kind of a message.
@@ -65,7 +55,7 @@ const BRIDGED_LABEL: &[u8] = b"easypeers/1 message id";
 pub enum Kind {
     /// A message for all members.
     Broadcast,
-    /// A message for its recipients only. It is end-to-end encrypted in transit.
+    /// A message for its recipient only. It is end-to-end encrypted in transit.
     Direct,
     /// A [manifest](super::manifest) of a large broadcast.
     Manifest,
@@ -102,10 +92,10 @@ pub enum EnvelopeError {
     /// A number is not in its shortest form or too large.
     #[error("malformed number")]
     Number,
-    /// A version, kind or content type that this version does not know.
-    #[error("unknown version, kind or content")]
+    /// An unknown kind or flag, or a field that this kind does not have.
+    #[error("unknown kind or flag")]
     Unknown,
-    /// The payload or the list of recipients is longer than its limit.
+    /// The payload is longer than its limit.
     #[error("field is too long")]
     TooLong,
     /// A text message that is not UTF-8.
@@ -133,7 +123,7 @@ pub fn bridged_id(v1_id: &str) -> MessageId {
 }
 
 /// A message before it is signed.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Draft<'a> {
     /// The kind of the message.
     pub kind: Kind,
@@ -145,47 +135,93 @@ pub struct Draft<'a> {
     pub sequence: u64,
     /// When the message was sent, in milliseconds since 1970. Not before the epoch.
     pub time_ms: u64,
-    /// At most [`MAX_RECIPIENTS`]. Empty in a broadcast.
-    pub recipients: &'a [PeerId],
-    /// Random bytes, or the [place](super::place) of a broadcast.
-    pub nonce: [u8; 8],
+    /// Which user wrote the message, in a room with passes.
+    pub user: Option<UserMark>,
+    /// The messages among which this one is ordered.
+    pub lane: Lane,
+    /// `None` in a broadcast.
+    pub recipient: Option<Recipient>,
+    /// The position of the application's broadcast in its lane.
+    pub place: Option<Place>,
     /// At most [`MAX_PAYLOAD`] bytes.
     pub payload: &'a [u8],
 }
 
-impl Draft<'_> {
+/// The receiver of a direct message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Recipient {
+    /// The receiver's peer address.
+    pub address: PeerId,
+    /// How far below this message's sequence number the oldest one is that the receiver should
+    /// still wait for.
+    pub behind: u64,
+}
+
+impl<'a> Draft<'a> {
+    /// A binary message without any of the optional fields.
+    #[must_use]
+    pub const fn new(
+        kind: Kind,
+        (epoch, sequence): (u64, u64),
+        time_ms: u64,
+        payload: &'a [u8],
+    ) -> Self {
+        Self {
+            kind,
+            content: Content::Binary,
+            epoch,
+            sequence,
+            time_ms,
+            user: None,
+            lane: Lane::PLAIN,
+            recipient: None,
+            place: None,
+            payload,
+        }
+    }
+
     /// The signed envelope.
     #[must_use]
     pub fn sign(&self, identity: &Identity) -> Vec<u8> {
-        self.sign_as(self.kind as u8, self.content as u8, identity)
-    }
-
-    /// Signs the draft as an extension of this `kind`. The draft's own kind only decides whether
-    /// the payload is a manifest. Returns `None` if `kind` is below [`FIRST_EXTENSION`].
-    #[must_use]
-    pub fn sign_extension(&self, kind: u8, identity: &Identity) -> Option<Vec<u8>> {
-        let content = match self.kind {
-            Kind::Manifest => MANIFEST_CONTENT,
-            _ => Content::Binary as u8,
-        };
-        (kind >= FIRST_EXTENSION).then(|| self.sign_as(kind, content, identity))
-    }
-
-    /// Encodes and signs the draft with these raw bytes for its kind and its content.
-    fn sign_as(&self, kind: u8, content: u8, identity: &Identity) -> Vec<u8> {
         // The signature covers the label too, so the label comes first and is cut off at the end.
         let mut out = Vec::with_capacity(SIGNATURE_LABEL.len() + self.payload.len() + 256);
         out.extend_from_slice(SIGNATURE_LABEL);
-        out.extend_from_slice(&[VERSION, kind, content]);
+        out.extend_from_slice(&[self.kind as u8, 0]);
         out.extend_from_slice(identity.public().as_bytes());
-        out.extend_from_slice(&self.nonce);
         varint::write(self.epoch, &mut out);
         varint::write(self.time_ms.saturating_sub(self.epoch), &mut out);
         varint::write(self.sequence, &mut out);
-        varint::write(self.recipients.len() as u64, &mut out);
-        for recipient in self.recipients {
-            out.extend_from_slice(recipient.as_bytes());
+        let mut flags = if self.content == Content::Binary {
+            BINARY
+        } else {
+            0
+        };
+        if let Some(user) = self.user {
+            flags |= HAS_USER;
+            out.extend_from_slice(&user.0);
         }
+        if self.lane != Lane::PLAIN {
+            flags |= HAS_LANE;
+            out.extend_from_slice(&self.lane.0.to_be_bytes());
+        }
+        if let Some(Recipient { address, behind }) = self.recipient {
+            flags |= HAS_RECIPIENT;
+            out.extend_from_slice(address.as_bytes());
+            varint::write(behind, &mut out);
+        }
+        match self.place {
+            None => {}
+            Some(Place::Ordered { distance, age_ms }) => {
+                flags |= ORDERED;
+                varint::write(distance, &mut out);
+                varint::write(age_ms, &mut out);
+            }
+            Some(Place::Latest(key)) => {
+                flags |= LATEST;
+                out.extend_from_slice(&key.to_be_bytes());
+            }
+        }
+        out[SIGNATURE_LABEL.len() + 1] = flags;
         out.extend_from_slice(self.payload);
         let signature = identity.sign(&out);
         out.extend_from_slice(&signature);
@@ -198,15 +234,10 @@ impl Draft<'_> {
 /// succeeds.
 #[derive(Debug, Clone)]
 pub struct Envelope<'a> {
+    /// Everything before the signature.
     bytes: &'a [u8],
-    kind: Kind,
-    content: Content,
     keys: PublicKeys,
-    epoch: u64,
-    time_ms: u64,
-    sequence: u64,
-    recipients: &'a [[u8; ID_LEN]],
-    payload: Range<usize>,
+    draft: Draft<'a>,
     signature: Signature,
 }
 
@@ -216,76 +247,63 @@ impl<'a> Envelope<'a> {
     /// # Errors
     /// [`EnvelopeError`], except `BadSignature`.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, EnvelopeError> {
-        let envelope = Self::decode_any(bytes)?;
-        if envelope.extension().is_some() {
-            return Err(EnvelopeError::Unknown);
-        }
-        Ok(envelope)
-    }
-
-    /// Like [`decode`](Self::decode), but also reads [extensions](Self::extension). Their
-    /// [`kind`](Self::kind) is `Broadcast` or `Manifest`, which says how they are forwarded, and
-    /// their content is always binary.
-    ///
-    /// # Errors
-    /// [`EnvelopeError`], except `BadSignature`.
-    pub fn decode_any(bytes: &'a [u8]) -> Result<Self, EnvelopeError> {
         let (signed, signature) = bytes
             .split_last_chunk::<SIGNATURE_LEN>()
             .ok_or(EnvelopeError::Truncated)?;
         let mut reader = Reader::new(signed);
-        if reader.u8()? != VERSION {
-            return Err(EnvelopeError::Unknown);
-        }
-        let [kind_byte, content_byte] = reader.array()?;
-        let kind = match kind_byte {
-            0 => Kind::Broadcast,
-            1 => Kind::Direct,
-            2 => Kind::Manifest,
-            3 => Kind::Bridged,
-            4 => Kind::Part,
-            5 => Kind::Beacon,
-            6 => Kind::Lookup,
-            FIRST_EXTENSION.. if content_byte == MANIFEST_CONTENT => Kind::Manifest,
-            FIRST_EXTENSION.. => Kind::Broadcast,
-        };
-        let content = match content_byte {
-            _ if kind_byte >= FIRST_EXTENSION => Content::Binary,
-            0 => Content::Text,
-            1 => Content::Binary,
+        let [kind, flags] = reader.array()?;
+        let (kind, allowed) = match kind {
+            0 => (Kind::Broadcast, HAS_LANE | ORDERED | LATEST),
+            1 => (Kind::Direct, HAS_RECIPIENT),
+            2 => (Kind::Manifest, HAS_LANE | ORDERED | LATEST),
+            3 => (Kind::Bridged, 0),
+            4 => (Kind::Part, HAS_LANE | HAS_RECIPIENT),
+            5 => (Kind::Beacon, 0),
+            6 => (Kind::Lookup, 0),
             _ => return Err(EnvelopeError::Unknown),
         };
+        let has = |flag: u8| flags & flag != 0;
+        if has(!(BINARY | HAS_USER | allowed)) || (has(ORDERED) && has(LATEST)) {
+            return Err(EnvelopeError::Unknown);
+        }
         let keys = PublicKeys::new(reader.array()?);
-        let _nonce: [u8; 8] = reader.array()?;
         let epoch = reader.u64()?;
         let time_ms = epoch.saturating_add(reader.u64()?);
-        let sequence = reader.u64()?;
-        let recipients = reader.length()?;
-        if recipients > MAX_RECIPIENTS {
+        let mut draft = Draft::new(kind, (epoch, reader.u64()?), time_ms, &[]);
+        if !has(BINARY) {
+            draft.content = Content::Text;
+        }
+        if has(HAS_USER) {
+            draft.user = Some(UserMark(reader.array()?));
+        }
+        if has(HAS_LANE) {
+            draft.lane = Lane(u32::from_be_bytes(reader.array()?));
+        }
+        if has(HAS_RECIPIENT) {
+            let (address, behind) = (reader.peer_id()?, reader.u64()?);
+            draft.recipient = Some(Recipient { address, behind });
+        }
+        if has(ORDERED) {
+            let (distance, age_ms) = (reader.u64()?, reader.u64()?);
+            draft.place = Some(Place::Ordered { distance, age_ms });
+        } else if has(LATEST) {
+            draft.place = Some(Place::Latest(u32::from_be_bytes(reader.array()?)));
+        }
+        draft.payload = reader.rest();
+        if draft.payload.len() > MAX_PAYLOAD {
             return Err(EnvelopeError::TooLong);
         }
-        let (recipients, _) = reader.take(recipients * ID_LEN)?.as_chunks();
-        let payload = reader.rest();
-        if payload.len() > MAX_PAYLOAD {
-            return Err(EnvelopeError::TooLong);
-        }
-        let is_text = content == Content::Text && matches!(kind, Kind::Broadcast | Kind::Direct);
-        if is_text && std::str::from_utf8(payload).is_err() {
+        let is_text = !has(BINARY) && matches!(kind, Kind::Broadcast | Kind::Direct);
+        if is_text && std::str::from_utf8(draft.payload).is_err() {
             return Err(EnvelopeError::NotUtf8);
         }
-        if kind == Kind::Bridged && payload.len() < ID_LEN {
+        if kind == Kind::Bridged && draft.payload.len() < ID_LEN {
             return Err(EnvelopeError::Truncated);
         }
         Ok(Self {
-            bytes,
-            kind,
-            content,
+            bytes: signed,
             keys,
-            epoch,
-            time_ms,
-            sequence,
-            recipients,
-            payload: signed.len() - payload.len()..signed.len(),
+            draft,
             signature: *signature,
         })
     }
@@ -303,7 +321,7 @@ impl<'a> Envelope<'a> {
     /// # Errors
     /// [`EnvelopeError::BadSignature`].
     pub fn verify_with(&self, recent: &mut RecentKeys) -> Result<(), EnvelopeError> {
-        let labelled = [SIGNATURE_LABEL, &self.bytes[..self.payload.end]].concat();
+        let labelled = [SIGNATURE_LABEL, self.bytes].concat();
         if (self.keys).verify_with(recent, &labelled, &self.signature) {
             Ok(())
         } else {
@@ -314,14 +332,12 @@ impl<'a> Envelope<'a> {
     /// The id of the message, 20 bytes.
     #[must_use]
     pub fn id(&self) -> MessageId {
-        if self.kind == Kind::Bridged
-            && let Some(id) = self.payload().first_chunk()
+        if self.draft.kind == Kind::Bridged
+            && let Some(id) = self.draft.payload.first_chunk()
         {
             return MessageId::new(*id);
         }
-        let hash = Sha1::new()
-            .chain_update(ID_LABEL)
-            .chain_update(&self.bytes[..self.payload.end]);
+        let hash = Sha1::new().chain_update(ID_LABEL).chain_update(self.bytes);
         MessageId::new(hash.finalize().into())
     }
 
@@ -337,57 +353,16 @@ impl<'a> Envelope<'a> {
         &self.keys
     }
 
-    /// The kind of the message.
+    /// What the author has signed.
     #[must_use]
-    pub const fn kind(&self) -> Kind {
-        self.kind
-    }
-
-    /// The envelope's kind on the wire, if it is an extension.
-    #[must_use]
-    pub fn extension(&self) -> Option<u8> {
-        Some(self.bytes[KIND_AT]).filter(|kind| *kind >= FIRST_EXTENSION)
-    }
-
-    /// The type of the payload.
-    #[must_use]
-    pub const fn content(&self) -> Content {
-        self.content
-    }
-
-    /// When the author started, in milliseconds since 1970 by its clock.
-    #[must_use]
-    pub const fn epoch(&self) -> u64 {
-        self.epoch
-    }
-
-    /// The number of this message among those that the author has sent since its epoch.
-    #[must_use]
-    pub const fn sequence(&self) -> u64 {
-        self.sequence
-    }
-
-    /// When the message was sent, in milliseconds since 1970 by the author's clock.
-    #[must_use]
-    pub const fn time_ms(&self) -> u64 {
-        self.time_ms
-    }
-
-    /// The peers that it is for. Empty in a broadcast.
-    pub fn recipients(&self) -> impl Iterator<Item = PeerId> + use<'a> {
-        self.recipients.iter().map(|id| PeerId::new(*id))
-    }
-
-    /// The payload.
-    #[must_use]
-    pub fn payload(&self) -> &'a [u8] {
-        &self.bytes[self.payload.clone()]
+    pub const fn draft(&self) -> &Draft<'a> {
+        &self.draft
     }
 
     /// Where the payload lies in the envelope's bytes.
     #[must_use]
-    pub fn payload_range(&self) -> Range<usize> {
-        self.payload.clone()
+    pub const fn payload_range(&self) -> Range<usize> {
+        self.bytes.len() - self.draft.payload.len()..self.bytes.len()
     }
 }
 
@@ -397,63 +372,73 @@ pub(crate) mod tests {
 
     use super::*;
 
+    const RECIPIENT: Option<Recipient> = Some(Recipient {
+        address: PeerId::new([5; 20]),
+        behind: 200,
+    });
+    const USER: Option<UserMark> = Some(UserMark([1, 2, 3]));
+
     pub(crate) fn draft(payload: &[u8]) -> Draft<'_> {
+        let epoch = 1_800_000_000_000;
         Draft {
-            kind: Kind::Broadcast,
-            content: Content::Binary,
-            epoch: 1_800_000_000_000,
-            sequence: 300,
-            time_ms: 1_800_000_000_000 + 86_400_000,
-            recipients: &[],
-            nonce: [9; 8],
-            payload,
+            place: Some(Place::Ordered {
+                distance: 1,
+                age_ms: 5000,
+            }),
+            ..Draft::new(Kind::Broadcast, (epoch, 300), epoch + 86_400_000, payload)
         }
     }
 
     #[test]
     fn a_message_says_what_its_draft_said() {
         let identity = Identity::from_seed(&[1; 32]);
-        let recipients = [PeerId::new([5; 20]), PeerId::new([6; 20])];
-        let draft = Draft {
+        let plain = draft("grüß dich".as_bytes());
+        let direct = Draft {
             kind: Kind::Direct,
             content: Content::Text,
-            recipients: &recipients,
-            ..draft("grüß dich".as_bytes())
+            recipient: RECIPIENT,
+            place: None,
+            ..plain
         };
-        let bytes = draft.sign(&identity);
-        let envelope = Envelope::decode(&bytes).unwrap();
-        assert_eq!(envelope.verify(), Ok(()));
-        assert_eq!(envelope.kind(), Kind::Direct);
-        assert_eq!(envelope.content(), Content::Text);
-        assert_eq!(envelope.from(), identity.address());
-        assert_eq!(envelope.keys(), identity.public());
-        assert_eq!(envelope.epoch(), draft.epoch);
-        assert_eq!(envelope.sequence(), 300);
-        assert_eq!(envelope.time_ms(), draft.time_ms);
-        assert!(envelope.recipients().eq(recipients));
-        assert_eq!(envelope.payload(), draft.payload);
-        assert_eq!(&bytes[envelope.payload_range()], draft.payload);
+        let latest = Draft {
+            user: USER,
+            lane: Lane(u32::MAX),
+            place: Some(Place::Latest(7)),
+            ..plain
+        };
+        for draft in [plain, direct, latest] {
+            let bytes = draft.sign(&identity);
+            let envelope = Envelope::decode(&bytes).unwrap();
+            assert_eq!(envelope.verify(), Ok(()));
+            assert_eq!(*envelope.draft(), draft);
+            assert_eq!(envelope.from(), identity.address());
+            assert_eq!(envelope.keys(), identity.public());
+            assert_eq!(&bytes[envelope.payload_range()], draft.payload);
+        }
     }
 
     #[test]
-    fn an_extension_is_signed_and_read_as_what_it_travels_like() {
+    fn a_field_of_another_kind_is_refused() {
         let identity = Identity::from_seed(&[1; 32]);
-        for (kind, content) in [(Kind::Broadcast, 1), (Kind::Manifest, 2)] {
-            let draft = Draft {
-                kind,
-                ..draft(&[0xff])
-            };
-            assert_eq!(draft.sign_extension(Kind::Lookup as u8, &identity), None);
-            let mut bytes = draft.sign_extension(200, &identity).unwrap();
-            assert_eq!(bytes[..3], [1, 200, content]);
-            assert_eq!(bytes[NONCE_AT..][..8], draft.nonce);
-            let error = Envelope::decode(&bytes).unwrap_err();
-            assert_eq!(error, EnvelopeError::Unknown);
-            let envelope = Envelope::decode_any(&bytes).unwrap();
-            assert_eq!((envelope.kind(), envelope.extension()), (kind, Some(200)));
-            assert_eq!(envelope.verify(), Ok(()));
-            bytes[KIND_AT] = 201;
-            assert!(Envelope::decode_any(&bytes).unwrap().verify().is_err());
+        let plain = draft(&[0; 20]);
+        for draft in [
+            Draft {
+                recipient: RECIPIENT,
+                ..plain
+            },
+            Draft {
+                kind: Kind::Beacon,
+                ..plain
+            },
+            Draft {
+                kind: Kind::Bridged,
+                lane: Lane(1),
+                place: None,
+                ..plain
+            },
+        ] {
+            let error = Envelope::decode(&draft.sign(&identity)).unwrap_err();
+            assert_eq!(error, EnvelopeError::Unknown, "{draft:?}");
         }
     }
 
@@ -479,13 +464,14 @@ pub(crate) mod tests {
         let id = |bytes: &[u8]| Envelope::decode(bytes).unwrap().id();
         let first = draft(b"hello").sign(&one);
         let mut other = draft(b"hello");
-        other.nonce = [8; 8];
+        other.sequence += 1;
         assert_ne!(id(&first), id(&other.sign(&one)));
         assert_ne!(id(&first), id(&draft(b"hello").sign(&two)));
         let v1_id = bridged_id("some id 0.25");
         let payload = [v1_id.as_bytes(), &b"12:{...}"[..]].concat();
         let mut bridged = draft(&payload);
         bridged.kind = Kind::Bridged;
+        bridged.place = None;
         assert_eq!(id(&bridged.sign(&one)), v1_id);
         assert_eq!(id(&bridged.sign(&one)), id(&bridged.sign(&two)));
         bridged.payload = &payload[..19];
@@ -497,7 +483,6 @@ pub(crate) mod tests {
     #[test]
     fn messages_that_differ_in_any_signed_field_have_different_ids() {
         let identity = Identity::from_seed(&[1; 32]);
-        let recipients = [PeerId::new([5; 20])];
         let first = draft(b"hello");
         let later = first.time_ms + 1;
         let earlier = first.epoch - 1;
@@ -524,11 +509,11 @@ pub(crate) mod tests {
                 ..first
             },
             Draft {
-                nonce: [8; 8],
+                place: None,
                 ..first
             },
             Draft {
-                recipients: &recipients,
+                user: USER,
                 ..first
             },
             Draft {
@@ -550,11 +535,6 @@ pub(crate) mod tests {
         let long = vec![0; MAX_PAYLOAD + 1];
         let error = Envelope::decode(&draft(&long).sign(&identity)).unwrap_err();
         assert_eq!(error, EnvelopeError::TooLong);
-        let many = [PeerId::new([1; 20]); MAX_RECIPIENTS + 1];
-        let mut crowded = draft(b"");
-        crowded.recipients = &many;
-        let error = Envelope::decode(&crowded.sign(&identity)).unwrap_err();
-        assert_eq!(error, EnvelopeError::TooLong);
         let mut text = draft(&[0xff]);
         text.content = Content::Text;
         let error = Envelope::decode(&text.sign(&identity)).unwrap_err();
@@ -564,7 +544,7 @@ pub(crate) mod tests {
     proptest! {
         #[test]
         fn any_bytes_are_read_without_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
-            let _ = Envelope::decode_any(&bytes).map(|envelope| (envelope.id(), envelope.verify()));
+            let _ = Envelope::decode(&bytes).map(|envelope| (envelope.id(), envelope.verify()));
         }
     }
 }

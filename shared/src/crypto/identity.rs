@@ -82,7 +82,6 @@ impl Identity {
 
     /// Derives an identity for one room. A broadcast's signature names no room, so with one
     /// identity for all rooms, a user's messages could be replayed from one into another.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_room(&self, room: &InfoHash) -> Self {
         Self::from_seed(&hkdf_sha256(room.as_bytes(), &*self.seed, &[ROOM_LABEL]))

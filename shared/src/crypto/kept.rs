@@ -110,7 +110,6 @@ impl DocumentKeys {
     }
 
     /// The body of a request that erases this document.
-    #[doc(hidden)]
     #[must_use]
     pub fn erase_request(&self, info_hash: InfoHash) -> Vec<u8> {
         let request = self.unsigned(info_hash, Action::Load { after: START });

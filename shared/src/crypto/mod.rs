@@ -27,15 +27,11 @@ pub mod cpace;
 pub mod envelope;
 pub mod file_tree;
 pub mod identity;
-#[doc(hidden)]
 pub mod kept;
-#[doc(hidden)]
 pub mod key;
 pub mod manifest;
-#[doc(hidden)]
 pub mod noise;
 pub mod part;
-#[doc(hidden)]
 pub mod pass;
 pub mod place;
 pub mod record;

@@ -52,43 +52,18 @@ const BAD_SIGNATURE: PassError =
 const BAD_KEY: PassError =
     PassError("\"key\" must be the room's edit key for a writer, and its view key for a viewer");
 
-/// A *mark*: a short hash of a user's id, which a peer puts into the high bits of the sequence
-/// numbers of its messages.
+/// A *mark*: a short hash of a user's id, which a peer puts into its messages.
 ///
 /// Several users can have the same peer address one after the other, if they log in with the same
 /// identity. The mark shows which of them wrote a message. It need not resist an attack, because
-/// only the owner of the identity can sign for that address. Messages of release 0.1.5 have the
-/// default mark, which fits every user.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct UserMark(u32);
+/// only the owner of the identity can sign for that address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UserMark(pub(crate) [u8; 3]);
 
 impl UserMark {
-    /// How many low bits of a sequence number count the messages. With a mark of 24 bits above
-    /// them, the number takes nine bytes on the wire.
-    const COUNTER_BITS: u32 = 39;
-
-    /// The mark of a user id. It is never 0, which is the default mark.
     fn of_id(id: &str) -> Self {
         let [a, b, c, ..]: [u8; 32] = Sha256::digest(id.as_bytes()).into();
-        Self(u32::from_be_bytes([0, a, b, c]).max(1))
-    }
-
-    /// Extracts the mark from a message's sequence number.
-    #[must_use]
-    pub const fn of_sequence(sequence: u64) -> Self {
-        Self((sequence >> Self::COUNTER_BITS) as u32)
-    }
-
-    /// The number after which this user's sequence numbers begin.
-    #[must_use]
-    pub const fn base_sequence(self) -> u64 {
-        (self.0 as u64) << Self::COUNTER_BITS
-    }
-
-    /// Whether this user may have written a message with this mark.
-    #[must_use]
-    pub fn fits(self, user: &User) -> bool {
-        self == Self::default() || self == user.mark()
+        Self([a, b, c])
     }
 }
 
@@ -97,7 +72,6 @@ impl UserMark {
 pub struct User(Arc<(String, String, UserMark)>);
 
 impl User {
-    #[doc(hidden)]
     #[must_use]
     pub fn parse(json: &str) -> Option<Self> {
         let id = Object::parse(json)?.text("id")?;
@@ -106,7 +80,6 @@ impl User {
             .then(|| Self(Arc::new((id, json.to_owned(), mark))))
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn mark(&self) -> UserMark {
         self.0.2

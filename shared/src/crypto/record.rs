@@ -8,7 +8,8 @@
 //! | --- | --- |
 //! | public keys | 64 |
 //! | incarnation | number: a higher one replaces a lower one |
-//! | flags | 1: 1 if it has left, plus 2 if it has a proof, plus 4 if it has a pass |
+//! | entry time | number: milliseconds since 1970, or 0 |
+//! | flags | 1: the sum of 1 (has left), 2 (has a proof), 4 (has a pass), 8 (is in), 16 (can host) |
 //! | name | length and UTF-8 |
 //! | profile | length and UTF-8: JSON, or empty |
 //! | proof | 64, only in a topic with a key: the edit key says that this member can write |
@@ -31,11 +32,58 @@ pub const MAX_PROFILE: usize = 1024;
 
 /// Bytes of the longest record without a pass: the sum of the fields in the table above. A pass at
 /// most doubles that.
-pub(crate) const MAX_LEN: usize = 64 + 10 + 1 + 2 + MAX_NAME + 2 + MAX_PROFILE + 64 + 64;
+pub(crate) const MAX_LEN: usize = 64 + 10 + 10 + 1 + 2 + MAX_NAME + 2 + MAX_PROFILE + 64 + 64;
 
 const _: () = assert!(2 + MAX_JWT <= MAX_LEN);
 
-const LABEL: &[u8] = b"easypeers/2 member record";
+const LABEL: &[u8] = b"easypeers/3 member record";
+
+/// A member's place in the order of entry, from which the room chooses its host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct Seniority {
+    /// When the member last entered the room, in milliseconds since 1970, raised if necessary to
+    /// follow every writer that it knew. It is 0 until the member has entered.
+    pub entered_ms: u64,
+    /// The member has entered, and has not had to resynchronise since.
+    pub is_in: bool,
+    /// The member's application lets it be the host.
+    pub can_host: bool,
+}
+
+impl Seniority {
+    /// The entry time, if the member is in and can host.
+    #[must_use]
+    pub fn candidate_since_ms(self) -> Option<u64> {
+        (self.is_in && self.can_host).then_some(self.entered_ms)
+    }
+}
+
+/// What a member says in a record.
+#[derive(Debug, Clone, Default)]
+pub struct Claims<'a> {
+    /// The record's version.
+    pub incarnation: u64,
+    /// The name and the profile, within their limits. `None` says that the member has left.
+    pub about: Option<(&'a str, &'a str)>,
+    /// The member's place in the order of entry.
+    pub seniority: Seniority,
+    /// The proof that the member is a writer.
+    pub proof: Option<Signature>,
+    /// The member's pass.
+    pub pass: Option<Arc<Pass>>,
+}
+
+impl<'a> Claims<'a> {
+    /// The claims of a member that has not entered, and has neither a proof nor a pass.
+    #[must_use]
+    pub fn new(incarnation: u64, about: Option<(&'a str, &'a str)>) -> Self {
+        Self {
+            incarnation,
+            about,
+            ..Self::default()
+        }
+    }
+}
 
 /// A record. Nothing in it can be trusted before [`verify`](Self::verify) succeeds.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +91,7 @@ pub struct Record {
     address: PeerId,
     keys: PublicKeys,
     incarnation: u64,
+    seniority: Seniority,
     has_left: bool,
     name: String,
     profile: String,
@@ -52,48 +101,22 @@ pub struct Record {
 }
 
 impl Record {
-    /// Signs a record. `about` is the name and the profile, which must be within their limits. If
-    /// it is `None`, the record says that the member has left.
+    /// Signs a record.
     #[must_use]
-    pub fn sign(
-        identity: &Identity,
-        topic: &InfoHash,
-        incarnation: u64,
-        about: Option<(&str, &str)>,
-    ) -> Self {
-        Self::sign_with(identity, topic, incarnation, about, None)
-    }
-
-    /// Signs a record like `sign`, and includes the proof that the member is a writer, if one is
-    /// given.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn sign_with(
-        identity: &Identity,
-        topic: &InfoHash,
-        incarnation: u64,
-        about: Option<(&str, &str)>,
-        proof: Option<Signature>,
-    ) -> Self {
-        Self::sign_with_pass(identity, topic, incarnation, about, proof, None)
-    }
-
-    /// Signs a record like `sign_with`, and includes the member's pass, if one is given.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn sign_with_pass(
-        identity: &Identity,
-        topic: &InfoHash,
-        incarnation: u64,
-        about: Option<(&str, &str)>,
-        proof: Option<Signature>,
-        pass: Option<Arc<Pass>>,
-    ) -> Self {
+    pub fn sign(identity: &Identity, topic: &InfoHash, claims: Claims<'_>) -> Self {
+        let Claims {
+            incarnation,
+            about,
+            seniority,
+            proof,
+            pass,
+        } = claims;
         let (name, profile) = about.unwrap_or_default();
         let mut record = Self {
             address: identity.address(),
             keys: *identity.public(),
             incarnation,
+            seniority,
             has_left: about.is_none(),
             name: name.to_owned(),
             profile: profile.to_owned(),
@@ -114,7 +137,6 @@ impl Record {
 
     /// Whether the member has signed this record for this topic, and its proof by the edit key is
     /// valid.
-    #[doc(hidden)]
     #[must_use]
     pub fn verify_writer(&self, topic: &InfoHash, key: &Key) -> bool {
         (self.proof.as_ref()).is_some_and(|proof| key.is_proof(topic, &self.keys, proof))
@@ -122,14 +144,12 @@ impl Record {
     }
 
     /// Whether the record carries a proof that the member may write.
-    #[doc(hidden)]
     #[must_use]
     pub const fn has_proof(&self) -> bool {
         self.proof.is_some()
     }
 
     /// The pass that the record carries. Verifying the record does not verify the pass.
-    #[doc(hidden)]
     #[must_use]
     pub const fn pass(&self) -> Option<&Arc<Pass>> {
         self.pass.as_ref()
@@ -146,10 +166,13 @@ impl Record {
     fn write_fields(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.keys.as_bytes());
         varint::write(self.incarnation, out);
+        varint::write(self.seniority.entered_ms, out);
         out.push(
             u8::from(self.has_left)
                 | u8::from(self.has_proof()) << 1
-                | u8::from(self.pass.is_some()) << 2,
+                | u8::from(self.pass.is_some()) << 2
+                | u8::from(self.seniority.is_in) << 3
+                | u8::from(self.seniority.can_host) << 4,
         );
         for text in [&self.name, &self.profile] {
             varint::write(text.len() as u64, out);
@@ -171,14 +194,19 @@ impl Record {
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let keys = PublicKeys::new(reader.array()?);
-        let incarnation = reader.u64()?;
-        let flags @ 0..8 = reader.u8()? else {
+        let (incarnation, entered_ms) = (reader.u64()?, reader.u64()?);
+        let flags @ 0..32 = reader.u8()? else {
             return Err(ReadError::Number);
         };
         Ok(Self {
             address: keys.address(),
             keys,
             incarnation,
+            seniority: Seniority {
+                entered_ms,
+                is_in: flags & 8 != 0,
+                can_host: flags & 16 != 0,
+            },
             has_left: flags & 1 != 0,
             name: reader.text(MAX_NAME)?.to_owned(),
             profile: reader.text(MAX_PROFILE)?.to_owned(),
@@ -201,6 +229,12 @@ impl Record {
     #[must_use]
     pub const fn incarnation(&self) -> u64 {
         self.incarnation
+    }
+
+    /// The member's place in the order of entry.
+    #[must_use]
+    pub const fn seniority(&self) -> Seniority {
+        self.seniority
     }
 
     /// Whether the record says that the member has left.
@@ -240,8 +274,7 @@ mod tests {
         let record = Record::sign(
             &Identity::from_seed(&[1; 32]),
             &topic,
-            7,
-            Some(("Ann", "1")),
+            Claims::new(7, Some(("Ann", "1"))),
         );
         assert!(record.verify(&topic));
         assert!(!record.verify(&InfoHash::of_topic("another topic")));

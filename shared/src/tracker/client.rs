@@ -141,7 +141,6 @@ impl<'a> ClientMessage<'a> {
 
     /// Like [`Self::decode`], and reads the fields that Easypeers adds in the same pass. Those only
     /// have a meaning for an announce.
-    #[doc(hidden)]
     pub fn decode_extended(text: &'a str) -> Result<(Self, AnnounceExtensions), DecodeError<'a>> {
         let bare = |reason| DecodeError {
             reason,

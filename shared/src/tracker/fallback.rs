@@ -140,7 +140,6 @@ impl Notice {
 
 /// A text message from the tracker that asks both ends of a link to pause their bulk data, because
 /// this quota is nearly used up. `None` ends the pause. Each change is sent once.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pause(pub Option<Limit>);
 

@@ -12,19 +12,13 @@
 
 pub mod client;
 pub mod error;
-#[doc(hidden)]
 pub mod extensions;
-#[doc(hidden)]
 pub mod fallback;
 mod fields;
-#[doc(hidden)]
 pub mod gone;
-#[doc(hidden)]
 pub mod hints;
-#[doc(hidden)]
 pub mod refusal;
 pub mod server;
-#[doc(hidden)]
 pub mod starting;
 
 pub use client::{Announce, Answer, ClientMessage, Event, Offer, Scrape};

@@ -35,7 +35,6 @@ pub type Cookie = [u8; 20];
 
 /// What kind of program a peer is, which indicates how much load it can take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum PeerKind {
     /// A native program.
     #[default]
@@ -65,10 +64,16 @@ impl PeerKind {
     }
 }
 
-/// The `a=easypeers:` line is present, but malformed, repeated, or of a version that is too old.
+/// Why the `a=easypeers:` line of a description cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("its session description introduces it with a malformed line")]
-pub struct HelloError;
+pub enum HelloError {
+    /// The line is malformed or repeated.
+    #[error("its session description introduces it with a malformed line")]
+    Malformed,
+    /// The line is of another version of the protocol.
+    #[error("it has another version of Easypeers")]
+    OtherVersion,
+}
 
 /// The content of the `a=easypeers:` line, with which a member introduces itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,22 +96,24 @@ impl Hello {
         format!("a={HELLO}:{WIRE_VERSION} {kind} {keys} {nonce}\r\n")
     }
 
-    /// Reads the line from a description, or returns `None` if there is none. A line of a newer
-    /// version is accepted, because newer versions must still understand ours. Its extra fields are
-    /// ignored.
+    /// Reads the line from a description, or returns `None` if there is none.
     ///
     /// # Errors
     /// [`HelloError`].
     pub fn read(sdp: &str) -> Result<Option<Self>, HelloError> {
-        let value = only_value(sdp, HELLO).map_err(|Repeated| HelloError)?;
-        value
-            .map(|value| Self::decode(value).ok_or(HelloError))
-            .transpose()
+        let Some(value) = only_value(sdp, HELLO).map_err(|Repeated| HelloError::Malformed)? else {
+            return Ok(None);
+        };
+        let (version, fields) = value.split_once(' ').ok_or(HelloError::Malformed)?;
+        match number(version) {
+            Some(WIRE_VERSION) => Self::decode(fields).map(Some).ok_or(HelloError::Malformed),
+            Some(_) => Err(HelloError::OtherVersion),
+            None => Err(HelloError::Malformed),
+        }
     }
 
-    fn decode(value: &str) -> Option<Self> {
-        let mut fields = value.split(' ');
-        number(fields.next()?).filter(|version| *version >= WIRE_VERSION)?;
+    fn decode(fields: &str) -> Option<Self> {
+        let mut fields = fields.split(' ');
         Some(Self {
             kind: PeerKind::from_number(number(fields.next()?)?),
             keys: PublicKeys::new(bytes(fields.next()?)?),
@@ -215,7 +222,7 @@ mod tests {
         for kind in [PeerKind::Native, PeerKind::Browser, PeerKind::Slow] {
             let hello = hello(kind);
             let line = hello.line();
-            assert!(line.starts_with(&format!("a=easypeers:2 {} ", kind.number())));
+            assert!(line.starts_with(&format!("a=easypeers:3 {} ", kind.number())));
             assert!(line.ends_with("a5a5\r\n"));
             assert_eq!(Hello::read(&format!("{SDP}{line}")), Ok(Some(hello)));
         }
@@ -225,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_version_may_say_more_and_a_malformed_line_is_refused() {
+    fn another_version_is_told_from_a_malformed_line() {
         let ours = hello(PeerKind::Native);
         let line = ours.line();
         let line = line.trim_end();
@@ -233,27 +240,29 @@ mod tests {
         let [version, kind, keys, nonce] = value.split(' ').collect::<Vec<_>>()[..] else {
             panic!("{value}");
         };
-        assert_eq!((version, kind), ("2", "0"));
-        let newer = format!("{name}:3 77 {keys} {nonce} more");
-        let kind = PeerKind::Slow;
-        assert_eq!(Hello::read(&newer), Ok(Some(Hello { kind, ..ours })));
+        assert_eq!((version, kind), ("3", "0"));
+        for other in [
+            format!("{name}:2 0 {keys} {nonce}"),
+            format!("{name}:4 more"),
+        ] {
+            assert_eq!(Hello::read(&other), Err(HelloError::OtherVersion));
+        }
         for bad in [
             name.to_owned(),
             format!("{name}:"),
-            format!("{name}:1 0 {keys} {nonce}"),
-            format!("{name}:+2 0 {keys} {nonce}"),
-            format!("{name}:2  0 {keys} {nonce}"),
-            format!("{name}:2 -1 {keys} {nonce}"),
-            format!("{name}:2 0 {keys}"),
-            format!("{name}:2 0 {nonce} {keys}"),
-            format!("{name}:2 0 {} {nonce}", keys.to_uppercase()),
-            format!("{name}:2 0 {keys} {}", &nonce[2..]),
+            format!("{name}:+3 0 {keys} {nonce}"),
+            format!("{name}:3  0 {keys} {nonce}"),
+            format!("{name}:3 -1 {keys} {nonce}"),
+            format!("{name}:3 0 {keys}"),
+            format!("{name}:3 0 {nonce} {keys}"),
+            format!("{name}:3 0 {} {nonce}", keys.to_uppercase()),
+            format!("{name}:3 0 {keys} {}", &nonce[2..]),
             format!("{line}\r\n{line}"),
             format!("{line}\r\n{name}"),
         ] {
             assert_eq!(
                 Hello::read(&format!("{SDP}{bad}\r\n")),
-                Err(HelloError),
+                Err(HelloError::Malformed),
                 "{bad}"
             );
         }

@@ -18,7 +18,6 @@ pub const SW_EASYPEERS_NUMBER: u8 = 3;
 
 /// Why an extended handshake is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ExtensionError {
     /// The payload is not valid bencode.
     #[error("not bencoded: {0}")]

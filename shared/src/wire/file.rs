@@ -34,7 +34,6 @@ pub type Hash = [u8; 32];
 
 /// One step of a transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum FileMessage<'a> {
     /// From the sender: the size, the name and the media type.
     Offer(u64, &'a str, &'a str),

@@ -18,7 +18,6 @@ const EXTENSION_BIT: u8 = 0x10;
 
 /// Why bytes are not a handshake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum HandshakeError {
     /// The first byte, the length of the protocol's name, is not 19.
     #[error("protocol name is {0} bytes long, not 19")]

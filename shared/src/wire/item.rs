@@ -28,7 +28,6 @@ pub const MAX_META: usize = 4 << 10;
 
 /// The kind of an item.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ItemKind {
     /// A message on a channel.
     #[default]
@@ -50,7 +49,6 @@ pub enum ItemKind {
 
 /// What the body of an item is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Format {
     /// JSON text. It is not validated here, so it may be malformed.
     Json,
@@ -63,7 +61,6 @@ pub enum Format {
 
 /// An item that borrows its bytes. Start from [`Item::new`] and change the fields.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Item<'a> {
     /// The kind of the item.
     pub kind: ItemKind,
@@ -88,7 +85,6 @@ pub struct Item<'a> {
 /// The error for bytes that are not a valid item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not an item of a channel or request")]
-#[non_exhaustive]
 pub struct ItemError;
 
 impl<'a> Item<'a> {

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use super::frame::{Addition, Frame, Gossip, MAX_RECORDS, Members, Pushed};
+use super::frame::{Frame, Gossip, MAX_RECORDS, Members, Pushed};
 use super::stream::write_extended;
-use crate::PeerId;
 use crate::crypto::Identity;
 use crate::crypto::envelope::tests::draft;
 use crate::crypto::pass::MAX_USER;
 use crate::crypto::pass::tests::{pass_with, room, user_of_size};
-use crate::crypto::record::{MAX_NAME, MAX_PROFILE, Record};
+use crate::crypto::record::{Claims, MAX_NAME, MAX_PROFILE, Record};
 
 /// A 12-byte text must take at most 300 bytes on the stream, headers included.
 #[test]
@@ -20,7 +19,7 @@ fn a_short_text_is_cheap() {
     Frame::from(Gossip {
         hops: 3,
         pushed: Pushed::Flood,
-        has: vec![PeerId::new([1; 20]); 6],
+        has: vec![[1; 4]; 6],
         envelope: envelope.into(),
     })
     .encode(&mut frame);
@@ -35,21 +34,18 @@ fn a_frame_holds_half_as_many_of_the_largest_records_with_passes() {
     let pass = pass_with("user", user_of_size(MAX_USER)).unwrap();
     let (name, profile) = ("n".repeat(MAX_NAME), "1".repeat(MAX_PROFILE));
     let (identity, about) = (Identity::from_seed(&[2; 32]), Some((&*name, &*profile)));
-    let record = Record::sign_with_pass(
-        &identity,
-        &room(),
-        u64::MAX,
-        about,
-        Some([0; 64]),
-        Some(pass),
-    );
-    let record = Arc::new(record);
-    let frame = Addition::from(Members {
+    let claims = Claims {
+        proof: Some([0; 64]),
+        pass: Some(pass),
+        ..Claims::new(u64::MAX, about)
+    };
+    let record = Arc::new(Record::sign(&identity, &room(), claims));
+    let frame = Frame::from(Members {
         records: vec![record; MAX_RECORDS / 2],
         ..Members::default()
     });
     let mut bytes = Vec::new();
     frame.encode(&mut bytes);
     assert!(bytes.len() <= Frame::LONGEST);
-    assert_eq!(Addition::decode(&bytes), Ok(Some(frame)));
+    assert_eq!(Frame::decode(&bytes), Ok(frame));
 }

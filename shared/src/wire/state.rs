@@ -36,7 +36,6 @@ pub struct Write<'a> {
 /// Bytes are not a list of writes in a known format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a state in a format that this version knows")]
-#[non_exhaustive]
 pub struct StateError;
 
 impl<'a> Write<'a> {

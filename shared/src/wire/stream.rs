@@ -49,7 +49,6 @@ const EXTENDED: u8 = 20;
 
 /// Why a stream cannot be read any further.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum StreamError {
     /// The stream does not start with a handshake.
     #[error("no handshake: {0}")]
@@ -72,7 +71,6 @@ pub enum StreamError {
 
 /// What was read from a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Event<'a> {
     /// The first event of a stream of v1, and only of such a stream.
     Handshake(Handshake),

@@ -9,15 +9,11 @@ use easypeers_proto::crypto::manifest::Manifest;
 use easypeers_proto::crypto::part::Part;
 
 fuzz_target!(|bytes: &[u8]| {
-    if let Ok(envelope) = Envelope::decode_any(bytes) {
+    if let Ok(envelope) = Envelope::decode(bytes) {
         assert!(envelope.payload_range().end <= bytes.len());
-        assert_eq!(envelope.payload(), &bytes[envelope.payload_range()]);
+        assert_eq!(envelope.draft().payload, &bytes[envelope.payload_range()]);
         assert!(envelope.verify().is_err());
-        let _ = (
-            envelope.id(),
-            envelope.from(),
-            envelope.recipients().count(),
-        );
+        let _ = (envelope.id(), envelope.from());
     }
     if let Ok(manifest) = Manifest::decode(bytes) {
         assert!(!manifest.check(u32::MAX, bytes));

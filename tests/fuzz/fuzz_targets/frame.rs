@@ -6,7 +6,7 @@
 
 use libfuzzer_sys::fuzz_target;
 use easypeers_proto::wire::file::{FileMessage, name_fault};
-use easypeers_proto::wire::frame::{Addition, Frame};
+use easypeers_proto::wire::frame::{Frame};
 use easypeers_proto::wire::item::Item;
 
 fuzz_target!(|bytes: &[u8]| {
@@ -23,18 +23,12 @@ fuzz_target!(|bytes: &[u8]| {
         return;
     };
     if matches!(frame, Frame::Unknown(_)) {
-        if let Ok(Some(addition)) = Addition::decode(bytes) {
-            assert!(Addition::max_len(addition.kind()).is_some_and(|most| bytes.len() <= most));
-            if let Addition::Direct(direct) = &addition {
-                for item in Item::decode_all(&direct.data).flatten() {
-                    assert!(Item::decode_all(&item.encode()).eq([Ok(item)]));
-                }
-            }
-            let mut written = Vec::new();
-            addition.encode(&mut written);
-            assert_eq!(Addition::decode(&written), Ok(Some(addition)));
-        }
         return;
+    }
+    if let Frame::Direct(direct) = &frame {
+        for item in Item::decode_all(&direct.data).flatten() {
+            assert!(Item::decode_all(&item.encode()).eq([Ok(item)]));
+        }
     }
     assert!(Frame::max_len(frame.kind()).is_some_and(|most| bytes.len() <= most));
     let mut written = Vec::new();

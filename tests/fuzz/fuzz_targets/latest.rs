@@ -3,17 +3,17 @@
 
 #![no_main]
 
-use easypeers_proto::wire::frame::{Addition, Latest};
+use easypeers_proto::wire::frame::{Frame, Latest};
 use easypeers_proto::wire::item::{Item, ItemKind};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     let bytes = [&[Latest::KIND], bytes].concat();
-    let Ok(Some(frame)) = Addition::decode(&bytes) else {
+    let Ok(frame) = Frame::decode(&bytes) else {
         return;
     };
-    assert!(Some(bytes.len()) <= Addition::max_len(Latest::KIND));
-    if let Addition::Latest(Latest::ToAll(items) | Latest::ToOne(items)) = &frame {
+    assert!(Some(bytes.len()) <= Frame::max_len(Latest::KIND));
+    if let Frame::Latest(Latest::ToAll(items) | Latest::ToOne(items)) = &frame {
         for item in Item::decode_all(items) {
             assert!(item.is_ok_and(|item| item.kind == ItemKind::Message && item.id != 0));
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind};
+use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind, Recipient};
 use easypeers_proto::crypto::seal::{seal, sealed_id};
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::wire::description::{Hello, PeerKind};
@@ -39,7 +39,10 @@ impl Frames {
     pub(super) fn new(identity: Arc<Identity>, neighbor: PublicKeys, nobody: String) -> Self {
         let draft = Draft {
             kind: Kind::Direct,
-            recipients: &[neighbor.address()],
+            recipient: Some(Recipient {
+                address: neighbor.address(),
+                behind: 0,
+            }),
             ..draft(1, b"once")
         };
         let (me, ephemeral) = (identity.address(), rand::rng().random());
@@ -183,16 +186,11 @@ impl Frames {
 
 fn draft(sequence: u64, payload: &[u8]) -> Draft<'_> {
     let now_ms = now_ms();
+    // The epoch is not newer than what was signed before.
+    let numbers = (now_ms - now_ms % 3_600_000, sequence);
     Draft {
-        kind: Kind::Broadcast,
         content: Content::Text,
-        // Not newer than what was signed before.
-        epoch: now_ms - now_ms % 3_600_000,
-        sequence,
-        time_ms: now_ms,
-        recipients: &[],
-        nonce: rand::rng().random(),
-        payload,
+        ..Draft::new(Kind::Broadcast, numbers, now_ms, payload)
     }
 }
 

@@ -81,7 +81,7 @@ impl Heard {
             return;
         };
         let id = envelope.id();
-        match envelope.kind() {
+        match envelope.draft().kind {
             Kind::Manifest => self.manifest = Some(id),
             Kind::Broadcast if envelope.from() != me => {
                 // The first one is kept: the older it is, the sooner it is forgotten elsewhere.

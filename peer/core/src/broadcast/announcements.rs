@@ -16,15 +16,13 @@ use std::time::Duration;
 use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES, Prefix, Summary};
 
-use super::{Additions, Output, send};
+use super::{Output, send};
 use crate::map::Map;
 use crate::message::{LinkId, prefix_of};
 use crate::time::Mono;
 
-/// How long ids are collected for an IHAVE: normally, and if the neighbour has asked us with MUTE
-/// not to push this author's messages.
+/// How long ids are collected for an IHAVE.
 const IHAVE_DELAY: Duration = Duration::from_millis(20);
-const MUTED_IHAVE_DELAY: Duration = Duration::from_millis(500);
 
 /// In a busy room, the time between two summaries on any links, and the longest that a summary is
 /// delayed.
@@ -48,8 +46,6 @@ const MIN_HURRY_INTERVAL: Duration = Duration::from_secs(5);
 pub(super) enum Announced {
     /// In an IHAVE.
     Lazy,
-    /// In a delayed IHAVE, because the neighbour has muted the author.
-    Muted,
     /// In an IHAVE that says to pull at once. We had missed the message ourselves, so no push will
     /// bring it.
     Missed,
@@ -121,7 +117,7 @@ impl Announcements {
             return;
         };
         match how {
-            Announced::Lazy | Announced::Muted => batch.ids.push(id),
+            Announced::Lazy => batch.ids.push(id),
             Announced::Missed => batch.pulls.push(id),
             _ => batch.prefixes.push(prefix_of(id.as_bytes())),
         }
@@ -131,7 +127,6 @@ impl Announcements {
             _ if is_full => now,
             Announced::Lazy | Announced::Missed => now + IHAVE_DELAY,
             _ if self.hurried.is_some_and(|at| now < at + HURRY_TIME) => now + IHAVE_DELAY,
-            Announced::Muted => now + MUTED_IHAVE_DELAY,
             Announced::ThroughTracker => now + MAX_QUIET_SUMMARY_DELAY,
             // An earlier prefix has already scheduled this link's summary.
             _ if batch.prefixes.len() > 1 => batch.due,
@@ -155,7 +150,6 @@ impl Announcements {
         now: Mono,
         is_urgent: impl Fn(LinkId) -> bool,
         out: &mut Vec<Output>,
-        additions: &mut Additions,
     ) {
         self.links.retain(|link, batch| {
             if now < batch.due && !is_urgent(*link) {
@@ -167,7 +161,7 @@ impl Announcements {
                 }
             }
             for ids in batch.prefixes.chunks(Summary::MAX_IDS) {
-                additions.push((vec![*link], Summary::new(ids.to_vec(), false).into()));
+                out.push(send(*link, Summary::new(ids.to_vec(), false)));
             }
             false
         });

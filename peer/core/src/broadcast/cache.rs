@@ -1,9 +1,7 @@
 //! Stores recent broadcasts, so that neighbours can pull (request) the ones that they missed.
 //!
 //! Neighbours also compare their caches periodically by exchanging *digests*, which give the number
-//! of messages in a window of time and a hash of their ids. An *extension* is a broadcast of a
-//! library feature, which older releases do not understand, so extensions are left out of a
-//! comparison with such a neighbour.
+//! of messages in a window of time and a hash of their ids.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -24,7 +22,6 @@ pub(super) const MAX_AGE: Duration = Duration::from_secs(300);
 #[derive(Debug)]
 struct Entry {
     hops: u8,
-    is_extension: bool,
     /// The link on which the message arrived, or `None` for our own.
     link: Option<LinkId>,
     /// A copy of the message's timestamp, so that a digest need not follow thousands of pointers.
@@ -78,7 +75,6 @@ impl Cache {
         let entry = Entry {
             hops,
             link,
-            is_extension: message.extension().is_some(),
             time_ms: message.time_ms,
             message: Some(Arc::clone(message)),
         };
@@ -141,7 +137,7 @@ impl Cache {
         let mut found: Vec<(u64, MessageId)> = dated
             .filter_map(|entry| entry.message.as_ref())
             .filter(|message| (message.origin, message.epoch) == (gap.author, gap.epoch))
-            .filter(|message| message.lane() == gap.lane && message.is_ordered())
+            .filter(|message| message.lane == gap.lane && message.is_ordered())
             .filter(|message| {
                 gap.between.start < message.sequence && message.sequence < gap.between.end
             })
@@ -151,30 +147,11 @@ impl Cache {
         found.iter().take(MAX_MESSAGES).map(|(_, id)| *id).collect()
     }
 
-    /// A view of the cache that includes extensions only if the neighbour supports them.
-    pub(super) const fn shared(&self, extensions: bool) -> Shared<'_> {
-        Shared {
-            entries: &self.entries,
-            extensions,
-        }
-    }
-}
-
-/// The part of a cache that is compared with one neighbour. It includes the extensions only if
-/// `extensions` is set.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Shared<'a> {
-    entries: &'a ExpiringMap<MessageId, Entry>,
-    extensions: bool,
-}
-
-impl Shared<'_> {
     /// The timestamps and ids of the messages in a window.
     fn within(&self, span: Span) -> impl Iterator<Item = (u64, MessageId)> {
         let times = span.0..span.1;
         (self.entries.iter())
             .filter(move |(_, entry)| entry.message.is_some() && times.contains(&entry.time_ms))
-            .filter(|(_, entry)| self.extensions || !entry.is_extension)
             .map(|(id, entry)| (entry.time_ms, *id))
     }
 
@@ -230,7 +207,7 @@ mod tests {
         for at in 0..most + 10 {
             cache.insert(Mono::ZERO, 1, None, &message(at, 10));
         }
-        assert_eq!(cache.shared(true).fingerprint(ALWAYS).0, MAX_ENTRIES);
+        assert_eq!(cache.fingerprint(ALWAYS).0, MAX_ENTRIES);
         assert!(cache.get(&message(9, 10).id).is_none());
         assert!(cache.get(&message(10, 10).id).is_some());
         for at in 0..20 {
@@ -238,10 +215,7 @@ mod tests {
         }
         assert!(cache.bytes <= MAX_BYTES);
         cache.expire(MAX_AGE);
-        assert_eq!(
-            (cache.shared(true).fingerprint(ALWAYS).0, cache.bytes),
-            (0, 0)
-        );
+        assert_eq!((cache.fingerprint(ALWAYS).0, cache.bytes), (0, 0));
     }
 
     #[test]
@@ -253,10 +227,7 @@ mod tests {
         }
         cache.remove(&useless.id);
         assert!(cache.get(&useless.id).is_none());
-        assert_eq!(
-            cache.shared(true).latest(ALWAYS, 9),
-            (ALWAYS, vec![useful.id])
-        );
+        assert_eq!(cache.latest(ALWAYS, 9), (ALWAYS, vec![useful.id]));
         assert_eq!(cache.bytes, useful.bytes.len());
     }
 
@@ -271,7 +242,7 @@ mod tests {
         }
         let (mut rest, mut listed) = ((0, 100), Vec::new());
         while rest.0 < rest.1 {
-            let (part, ids) = cache.shared(true).latest(rest, 7);
+            let (part, ids) = cache.latest(rest, 7);
             assert!(ids.len() <= 7 && part.1 == rest.1);
             listed.extend(ids);
             rest = (rest.0, part.0);
@@ -279,7 +250,7 @@ mod tests {
         listed.sort_unstable();
         listed.dedup();
         assert_eq!(listed.len(), 30);
-        let (part, ids) = cache.shared(true).latest((0, 100), 2);
+        let (part, ids) = cache.latest((0, 100), 2);
         assert_eq!((part, ids.len()), ((9, 100), 2), "more in one millisecond");
     }
 
@@ -291,15 +262,12 @@ mod tests {
             theirs.insert(Mono::ZERO, 1, None, &message(9 - at, 10));
         }
         assert_eq!(
-            ours.shared(true).fingerprint(ALWAYS),
-            theirs.shared(true).fingerprint(ALWAYS),
+            ours.fingerprint(ALWAYS),
+            theirs.fingerprint(ALWAYS),
             "in any order"
         );
         theirs.insert(Mono::ZERO, 1, None, &message(10, 10));
-        assert_ne!(
-            ours.shared(true).fingerprint(ALWAYS),
-            theirs.shared(true).fingerprint(ALWAYS)
-        );
-        assert_eq!(ours.shared(true).fingerprint((0, 0)), (0, 0));
+        assert_ne!(ours.fingerprint(ALWAYS), theirs.fingerprint(ALWAYS));
+        assert_eq!(ours.fingerprint((0, 0)), (0, 0));
     }
 }

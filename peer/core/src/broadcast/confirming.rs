@@ -17,7 +17,6 @@ use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::handover::Witness;
-use super::outgoing::understands;
 use super::{Broadcast, Output, send};
 use crate::message::{Class, LinkId};
 use crate::neighbors::Neighbors;
@@ -58,12 +57,9 @@ impl Broadcast {
 
     /// Announces the stranded messages along this link. The neighbour pulls those that it lacks,
     /// and a later PONG confirms them all.
-    pub(super) fn offer_stranded(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
+    pub(super) fn offer_stranded(&mut self, now: Mono, link: LinkId) {
         let stranded = self.handover.stranded(link);
-        let kept = stranded.filter(|id| {
-            let message = self.cache.get(id);
-            message.is_some_and(|(_, message)| understands(neighbors, link, message))
-        });
+        let kept = stranded.filter(|id| self.cache.get(id).is_some());
         let ids: Vec<MessageId> = kept.take(MAX_MESSAGES).collect();
         for id in &ids {
             self.handover.sent_again(now, id, link);
@@ -81,7 +77,7 @@ impl Broadcast {
         let best =
             links.max_by_key(|(id, link)| (!unreliable.contains(&link.peer), Some(*id) != lost));
         if let Some((link, _)) = best {
-            self.offer_stranded(now, neighbors, link);
+            self.offer_stranded(now, link);
         }
     }
 

@@ -12,7 +12,7 @@ use easypeers_proto::wire::frame::{Chunk, IHave, Missed};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::order::{Complete, Delivered};
-use super::{Broadcast, Output, send, supports_extensions};
+use super::{Broadcast, Output, send};
 use crate::count::add;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
@@ -64,25 +64,24 @@ impl Broadcast {
         for request in self.order.on_timeout(clocks, &mut self.out) {
             let is_overloaded = self.traffic.is_overloaded(clocks.mono);
             let links = neighbors.mesh_links().map(|(id, _)| id);
-            let able = links.filter(|id| supports_extensions(neighbors, *id));
             // The neighbour that sent us a message is the most likely to have its predecessors.
             let brought = self.cache.link(&request.waiting);
             let link = if request.is_repeated {
                 let author = neighbors.link_to(request.frame.author);
-                let best = able.max_by_key(|id| (Some(*id) != brought, Some(*id) == author));
+                let best = links.max_by_key(|id| (Some(*id) != brought, Some(*id) == author));
                 best.filter(|_| author.is_some() && !is_overloaded)
             } else {
                 if is_overloaded {
                     self.missing.on_gap(clocks.mono);
                 }
-                able.max_by_key(|id| Some(*id) == brought)
+                links.max_by_key(|id| Some(*id) == brought)
             };
-            (self.additions).extend(link.map(|link| (vec![link], request.frame.into())));
+            self.out.extend(link.map(|link| send(link, request.frame)));
         }
     }
 
     /// Answers MISSED by announcing the cached messages that fall into the neighbour's gap.
-    pub(crate) fn on_missed(&mut self, link: LinkId, missed: &Missed) {
+    pub(super) fn on_missed(&mut self, link: LinkId, missed: &Missed) {
         let ids = self.cache.missed(missed);
         if !ids.is_empty() {
             self.out.push(send(link, IHave { ids, pull: true }));
@@ -122,11 +121,6 @@ impl Broadcast {
     /// Returns a record of what the application has been given, for `resume`.
     pub(crate) fn delivered(&self, me: PeerId) -> Delivered {
         self.order.delivered(me)
-    }
-
-    /// Starts to deliver the broadcasts of the library feature (the *extension*) with this kind.
-    pub(crate) fn listen(&mut self, kind: u8) {
-        self.order.listen(kind);
     }
 
     /// Prepares to leave the room: in a busy room, sends our last messages along further links, and

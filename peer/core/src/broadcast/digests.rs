@@ -17,9 +17,9 @@ use std::time::Duration;
 use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::{Digest, MAX_DIGEST};
 
-use super::cache::{self, Cache, Shared, Span};
+use super::cache::{self, Cache, Span};
 use super::order::Cutoffs;
-use super::{MAX_CLOCK_SKEW_MS, Output, send, supports_extensions};
+use super::{MAX_CLOCK_SKEW_MS, Output, send};
 use crate::map::Map;
 use crate::message::LinkId;
 use crate::neighbors::Neighbors;
@@ -241,8 +241,7 @@ impl Digests {
                 link.asked = (from_ms, to_ms.saturating_add(behind_ms));
             }
             let (from_ms, to_ms) = link.asked;
-            let shared = cache.shared(supports_extensions(neighbors, *id));
-            let (count, xor_hash) = shared.fingerprint(link.asked);
+            let (count, xor_hash) = cache.fingerprint(link.asked);
             let digest = Digest {
                 from_ms,
                 to_ms,
@@ -259,7 +258,7 @@ impl Digests {
     pub(super) fn on_digest(
         &mut self,
         now: Mono,
-        cache: Shared<'_>,
+        cache: &Cache,
         id: LinkId,
         digest: Digest,
         out: &mut Vec<Output>,
@@ -349,18 +348,18 @@ mod tests {
         digests.on_timeout(clocks, &neighbors, &mut ours, AT_REST, &mut out);
         let question = digest(&mut out);
         assert_eq!(
-            digests.on_digest(now, theirs.shared(true), link, question.clone(), &mut out),
+            digests.on_digest(now, &theirs, link, question.clone(), &mut out),
             DigestAction::Nothing
         );
         assert!(out.is_empty());
         // Only the neighbour has this message from before our start.
         let missed = message(1_000_000_000 - 5_000, 10);
         theirs.insert(Mono::ZERO, 1, None, &missed);
-        digests.on_digest(now, theirs.shared(true), link, question, &mut out);
+        digests.on_digest(now, &theirs, link, question, &mut out);
         let reply = digest(&mut out);
-        let action = digests.on_digest(now, ours.shared(true), link, reply.clone(), &mut out);
+        let action = digests.on_digest(now, &ours, link, reply.clone(), &mut out);
         assert!(matches!(action, DigestAction::Reconcile { theirs, .. } if theirs == [missed.id]));
-        let action = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
+        let action = digests.on_digest(now, &ours, link, reply, &mut out);
         assert_eq!(action, DigestAction::Penalize, "it was not asked again");
     }
 
@@ -415,8 +414,7 @@ mod tests {
         });
         let penalties = [first.clone(), first, second].map(|reply| {
             let now = Duration::from_secs(7);
-            digests.on_digest(now, cache.shared(true), link, reply, &mut out)
-                == DigestAction::Penalize
+            digests.on_digest(now, &cache, link, reply, &mut out) == DigestAction::Penalize
         });
         assert_eq!(penalties, [false, true, false]);
     }
@@ -439,9 +437,7 @@ mod tests {
         }
         let mut now = Duration::from_secs(210);
         let everything = (0, u64::MAX);
-        while ours.shared(true).fingerprint(everything)
-            != theirs.shared(true).fingerprint(everything)
-        {
+        while ours.fingerprint(everything) != theirs.fingerprint(everything) {
             assert!(now < Duration::from_secs(220), "a second for each part");
             let clocks = Now {
                 mono: now,
@@ -449,9 +445,9 @@ mod tests {
             };
             digests.on_timeout(clocks, &neighbors, &mut ours, AT_REST, &mut out);
             let question = digest(&mut out);
-            digests.on_digest(now, theirs.shared(true), link, question, &mut out);
+            digests.on_digest(now, &theirs, link, question, &mut out);
             let reply = digest(&mut out);
-            let action = digests.on_digest(now, ours.shared(true), link, reply, &mut out);
+            let action = digests.on_digest(now, &ours, link, reply, &mut out);
             let DigestAction::Reconcile { theirs: listed, .. } = action else {
                 panic!("{action:?}");
             };

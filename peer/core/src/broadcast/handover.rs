@@ -317,7 +317,7 @@ impl Handover {
         self.waiting.push_back(Tracked {
             id: message.id,
             is_large,
-            is_plain: message.lane() == Lane::PLAIN,
+            is_plain: message.lane == Lane::PLAIN,
             published: now,
             sent: now,
             reach,

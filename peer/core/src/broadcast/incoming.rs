@@ -8,7 +8,7 @@
 //! A *manifest* stands for a large message, whose content is fetched afterwards. A *beacon* checks
 //! that the mesh is connected, and a *lookup* searches for a member. Neither of these two goes to
 //! the application. A *bridged* message is one that a member has republished for a peer of
-//! Easypeers 1. A *legacy* neighbour runs an older release that does not support the tree.
+//! Easypeers 1.
 //!
 //! This file also completes the periodic comparison of two neighbours' caches (their *digests*).
 
@@ -23,7 +23,7 @@ use super::order::Complete;
 use super::strangers::Context;
 use super::{
     Arrival, Broadcast, DEPRIVED_THRESHOLD, Headline, MAX_QUEUE_TIME_MS, Output, Passing, Refusal,
-    Source, digests, is_timely, is_tree_push, send, supports_tree,
+    Source, digests, is_timely, send,
 };
 use crate::count::add;
 use crate::message::{HOP_LIMIT, LinkId};
@@ -90,7 +90,7 @@ impl Broadcast {
             return;
         }
         if self.knows(&message.id) {
-            return self.on_duplicate(now, neighbors, link, message.id, pushed);
+            return self.on_duplicate(now, neighbors, link, message.id);
         }
         let headline = Headline::new(link, hops, pushed, &message);
         if let Some(refusal) = self.refusal(clocks, neighbors, &headline) {
@@ -130,8 +130,6 @@ impl Broadcast {
         let announced = self.missing.remove(&message.id);
         if late {
             self.on_tree_loss(now, neighbors, link, is_overdue);
-        } else if is_tree_push(pushed) && message.is_large() && !supports_tree(neighbors, link) {
-            self.grafts.on_graft(link);
         }
         // Learn a route to the author. A bridged message shows only the route to its bridge, and
         // nobody replies to a beacon.
@@ -206,27 +204,12 @@ impl Broadcast {
         neighbors: &Neighbors,
         link: LinkId,
         id: MessageId,
-        pushed: Pushed,
     ) {
         if neighbors.get(link).is_none() {
             return;
         }
         add(&mut self.counters.duplicates, 1);
         self.large.add_source(now, link, id, &mut self.out);
-        let is_large = || {
-            self.cache
-                .get(&id)
-                .is_some_and(|(_, message)| message.is_large())
-        };
-        // A legacy neighbour runs the Plumtree algorithm, in which a duplicate makes the receiver
-        // prune the link from the tree.
-        if is_tree_push(pushed)
-            && !supports_tree(neighbors, link)
-            && neighbors.is_up(link)
-            && is_large()
-        {
-            self.prune(link);
-        }
     }
 
     /// Counts a refused message, and penalizes the neighbour if it is at fault.
@@ -265,7 +248,7 @@ impl Broadcast {
             self.authors.remember_refused(message, context);
         }
         if refusal == Refusal::Stranger
-            && is_tree_push(message.pushed)
+            && message.pushed == Pushed::Tree
             && self.traffic.is_busy(now.mono)
         {
             // We accept more new authors if several neighbours send us their messages.

@@ -9,7 +9,9 @@
 use std::sync::Arc;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Chunk, ChunkRequest, Digest, Frame, IHave, Pull, Pushed};
+use easypeers_proto::wire::frame::{
+    Chunk, ChunkRequest, Clock, Digest, Frame, IHave, Missed, Prefix, Pull, Pushed, Summary, Tree,
+};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::Passing;
@@ -26,7 +28,7 @@ pub struct Arrival {
     /// Why the neighbour sent it.
     pub pushed: Pushed,
     /// Members that have already been sent a copy.
-    pub has: Vec<PeerId>,
+    pub has: Vec<Prefix>,
     /// The message, whose signature has been verified.
     pub message: Arc<Signed>,
 }
@@ -112,8 +114,6 @@ pub enum Input {
         link: LinkId,
         /// The broadcast.
         id: MessageId,
-        /// Why the neighbour sent it.
-        pushed: Pushed,
     },
     /// A broadcast has arrived and was [refused](super::Broadcast::refusal).
     Refused(Headline, Refusal),
@@ -136,6 +136,14 @@ pub enum Input {
     Prune(LinkId),
     /// A neighbour starts a comparison of our caches, or answers ours.
     Digest(LinkId, Digest),
+    /// A neighbour names its place in the tree.
+    Tree(LinkId, Tree),
+    /// A neighbour has broadcasts, or asks for them.
+    Summary(LinkId, Summary),
+    /// A neighbour asks which broadcasts we have from a gap.
+    Missed(LinkId, Missed),
+    /// A neighbour reports the time on an author's clock.
+    Clock(Clock),
     /// A neighbour asks for broadcasts.
     Pull(LinkId, Pull),
     /// A neighbour requests pieces. An empty request says that it has the complete message.
@@ -165,8 +173,6 @@ pub enum Input {
     /// A link has closed or its send queue was dropped, so our unconfirmed broadcasts on it count
     /// as lost.
     CopiesLost(LinkId),
-    /// Lost links have not been replaced yet. This input has no effect.
-    Incomplete,
     /// Send our queued broadcasts, as far as the limits allow.
     Flush,
     /// Run the timers that are due, except those of large messages.
@@ -196,7 +202,7 @@ pub enum Output {
         /// Why the broadcast is sent.
         pushed: Pushed,
         /// Members that have already been sent a copy.
-        has: Vec<PeerId>,
+        has: Vec<Prefix>,
         /// The message.
         message: Arc<Signed>,
         /// The broadcast's priority in the send queue.

@@ -17,7 +17,7 @@ use std::time::Duration;
 use easypeers_proto::MessageId;
 use easypeers_proto::wire::frame::{MAX_MESSAGES, Prefix, Pull, Summary};
 
-use super::{Additions, Output, send};
+use super::{Output, send};
 use crate::budget::MISSING;
 use crate::map::Map;
 use crate::message::{LinkId, prefix_of};
@@ -238,7 +238,6 @@ impl Missing {
         now: Mono,
         timeouts: impl Fn(LinkId) -> Timeouts,
         out: &mut Vec<Output>,
-        additions: &mut Additions,
     ) {
         if self.deadline().is_none_or(|due| now < due) {
             return;
@@ -280,7 +279,7 @@ impl Missing {
         for (link, (ids, prefixes)) in pulls.iter() {
             pull(*link, ids, out);
             for ids in prefixes.chunks(Summary::MAX_IDS).map(<[_]>::to_vec) {
-                additions.push((vec![*link], Summary::new(ids, true).into()));
+                out.push(send(*link, Summary::new(ids, true)));
             }
         }
     }
@@ -334,7 +333,7 @@ mod tests {
         }
         assert!(out.is_empty() && missing.has(&id) && missing.is_awaited(&id));
         while let Some(due) = missing.deadline() {
-            missing.pull_overdue(due, |_| TIMEOUTS, &mut out, &mut Vec::new());
+            missing.pull_overdue(due, |_| TIMEOUTS, &mut out);
         }
         let tried = out.iter().map(|output| match output {
             Output::Send {

@@ -21,15 +21,11 @@
 //! - A *large* message does not fit into a frame. Its *manifest* is broadcast, and its *pieces* are
 //!   fetched. [`Signed::is_large`] tests a much lower limit, above which a message is too costly to
 //!   flood.
-//! - An *extension* is a broadcast of a library feature, such as a channel, and not of the
-//!   application itself. The *driver*, which runs this state machine and does its I/O, says which
-//!   kinds it wants.
 //! - A *beacon* is a rare broadcast with which the topology checks that the mesh is connected. A
 //!   *lookup* is a broadcast with which routing finds a member. Neither goes to the application.
 //! - A *digest* sums up the messages in a member's cache. Neighbours compare digests to find what
 //!   they have missed.
 //! - A *stranger* is an author from which we have not accepted a message recently.
-//! - A *legacy* neighbour runs a release without [`Capabilities::TREE`].
 //!
 //! # Example: a message gets around a crashed member
 //!
@@ -69,8 +65,6 @@
 //! - A message is delivered to the application at most once.
 //! - A message is never pushed to its sender, its author, a neighbour that announced it, or a
 //!   member in `has`.
-//! - An extension is delivered only if the driver listens for it. It is sent or announced only to
-//!   neighbours with [`Capabilities::BROADCASTS`].
 
 mod announcements;
 mod authors;
@@ -95,10 +89,8 @@ mod traffic;
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::wire::frame::{
-    Addition, Capabilities, ChunkRequest, Digest, Frame, Prefix, Pull, Pushed,
-};
-use easypeers_proto::{MessageId, PeerId};
+use easypeers_proto::MessageId;
+use easypeers_proto::wire::frame::{ChunkRequest, Digest, Frame, Prefix, Pull};
 
 use crate::count::add;
 use crate::expiring_map::ExpiringMap;
@@ -160,7 +152,7 @@ const DEPRIVED_THRESHOLD: usize = 3;
 pub struct Passing {
     source: Source,
     hops: u8,
-    has: Vec<PeerId>,
+    has: Vec<Prefix>,
     message: Arc<Signed>,
 }
 
@@ -200,23 +192,6 @@ fn send(link: LinkId, frame: impl Into<Frame>) -> Output {
     }
 }
 
-/// Whether this neighbour understands extensions, the frames MUTE and MISSED, and short peer
-/// addresses.
-fn supports_extensions(neighbors: &Neighbors, link: LinkId) -> bool {
-    let link = neighbors.get(link);
-    link.is_some_and(|link| link.can(Capabilities::BROADCASTS))
-}
-
-/// Whether this neighbour understands TREE and SUMMARY.
-fn supports_tree(neighbors: &Neighbors, link: LinkId) -> bool {
-    let link = neighbors.get(link);
-    link.is_some_and(|link| link.can(Capabilities::TREE))
-}
-
-/// Control frames that later releases have added, each with the links to send it along. [`Output`]
-/// is an exhaustive public enum and cannot carry them.
-type Additions = Vec<(Vec<LinkId>, Addition)>;
-
 /// One member's state of the broadcast protocol.
 #[derive(Debug)]
 pub struct Broadcast {
@@ -238,7 +213,6 @@ pub struct Broadcast {
     pub(crate) handover: Handover,
     counters: Counters,
     out: Vec<Output>,
-    additions: Additions,
     /// When we last published a message other than a beacon.
     last_published: Option<Mono>,
     /// The last message that we forwarded, if it came from our parent in the tree.
@@ -271,7 +245,6 @@ impl Broadcast {
             handover: Handover::new(),
             counters: Counters::default(),
             out: Vec::new(),
-            additions: Vec::new(),
             last_published: None,
             from_parent: None,
         }
@@ -282,9 +255,7 @@ impl Broadcast {
         let now = clocks.mono;
         match input {
             Input::Gossip(arrival) => self.on_gossip(clocks, neighbors, arrival),
-            Input::Duplicate { link, id, pushed } => {
-                self.on_duplicate(now, neighbors, link, id, pushed);
-            }
+            Input::Duplicate { link, id } => self.on_duplicate(now, neighbors, link, id),
             Input::Refused(headline, refusal) => {
                 self.on_refused(clocks, neighbors, &headline, refusal);
             }
@@ -294,11 +265,18 @@ impl Broadcast {
             }
             Input::PassOn(passing) => self.pass_on(now, neighbors, *passing),
             Input::IHave(link, have) => self.on_i_have(now, neighbors, link, have),
-            Input::Graft(link) if neighbors.is_up(link) => {
+            Input::Graft(link) => {
                 self.grafts.on_graft(link);
                 self.on_tree_change(now, neighbors, None);
             }
             Input::Prune(link) => self.grafts.on_prune(link),
+            Input::Tree(link, place) => {
+                let has_lost = self.tree.on_place(clocks, neighbors, link, place);
+                self.on_tree_change(now, neighbors, has_lost.then_some(link));
+            }
+            Input::Summary(link, summary) => self.on_summary(clocks, neighbors, link, &summary),
+            Input::Missed(link, gap) => self.on_missed(link, &gap),
+            Input::Clock(clock) => self.order.on_clock(clocks, clock),
             Input::Digest(link, digest) => self.on_digest(clocks, neighbors, link, digest),
             Input::Pull(link, pull) => {
                 for id in distinct(&pull.ids) {
@@ -341,7 +319,7 @@ impl Broadcast {
                     self.handover.on_answer(now, witness, token);
                     match self.handover.unreliable().contains(&witness.peer) {
                         true => self.offer_to_next(now, neighbors, Some(link)),
-                        false => self.offer_stranded(now, neighbors, link),
+                        false => self.offer_stranded(now, link),
                     }
                 }
             }
@@ -353,7 +331,7 @@ impl Broadcast {
             }
             Input::Compare(link) => {
                 self.digests.add_link(now, neighbors, link);
-                self.offer_stranded(now, neighbors, link);
+                self.offer_stranded(now, link);
             }
             Input::LinkLeaving { link, heir } => self.leave_link(now, neighbors, link, heir),
             Input::Replaced { old, new } => self.leave_link(now, neighbors, old, Some(new)),
@@ -361,8 +339,6 @@ impl Broadcast {
                 self.handover.forget_link(now, link);
                 self.offer_to_next(now, neighbors, Some(link));
             }
-            // The tree replaces lost links by itself, and a GRAFT counts only on a link that is up.
-            Input::Incomplete | Input::Graft(_) => {}
             Input::Flush => self.flush(clocks, neighbors),
             Input::Timeout => {
                 self.flush(clocks, neighbors);
@@ -426,11 +402,6 @@ impl Broadcast {
         std::mem::take(&mut self.out)
     }
 
-    /// Returns the [`Additions`] since the last call.
-    pub(crate) fn take_additions(&mut self) -> Additions {
-        std::mem::take(&mut self.additions)
-    }
-
     /// When [`Input::Timeout`] or [`Input::LargeTimeout`] is due.
     #[must_use]
     pub fn deadline(&self, neighbors: &Neighbors) -> Option<Mono> {
@@ -468,7 +439,7 @@ impl Broadcast {
     pub(crate) fn forget_link(&mut self, now: Mono, link: LinkId) {
         self.authors.forget_link(link);
         self.large.forget_link(now, link);
-        self.grafts.forget_link(link);
+        self.grafts.on_prune(link);
         self.announcements.forget_link(link);
         self.missing.forget_link(link);
         self.digests.forget_link(link);
@@ -557,8 +528,10 @@ impl Broadcast {
         if !digest.reply && self.postpones(clocks, neighbors, link, digest.to_ms) {
             return;
         }
-        let shared = self.cache.shared(supports_extensions(neighbors, link));
-        match (self.digests).on_digest(now, shared, link, digest, &mut self.out) {
+        match self
+            .digests
+            .on_digest(now, &self.cache, link, digest, &mut self.out)
+        {
             DigestAction::Nothing => {}
             DigestAction::Reconcile { ours, theirs } => {
                 self.reconcile(now, neighbors, link, &ours, theirs)
@@ -568,11 +541,6 @@ impl Broadcast {
             }
         }
     }
-}
-
-/// Whether the sender pushed the message because it regards the link as eager.
-const fn is_tree_push(pushed: Pushed) -> bool {
-    matches!(pushed, Pushed::Tree | Pushed::Renewed)
 }
 
 /// Whether a message's timestamp is close enough to `wall_ms`, allowing for `waited_ms` in a queue.

@@ -17,17 +17,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Gossip, IHave, MAX_MESSAGES, Pushed};
+use easypeers_proto::wire::frame::{IHave, MAX_MESSAGES, Prefix, Pushed};
 use easypeers_proto::{MessageId, PeerId};
 
 use super::announcements::Announced;
 use super::publisher::Pending;
 use super::{
     Arrival, Broadcast, FORCED_EVICTION_DELAY, MAX_HAS_LEN, Output, Source, Unsent, class, large,
-    send, supports_extensions, supports_tree,
+    send,
 };
 use crate::count::add;
-use crate::message::{Class, LinkId, Signed};
+use crate::message::{Class, LinkId, Signed, prefix_of};
 use crate::neighbors::{Link, Neighbors};
 use crate::time::{Mono, Now};
 use crate::tree::pace::{Pace, Way};
@@ -58,23 +58,18 @@ fn is_through_tracker(neighbors: &Neighbors, link: LinkId) -> bool {
     neighbors.get(link).is_some_and(Link::is_through_tracker)
 }
 
-/// The mesh neighbours that understand this message, except its author.
+/// The mesh neighbours except the message's author.
 fn receivers<'a>(
     neighbors: &'a Neighbors,
     message: &'a Signed,
 ) -> impl Iterator<Item = (LinkId, PeerId)> {
     let links = neighbors.mesh_links().map(|(id, link)| (id, link.peer));
-    links.filter(|(id, peer)| *peer != message.origin && understands(neighbors, *id, message))
+    links.filter(|(_, peer)| *peer != message.origin)
 }
 
-/// Whether `has` contains this member's peer address, in its full or short form.
-fn is_named(has: &[PeerId], peer: PeerId) -> bool {
-    has.contains(&peer) || has.contains(&Gossip::short(peer))
-}
-
-/// Whether this neighbour understands messages of this kind.
-pub(super) fn understands(neighbors: &Neighbors, link: LinkId, message: &Signed) -> bool {
-    message.extension().is_none() || supports_extensions(neighbors, link)
+/// Whether `has` names this member.
+fn is_named(has: &[Prefix], peer: PeerId) -> bool {
+    has.contains(&prefix_of(peer.as_bytes()))
 }
 
 impl Broadcast {
@@ -144,20 +139,12 @@ impl Broadcast {
         message: &Signed,
         flood: Flood,
     ) -> Option<Announced> {
-        let supports_tree = supports_tree(neighbors, link);
-        // A neighbour of an older release gets every small message pushed, unless it has muted the
-        // author.
-        if !supports_tree && !message.is_large() {
-            let may_mute = message.kind == Kind::Broadcast && message.origin != neighbors.me();
-            let is_muted = may_mute && self.grafts.is_muted(now, link, message.origin);
-            return is_muted.then_some(Announced::Muted);
-        }
         let floods = match flood {
             Flood::None => false,
             Flood::Direct => !is_through_tracker(neighbors, link),
             Flood::All => true,
         };
-        if (supports_tree && floods) || self.is_eager(link) {
+        if floods || self.is_eager(link) {
             return None;
         }
         (self.summary_for(now, neighbors, link, message)).or(Some(Announced::Lazy))
@@ -172,7 +159,7 @@ impl Broadcast {
         link: LinkId,
         message: &Signed,
     ) -> Option<Announced> {
-        if !supports_tree(neighbors, link) || message.kind == Kind::Manifest {
+        if message.kind == Kind::Manifest {
             None
         } else if self.traffic.is_busy(now) {
             Some(Announced::Busy)
@@ -272,7 +259,7 @@ impl Broadcast {
         neighbors: &Neighbors,
         source: Option<Source>,
         hops: u8,
-        mut has: Vec<PeerId>,
+        mut has: Vec<Prefix>,
         message: &Arc<Signed>,
     ) {
         let large = message.is_large();
@@ -325,7 +312,7 @@ impl Broadcast {
                     && !self.traffic.is_covered()
                     && let Some(how) = self.summary_for(now, neighbors, id, message)
                 {
-                    self.announce(now, id, message.id, how);
+                    self.announcements.add(now, id, message.id, how);
                 }
                 continue;
             }
@@ -333,7 +320,7 @@ impl Broadcast {
             // announced.
             let missed = is_resync.then_some(Announced::Missed);
             match missed.or_else(|| self.announcement_for(now, neighbors, id, message, flood)) {
-                Some(how) => self.announce(now, id, message.id, how),
+                Some(how) => self.announcements.add(now, id, message.id, how),
                 None => push_to.push((id, peer)),
             }
             told.extend((message.kind == Kind::Manifest).then_some(id));
@@ -343,23 +330,14 @@ impl Broadcast {
         }
         // The tree alone produces no duplicates, so `has` grows only if we use other links.
         if floods || push_to.iter().any(|(id, _)| !self.tree.has(*id)) {
-            has.push(neighbors.me());
-            has.extend(push_to.iter().map(|(_, peer)| *peer));
+            has.push(prefix_of(neighbors.me().as_bytes()));
+            has.extend(push_to.iter().map(|(_, peer)| prefix_of(peer.as_bytes())));
             // Keep the latest entries, which are the most likely to be a receiver's neighbours.
             has.drain(..has.len().saturating_sub(MAX_HAS_LEN));
         } else if self.traffic.room_size > MAX_ROOM_SIZE_FOR_HAS {
             has.clear();
         }
-        // Older releases do not recognise short peer addresses, so all our neighbours must support
-        // them.
-        if (neighbors.mesh_links()).all(|(id, _)| supports_extensions(neighbors, id)) {
-            has.iter_mut().for_each(|peer| *peer = Gossip::short(*peer));
-        }
-        // A neighbour of an older release answers duplicates with MUTE, which stops pushes for one
-        // author, if they are marked as flooded. Otherwise it answers with PRUNE, which makes the
-        // link lazy.
-        let is_flooded = floods || push_to.iter().any(|(id, _)| !supports_tree(neighbors, *id));
-        let pushed = if is_flooded && !large {
+        let pushed = if floods && !large {
             Pushed::Flood
         } else {
             Pushed::Tree
@@ -384,20 +362,13 @@ impl Broadcast {
         }
     }
 
-    fn announce(&mut self, now: Mono, link: LinkId, id: MessageId, how: Announced) {
-        if how == Announced::Muted {
-            self.grafts.note_muted(now, link);
-        }
-        self.announcements.add(now, link, id, how);
-    }
-
     /// Before we leave, pushes our last messages along the lazy links too, in case the tree loses
     /// them.
     ///
     /// This is needed only in a busy room in which we are not linked to nearly all authors.
     /// Otherwise we have already sent our small messages along all links.
     pub(super) fn push_final_messages(&mut self, clocks: Now, neighbors: &Neighbors) {
-        let is_lazy = |id: &LinkId| supports_tree(neighbors, *id) && !self.is_eager(*id);
+        let is_lazy = |id: &LinkId| !self.is_eager(*id);
         let links = neighbors.mesh_links().map(|(id, _)| id);
         let links: Vec<LinkId> = links.filter(is_lazy).collect();
         if links.is_empty() || !self.traffic.is_busy(clocks.mono) || self.traffic.is_covered() {
@@ -442,7 +413,7 @@ impl Broadcast {
                     .is_some_and(|clock| clock.time_ms.saturating_sub(message.time_ms) <= uptime_ms)
         };
         let mut ids: Vec<MessageId> = (self.cache.since(0))
-            .filter(|message| is_backdated(message) && understands(neighbors, link, message))
+            .filter(|message| is_backdated(message))
             .map(|message| message.id)
             .collect();
         // The latest messages are enough, because the neighbour asks for their predecessors.
@@ -468,10 +439,7 @@ impl Broadcast {
         link: LinkId,
         id: &MessageId,
     ) {
-        let kept = self.pullable(id);
-        let Some((hops, message)) =
-            kept.filter(|(_, message)| understands(neighbors, link, message))
-        else {
+        let Some((hops, message)) = self.pullable(id) else {
             return;
         };
         let ours = message.origin == neighbors.me();
@@ -482,14 +450,14 @@ impl Broadcast {
         // If the author's clock is behind, tell the neighbour so. It would otherwise take the
         // message for older than it is, and might not deliver it.
         if let Some(clock) = self.order.clock_if_slow(clocks, &message, their_ms) {
-            self.additions.push((vec![link], clock.into()));
+            self.out.push(send(link, clock));
         }
         add(&mut self.counters.forwarded, u64::from(!ours));
         self.out.push(Output::SendGossip {
             links: vec![link],
             hops,
             pushed: Pushed::Pulled,
-            has: vec![neighbors.me()],
+            has: vec![prefix_of(neighbors.me().as_bytes())],
             message,
             class: class(!ours, true),
         });

@@ -8,20 +8,16 @@
 //! An announcement of an unknown message starts a timer in [`missing`](super::missing). This file
 //! chooses the timeout, and grafts the announcer's link if the message has to be pulled. The
 //! [parent module](super) has an example.
-//!
-//! This file also handles four further frames. TREE gives a neighbour's path
-//! in the tree, and SUMMARY announces or requests messages by the prefixes of their ids. MUTE asks
-//! us not to push one author's messages, and CLOCK gives the time on an author's clock.
 
 use std::time::Duration;
 
 use easypeers_proto::MessageId;
-use easypeers_proto::wire::frame::{Addition, Graft, IHave, Prefix, Prune, Summary};
+use easypeers_proto::wire::frame::{Graft, IHave, Prefix, Prune, Summary};
 
 use super::missing::{Timeouts, padded};
-use super::{Broadcast, send, supports_tree};
+use super::{Broadcast, Output, send};
 use crate::count::add;
-use crate::message::LinkId;
+use crate::message::{Class, LinkId};
 use crate::neighbors::Neighbors;
 use crate::time::{Mono, Now};
 use crate::tree::{Tree, pace};
@@ -48,14 +44,10 @@ const MAX_AWAITED_HOPS: usize = 16;
 const BROADCASTS_PER_GRAFT: f32 = 128.0;
 
 impl Broadcast {
-    /// Adds a link to the tree and sends our path along it. If the neighbour runs a release without
-    /// the tree, the link is grafted instead.
+    /// Adds a link to the tree and sends our path along it.
     pub(super) fn add_link(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        if let Some(place) = self.tree.add_link(now, neighbors, link) {
-            self.additions.push((vec![link], place.into()));
-        } else if neighbors.mesh_links().any(|(id, _)| id == link) {
-            self.graft(now, neighbors, link);
-        }
+        let place = self.tree.add_link(now, neighbors, link);
+        self.out.extend(place.map(|place| send(link, place)));
     }
 
     /// Removes a link that is about to be lost from the tree. `heir` is the link that replaces it,
@@ -99,44 +91,29 @@ impl Broadcast {
         }
     }
 
-    /// Handles a MUTE, TREE, SUMMARY or CLOCK from a link that is up.
-    pub(crate) fn on_addition(
+    /// Handles a SUMMARY, which announces or requests messages by the prefixes of their ids.
+    pub(super) fn on_summary(
         &mut self,
         clocks: Now,
         neighbors: &Neighbors,
         link: LinkId,
-        frame: Addition,
+        summary: &Summary,
     ) {
         let now = clocks.mono;
-        match (frame, supports_tree(neighbors, link)) {
-            (Addition::Mute(mute), false) => self.grafts.on_mute(now, link, mute),
-            (Addition::Clock(clock), _) => self.order.on_clock(clocks, clock),
-            (Addition::Tree(place), true) => {
-                let has_lost = self.tree.on_place(clocks, neighbors, link, place);
-                self.on_tree_change(now, neighbors, has_lost.then_some(link));
+        if summary.asks {
+            if self.is_repair_cheap(now) {
+                self.announcements.hurry(now);
             }
-            (Addition::Summary(summary), true) if summary.asks => {
-                if self.is_repair_cheap(now) {
-                    self.announcements.hurry(now);
-                }
-                for (_, id) in self.requested_by(&summary) {
-                    self.resend(clocks, neighbors, link, &id);
-                }
+            for (_, id) in self.requested_by(summary) {
+                self.resend(clocks, neighbors, link, &id);
             }
-            (Addition::Summary(summary), true) => {
-                let unknown = summary
-                    .ids
-                    .iter()
-                    .filter(|prefix| !self.ids_by_prefix.contains(prefix));
-                self.note_missing(
-                    now,
-                    neighbors,
-                    link,
-                    unknown.copied().map(padded).collect(),
-                    true,
-                );
-            }
-            _ => add(&mut self.counters.rejected, 1),
+        } else {
+            let unknown = summary
+                .ids
+                .iter()
+                .filter(|prefix| !self.ids_by_prefix.contains(prefix));
+            let unknown = unknown.copied().map(padded).collect();
+            self.note_missing(now, neighbors, link, unknown, true);
         }
     }
 
@@ -155,11 +132,8 @@ impl Broadcast {
     }
 
     /// The number of bytes that we would send in answer to this frame.
-    pub(crate) fn addition_answer_len(&self, frame: &Addition) -> usize {
-        let asked = match frame {
-            Addition::Summary(summary) if summary.asks => self.requested_by(summary),
-            _ => Vec::new(),
-        };
+    pub(crate) fn summary_answer_len(&self, summary: &Summary) -> usize {
+        let asked = self.requested_by(summary);
         let kept = asked.iter().filter_map(|(_, id)| self.cache.get(id));
         kept.map(|(_, message)| message.bytes.len()).sum()
     }
@@ -237,7 +211,7 @@ impl Broadcast {
         if is_urgent {
             self.announcements.hurry(now);
         }
-        if (is_urgent && supports_tree(neighbors, link)) || self.grafts.on_pulled(now) {
+        if is_urgent || self.grafts.on_pulled(now) {
             self.graft(now, neighbors, link);
         }
     }
@@ -247,18 +221,15 @@ impl Broadcast {
     /// [`strangers`](super::strangers)).
     pub(super) fn graft_all(&mut self, now: Mono, neighbors: &Neighbors) {
         for (link, _) in neighbors.mesh_links() {
-            if supports_tree(neighbors, link) && !self.is_eager(link) {
+            if !self.is_eager(link) {
                 self.graft(now, neighbors, link);
             }
         }
     }
 
     fn graft(&mut self, now: Mono, neighbors: &Neighbors, link: LinkId) {
-        if supports_tree(neighbors, link) {
-            let duration = self.traffic.time_of(BROADCASTS_PER_GRAFT);
-            self.grafts.graft(now, link, duration);
-        }
-        self.grafts.on_graft(link);
+        let duration = self.traffic.time_of(BROADCASTS_PER_GRAFT);
+        self.grafts.graft(now, link, duration);
         self.out.push(send(link, Graft));
         self.on_tree_change(now, neighbors, None);
     }
@@ -284,12 +255,16 @@ impl Broadcast {
         let (tree, grafts) = (&self.tree, &self.grafts);
         let is_urgent = |link| {
             let is_eager = tree.has(link) || grafts.has(link);
-            supports_tree(neighbors, link) && (is_eager || has_lost || moved == Some(link))
+            is_eager || has_lost || moved == Some(link)
         };
-        (self.announcements).send(now, is_urgent, &mut self.out, &mut self.additions);
+        (self.announcements).send(now, is_urgent, &mut self.out);
         self.missing.hurry(now, is_urgent);
         let news = news.filter(|(links, _)| !links.is_empty());
-        (self.additions).extend(news.map(|(links, place)| (links, place.into())));
+        self.out.extend(news.map(|(links, place)| Output::Send {
+            links,
+            frame: place.into(),
+            class: Class::Control,
+        }));
     }
 
     /// Runs the timers: advances the tree, prunes expired grafts, sends announcements and pulls
@@ -311,14 +286,13 @@ impl Broadcast {
         if let Some(due) = timers.min().filter(|due| *due <= now) {
             self.traffic.note_timer(now, due, self.missing.len());
         }
-        (self.announcements).send(now, |_| false, &mut self.out, &mut self.additions);
+        (self.announcements).send(now, |_| false, &mut self.out);
         let (mut missing, mut out) = (std::mem::take(&mut self.missing), Vec::new());
-        let (count, mut additions) = (missing.len(), Vec::new());
+        let count = missing.len();
         let timeouts = |link| self.timeouts(now, neighbors, link, count);
-        missing.pull_overdue(now, timeouts, &mut out, &mut additions);
+        missing.pull_overdue(now, timeouts, &mut out);
         self.missing = missing;
         self.out.append(&mut out);
-        self.additions.append(&mut additions);
     }
 
     /// How long overload or slow links may delay a broadcast. Messages that are younger than this
@@ -343,9 +317,7 @@ impl Broadcast {
             known.unwrap_or(DEFAULT_ROUND_TRIP).min(longest)
         };
         let pull = round_trip(link) * 2 + ARRIVAL_MARGIN;
-        let push = if !supports_tree(neighbors, link) {
-            pull
-        } else if self.traffic.is_overloaded(now) && !self.is_eager(link) {
+        let push = if self.traffic.is_overloaded(now) && !self.is_eager(link) {
             MIN_WAIT_UNDER_OVERLOAD.max(self.traffic.delay(now))
         } else if self.is_eager(link) || self.tree.is_unsettled(now) {
             Duration::ZERO

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::wire::frame::{
-    Addition, Capabilities, Digest, Frame, IHave, MAX_MESSAGES, Ping, Pong, Pull, Pushed, Summary,
-    Tree,
+    Digest, Frame, IHave, MAX_MESSAGES, Ping, Pong, Pull, Pushed, Summary, Tree,
 };
 use easypeers_proto::{MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
@@ -16,7 +15,7 @@ use crate::message::{LinkId, Signed};
 use crate::neighbors::{self, Neighbors};
 use crate::random::Random;
 use crate::rate::AUTHOR_RATE;
-use crate::testing::{clocks, link_up, link_up_with, message, neighbors};
+use crate::testing::{clocks, link_up, message, neighbors};
 use crate::time::{Mono, Now};
 
 /// A message whose author is far away.
@@ -91,6 +90,9 @@ impl Member {
             epoch,
             sequence,
             time_ms: clocks(self.now).wall_ms,
+            user: None,
+            lane: template.lane,
+            place: None,
             bytes: Arc::clone(&template.bytes),
             payload: template.payload.clone(),
         })
@@ -540,7 +542,13 @@ fn nobody_can_be_left_out_of_a_beacon() {
             link: member.links[0],
             hops: 1,
             pushed: if asked { Pushed::Pulled } else { Pushed::Flood },
-            has: vec![member.neighbors.up_peer(member.links[1]).unwrap()],
+            has: vec![crate::message::prefix_of(
+                member
+                    .neighbors
+                    .up_peer(member.links[1])
+                    .unwrap()
+                    .as_bytes(),
+            )],
             message: beacon,
         };
         let mut out = member.handle(Input::Gossip(arrival)).into_iter();
@@ -637,25 +645,32 @@ fn a_neighbour_that_answers_probes_late_is_not_waited_for() {
 #[test]
 fn a_message_that_the_parent_announces_is_pulled_at_once_although_others_announced_it_first() {
     let mut member = Member::new(0, 19);
-    let now = clocks(member.now);
-    let receive = |member: &mut Member, link, frame: Addition| {
-        (member.broadcast).on_addition(now, &member.neighbors, link, frame);
-        member.handle(Input::Timeout);
-        member.broadcast.take_additions()
+    let receive = |member: &mut Member, link, summary| {
+        let mut outputs = member.handle(Input::Summary(link, summary));
+        outputs.extend(member.handle(Input::Timeout));
+        let summaries = outputs.into_iter().filter_map(|output| match output {
+            Output::Send {
+                links,
+                frame: Frame::Summary(summary),
+                ..
+            } => Some((links, summary)),
+            _ => None,
+        });
+        summaries.collect::<Vec<_>>()
     };
     // All three neighbours are children of the same root, and the first has the cheapest path.
     let [parent, first, second] = [1, 2, 3].map(|number| {
         let (neighbors, rng) = (&mut member.neighbors, &mut member.rng);
-        let link = link_up_with(neighbors, rng, (number.into(), 2), Capabilities::TREE);
+        let link = link_up(neighbors, rng, number.into(), 2);
         member.handle(Input::LinkUp(link));
         let place = Tree::new(0, u32::from(number) * 4, vec![[0; 4], [number; 4]]);
-        receive(&mut member, link, place.into());
+        member.handle(Input::Tree(link, place));
         link
     });
     let eager = [parent, first, second].map(|link| member.broadcast.is_eager(link));
     assert_eq!(eager, [true, false, false]);
 
-    let summary = |is_request| Addition::from(Summary::new(vec![[7; 4]], is_request));
+    let summary = |is_request| Summary::new(vec![[7; 4]], is_request);
     // The tree may still bring a message that only lazy links have announced.
     assert_eq!(receive(&mut member, first, summary(false)), []);
     assert_eq!(receive(&mut member, second, summary(false)), []);

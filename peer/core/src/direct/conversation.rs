@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::wire::frame::{Direct, Receipt};
 
 use super::window::Window;
@@ -217,6 +218,7 @@ impl Conversation {
         sequence: u64,
         way: Way,
         cost: usize,
+        user: Option<UserMark>,
     ) -> Option<Direct> {
         let at = self.flight_at(sequence);
         if self.flights.is_empty() {
@@ -247,7 +249,8 @@ impl Conversation {
         message.may_have_arrived |= way == Way::Link;
         let (index, data) = message.part(sequence)?;
         let whole = Direct::new(sequence, oldest, time_ms, message.content, data);
-        Some(whole.part(index, message.count).of_stream(self.lane.1))
+        let part = whole.part(index, message.count).of_stream(self.lane.1);
+        Some(Direct { user, ..part })
     }
 
     /// Sets the link for DIRECT frames. If it has changed, the frames in flight on the old link are

@@ -130,16 +130,16 @@ impl Incoming {
         let is_whole = message.is_some();
         self.replays.note(now.mono, run, sequence);
         // `oldest` is the lowest sequence number that the sender is still trying to deliver, so
-        // nothing waits for lower ones. A sender that does not state it has no order.
-        match (arrived.oldest, self.replays.next(run)) {
-            (Some(oldest), Some(next)) => {
+        // nothing waits for lower ones.
+        match self.replays.next(run) {
+            Some(next) => {
                 let first = sequence.saturating_sub(part.index.into());
                 let numbers = first..first.saturating_add(part.count.into());
                 let whole = message.map(|message| (numbers, message));
-                *next = oldest.max(*next);
+                *next = arrived.oldest.max(*next);
                 (self.order).on_part(now.mono, (run, sequence), whole, next, out);
             }
-            _ => out.extend(message.map(Output::Deliver)),
+            None => out.extend(message.map(Output::Deliver)),
         }
         Some(is_whole)
     }
@@ -186,6 +186,6 @@ fn delivery(last: &Arrived<'_>, bytes: Vec<u8>) -> Option<Delivery> {
         hops: last.hops,
         time_ms: last.time_ms,
         is_late: false,
-        sequence: last.sequence,
+        user: last.user,
     })
 }

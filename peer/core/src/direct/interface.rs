@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use easypeers_proto::crypto::PublicKeys;
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::crypto::pass::UserMark;
+use easypeers_proto::wire::frame::Frame;
 use easypeers_proto::{MessageId, PeerId};
 
 use crate::mesh::{self, LinkId, Neighbor};
@@ -19,14 +20,12 @@ pub struct Ticket(pub(super) u64);
 /// Too many of our messages wait for their receipts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("too many direct messages are waiting")]
-#[non_exhaustive]
 pub struct Busy;
 
 /// The state of the link to a neighbour, as it concerns one stream of direct messages.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct Outlet {
-    /// The neighbour, if it supports DIRECT frames.
+    /// The neighbour, unless it runs Easypeers 1.
     pub direct: Option<Neighbor>,
     /// Bytes of the stream that wait in the link's queue.
     pub queued: usize,
@@ -62,7 +61,6 @@ impl Outlet {
 
 /// What became of one of our messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outcome {
     /// The receiver has accepted the whole message for its application.
     Delivered {
@@ -79,7 +77,6 @@ pub enum Outcome {
 
 /// The content of a message that arrived.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Payload {
     /// Text.
     Text(String),
@@ -100,7 +97,6 @@ impl Payload {
 
 /// A message for the application.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Delivery {
     /// The id of the message.
     pub id: MessageId,
@@ -118,18 +114,17 @@ pub struct Delivery {
     /// The message is out of order, because the sender's later messages were already delivered
     /// after waiting for it in vain.
     pub is_late: bool,
-    /// The sequence number of one of its parts.
-    pub(crate) sequence: u64,
+    /// Which user has sent the message, in a room with passes.
+    pub(crate) user: Option<UserMark>,
 }
 
 /// An action or an event for the owner of [`Directs`](super::Directs).
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Output {
     /// An input for the mesh.
     Mesh(mesh::Input),
     /// Send DIRECT or RECEIPT along a link. DIRECT frames must keep their order.
-    Send(LinkId, Addition),
+    Send(LinkId, Frame),
     /// A message for the application.
     Deliver(Delivery),
     /// One of our messages has been delivered or has failed.
@@ -138,6 +133,5 @@ pub enum Output {
     Rejected,
     /// The public keys of a sealed message's sender. Without them, a reply would first need a
     /// lookup in the whole room.
-    #[doc(hidden)]
     Keys(PeerId, PublicKeys),
 }

@@ -4,8 +4,8 @@
 //! the [`Mesh`](crate::mesh::Mesh).
 //!
 //! A message is split into parts of [`PART`] bytes, and each part gets the next sequence number for
-//! its receiver. If the receiver is a neighbour that supports DIRECT frames, the parts travel in
-//! those, since the link already encrypts them and authenticates their sender. For any other member
+//! its receiver. If the receiver is a neighbour, the parts travel in DIRECT
+//! frames, since the link already encrypts them and authenticates their sender. For any other member
 //! they are *sealed*, that is, signed and end-to-end encrypted, and routed by the mesh. Both paths
 //! use the same sequence numbers, so a part can switch paths without arriving twice or out of
 //! order.
@@ -40,8 +40,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use easypeers_proto::crypto::envelope::Content;
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::{Identity, PublicKeys};
-use easypeers_proto::wire::frame::{Addition, Sealed};
+use easypeers_proto::wire::frame::{Frame, Sealed};
 use easypeers_proto::{MessageId, PeerId};
 
 use crate::mesh::Neighbor;
@@ -128,9 +129,9 @@ impl Directs {
             .accept(now, (to, stream), Content::Binary, items)
     }
 
-    /// Makes all conversations that start later use sequence numbers above `base`.
-    pub(crate) fn count_from(&mut self, base: u64) {
-        self.outgoing.highest = self.outgoing.highest.max(base);
+    /// Marks our messages as this user's from now on.
+    pub(crate) const fn set_user(&mut self, user: UserMark) {
+        self.sealer.user = Some(user);
     }
 
     /// Ends the selected messages to one receiver in one stream, without waiting for their
@@ -166,11 +167,11 @@ impl Directs {
     }
 
     /// Handles a DIRECT or RECEIPT frame from a neighbour.
-    pub fn on_frame(&mut self, now: Now, from: Neighbor, frame: &Addition, unread: usize) {
+    pub fn on_frame(&mut self, now: Now, from: Neighbor, frame: &Frame, unread: usize) {
         let out = &mut self.out;
         match frame {
-            Addition::Direct(direct) => self.incoming.on_direct(now, from, direct, unread, out),
-            Addition::Receipt(receipt) => {
+            Frame::Direct(direct) => self.incoming.on_direct(now, from, direct, unread, out),
+            Frame::Receipt(receipt) => {
                 self.outgoing.on_receipt(now.mono, from.peer, *receipt, out);
             }
             _ => {}

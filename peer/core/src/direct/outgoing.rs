@@ -340,13 +340,13 @@ impl Outgoing {
             return None;
         }
         if let Some(neighbor) = neighbor {
-            let part = conversation.take(now, sequence, Way::Link, cost)?;
+            let part = conversation.take(now, sequence, Way::Link, cost, sealer.user)?;
             return Some(Output::Send(neighbor.link, part.into()));
         }
         let (Keys::Known(keys), true) = (conversation.keys, self.routed.len() < MAX_SENDS) else {
             return None;
         };
-        let part = conversation.take(now, sequence, Way::Sealed, cost)?;
+        let part = conversation.take(now, sequence, Way::Sealed, cost, sealer.user)?;
         let Some((sealed, key)) = sealer.seal(&part, &keys) else {
             // Sealing fails only if the receiver's keys are invalid, so no message can reach it.
             conversation.end_all(ended);

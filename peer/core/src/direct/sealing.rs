@@ -4,15 +4,13 @@
 //! A large message is split into *parts*. They are sealed if other members have to forward them,
 //! and go to a neighbour in plain DIRECT frames. Both forms are read into an `Arrived`, so the
 //! receiver handles them alike.
-//!
-//! The envelope has no field for ordering, so we use its nonce, which receivers are free to ignore.
-//! The nonce holds [`ORDERED_NONCE_PREFIX`] and the distance from the part's sequence number to the
-//! oldest one that the receiver should still wait for.
 
 use std::sync::Arc;
 
-use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind, NONCE_AT};
+use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind, Recipient};
 use easypeers_proto::crypto::part::Part;
+use easypeers_proto::crypto::pass::UserMark;
+use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::crypto::seal::{self, AckKey};
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::wire::frame::{Direct, Sealed};
@@ -25,13 +23,6 @@ use super::Run;
 use super::replays::MAX_CLOCK_SKEW;
 use crate::time::ms;
 
-/// A nonce that starts with these bytes carries ordering information in its second half.
-const ORDERED_NONCE_PREFIX: [u8; 4] = *b"ord1";
-
-/// The kind of an envelope whose payload is a stream (4 bytes) and a part. Peers without channels
-/// refuse it.
-const STREAM_ENVELOPE_KIND: u8 = 8;
-
 const ID_LABEL: &[u8] = b"easypeers/2 direct message id";
 
 /// An authenticated part that has arrived, either in a DIRECT frame or in a sealed envelope.
@@ -40,9 +31,9 @@ pub(super) struct Arrived<'a> {
     /// The sender, the time at which it started, and the stream.
     pub(super) run: Run,
     pub(super) sequence: u64,
-    /// The oldest sequence number that is worth waiting for, or `None` if the sender does not order
-    /// its messages.
-    pub(super) oldest: Option<u64>,
+    /// The oldest sequence number that is worth waiting for.
+    pub(super) oldest: u64,
+    pub(super) user: Option<UserMark>,
     pub(super) time_ms: u64,
     pub(super) content: Content,
     pub(super) hops: u8,
@@ -55,7 +46,8 @@ impl<'a> Arrived<'a> {
         Self {
             run,
             sequence: direct.sequence,
-            oldest: Some(direct.oldest),
+            oldest: direct.oldest,
+            user: direct.user,
             time_ms: direct.time_ms,
             content: direct.content,
             hops: 1,
@@ -92,6 +84,8 @@ pub(super) struct Sealer {
     identity: Arc<Identity>,
     me: PeerId,
     epoch: u64,
+    /// The user whose pass this peer has, in a room with passes.
+    pub(super) user: Option<UserMark>,
     rng: StdRng,
 }
 
@@ -101,6 +95,7 @@ impl Sealer {
             me: identity.address(),
             identity,
             epoch,
+            user: None,
             rng: StdRng::from_seed(seed),
         }
     }
@@ -110,9 +105,6 @@ impl Sealer {
     pub(super) fn seal(&mut self, direct: &Direct, keys: &PublicKeys) -> Option<(Sealed, AckKey)> {
         let to = keys.address();
         let mut encoded = Vec::new();
-        if direct.stream != 0 {
-            encoded.extend(direct.stream.to_be_bytes());
-        }
         let (kind, payload) = if direct.count > 1 || direct.stream != 0 {
             part((self.me, self.epoch, direct.stream), direct).encode(&mut encoded);
             (Kind::Part, encoded.as_slice())
@@ -120,23 +112,22 @@ impl Sealer {
             (Kind::Direct, &*direct.data)
         };
         let behind = direct.sequence.saturating_sub(direct.oldest);
-        let behind = u32::try_from(behind).unwrap_or(u32::MAX).to_be_bytes();
         let draft = Draft {
             kind,
             content: direct.content,
             epoch: self.epoch,
             sequence: direct.sequence,
             time_ms: direct.time_ms,
-            recipients: &[to],
-            nonce: *[ORDERED_NONCE_PREFIX, behind]
-                .as_flattened()
-                .first_chunk()?,
+            user: direct.user,
+            lane: Lane(direct.stream),
+            recipient: Some(Recipient {
+                address: to,
+                behind,
+            }),
+            place: None,
             payload,
         };
-        let envelope = match direct.stream {
-            0 => draft.sign(&self.identity),
-            _ => draft.sign_extension(STREAM_ENVELOPE_KIND, &self.identity)?,
-        };
+        let envelope = draft.sign(&self.identity);
         let (body, key) = seal::seal(&envelope, self.me, keys, &self.rng.random()).ok()?;
         let sealed = Sealed {
             id: seal::sealed_id(&body),
@@ -161,37 +152,31 @@ impl Sealer {
         (from, hops): (PeerId, u8),
         wall_ms: u64,
     ) -> Option<(Arrived<'a>, PublicKeys)> {
-        let envelope = Envelope::decode_any(bytes).ok()?;
-        let is_recent = wall_ms.abs_diff(envelope.time_ms()) <= ms(MAX_CLOCK_SKEW);
-        if envelope.from() != from || !envelope.recipients().eq([self.me]) || !is_recent {
+        let envelope = Envelope::decode(bytes).ok()?;
+        let draft = envelope.draft();
+        let recipient = draft
+            .recipient
+            .filter(|recipient| recipient.address == self.me)?;
+        if envelope.from() != from || wall_ms.abs_diff(draft.time_ms) > ms(MAX_CLOCK_SKEW) {
             return None;
         }
         envelope.verify().ok()?;
-        let mut stream = 0;
-        let part = match envelope.kind() {
-            _ if envelope.extension() == Some(STREAM_ENVELOPE_KIND) => {
-                let (number, part) = envelope.payload().split_first_chunk()?;
-                stream = Some(u32::from_be_bytes(*number)).filter(|stream| *stream != 0)?;
-                Part::decode(part).ok()?
-            }
-            Kind::Direct => Part {
+        let part = match draft.kind {
+            Kind::Part => Part::decode(draft.payload).ok()?,
+            _ => Part {
                 group: *envelope.id().as_bytes(),
                 index: 0,
                 count: 1,
-                data: envelope.payload(),
+                data: draft.payload,
             },
-            Kind::Part => Part::decode(envelope.payload()).ok()?,
-            _ => return None,
         };
-        let sequence = envelope.sequence();
-        let [a, b, c, d, behind @ ..] = *bytes.get(NONCE_AT..)?.first_chunk::<8>()?;
-        let oldest = sequence.saturating_sub(u32::from_be_bytes(behind).into());
         let arrived = Arrived {
-            run: (from, envelope.epoch(), stream),
-            sequence,
-            oldest: ([a, b, c, d] == ORDERED_NONCE_PREFIX).then_some(oldest),
-            time_ms: envelope.time_ms(),
-            content: envelope.content(),
+            run: (from, draft.epoch, draft.lane.0),
+            sequence: draft.sequence,
+            oldest: draft.sequence.saturating_sub(recipient.behind),
+            user: draft.user,
+            time_ms: draft.time_ms,
+            content: draft.content,
             hops,
             part,
         };

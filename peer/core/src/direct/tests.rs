@@ -18,7 +18,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// What one peer sends to another.
 #[derive(Debug, Clone)]
 enum Packet {
-    Frame(Addition),
+    Frame(Frame),
     Sealed(Arc<Sealed>),
     Proof(Opened),
 }

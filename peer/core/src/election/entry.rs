@@ -45,14 +45,14 @@ const SLOW_TRACKER_FACTOR: u32 = 4;
 
 /// What the trackers and the mesh tell a newcomer about the room.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Census {
+pub(crate) struct Census {
     /// The highest number of other members that any tracker counts, or `None` if there is no count
     /// yet.
-    pub others: Option<usize>,
+    pub(crate) others: Option<usize>,
     /// Every tracker has answered or failed.
-    pub is_complete: bool,
-    /// We have at least one link, even if that neighbour does not support member lists.
-    pub is_linked: bool,
+    pub(crate) is_complete: bool,
+    /// We have at least one link, even if that neighbour runs Easypeers 1.
+    pub(crate) is_linked: bool,
 }
 
 /// How much of the member list a newcomer has.
@@ -61,8 +61,7 @@ pub(crate) enum Fetched {
     /// Neither of the cases below holds yet.
     NotYet,
     /// We have the lists of all neighbours and know a member that is in, but no neighbour is in
-    /// itself. Such a neighbour either runs an older release and has the whole list, or is a
-    /// newcomer whose list may lack the host.
+    /// itself. Such a neighbour is a newcomer, whose list may lack the host.
     SecondHand,
     /// We have the list of a neighbour that is in.
     Whole,
@@ -77,7 +76,7 @@ pub(crate) struct ListFacts {
     pub(crate) fetched: Fetched,
     /// How many other members are listed, or `None` while a neighbour's list is outstanding.
     pub(crate) listed: Option<usize>,
-    /// A neighbour keeps a member list.
+    /// A neighbour is a member, as opposed to a peer of Easypeers 1.
     pub(crate) has_neighbors: bool,
     pub(crate) is_anybody_in: bool,
     /// A neighbour has reported an unknown member that ranks first. If it is alive, its new record
@@ -189,7 +188,7 @@ impl Election {
         }
         let is_early = !self.has_been_in
             && (state.comparable_at).is_some_and(|at| !self.timer.has_passed(now, at));
-        let met = facts.listless_neighbors.saturating_add(facts.listed);
+        let met = facts.v1_neighbors.saturating_add(facts.listed);
         if state.has_ended || is_early || count.others.is_none_or(|others| others > met) {
             return false;
         }

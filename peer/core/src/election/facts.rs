@@ -40,8 +40,8 @@ pub(crate) struct Facts {
     /// When a neighbour last showed that we would have heard of a report that we had crashed. A
     /// host with its own timeout steps down if this is too long ago.
     pub(crate) lease_renewed_at: Mono,
-    /// How many neighbours run a release without member lists.
-    pub(crate) listless_neighbors: usize,
+    /// How many neighbours run Easypeers 1, and so are on no member list.
+    pub(crate) v1_neighbors: usize,
     /// When a tracker last brought an offer or an answer.
     pub(crate) introduced_at: Option<Mono>,
     /// Whether our states have been compared with those of other members, or `None` if nobody uses

@@ -9,8 +9,7 @@
 //! report, only an answered heartbeat renews the lease. So the lease ends before the removal,
 //! unless a report takes longer than [`LEASE_MARGIN`] to reach the host.
 //!
-//! Only the host's own value counts. Members of older releases know of none, and wait at least as
-//! long. A *guest* is any member other than the host.
+//! Only the host's own value counts. A *guest* is any member other than the host.
 
 use std::ops::Range;
 use std::time::Duration;

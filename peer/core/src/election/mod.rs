@@ -44,7 +44,8 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 
-pub use self::entry::Census;
+#[cfg(test)]
+pub(crate) use self::entry::Census;
 use self::entry::Headcount;
 pub(crate) use self::entry::{ESTABLISHED_AFTER, Entry, Fetched, ListFacts};
 pub use self::facts::Count;

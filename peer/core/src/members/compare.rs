@@ -75,12 +75,12 @@ impl Members {
         let known = self
             .list()
             .filter(|record| Some(record.address()) != wanted);
-        let mut index = Index::default();
-        index.fingerprints = known
+        let fingerprints = known
             .chain([&self.own])
             .map(|record| record.fingerprint())
             .collect();
-        self.out.push_back(Output::Send(id, index.into()));
+        self.out
+            .push_back(Output::Send(id, Index { fingerprints }.into()));
         self.may_send_index_at = now + COMPARE_INTERVAL;
     }
 

@@ -11,12 +11,11 @@
 //! length and the hash of a list.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use easypeers_proto::crypto::record::Record;
 
 use super::Members;
-use crate::election::{Census, ESTABLISHED_AFTER, Entry, Fetched, ListFacts, rank};
+use crate::election::{ESTABLISHED_AFTER, Fetched, ListFacts, rank};
 use crate::mesh::LinkId;
 use crate::time::{Mono, Now, ms};
 
@@ -28,29 +27,9 @@ pub(super) struct Entering {
     pub(super) is_in: bool,
     /// When the list has to be fetched again.
     pub(super) due: Option<Mono>,
-    /// Decides how long [`Members::enter`] waits before it enters. A `Peer` does not use this,
-    /// because its election decides that instead.
-    pub(super) entry: Entry,
 }
 
 impl Members {
-    /// Fetches the list from the neighbours, and takes a rank once this peer knows the room. Call
-    /// it after each [`advance`](Self::advance). A peer that never calls it is listed, but never
-    /// becomes the host.
-    pub fn enter(&mut self, now: Now, census: Census) {
-        if self.entering.is_in {
-            return;
-        }
-        let list = self.fetch_list(now, false);
-        match self.entering.entry.wait(census, &list, self.stretch) {
-            Some(Duration::ZERO) => self.rank_last(now),
-            wait => {
-                let end = wait.map(|wait| list.clock.0 + wait);
-                self.entering.due = end.into_iter().chain(self.entering.due).min();
-            }
-        }
-    }
-
     /// Continues to fetch the list, and returns how far that has got. `expects_link` says that one
     /// of our offers may still bring another neighbour.
     pub(crate) fn fetch_list(&mut self, now: Now, expects_link: bool) -> ListFacts {
@@ -61,7 +40,7 @@ impl Members {
         self.entering.due = needs_index.then_some(self.may_send_index_at);
         let has_all = self.links.values().all(|link| link.fetched.is_some());
         let is_later = |record: &Arc<Record>| {
-            record.address() > self.own.address() && !rank::has_been_in(record.incarnation())
+            record.address() > self.own.address() && record.seniority().entered_ms == 0
         };
         ListFacts {
             is_first_newcomer: self.list().all(is_later),
@@ -111,8 +90,14 @@ impl Members {
     fn lacks_reported_host(&self) -> bool {
         let first = self.candidates().min();
         let mut reported = self.links.values().flat_map(|link| &link.early_reports);
-        reported.any(|&(address, incarnation)| {
-            rank::of_candidate(address, incarnation).is_some_and(|rank| Some(rank) < first)
+        reported.any(|report| {
+            let rank = |entry_time_ms| rank::Rank {
+                entry_time_ms,
+                address: report.member,
+            };
+            report
+                .candidate_since_ms
+                .is_some_and(|since| Some(rank(since)) < first)
         })
     }
 
@@ -184,13 +169,16 @@ impl Members {
     /// Enters with a rank after all writers that we know. If we are already in, this moves us to
     /// the end.
     pub(crate) fn rank_last(&mut self, now: Now) {
-        let own = (std::mem::take(&mut self.entering).is_in).then(|| self.own.incarnation());
-        self.entering.is_in = true;
+        self.entering = Entering {
+            is_in: true,
+            due: None,
+        };
         // Viewers, which cannot write or host, are ignored. A viewer could claim the highest
         // possible rank, which would leave no way to order later writers.
-        let known = self.writers().map(|record| record.incarnation()).max();
-        let highest = known.max(own).max(self.outdated.take()).unwrap_or(0);
-        self.sign(rank::after(highest, now.wall_ms), true);
+        let known = self.writers().map(|record| record.seniority().entered_ms);
+        self.entered_ms = rank::entry_time(known.fold(self.entered_ms, u64::max), now.wall_ms);
+        let outdated = self.outdated.take().unwrap_or(0);
+        self.sign(outdated, true);
         // Later newcomers need this record to rank after us, so it does not wait for a batch.
         self.flush();
     }

@@ -6,14 +6,10 @@
 //! time.
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::frame::{self, Addition};
+use easypeers_proto::wire::frame::{self, Frame};
 
 use super::Members;
 use crate::time::Mono;
-
-/// A report with this incarnation tells a member that its neighbour has removed it as crashed. No
-/// record has this incarnation, so older releases ignore such a report.
-pub(super) const TAKEN_FOR_CRASHED: u64 = u64::MAX;
 
 impl Members {
     /// Notes a tracker's hint about a member. Returns `false` if the hint is ignored.
@@ -61,12 +57,13 @@ impl Members {
         (self.list.get(address)).is_some_and(|entry| entry.life.is_due_for_removal(now, is_online))
     }
 
-    /// The frame that tells a member that it has been removed as crashed.
-    pub(crate) fn removal_notice(address: PeerId) -> Addition {
-        let mut frame = frame::Members::default();
-        frame.is_news = true;
-        frame.lost = vec![(address, TAKEN_FOR_CRASHED)];
-        frame.into()
+    /// The frame that tells a neighbour that it has been removed as crashed.
+    pub(crate) fn removal_notice() -> Frame {
+        Frame::Members(frame::Members {
+            is_news: true,
+            is_removal_notice: true,
+            ..frame::Members::default()
+        })
     }
 
     /// Whether a member was reported or removed after a tracker's hint.

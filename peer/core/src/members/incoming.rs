@@ -14,9 +14,8 @@ use std::sync::Arc;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
-use easypeers_proto::wire::frame;
+use easypeers_proto::wire::frame::{self, Report};
 
-use super::hints::TAKEN_FOR_CRASHED;
 use super::{Members, Output, rank};
 use crate::liveness::Status;
 use crate::mesh::LinkId;
@@ -114,12 +113,15 @@ impl Members {
                     && link.peer == record.address()
                     && !self.batches.is_in_burst();
             }
-            while let Some((link, incarnation)) = self.take_early_report(record.address()) {
-                self.on_report(now, link, record.address(), incarnation);
+            while let Some((link, report)) = self.take_early_report(record.address()) {
+                self.on_report(now, link, report);
             }
         }
-        for (address, incarnation) in frame.lost {
-            self.on_report(now, from, address, incarnation);
+        for report in frame.lost {
+            self.on_report(now, from, report);
+        }
+        if frame.is_removal_notice {
+            self.out.push_back(Output::TakenForCrashed);
         }
     }
 
@@ -135,21 +137,19 @@ impl Members {
             .for_each(|link| link.index_sent_at = None);
     }
 
-    /// Takes a report about this member that arrived before its record. Returns the report's link
-    /// and the reported incarnation.
-    fn take_early_report(&mut self, address: PeerId) -> Option<(LinkId, u64)> {
+    /// Takes a report about this member that arrived before its record. Also returns its link.
+    fn take_early_report(&mut self, address: PeerId) -> Option<(LinkId, Report)> {
         let mut links = self.links.iter_mut();
         links.find_map(|(id, link)| Some((*id, link.take_early_report(address)?)))
     }
 
     /// Handles a neighbour's report. If it is about our own latest record, we refute it.
-    fn on_report(&mut self, now: Mono, from: LinkId, address: PeerId, incarnation: u64) {
+    fn on_report(&mut self, now: Mono, from: LinkId, report: Report) {
+        let (address, incarnation) = (report.member, report.incarnation);
         if address == self.own.address() {
             if incarnation == self.own.incarnation() {
                 self.supersede(incarnation);
                 self.out.push_back(Output::Reported);
-            } else if incarnation == TAKEN_FOR_CRASHED {
-                self.out.push_back(Output::TakenForCrashed);
             }
             return;
         }
@@ -157,7 +157,7 @@ impl Members {
             return;
         };
         let Some(entry) = self.list.get(address) else {
-            return link.keep_early_report(address, incarnation);
+            return link.keep_early_report(report);
         };
         if entry.status() != Status::Alive || !link.may_report(now) {
             return;
@@ -202,10 +202,8 @@ impl Members {
                     if known.record.has_left() {
                         link.records.push(Arc::clone(&known.record));
                     } else {
-                        link.lost.push((address, incarnation));
-                        if known.life.is_hinted() && address == link.peer {
-                            link.lost.push((address, TAKEN_FOR_CRASHED));
-                        }
+                        link.lost.push(Report::about(record));
+                        link.is_removed |= known.life.is_hinted() && address == link.peer;
                     }
                 }
                 false

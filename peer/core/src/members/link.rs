@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
-use easypeers_proto::wire::frame::{MAX_MEMBERS, MAX_RECORDS, Members, Present, Roster};
+use easypeers_proto::wire::frame::{MAX_MEMBERS, MAX_RECORDS, Members, Present, Report, Roster};
 
 use super::{Output, Outputs, rank};
 use crate::mesh::LinkId;
@@ -61,13 +61,15 @@ pub(super) struct Link {
     pub(super) fetched: Option<(bool, bool)>,
     /// The records for the next batch.
     pub(super) records: Vec<Arc<Record>>,
-    /// The reports for the next batch, each with a peer address and an incarnation.
-    pub(super) lost: Vec<(PeerId, u64)>,
+    /// The reports for the next batch.
+    pub(super) lost: Vec<Report>,
+    /// The next batch tells the neighbour that we have removed it as crashed.
+    pub(super) is_removed: bool,
     /// The roll call and the answers for the next batch.
     pub(super) present: Present,
     /// The neighbour's reports about members whose records we do not have yet. When the list is
     /// full, the oldest report is dropped.
-    pub(super) early_reports: Vec<(PeerId, u64)>,
+    pub(super) early_reports: Vec<Report>,
     signature_checks: TokenBucket,
     reports: TokenBucket,
 }
@@ -87,6 +89,7 @@ impl Link {
             fetched: None,
             records: Vec::new(),
             lost: Vec::new(),
+            is_removed: false,
             present: Present::default(),
             early_reports: Vec::new(),
             signature_checks: TokenBucket::full(now, SIGNATURE_CHECK_RATE),
@@ -104,20 +107,20 @@ impl Link {
 
     /// Keeps a report until the member's record arrives. We may be the only path on which the
     /// report can reach that member.
-    pub(super) fn keep_early_report(&mut self, address: PeerId, incarnation: u64) {
+    pub(super) fn keep_early_report(&mut self, report: Report) {
         if self.early_reports.len() == MAX_RECORDS {
             self.early_reports.remove(0);
         }
-        self.early_reports.push((address, incarnation));
+        self.early_reports.push(report);
     }
 
-    /// Removes an early report about this member, and returns the reported incarnation.
-    pub(super) fn take_early_report(&mut self, address: PeerId) -> Option<u64> {
+    /// Removes an early report about this member, and returns it.
+    pub(super) fn take_early_report(&mut self, address: PeerId) -> Option<Report> {
         let at = self
             .early_reports
             .iter()
-            .position(|report| report.0 == address)?;
-        Some(self.early_reports.remove(at).1)
+            .position(|report| report.member == address)?;
+        Some(self.early_reports.remove(at))
     }
 
     /// When to send this neighbour an index, or `None` if its digest gives no reason to.
@@ -185,6 +188,9 @@ impl Link {
             std::mem::take(&mut self.lost),
         );
         send_members(id, true, &records, &lost, out);
+        if std::mem::take(&mut self.is_removed) {
+            out.push_back(Output::Send(id, super::Members::removal_notice()));
+        }
         if self.has_news() {
             self.present.prefixes.truncate(MAX_MEMBERS + 1);
             out.push_back(Output::Send(id, std::mem::take(&mut self.present).into()));
@@ -205,7 +211,7 @@ pub(super) fn send_members(
     link: LinkId,
     is_news: bool,
     records: &[Arc<Record>],
-    lost: &[(PeerId, u64)],
+    lost: &[Report],
     out: &mut Outputs,
 ) {
     let (mut records, mut lost) = (
@@ -213,10 +219,12 @@ pub(super) fn send_members(
         lost.chunks(MAX_RECORDS),
     );
     while records.len() > 0 || lost.len() > 0 {
-        let mut frame = Members::default();
-        frame.is_news = is_news;
-        frame.records = records.next().unwrap_or_default().to_vec();
-        frame.lost = lost.next().unwrap_or_default().to_vec();
+        let frame = Members {
+            is_news,
+            records: records.next().unwrap_or_default().to_vec(),
+            lost: lost.next().unwrap_or_default().to_vec(),
+            is_removal_notice: false,
+        };
         out.push_back(Output::Send(link, frame.into()));
     }
 }

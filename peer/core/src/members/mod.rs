@@ -48,7 +48,7 @@
 //!
 //! [`Members`] does no I/O, and runs next to the [`Mesh`](crate::mesh::Mesh). In each turn of its
 //! event loop, the *driver* (the code that does the I/O) passes frames to [`Members::on_frame`],
-//! calls [`Members::advance`] and [`Members::enter`], and drains [`Members::poll_output`]. These
+//! calls [`Members::advance`], and drains [`Members::poll_output`]. These
 //! methods convert real time to the time of a private clock (`clock`), which runs slower while the
 //! room is overloaded, so all timeouts grow with the load.
 
@@ -74,12 +74,11 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::key::Key;
 use easypeers_proto::crypto::pass::Pass;
-use easypeers_proto::crypto::record::Record;
+use easypeers_proto::crypto::record::{Claims, Record, Seniority};
 use easypeers_proto::crypto::{Identity, Signature};
-use easypeers_proto::wire::frame::{Addition, Present, Roster};
+use easypeers_proto::wire::frame::{Frame, Present, Report, Roster};
 use easypeers_proto::{InfoHash, PeerId};
 
-pub use crate::election::Census;
 use crate::election::rank;
 use crate::liveness::Status;
 use crate::map::Map;
@@ -109,10 +108,9 @@ const MEMBERS_PER_ANSWER_WHEN_CUT_OFF: usize = 4;
 
 /// A frame to send or an event to handle, from [`Members::poll_output`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Output {
     /// Send a frame along a link.
-    Send(LinkId, Addition),
+    Send(LinkId, Frame),
     /// A member was added to the list.
     Join(Arc<Record>),
     /// A member's name, profile, user or right to write has changed.
@@ -120,28 +118,21 @@ pub enum Output {
     /// A member was removed from the list. This is the last record with which it was listed.
     Leave(Arc<Record>),
     /// A member has signed its goodbye. It need not have been on the list.
-    #[doc(hidden)]
     Goodbye(PeerId),
     /// This neighbour sent a record with a forged signature, proof or pass.
     BrokenRule(LinkId),
     /// A record was dropped, because its pass has expired or its user was removed.
-    #[doc(hidden)]
     VoidPass,
     /// The last link to a member has broken without a goodbye, and no tracker has said that the
     /// member is gone.
-    #[doc(hidden)]
     LinkBroken,
     /// A neighbour says that it has removed this peer as crashed.
-    #[doc(hidden)]
     TakenForCrashed,
     /// A member has become a suspect. The report about it has not been forwarded yet.
-    #[doc(hidden)]
     Suspected(PeerId),
     /// A report about this peer has arrived.
-    #[doc(hidden)]
     Reported,
-    /// A link has come up to a neighbour that keeps a member list.
-    #[doc(hidden)]
+    /// A link has come up to a member.
     Linked(LinkId),
 }
 
@@ -168,9 +159,10 @@ pub struct Members {
     pub(crate) passes: Option<Box<Passes>>,
     /// Our own pass, which goes into each of our records.
     pass: Option<Arc<Pass>>,
-    /// Whether we may become the host. The incarnations of our records encode this together with
-    /// our rank.
+    /// Whether we may become the host.
     pub(crate) can_host: bool,
+    /// When we last entered the room. See [`Seniority`].
+    entered_ms: u64,
     /// Our name and profile, which may be newer than `own`.
     name: String,
     profile: String,
@@ -212,9 +204,14 @@ impl Members {
         profile: &str,
     ) -> Self {
         Self {
-            // Starting from the wall clock makes this record newer than the unranked records that
+            // Starting from the wall clock makes this record newer than the records that
             // the same identity signed before a restart.
-            own: Record::sign(&identity, &topic, now.wall_ms, Some((name, profile))).into(),
+            own: Record::sign(
+                &identity,
+                &topic,
+                Claims::new(now.wall_ms, Some((name, profile))),
+            )
+            .into(),
             identity,
             topic,
             key: None,
@@ -222,6 +219,7 @@ impl Members {
             passes: None,
             pass: None,
             can_host: true,
+            entered_ms: 0,
             name: name.to_owned(),
             profile: profile.to_owned(),
             outdated: None,
@@ -309,36 +307,23 @@ impl Members {
         self.list.suspects
     }
 
-    /// Whether this peer has finished joining and has a rank. See [`enter`](Self::enter).
+    /// Whether this peer has finished joining and has a rank.
     #[must_use]
     pub const fn is_in(&self) -> bool {
         self.entering.is_in
     }
 
-    /// The member that entered the room first, among this peer and the members that can host and
-    /// for which `allows` returns `true`. Returns `None` until this peer is in.
-    #[must_use]
-    pub fn host(&self, allows: impl Fn(PeerId) -> bool) -> Option<PeerId> {
-        let mut first = self.rank()?;
-        for other in (self.list())
-            .filter_map(|record| rank::of_candidate(record.address(), record.incarnation()))
-        {
-            if other < first && allows(other.address) {
-                first = other;
-            }
-        }
+    /// The member that entered the room first, among this peer and the members that can host.
+    /// Returns `None` until this peer is in.
+    #[cfg(test)]
+    fn host(&self) -> Option<PeerId> {
+        let first = self.candidates().fold(self.rank()?, Ord::min);
         Some(first.address)
     }
 
     /// Our own rank, once we are in.
     pub(crate) fn rank(&self) -> Option<rank::Rank> {
-        // If this identity used up its incarnations before a restart, our record cannot encode a
-        // rank, and we rank last.
-        let last = rank::Rank {
-            entry_time_ms: u64::MAX,
-            address: self.own.address(),
-        };
-        (self.entering.is_in).then(|| rank::of(&self.own).unwrap_or(last))
+        rank::of(&self.own)
     }
 
     /// Whether the room has more members than the list can hold.
@@ -370,22 +355,22 @@ impl Members {
         &mut self,
         now: Mono,
         from: Neighbor,
-        frame: Addition,
+        frame: Frame,
         verify: impl Fn(&Record) -> bool,
     ) {
         let now = self.clock.read(now);
         self.add_link(now, from);
         match frame {
-            Addition::Members(frame) => self.on_members(now, from.link, frame, verify),
-            Addition::Roster(theirs) => {
+            Frame::Members(frame) => self.on_members(now, from.link, frame, verify),
+            Frame::Roster(theirs) => {
                 // The list is complete again once it has room and agrees with a neighbour's.
                 self.is_partial &= self.list.is_full() || theirs != self.digest();
                 if let Some(link) = self.links.get_mut(&from.link) {
                     link.roster = Some((theirs, now));
                 }
             }
-            Addition::Index(index) => self.on_index(from.link, index),
-            Addition::Present(present) => self.on_present(now, from.link, &present),
+            Frame::Index(index) => self.on_index(from.link, index),
+            Frame::Present(present) => self.on_present(now, from.link, &present),
             _ => {}
         }
     }
@@ -397,7 +382,8 @@ impl Members {
             self.out.push_back(Output::Suspected(address));
             self.forward_host_timeout(from, address);
             self.batches.is_urgent = true;
-            self.queue_news(from, |link| link.lost.push((address, incarnation)));
+            let report = self.get(address).map(|record| Report::about(record));
+            self.queue_news(from, |link| link.lost.extend(report));
         }
     }
 
@@ -498,14 +484,14 @@ impl Members {
             .list
             .listed()
             .filter(|entry| entry.status() == Status::Suspect);
-        let lost = suspects.map(|entry| (entry.record.address(), entry.record.incarnation()));
-        let mut lost: Vec<_> = lost.collect();
+        let lost: Vec<_> = suspects.map(|entry| Report::about(&entry.record)).collect();
+        let own = std::slice::from_ref(&self.own);
         // A member that we have removed as crashed must learn that before we answer any of its
         // PINGs.
         if self.get(neighbor.peer).is_none() && self.has_crashed(neighbor.peer) {
-            lost.insert(0, (neighbor.peer, hints::TAKEN_FOR_CRASHED));
+            self.out
+                .push_back(Output::Send(neighbor.link, Self::removal_notice()));
         }
-        let own = std::slice::from_ref(&self.own);
         send_members(neighbor.link, true, own, &lost, &mut self.out);
         self.out
             .push_back(Output::Send(neighbor.link, self.digest().into()));
@@ -667,19 +653,18 @@ impl Members {
             return;
         }
         let about = is_here.then_some((self.name.as_str(), self.profile.as_str()));
-        let incarnation = rank::next(
-            outdated.max(self.own.incarnation()),
-            self.entering.is_in,
-            self.can_host,
-        );
-        let own = Arc::new(Record::sign_with_pass(
-            &self.identity,
-            &self.topic,
-            incarnation,
+        let claims = Claims {
+            incarnation: outdated.max(self.own.incarnation()).saturating_add(1),
             about,
-            self.proof,
-            self.pass.clone(),
-        ));
+            seniority: Seniority {
+                entered_ms: self.entered_ms,
+                is_in: self.entering.is_in,
+                can_host: self.can_host,
+            },
+            proof: self.proof,
+            pass: self.pass.clone(),
+        };
+        let own = Arc::new(Record::sign(&self.identity, &self.topic, claims));
         self.batches.is_urgent = true;
         self.queue_news(None, |link| link.queue_record(&own));
         self.own = own;

@@ -4,6 +4,7 @@
 use easypeers_proto::wire::frame::MAX_MEMBERS;
 
 use super::*;
+use crate::election::{Census, Entry};
 use crate::liveness::deadlines;
 use crate::peer::Outgoing;
 use crate::peer::world::{Arrival, SECOND, World};
@@ -38,7 +39,7 @@ fn chain(length: usize) -> World {
 
 fn add(world: &mut World) -> usize {
     let at = world.add(0);
-    world.nodes[at].lacks_states = true;
+    world.nodes[at].has_only_list = true;
     at
 }
 
@@ -46,10 +47,10 @@ fn add(world: &mut World) -> usize {
 fn run(world: &mut World, time: Duration) {
     let end = world.now + time;
     while world.now < end {
-        for (_, frame) in world.additions_in_flight() {
+        for (_, frame) in world.frames_in_flight() {
             let mut bytes = Vec::new();
             frame.encode(&mut bytes);
-            *frame = Addition::decode(&bytes).unwrap().unwrap();
+            *frame = Frame::decode(&bytes).unwrap();
         }
         world.run(STEP);
     }
@@ -96,7 +97,7 @@ fn assert_no_changes(world: &World) {
 }
 
 /// Node 0 gets this from node 1, and really checks the signatures.
-fn inject(world: &mut World, records: &[Arc<Record>], lost: &[(PeerId, u64)]) {
+fn inject(world: &mut World, records: &[Arc<Record>], lost: &[Report]) {
     let (from, mut frames) = (world.nodes[0].mesh().member_neighbors()[0], Outputs::new());
     send_members(from.link, true, records, lost, &mut frames);
     let topic = world.nodes[0].topic;
@@ -109,12 +110,15 @@ fn inject(world: &mut World, records: &[Arc<Record>], lost: &[(PeerId, u64)]) {
     });
 }
 
-/// Runs one step, and then lets a node try to enter.
-fn step_and_enter(world: &mut World, at: usize, census: Census) {
+/// Runs one step, and then lets a node enter if its waits have ended, as its election would.
+fn step_and_enter(world: &mut World, at: usize, entry: &mut Entry, census: Census) {
     run(world, STEP);
     world.edit_list(at, |list, now| {
-        list.enter(now, census);
-        // The node's own turns do not call `enter`, which would end this timer.
+        let facts = list.fetch_list(now, false);
+        if entry.wait(census, &facts, list.stretch) == Some(Duration::ZERO) {
+            list.rank_last(now);
+        }
+        // The node's own turns do not fetch the list, which would end this timer.
         list.entering.due = None;
     });
 }
@@ -156,7 +160,7 @@ fn a_killed_member_is_reported_and_joins_again_after_a_restart() {
     run(&mut world, 6 * SECOND);
     assert_eq!(changes(&world)[0], ["-4"]);
     world.restart(4, Duration::ZERO);
-    world.nodes[4].lacks_states = true;
+    world.nodes[4].has_only_list = true;
     world.link(3, 4);
     run(&mut world, SECOND);
     assert_eq!(changes(&world)[0], ["-4", "+4"]);
@@ -166,11 +170,11 @@ fn a_killed_member_is_reported_and_joins_again_after_a_restart() {
 fn a_false_report_is_refuted_and_a_replaced_link_is_no_leave() {
     let mut world = chain(6);
     let victim = &list(&world, 5).own;
-    let lost = [(victim.address(), victim.incarnation())];
+    let lost = [Report::about(victim)];
     world.link(0, 2);
     inject(&mut world, &[], &lost);
     run(&mut world, SECOND);
-    assert!(list(&world, 5).own.incarnation() > lost[0].1);
+    assert!(list(&world, 5).own.incarnation() > lost[0].incarnation);
     // A link breaks, and the next one comes two seconds later.
     isolate(&mut world, 5);
     run(&mut world, 2 * SECOND);
@@ -247,8 +251,8 @@ fn a_member_whose_answer_to_a_roll_call_is_lost_stays_listed() {
     isolate(&mut world, 11);
     while world.now < 90 * SECOND {
         run(&mut world, STEP);
-        for (to, frame) in world.additions_in_flight() {
-            if let (5, Addition::Present(present)) = (to, frame) {
+        for (to, frame) in world.frames_in_flight() {
+            if let (5, Frame::Present(present)) = (to, frame) {
                 present.prefixes.retain(|prefix| *prefix != lost);
             }
         }
@@ -346,7 +350,7 @@ fn a_forged_record_and_one_of_another_topic_make_no_member() {
     let mut world = chain(2);
     let other = InfoHash::of_topic("another topic");
     let records = [&stranger(7), &*world.nodes[0].identity]
-        .map(|identity| Record::sign(identity, &other, u64::MAX, Some(("x", ""))));
+        .map(|identity| Record::sign(identity, &other, Claims::new(u64::MAX, Some(("x", "")))));
     for record in records {
         inject(&mut world, &[record.into()], &[]);
     }
@@ -358,7 +362,8 @@ fn a_forged_record_and_one_of_another_topic_make_no_member() {
 fn a_full_list_says_that_it_is_partial_and_invented_members_miss_the_roll_call() {
     let mut world = chain(2);
     let topic = world.nodes[0].topic;
-    let sign = |number| Record::sign(&stranger(number), &topic, 1, Some(("x", ""))).into();
+    let sign =
+        |number| Record::sign(&stranger(number), &topic, Claims::new(1, Some(("x", "")))).into();
     let records: Vec<_> = (2..MAX_MEMBERS + 10).map(sign).collect();
     inject(&mut world, &records, &[]);
     run(&mut world, 15 * SECOND);
@@ -389,13 +394,14 @@ fn a_list_from_a_neighbour_that_is_not_in_counts_at_once_only_if_nobody_is_missi
             ..Stretch::default()
         };
         world.edit_list(new, |list, _| list.set_pace(Duration::ZERO, stretch));
+        let mut entry = Entry::default();
         let census = Census {
             others: Some(counted),
             is_complete: true,
             is_linked: true,
         };
         while !list(&world, new).is_in() {
-            step_and_enter(&mut world, new, census);
+            step_and_enter(&mut world, new, &mut entry, census);
             assert!(world.now < start + most, "{counted} are counted");
         }
         assert!(world.now >= start + least, "{counted} are counted");
@@ -415,19 +421,23 @@ fn chain_with_reported_host() -> World {
 }
 
 /// Lets a newcomer enter through node 2. Returns the host that it names first.
-fn first_host(world: &mut World, mut each_step: impl FnMut(&mut World)) -> Option<PeerId> {
+fn first_host(
+    world: &mut World,
+    mut each_step: impl FnMut(&mut World, &mut Entry),
+) -> Option<PeerId> {
     let (new, end) = (add(world), world.now + 3 * SECOND);
     world.link(2, new);
+    let mut entry = Entry::default();
     let census = Census {
         others: Some(new),
         is_complete: true,
         is_linked: true,
     };
     while !list(world, new).is_in() && world.now < end {
-        step_and_enter(world, new, census);
-        each_step(world);
+        step_and_enter(world, new, &mut entry, census);
+        each_step(world, &mut entry);
     }
-    list(world, new).host(|_| true)
+    list(world, new).host()
 }
 
 #[test]
@@ -435,7 +445,7 @@ fn a_newcomer_waits_a_moment_for_a_host_that_has_been_reported() {
     for is_alive in [true, false] {
         let mut world = chain_with_reported_host();
         let back_at = world.now + SECOND;
-        let host = first_host(&mut world, |world| {
+        let host = first_host(&mut world, |world, _| {
             if is_alive && world.now == back_at {
                 world.link(0, 1);
             }
@@ -449,12 +459,10 @@ fn a_newcomer_waits_a_moment_for_a_host_that_has_been_reported() {
 fn a_member_that_resynchronises_does_not_wait_for_a_host_that_has_been_reported() {
     let mut world = chain_with_reported_host();
     let start = world.now;
-    let host = first_host(&mut world, |world| {
+    let host = first_host(&mut world, |world, entry| {
         if world.now == start + STEP {
-            world.edit_list(3, |list, _| {
-                list.go_out();
-                list.entering.entry = crate::election::Entry::new(Some(SECOND));
-            });
+            world.edit_list(3, |list, _| list.go_out());
+            *entry = Entry::new(Some(SECOND));
         }
     });
     assert_eq!(host, Some(world.nodes[1].me));
@@ -482,6 +490,7 @@ fn a_list_that_a_neighbour_sent_before_it_came_in_does_not_count_as_whole() {
     let (host, new) = (add(&mut world), add(&mut world));
     world.edit_list(host, Members::rank_last);
     let (link, host_address) = (world.link(1, new), world.nodes[host].me);
+    let mut entry = Entry::default();
     let census = Census {
         others: Some(3),
         is_complete: true,
@@ -495,13 +504,13 @@ fn a_list_that_a_neighbour_sent_before_it_came_in_does_not_count_as_whole() {
             20 => world.edit_list(1, Members::rank_last),
             80 => {
                 for reply in replies.drain(..) {
-                    world.send(1, link, Arrival::Frame(Outgoing::Addition(reply)));
+                    world.send(1, link, Arrival::Frame(Outgoing::Frame(reply)));
                 }
             }
             _ => {}
         }
-        for (_, frame) in world.additions_in_flight().filter(|(to, _)| *to == new) {
-            let Addition::Members(members) = frame else {
+        for (_, frame) in world.frames_in_flight().filter(|(to, _)| *to == new) {
+            let Frame::Members(members) = frame else {
                 continue;
             };
             if !members.is_news && step < 80 {
@@ -515,12 +524,12 @@ fn a_list_that_a_neighbour_sent_before_it_came_in_does_not_count_as_whole() {
                     .retain(|record| record.address() != host_address);
             }
         }
-        step_and_enter(&mut world, new, census);
+        step_and_enter(&mut world, new, &mut entry, census);
         if list(&world, new).is_in() {
             break;
         }
     }
-    assert_eq!(list(&world, new).host(|_| true), Some(world.nodes[host].me));
+    assert_eq!(list(&world, new).host(), Some(world.nodes[host].me));
 }
 
 #[test]
@@ -535,6 +544,6 @@ fn a_newcomer_forwards_the_list_that_it_fetches_to_a_neighbour_that_knows_nobody
     world.link(3, new);
     // This leaves no time for a comparison of their two lists.
     run(&mut world, SECOND / 4);
-    let host = list(&world, dependant).host(|_| true);
+    let host = list(&world, dependant).host();
     assert_eq!(host, Some(world.nodes[0].me));
 }

@@ -31,7 +31,6 @@ impl Members {
 
     /// The user of this peer or of another member. It stays available for a while after the member
     /// has left.
-    #[doc(hidden)]
     #[must_use]
     pub fn user(&self, address: PeerId) -> Option<&User> {
         let own = self.pass.as_ref()?;

@@ -30,7 +30,6 @@ impl Members {
 
     /// Whether this peer or another member can write. The result stays available for a while after
     /// the member has left.
-    #[doc(hidden)]
     #[must_use]
     pub fn can_write(&self, address: PeerId) -> bool {
         self.key.is_none()
@@ -46,8 +45,7 @@ impl Members {
     /// The ranks of the other members that may be the host. A rank is a member's place in the order
     /// of entry.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = rank::Rank> {
-        (self.writers())
-            .filter_map(|record| rank::of_candidate(record.address(), record.incarnation()))
+        (self.writers()).filter_map(|record| rank::of_candidate(record))
     }
 
     /// Our own rank, if we may be the host.

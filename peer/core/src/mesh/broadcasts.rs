@@ -1,12 +1,11 @@
 //! The methods with which a driver (the code that runs the mesh and does its I/O) queries and
 //! controls broadcasts, apart from [`Input`](super::Input) and [`Output`](super::Output).
 //!
-//! An *extension* is a broadcast of a library feature, such as a channel. Our own broadcast is
+//! Our own broadcast is
 //! *unconfirmed* until a neighbour that stays in the room has *vouched* for it, by confirming that
 //! it has a copy.
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::Capabilities;
 use easypeers_proto::{MessageId, PeerId};
 
 use super::Mesh;
@@ -23,24 +22,10 @@ impl Mesh {
         self.broadcast.is_late(id)
     }
 
-    /// Delivers extensions of this kind from now on. They are delivered like plain broadcasts, but
-    /// each of their [lanes](crate::message::Signed::lane) is ordered separately.
-    pub fn listen(&mut self, kind: u8) {
-        self.broadcast.listen(kind);
-    }
-
-    /// Whether any neighbour supports extensions.
-    #[must_use]
-    pub fn carries_extensions(&self) -> bool {
-        let mut links = self.neighbors.mesh_links();
-        links.any(|(_, link)| link.can(Capabilities::BROADCASTS))
-    }
-
     /// How long to hold a small broadcast that the mesh has just output for this link, so that
     /// several share a packet. `None` as the `message` stands for a SUMMARY frame, which lists ids.
     ///
     /// Returns `None` if the room is not busy, and the frame should be sent at once.
-    #[doc(hidden)]
     #[must_use]
     pub fn pace(&self, now: Mono, link: LinkId, message: Option<&Signed>) -> Option<Pace> {
         self.broadcast.pace(now, self.neighbors.me(), link, message)

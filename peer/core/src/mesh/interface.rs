@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::PublicKeys;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Frame, Pushed, Sealed, Signal, SignalKind};
+use easypeers_proto::wire::frame::{Frame, Prefix, Pushed, Sealed, Signal, SignalKind};
 use easypeers_proto::{MessageId, PeerId};
 
 use crate::broadcast::{Arrival, Headline, Refusal, Unsent};
@@ -44,6 +44,16 @@ pub struct Settings {
     pub seed: u64,
 }
 
+/// A neighbour whose link is up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Neighbor {
+    /// The link to the neighbour.
+    pub link: LinkId,
+    /// The neighbour's peer address.
+    pub peer: PeerId,
+    /// When the neighbour started, in milliseconds since 1970.
+    pub epoch: u64,
+}
 /// An event that the mesh handles.
 #[derive(Debug)]
 pub enum Input {
@@ -83,8 +93,6 @@ pub enum Input {
         link: LinkId,
         /// The broadcast.
         id: MessageId,
-        /// Why the neighbour sent it.
-        pushed: Pushed,
     },
     /// A broadcast that is [refused](super::Mesh::refusal).
     Refused(Headline, Refusal),
@@ -173,12 +181,15 @@ pub enum Output {
         /// Why it is sent.
         pushed: Pushed,
         /// Members that have already been sent a copy.
-        has: Vec<PeerId>,
+        has: Vec<Prefix>,
         /// The broadcast.
         message: Arc<Signed>,
         /// The broadcast's priority in the send queue.
         class: Class,
     },
+    /// A neighbour has sent a frame about the member list, a direct message or a `latest` value. The
+    /// frame has been charged to its budget.
+    Frame(Neighbor, Frame),
     /// Close a link.
     Close {
         /// The link.

@@ -36,7 +36,6 @@ impl Mesh {
 
     /// Requests for links that were dropped because a neighbour passed on too many. Honest
     /// neighbours can do that too.
-    #[doc(hidden)]
     #[must_use]
     pub const fn dropped_walks(&self) -> u64 {
         self.topology.dropped_walks
@@ -44,7 +43,6 @@ impl Mesh {
 
     /// Our own frames and those of neighbours that were dropped because the room caused too many at
     /// once.
-    #[doc(hidden)]
     #[must_use]
     pub const fn frames_over_budget(&self) -> u64 {
         self.frames_over_budget

@@ -7,7 +7,6 @@ use crate::time::{Now, ms};
 pub(super) const MAX_CLOCK_ERROR_MS: i64 = 60_000;
 
 /// Beyond this difference between two clocks, messages are refused.
-#[doc(hidden)]
 pub const CLOCK_TOLERANCE_MS: u64 = 300_000;
 
 /// If the wall clock moves this far relative to the monotonic clock between two checks, somebody

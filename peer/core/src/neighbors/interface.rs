@@ -17,7 +17,7 @@ use crate::time::Mono;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Penalty {
     /// A message or frame violates the protocol. It takes eight in quick succession to end a link,
-    /// because the neighbour may just run an older release or have a wrong clock.
+    /// because the neighbour may just have a wrong clock.
     BrokenRule,
     /// The neighbour's own broadcasts exceed the rate limit, or it has forwarded too many
     /// broadcasts that we had to refuse.

@@ -43,7 +43,7 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::PublicKeys;
-use easypeers_proto::wire::frame::{Capabilities, Frame, Neighbor};
+use easypeers_proto::wire::frame::{Frame, Neighbor};
 
 use crate::count::add;
 use crate::expiring_map::ExpiringMap;
@@ -52,7 +52,6 @@ use crate::message::LinkId;
 use crate::random::Random;
 use crate::stretch::Lateness;
 use crate::time::{Mono, Now, Short};
-#[doc(hidden)]
 pub use clock::CLOCK_TOLERANCE_MS;
 use clock::WallClock;
 pub(crate) use clock::difference;
@@ -129,7 +128,6 @@ pub struct Link {
     answered: Short,
     /// The neighbour's latest NEIGHBOR frame. The link cannot be up before the first one arrives.
     said: Option<Neighbor>,
-    capabilities: Capabilities,
     up_since: Option<Short>,
     probe: Option<Probe>,
     rtt: Option<Short>,
@@ -154,11 +152,6 @@ impl Link {
     /// Whether the neighbour speaks only the protocol of Easypeers 1.
     pub(crate) const fn is_v1(&self) -> bool {
         self.keys.is_none()
-    }
-
-    /// Whether the neighbour has these capabilities. They do not change once the link is up.
-    pub(crate) const fn can(&self, capabilities: Capabilities) -> bool {
-        self.capabilities.contains(capabilities)
     }
 
     /// When the link came up, or `None` if it is only admitted.
@@ -298,7 +291,6 @@ impl Neighbors {
                     last_heard: now.into(),
                     answered: now.into(),
                     said: None,
-                    capabilities: Capabilities::default(),
                     up_since: None,
                     probe: None,
                     rtt: None,
@@ -354,13 +346,6 @@ impl Neighbors {
         } else {
             let ours = self.ours();
             self.send(id, ours);
-        }
-    }
-
-    /// Records a neighbour's capabilities. They are ignored after its first NEIGHBOR frame.
-    pub(crate) fn note_capabilities(&mut self, id: LinkId, capabilities: Capabilities) {
-        if let Some(link) = self.links.get_mut(&id).filter(|link| link.said.is_none()) {
-            link.capabilities = capabilities;
         }
     }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::record::Record;
-use easypeers_proto::wire::frame::{Addition, Away, Hidden};
+use easypeers_proto::wire::frame::{Away, Frame, Hidden};
 
 use super::{Outgoing, Output, Peer, Surroundings, Turn};
 use crate::mesh::{LinkId, Neighbor};
@@ -41,17 +41,12 @@ impl Peer {
         listed.or_else(|| self.liveness.absences.away_with(member))
     }
 
-    fn tell_neighbors(&mut self, except: Option<LinkId>, frame: Addition) {
+    fn tell_neighbors(&mut self, except: Option<LinkId>, frame: Frame) {
         let neighbors = self.mesh.member_neighbors().into_iter();
         let mut links: Vec<LinkId> = neighbors.map(|neighbor| neighbor.link).collect();
         links.retain(|link| Some(*link) != except);
         if !links.is_empty() {
-            self.send(
-                links,
-                Outgoing::Addition(frame),
-                Class::Control,
-                Turn::First,
-            );
+            self.send(links, Outgoing::Frame(frame), Class::Control, Turn::First);
         }
     }
 
@@ -70,7 +65,7 @@ impl Peer {
         for frame in hidden.into_iter().chain(excuses).collect::<Vec<_>>() {
             self.send(
                 vec![link],
-                Outgoing::Addition(frame),
+                Outgoing::Frame(frame),
                 Class::Control,
                 Turn::First,
             );

@@ -12,11 +12,10 @@
 use std::time::Duration;
 
 use easypeers_proto::PeerId;
-use easypeers_proto::crypto::pass::UserMark;
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::frame::Frame;
 
 use super::callers::Waiter;
-use super::effects::direct_source;
+use super::mesh_outputs::direct_source;
 use super::pacer::Hold;
 use super::{
     Answer, Body, Call, Data, Encoded, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn,
@@ -199,12 +198,12 @@ impl Peer {
             direct::Output::Mesh(input) => self.tell_mesh(input),
             direct::Output::Send(link, frame) => {
                 let turn = match &frame {
-                    Addition::Direct(direct) => Turn::Source(own_source(self.me, direct.stream)),
+                    Frame::Direct(direct) => Turn::Source(own_source(self.me, direct.stream)),
                     _ => {
                         // The caller of a request waits for the response, so the receipt can be
                         // delayed to share its packet.
                         let hold = match &frame {
-                            Addition::Receipt(receipt)
+                            Frame::Receipt(receipt)
                                 if self.requests.is_stream_active(receipt.stream) =>
                             {
                                 Hold::Answer
@@ -220,13 +219,13 @@ impl Peer {
                         }
                     }
                 };
-                self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
+                self.send(vec![link], Outgoing::Frame(frame), Class::Control, turn);
             }
             direct::Output::Deliver(delivery) => {
                 let origin = Origin {
                     id: delivery.id,
                     from: delivery.from,
-                    user: UserMark::of_sequence(delivery.sequence),
+                    user: delivery.user,
                     is_direct: true,
                     is_late: delivery.is_late,
                 };

@@ -109,8 +109,9 @@ impl EarlyMessages {
     /// Removes and returns the oldest held message of this sender, and of this user if one is
     /// given.
     pub(super) fn take(&mut self, from: PeerId, user: Option<&User>) -> Option<Held> {
-        let is_meant =
-            |origin: Origin| origin.from == from && user.is_none_or(|user| origin.user.fits(user));
+        let is_meant = |origin: Origin| {
+            origin.from == from && user.is_none_or(|user| origin.user == Some(user.mark()))
+        };
         let at = self.held.iter().position(|held| is_meant(held.origin))?;
         Some(self.held.remove(at))
     }
@@ -142,7 +143,6 @@ impl EarlyMessages {
 #[cfg(test)]
 mod tests {
     use easypeers_proto::MessageId;
-    use easypeers_proto::crypto::pass::UserMark;
 
     use super::*;
 
@@ -150,7 +150,7 @@ mod tests {
         Origin {
             id: MessageId::new([0; 20]),
             from: PeerId::new([from; 20]),
-            user: UserMark::default(),
+            user: None,
             is_direct: false,
             is_late: false,
         }

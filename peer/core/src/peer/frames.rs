@@ -8,9 +8,7 @@ use easypeers_proto::PeerId;
 use easypeers_proto::crypto::envelope::{Envelope, Kind};
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
 use easypeers_proto::crypto::seal;
-use easypeers_proto::wire::frame::{
-    Addition, Chunk, Frame, FrameError, Goodbye, GoodbyeReason, Gossip,
-};
+use easypeers_proto::wire::frame::{Chunk, Frame, FrameError, Goodbye, GoodbyeReason, Gossip};
 
 use super::bridged::is_bridged;
 use super::signatures::Signatures;
@@ -24,9 +22,6 @@ use crate::time::Now;
 pub enum Read {
     /// An input for the mesh.
     Input(Input),
-    /// A frame of a type that older releases skip. It goes to
-    /// [`Peer::handle_addition`](super::Peer::handle_addition).
-    Addition(Addition),
     /// The frame is unknown but optional, or is no longer needed.
     Skip,
     /// The neighbour closes the link, and names members to connect to instead.
@@ -62,12 +57,7 @@ pub fn read(
             Read::Wrong("sealed message under a wrong id")
         }
         Frame::Auth(_) => Read::OutOfPlace,
-        Frame::Unknown(_) => match Addition::decode(bytes) {
-            Ok(Some(addition)) => Read::Addition(addition),
-            // The frame is from a newer release, and its type marks it as optional.
-            Ok(None) => Read::Skip,
-            Err(error) => Read::Malformed(error),
-        },
+        Frame::Unknown(_) => Read::Skip,
         frame => Read::Input(Input::Frame { link, frame }),
     }
 }
@@ -90,43 +80,44 @@ fn read_gossip(
         has,
         envelope: bytes,
     } = gossip;
-    let Ok(envelope) = Envelope::decode_any(&bytes) else {
+    let Ok(envelope) = Envelope::decode(&bytes) else {
         return Read::Wrong("malformed message");
     };
     let id = envelope.id();
     if mesh.knows(&id) {
-        return Read::Input(Input::Duplicate { link, id, pushed });
+        return Read::Input(Input::Duplicate { link, id });
     }
+    let draft = envelope.draft();
     let headline = Headline {
         link,
         hops,
         pushed,
-        kind: envelope.kind(),
+        kind: draft.kind,
         id,
         origin: envelope.from(),
-        epoch: envelope.epoch(),
-        sequence: envelope.sequence(),
-        time_ms: envelope.time_ms(),
+        epoch: draft.epoch,
+        sequence: draft.sequence,
+        time_ms: draft.time_ms,
     };
     if let Some(refusal) = mesh.refusal(now, &headline) {
         return Read::Input(Input::Refused(headline, refusal));
     }
-    match envelope.kind() {
-        Kind::Beacon if !envelope.payload().is_empty() => {
+    match draft.kind {
+        Kind::Beacon if !draft.payload.is_empty() => {
             return Read::Wrong("beacon with a payload");
         }
-        Kind::Broadcast if envelope.payload().len() > CHUNK => {
+        Kind::Broadcast if draft.payload.len() > CHUNK => {
             return Read::Wrong("large broadcast without a manifest");
         }
-        Kind::Lookup if envelope.payload().len() != size_of::<PeerId>() => {
+        Kind::Lookup if draft.payload.len() != size_of::<PeerId>() => {
             return Read::Wrong("malformed message");
         }
         Kind::Broadcast | Kind::Beacon | Kind::Lookup => {}
-        Kind::Manifest if Manifest::decode(envelope.payload()).is_err() => {
+        Kind::Manifest if Manifest::decode(draft.payload).is_err() => {
             return Read::Wrong("malformed manifest");
         }
         Kind::Manifest => {}
-        Kind::Bridged if !is_bridged(&id, envelope.payload()) => {
+        Kind::Bridged if !is_bridged(&id, draft.payload) => {
             return Read::Wrong("bridged message under a wrong id");
         }
         Kind::Bridged => {}
@@ -180,7 +171,7 @@ mod tests {
     use crate::rate::AUTHOR_RATE;
     use crate::time::Mono;
     use easypeers_proto::crypto::Identity;
-    use easypeers_proto::crypto::envelope::{Content, Draft};
+    use easypeers_proto::crypto::envelope::Draft;
     use easypeers_proto::wire::frame::Pushed;
 
     use super::*;
@@ -208,16 +199,7 @@ mod tests {
 
     /// A message of another member.
     fn envelope(kind: Kind, payload: &[u8]) -> Vec<u8> {
-        let draft = Draft {
-            kind,
-            content: Content::Text,
-            epoch: NOW_MS,
-            sequence: 1,
-            time_ms: NOW_MS,
-            recipients: &[],
-            nonce: [7; 8],
-            payload,
-        };
+        let draft = Draft::new(kind, (NOW_MS, 1), NOW_MS, payload);
         draft.sign(&Identity::from_seed(&[2; 32]))
     }
 

@@ -36,7 +36,7 @@ impl Peer {
     /// this message.
     pub(super) fn lacks_author_pass(&self, origin: Origin) -> bool {
         self.has_passes()
-            && (self.members.user(origin.from)).is_none_or(|user| !origin.user.fits(user))
+            && (self.members.user(origin.from)).is_none_or(|user| origin.user != Some(user.mark()))
     }
 
     /// Identifies the user whose pass the other end of this link has shown.
@@ -122,7 +122,7 @@ impl Peer {
                 frame.removals.extend([next, " "]);
                 removals = rest;
             }
-            let full = Outgoing::Addition(std::mem::take(&mut frame).into());
+            let full = Outgoing::Frame(std::mem::take(&mut frame).into());
             self.send(links.to_vec(), full, Class::Control, Turn::First);
         }
     }

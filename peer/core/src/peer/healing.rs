@@ -105,7 +105,6 @@ impl Peer {
 
     /// Notes that the connection whose loss was just handled has broken, so that its tracker
     /// may tell the room that this peer is gone.
-    #[doc(hidden)]
     pub const fn on_tracker_broken(&mut self) {
         self.liveness.self_check.on_tracker_broken();
     }
@@ -151,7 +150,7 @@ impl Peer {
             {
                 // A member that is only stalled will read this notice right after the report.
                 // Without the notice, it would just refute the report and carry on.
-                let notice = Outgoing::Addition(Members::removal_notice(watched.member));
+                let notice = Outgoing::Frame(Members::removal_notice());
                 self.send(vec![link], notice, Class::Control, Turn::First);
                 self.out
                     .push_back(Output::Close(link, None, CloseReason::Removed));

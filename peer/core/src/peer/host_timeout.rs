@@ -94,7 +94,7 @@ impl Peer {
             let links = (self.mesh.member_neighbors().iter())
                 .map(|neighbor| neighbor.link)
                 .collect();
-            let frame = Outgoing::Addition(HostTimeout::new(self.me, ms(timeout)).into());
+            let frame = Outgoing::Frame(HostTimeout::new(self.me, ms(timeout)).into());
             self.send(links, frame, Class::Control, Turn::First);
             self.mesh.ping_all(self.now);
         }
@@ -108,7 +108,7 @@ impl Peer {
             (self.heartbeats.source).filter(|source| self.host() == Some(source.0))?;
         let (_, heard_at) =
             (self.mesh.last_heard_from(host)).filter(|_| self.members.has_host_timeout(host))?;
-        // Older releases remove a member `REFUTE` after a report, so the part of the timeout that
+        // A reported member is removed after `REFUTE` at the latest, so the part of the timeout that
         // exceeds `REFUTE` has to pass before the report.
         let due = heard_at + PING_AFTER_SILENCE + timeout.saturating_sub(deadlines::REFUTE);
         if self.now.mono < due {

@@ -12,7 +12,7 @@ use easypeers_proto::crypto::envelope::Content;
 use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::record::Record;
 use easypeers_proto::crypto::{Identity, PublicKeys};
-use easypeers_proto::wire::frame::{Addition, Frame, Latest, Pushed};
+use easypeers_proto::wire::frame::{Frame, Latest, Prefix, Pushed};
 use easypeers_proto::wire::item::Item;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
@@ -65,7 +65,6 @@ pub trait Surroundings {
 
     /// Whether direct messages from this source are still in flight on a link. A driver that
     /// returns `true` must close stalled links itself.
-    #[doc(hidden)]
     fn is_carrying(&self, _link: LinkId, _source: [u8; 20]) -> bool {
         false
     }
@@ -142,7 +141,7 @@ pub enum Answer {
 pub enum Failure {
     /// No link came up in time.
     NoLink,
-    /// No neighbour supports channels.
+    /// All neighbours run Easypeers 1, which has no channels.
     NoChannels,
     /// This peer has left.
     Ended,
@@ -175,14 +174,12 @@ pub enum Failure {
 #[derive(Debug, Clone)]
 pub enum Outgoing {
     Frame(Frame),
-    /// A frame of a type that older releases skip.
-    Addition(Addition),
     /// A broadcast. A driver that has deferred the signature check must make it before sending, and
     /// call [`Peer::discard`](super::Peer::discard) if it fails.
     Gossip {
         hops: u8,
         pushed: Pushed,
-        has: Vec<PeerId>,
+        has: Vec<Prefix>,
         message: Arc<Signed>,
     },
 }
@@ -210,7 +207,7 @@ pub struct Origin {
     pub id: MessageId,
     pub from: PeerId,
     /// Which user wrote the message, since several users can have one address in turn.
-    pub(super) user: UserMark,
+    pub(super) user: Option<UserMark>,
     pub is_direct: bool,
     /// The message is out of order, because a later one of its sender was delivered before it.
     pub is_late: bool,
@@ -244,7 +241,7 @@ pub enum Output {
         turn: Turn,
     },
     /// Send this frame unreliably, bypassing the link's queue. The receiver handles it like any
-    /// other [`Addition`].
+    /// other frame.
     Datagram(LinkId, Latest),
     /// Send the frames that this link has queued as [`Turn::Held`].
     Release(LinkId),

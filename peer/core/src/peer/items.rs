@@ -14,9 +14,9 @@
 
 use std::sync::Arc;
 
-use easypeers_proto::crypto::pass::{User, UserMark};
+use easypeers_proto::crypto::pass::User;
 use easypeers_proto::crypto::record::Record;
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::frame::Frame;
 use easypeers_proto::wire::item::{Item, ItemKind};
 use easypeers_proto::{MessageId, PeerId};
 
@@ -145,7 +145,7 @@ impl Peer {
         let origin = Origin {
             id: MessageId::new([0; 20]),
             from: self.me,
-            user: UserMark::default(),
+            user: None,
             is_direct: true,
             is_late: false,
         };
@@ -198,12 +198,10 @@ impl Peer {
         match output {
             members::Output::Send(link, frame) => {
                 let turn = match &frame {
-                    Addition::Members(members) if !members.is_news => {
-                        Turn::Source(MEMBER_LIST_SOURCE)
-                    }
+                    Frame::Members(members) if !members.is_news => Turn::Source(MEMBER_LIST_SOURCE),
                     _ => Turn::First,
                 };
-                self.send(vec![link], Outgoing::Addition(frame), Class::Control, turn);
+                self.send(vec![link], Outgoing::Frame(frame), Class::Control, turn);
             }
             members::Output::Join(record) => {
                 self.signal.on_admitted(record.address());

@@ -14,7 +14,7 @@ use easypeers_proto::wire::frame::Latest;
 use easypeers_proto::wire::item::Item;
 use easypeers_proto::{MessageId, PeerId};
 
-use super::{Answer, Body, CHANNEL, Call, Encoded, Origin, Output, Peer, Surroundings};
+use super::{Answer, Body, Call, Encoded, Origin, Output, Peer, Surroundings};
 use crate::direct::{Outcome, QUEUE_BYTES};
 use crate::latest::{self, Around, Value};
 use crate::mesh::Neighbor;
@@ -31,19 +31,11 @@ impl Peer {
     /// (`near`).
     pub(super) fn send_latest(&mut self, value: Value, call: Call) {
         let near = self.mesh.near();
-        // `far` estimates the members that datagrams do not reach. The member list alone is not
-        // enough, because it lacks neighbours that run the first release, and the members behind
-        // them.
-        let neighbors = self
-            .mesh
-            .neighbors()
-            .filter(|neighbor| !neighbor.compat)
-            .count();
         let listed = near
             .iter()
             .filter(|neighbor| self.members.get(neighbor.peer).is_some());
-        let far = (self.members.list().count().saturating_sub(listed.count()))
-            .max(neighbors.saturating_sub(near.len()));
+        // The members that datagrams do not reach.
+        let far = self.members.list().count().saturating_sub(listed.count());
         let backlog = self.sender.keyed().saturating_add(self.callers.keyed());
         let around = Around {
             near: &near,
@@ -105,7 +97,7 @@ impl Peer {
             if calls.is_empty() && is_alone && self.mesh.neighbors().next().is_none() {
                 return;
             }
-            let (lane, data) = (Lane::new(CHANNEL, stream), (Content::Binary, item));
+            let (lane, data) = (Lane(stream), (Content::Binary, item));
             return (self.sender).broadcast(self.now.mono, data, lane, Some(key), calls);
         };
         let next = (self.callers).add_latest((to, stream, key), Encoded { stream, item }, calls);
@@ -129,7 +121,7 @@ impl Peer {
         let origin = Origin {
             id: NO_ID,
             from: from.peer,
-            user: self.user_at(from.link).unwrap_or_default(),
+            user: self.user_at(from.link),
             is_direct,
             is_late: false,
         };

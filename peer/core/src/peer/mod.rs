@@ -2,8 +2,7 @@
 //!
 //! The mesh, signalling, direct messages, the member list and shared states each solve one problem,
 //! and the output of one is often the input of another. [`Peer`] connects them, so that the library
-//! and the simulator run the same logic. This module is not part of the crate's API, and changes
-//! without notice.
+//! and the simulator run the same logic.
 //!
 //! # Terms
 //!
@@ -49,7 +48,7 @@
 //!
 //! - Types for the driver: `interface`.
 //! - Validating incoming frames: `frames`, `signatures`, `bridged`.
-//! - Sending frames: `effects`, `pacer`.
+//! - Sending frames: `mesh_outputs`, `pacer`.
 //! - Sending broadcasts: `sender`, `signer`.
 //! - Direct messages, requests and `latest` values: `direct`, `callers`, `requests`, `latest`.
 //! - Delivering to the application: `items`, `early`.
@@ -69,7 +68,6 @@ mod departure;
 mod direct;
 mod documents;
 mod early;
-mod effects;
 pub mod frames;
 mod gate;
 mod healing;
@@ -78,6 +76,7 @@ mod interface;
 mod items;
 pub mod keep;
 mod latest;
+mod mesh_outputs;
 mod pacer;
 mod renewal;
 mod requests;
@@ -99,7 +98,7 @@ use std::time::Duration;
 use easypeers_proto::crypto::envelope::{Content, Kind};
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::description::Hello;
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::frame::Frame;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 
 use self::callers::Callers;
@@ -117,7 +116,7 @@ use self::requests::Requests;
 pub use self::requests::{MAX_REQUESTS, Refusal, is_for_host};
 use self::room::Room;
 use self::search::Search;
-pub use self::sender::{CHANNEL, Pieces};
+pub use self::sender::Pieces;
 use self::sender::{Event, Sender};
 pub use self::signer::{Crypto, Ed25519, Signer};
 use self::waking::Outage;
@@ -210,7 +209,6 @@ impl Peer {
             settings.mesh.seed,
         );
         let mut mesh = Mesh::new(settings.mesh);
-        mesh.listen(CHANNEL);
         mesh.resume(delivered);
         let mut members = Members::new(now, Arc::clone(&identity), topic, name, profile);
         let key = settings.documents.lock().key.clone();
@@ -281,6 +279,13 @@ impl Peer {
     /// Handles a validated frame, a link event or a changed setting.
     pub fn handle(&mut self, now: Now, input: Input) {
         self.set_time(now);
+        if let Input::Frame {
+            link,
+            frame: Frame::Passes(passes),
+        } = &input
+        {
+            return self.on_passes(*link, passes);
+        }
         if !self.guard_link(&input) {
             return;
         }
@@ -300,15 +305,6 @@ impl Peer {
         }
     }
 
-    /// Handles an *addition*, which is a frame of a type that older releases skip.
-    pub fn handle_addition(&mut self, now: Now, link: LinkId, frame: Addition) {
-        self.set_time(now);
-        match frame {
-            Addition::Passes(frame) => self.on_passes(link, &frame),
-            frame => self.mesh.handle_addition(now, link, frame),
-        }
-    }
-
     /// Notes that the neighbour closes this link on purpose, so that it is not suspected of having
     /// crashed.
     pub fn on_goodbye(&mut self, link: LinkId) {
@@ -317,7 +313,7 @@ impl Peer {
 
     /// Marks the next admitted link as one that the driver can replace. Of two links to one peer,
     /// the one with the higher `ordinal` stays. Links through a tracker have even ordinals.
-    pub const fn set_next_rank(&mut self, ordinal: u32) {
+    pub const fn set_next_ordinal(&mut self, ordinal: u32) {
         self.mesh.set_next_ordinal(ordinal);
     }
 
@@ -330,7 +326,6 @@ impl Peer {
 
     /// How many bytes the queued broadcasts count towards
     /// [`QUEUE_BYTES`](crate::direct::QUEUE_BYTES).
-    #[doc(hidden)]
     #[must_use]
     pub const fn queued_bytes(&self) -> usize {
         self.sender.queued_bytes()
@@ -346,7 +341,6 @@ impl Peer {
 
     /// Notes that the neighbour on this link has begun to connect a replacement link through a
     /// tracker.
-    #[doc(hidden)]
     pub fn on_paired(&mut self, now: Now, link: LinkId) {
         self.set_time(now);
         if let Some(member) = self.mesh.up_peer(link) {
@@ -357,27 +351,23 @@ impl Peer {
 
     /// Notes that the tracker that carries this link is throttling it. For a while, silence is no
     /// sign of failure.
-    #[doc(hidden)]
     pub fn on_throttled(&mut self, now: Now, link: LinkId) {
         self.mesh.note_throttled(now.mono, link);
     }
 
     /// Notes that the connection of a link has ended, while the driver waits for its replacement.
-    #[doc(hidden)]
     pub fn on_connection_ended(&mut self, link: LinkId) {
         self.mesh.note_ended(link);
     }
 
     /// The tracker that carries this link has asked both ends to pause their bulk data, or to
     /// resume.
-    #[doc(hidden)]
     pub fn set_paused(&mut self, link: LinkId, is_paused: bool) {
         self.mesh.set_paused(link, is_paused);
     }
 
     /// Notes that the link's transport has received a heartbeat after `since`, and has no
     /// unacknowledged data.
-    #[doc(hidden)]
     pub fn on_heartbeat(&mut self, since: Mono, link: LinkId) {
         self.mesh.note_heartbeat(since, link);
     }
@@ -509,7 +499,7 @@ impl Peer {
             }
             (_, latest) => latest,
         };
-        let lane = stream.map_or(Lane::PLAIN, |stream| Lane::new(CHANNEL, stream));
+        let lane = stream.map_or(Lane::PLAIN, Lane);
         (self.sender).broadcast(now.mono, data, lane, latest, vec![call]);
         // Items wait for the end of the turn, so that several can share one signed envelope.
         self.is_sending |= stream.is_none();
@@ -527,7 +517,6 @@ impl Peer {
 
     /// Like [`flush`](Self::flush), for a wait that the application has not asked for. A loss is
     /// then still reported to the application's next flush.
-    #[doc(hidden)]
     pub fn flush_silently(&mut self, now: Now, call: Call) {
         self.silent_flushes.push(call);
         self.flush(now, call);
@@ -578,8 +567,8 @@ impl Peer {
         loop {
             if let Some(output) = self.out.pop_front() {
                 return Some(output);
-            } else if let Some(effect) = self.mesh.poll_effect() {
-                self.on_effect(effect, around);
+            } else if let Some(output) = self.mesh.poll_output() {
+                self.on_mesh(output, around);
             } else if let Some(output) = self.directs.poll_output() {
                 self.on_direct_output(output, around);
             } else if let Some(output) = self.members.poll_output() {
@@ -745,7 +734,6 @@ impl Peer {
 
 /// Whether a session description claims to come from a member, as opposed to a peer of Easypeers 1.
 /// Only the link's AUTH frame proves the claim.
-#[must_use]
-pub fn is_from_member(sdp: &str) -> bool {
+fn is_from_member(sdp: &str) -> bool {
     matches!(Hello::read(sdp), Ok(Some(_)))
 }

@@ -101,10 +101,8 @@ impl Peer {
         } = login;
         passes.on_issued(now, &pass, issuers);
         let has_dropped_key = passes.has_dropped_key;
-        // The upper bits of our sequence numbers tell receivers which user wrote a message.
-        let base = pass.user.mark().base_sequence();
-        self.signer.count_from(base);
-        self.directs.count_from(base);
+        self.signer.user = Some(pass.user.mark());
+        self.directs.set_user(pass.user.mark());
         let new = Renewal {
             pass: Some(Arc::clone(&pass)),
             ask_at_ms: Some(pass.issued_ms.midpoint(pass.expires_ms)),

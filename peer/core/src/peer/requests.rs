@@ -20,7 +20,7 @@ use crate::time::{Mono, ms};
 /// The limit on our unanswered requests, and separately on the handlers that run at once.
 pub const MAX_REQUESTS: usize = 1024;
 
-/// The `meta` of a request that only the host may run. Older releases ignore it.
+/// The `meta` of a request that only the host may run.
 const HOST_ONLY_META: &str = "\"host\"";
 
 /// Whether only the host may run this request.

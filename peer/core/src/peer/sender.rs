@@ -11,8 +11,8 @@
 //! *manifest* of their hashes is signed.
 //!
 //! Without a link, a broadcast waits for `LINK_WAIT_TIMEOUT` and then fails. The exception is a
-//! room that is known to be empty, where sending on a channel succeeds at once. While no neighbour
-//! supports channels, their items are *parked* (set aside) so that plain broadcasts can pass, and
+//! room that is known to be empty, where sending on a channel succeeds at once. While all neighbours
+//! run Easypeers 1, which has no channels, their items are *parked* (set aside) so that plain broadcasts can pass, and
 //! they fail after the same time.
 
 mod queue;
@@ -35,12 +35,8 @@ use crate::state::Exchange;
 use crate::time::{Mono, Now};
 use queue::{MAX_UNCHUNKED_BYTES, Queue, Queued, Waiting};
 
-/// The kind byte of the signed envelopes that carry the items of channels. It is an extension of
-/// the protocol.
-pub const CHANNEL: u8 = 7;
-
 /// The lane that carries the writes to shared states.
-const STATE_LANE: Lane = Lane::new(CHANNEL, Exchange::STREAM);
+const STATE_LANE: Lane = Lane(Exchange::STREAM);
 
 /// Once the first broadcast in the queue has waited this long, small ones with another lane or
 /// `latest` key may overtake it.
@@ -180,7 +176,7 @@ impl Sender {
 
     /// Whether the application uses channels although none of our neighbours supports them.
     pub(super) fn lacks_channels(&self, mesh: &Mesh) -> bool {
-        self.uses_channels && mesh.neighbors().next().is_some() && !mesh.carries_extensions()
+        self.uses_channels && mesh.neighbors().next().is_some() && !mesh.has_member_neighbor()
     }
 
     /// Answers `call` once a neighbour has confirmed all earlier broadcasts, or fails it after
@@ -212,7 +208,7 @@ impl Sender {
         if !self.lacks_channels(mesh) {
             self.queue.unpark();
         }
-        if mesh.carries_extensions() {
+        if mesh.has_member_neighbor() {
             self.last_had_channels = now;
         }
         self.expire_parked(now);
@@ -252,8 +248,7 @@ impl Sender {
             first.size() > MAX_UNCHUNKED_BYTES && !mesh.has_room(now, first.size())
         };
         // Sending on a channel succeeds in an empty room, and the message is kept for members that
-        // are away. A plain broadcast still waits for a link, because released programs rely on
-        // that.
+        // are away. A plain broadcast still waits for a link, so that a script can send as soon as it has started.
         let is_deserted = self.is_deserted;
         let is_for_nobody = |lane: Lane, callers: &[Call]| {
             (is_alone && lane != Lane::PLAIN) || (is_deserted && callers.is_empty())

@@ -57,7 +57,7 @@ impl Signatures {
         let Some(&(_, link)) = self.unchecked.get(&address) else {
             return Ok(());
         };
-        if !Envelope::decode_any(&message.bytes).is_ok_and(|envelope| self.verify(&envelope)) {
+        if !Envelope::decode(&message.bytes).is_ok_and(|envelope| self.verify(&envelope)) {
             return Err(link);
         }
         self.unchecked.remove(&address);

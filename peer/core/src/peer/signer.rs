@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind};
+use easypeers_proto::crypto::envelope::{Content, Draft, Kind};
+use easypeers_proto::crypto::pass::UserMark;
 use easypeers_proto::crypto::place::{Lane, Places};
 use easypeers_proto::crypto::record::Record;
 
@@ -17,9 +18,8 @@ use crate::message::Signed;
 
 /// The most frequent signature operations. A simulation replaces them with stubs to save CPU time.
 pub trait Crypto: Debug + Send {
-    /// Signs a broadcast. `extension` is 0 for a plain one, and otherwise the kind byte of a
-    /// library feature such as channels. Returns `None` if the draft exceeds a limit.
-    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed>;
+    /// Signs a broadcast. Returns `None` if the draft exceeds a limit.
+    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>) -> Option<Signed>;
 
     /// Whether the signature of a member's entry in the member list is valid.
     fn verify(&self, record: &Record, topic: &InfoHash) -> bool;
@@ -30,11 +30,8 @@ pub trait Crypto: Debug + Send {
 pub struct Ed25519;
 
 impl Crypto for Ed25519 {
-    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed> {
-        let bytes = draft.sign_extension(extension, identity);
-        let bytes: Arc<[u8]> = bytes.unwrap_or_else(|| draft.sign(identity)).into();
-        let envelope = Envelope::decode_any(&bytes).ok()?;
-        Some(Signed::new(&envelope, Arc::clone(&bytes)))
+    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>) -> Option<Signed> {
+        Signed::decode(&draft.sign(identity).into()).ok()
     }
 
     fn verify(&self, record: &Record, topic: &InfoHash) -> bool {
@@ -49,8 +46,9 @@ pub struct Signer {
     epoch: u64,
     crypto: Box<dyn Crypto>,
     sequence: u64,
-    /// Computes each broadcast's place in its lane, which travels in the nonce.
     places: Places,
+    /// The user whose pass this peer has, in a room with passes.
+    pub(super) user: Option<UserMark>,
 }
 
 impl Signer {
@@ -64,13 +62,8 @@ impl Signer {
             crypto,
             sequence: 0,
             places: Places::default(),
+            user: None,
         }
-    }
-
-    /// Later messages get sequence numbers above `base`. In a room with logins, the upper bits of a
-    /// number identify the user who wrote the message.
-    pub(super) fn count_from(&mut self, base: u64) {
-        self.sequence = self.sequence.max(base);
     }
 
     pub(super) fn crypto(&self) -> &dyn Crypto {
@@ -100,27 +93,27 @@ impl Signer {
     ) -> Option<Signed> {
         self.sequence = self.sequence.saturating_add(1);
         let sequence = self.sequence;
-        let nonce = match kind {
-            Kind::Broadcast | Kind::Manifest => self.places.next(lane, sequence, time_ms, latest),
-            // The epoch and the sequence number already make the message unique.
-            _ => [0; 8],
-        };
+        let place = matches!(kind, Kind::Broadcast | Kind::Manifest)
+            .then(|| self.places.next(lane, sequence, time_ms, latest));
         let draft = Draft {
             kind,
             content,
             epoch: self.epoch,
             sequence,
             time_ms,
-            recipients: &[],
-            nonce,
+            user: self.user,
+            lane,
+            recipient: None,
+            place,
             payload,
         };
-        self.crypto.sign(&self.identity, &draft, lane.kind)
+        self.crypto.sign(&self.identity, &draft)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use easypeers_proto::crypto::envelope::Envelope;
     use easypeers_proto::crypto::place::Place;
 
     use super::*;
@@ -132,17 +125,14 @@ mod tests {
         let mut distance = |lane, kind| {
             let signed = signer.sign_in(1, (lane, None), kind, Content::Text, b"hello");
             let signed = signed.unwrap();
-            Envelope::decode_any(&signed.bytes)
-                .unwrap()
-                .verify()
-                .unwrap();
-            assert_eq!(signed.lane(), lane);
-            match signed.place() {
+            Envelope::decode(&signed.bytes).unwrap().verify().unwrap();
+            assert_eq!(signed.lane, lane);
+            match signed.place {
                 Some(Place::Ordered { distance, .. }) => Some(distance),
                 _ => None,
             }
         };
-        let channel = Lane::new(7, 99);
+        let channel = Lane(99);
         assert_eq!(distance(Lane::PLAIN, Kind::Broadcast), Some(0));
         assert_eq!(distance(channel, Kind::Broadcast), Some(0));
         assert_eq!(distance(Lane::PLAIN, Kind::Beacon), None);

@@ -108,12 +108,12 @@ pub struct Channel {
 
 /// Why a link is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum SessionError {
     /// The bytes are not a stream of messages.
     #[error(transparent)]
     Stream(#[from] StreamError),
-    /// The line that introduces a member in its session description is malformed.
+    /// The line that introduces a member in its session description is malformed, or is of another
+    /// version.
     #[error(transparent)]
     Hello(#[from] HelloError),
     /// The extended handshake of a v1 peer is malformed.
@@ -158,6 +158,7 @@ impl SessionError {
         let own = [
             "stream",
             "hello",
+            "other_version",
             "extension",
             "frame",
             "other_swarm",
@@ -177,7 +178,8 @@ impl SessionError {
     pub const fn label(self) -> &'static str {
         match self {
             Self::Stream(_) => "stream",
-            Self::Hello(_) => "hello",
+            Self::Hello(HelloError::Malformed) => "hello",
+            Self::Hello(HelloError::OtherVersion) => "other_version",
             Self::Extension(_) => "extension",
             Self::Auth(error) => error.label(),
             Self::Frame(_) => "frame",

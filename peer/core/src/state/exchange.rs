@@ -38,8 +38,7 @@
 //! In a room with keys, *writers* have the edit key, and *viewers* have only the view key. Only
 //! writers are partners. The module `audience` keeps the viewers in sync.
 //!
-//! Members that run an older release are not partners either, so all neighbours of a writer may be
-//! unable to help it. In a room with viewers or older releases, a member without an earlier
+//! All neighbours of a writer may thus be unable to help it. In a room with viewers, a member without an earlier
 //! neighbour therefore also takes the member that entered just before it as a partner. So does a
 //! member whose poll has been unsuccessful for a while. This is the last resort, because the search
 //! for a route to that partner floods the room.
@@ -73,7 +72,7 @@ const KIND_DONE: u64 = 3;
 /// member, because no other member can load before that one has.
 const KIND_WAITING: u64 = 5;
 
-/// The `id` of `KIND_DONE` if the sender is loaded. Older releases never set it.
+/// The `id` of `KIND_DONE` if the sender is loaded.
 const ID_LOADED: u64 = 1;
 
 /// The `id` of writes that are attached to a request or a response. The same writes are also
@@ -98,7 +97,7 @@ const MAX_DIGEST_DELAY: Duration = Duration::from_secs(15);
 /// How long we wait for an answer before we ask another partner.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a poll waits for answers, which neighbours of older releases never send. If a neighbour
+/// How long a poll waits for answers. If a neighbour
 /// stays silent, the timeout restarts for the neighbours that have not been asked yet.
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -107,10 +106,6 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// The earliest writer waits this long for that writer to appear on the member list.
 const WAIT_FOR_CONCURRENT_WRITER: Duration = Duration::from_millis(300);
-
-/// If a member still has no rank when the list has been unchanged for this long, we assume that it
-/// runs an older release.
-const ASSUME_OLDER_RELEASE_AFTER: Duration = Duration::from_secs(2);
 
 /// How long we send nothing after a message to a partner has failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -125,7 +120,7 @@ const MAX_PARTNERS: usize = 128;
 pub struct Around<'a> {
     /// The member list.
     pub members: &'a Members,
-    /// The neighbours that keep a member list.
+    /// The neighbours that are members.
     pub neighbors: &'a [Neighbor],
     /// Whether the application allows a member, that is, has not blocked it.
     pub allows: &'a dyn Fn(PeerId) -> bool,
@@ -201,12 +196,6 @@ pub struct Exchange {
     /// The inputs from which the partners were last chosen: the member list's digest, a hash of the
     /// links, and `is_loaded`. `None` forces a new choice.
     chosen_for: Option<(Roster, u64, bool)>,
-    /// The member list's digest at the last call of `advance`.
-    list_digest: Roster,
-    /// When the member list will count as stable.
-    list_stable_at: Option<Mono>,
-    /// When the member list was last stable, it had members that run an older release.
-    has_older_release: bool,
     /// The partner that we asked, and when we stop waiting.
     asked: Option<(PeerId, Mono)>,
     /// The last partner that failed to answer.
@@ -384,8 +373,6 @@ impl Exchange {
             return;
         }
         let Some(own) = around.members.rank() else {
-            self.list_digest = Roster::default();
-            self.list_stable_at = None;
             self.search_at = None;
             self.own = None;
             // We have not finished joining, so we send nothing. The partners are still updated, in
@@ -421,7 +408,6 @@ impl Exchange {
         // A search for a distant partner costs every member work, and a large room may only be slow
         // because it is overloaded. So we wait longer in a large room.
         let search_delay = self.stretch.crossing();
-        self.note_list(now, around.members, search_delay);
         if self.search_at.take_if(|at| *at <= now).is_some() {
             self.is_searching = true;
             self.chosen_for = None;
@@ -437,17 +423,6 @@ impl Exchange {
         }
         self.ask(now, own, tables);
         self.send_answers_and_digests(own, tables);
-    }
-
-    /// Checks for members of older releases, once the member list has stopped changing.
-    fn note_list(&mut self, now: Mono, members: &Members, search_delay: Duration) {
-        if self.list_digest != members.digest() {
-            self.list_digest = members.digest();
-            self.list_stable_at = Some(now + ASSUME_OLDER_RELEASE_AFTER + search_delay);
-        } else if self.list_stable_at.take_if(|due| *due <= now).is_some() {
-            self.has_older_release = members.list().any(|record| rank::of(record).is_none());
-            self.chosen_for = None;
-        }
     }
 
     /// If we are the earliest member, runs our poll, and marks us as loaded when it ends.
@@ -521,8 +496,7 @@ impl Exchange {
             // that has failed to answer.
             let afar = earlier.max_by_key(|rank| (Some(rank.address) != self.silent, *rank));
             self.is_first = afar.is_none();
-            let has_gaps =
-                self.has_older_release || members.writers().count() < members.list().count();
+            let has_gaps = members.writers().count() < members.list().count();
             let is_needed = has_gaps || (self.is_searching && !self.is_loaded);
             // The earliest writer learns nothing from a poll of viewers, so it polls the next
             // writer instead.
@@ -680,7 +654,6 @@ impl Exchange {
             self.retry_at,
             self.poll_end,
             self.search_at,
-            self.list_stable_at,
             self.audience.due,
         ];
         deadlines.into_iter().flatten().min()

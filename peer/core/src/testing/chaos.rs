@@ -8,20 +8,20 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use easypeers_proto::crypto::envelope::{Content, KIND_AT, Kind, NONCE_AT};
+use easypeers_proto::crypto::envelope::{Content, Draft, Kind};
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::crypto::place::{Lane, Place};
 use easypeers_proto::crypto::{Identity, PublicKeys};
 use easypeers_proto::wire::frame::{
-    Ack, Addition, Beacons, Capabilities, ChunkRequest, Digest, Direct, Flip, FlipStep, Frame,
-    Graft, IHave, Keys, Latest, LinkRequest, Missed, Mute, Neighbor, Ping, Pong, Prune, Pull,
-    Purpose, Pushed, Receipt, Route, RouteError, Sealed, Shuffle, ShuffleReply, Signal, SignalKind,
-    Split, Summary, Tree, WalkTarget, Who,
+    Ack, Beacons, Capabilities, ChunkRequest, Clock, Digest, Direct, Flip, FlipStep, Frame, Graft,
+    IHave, Keys, Latest, LinkRequest, Missed, Neighbor, Ping, Pong, Prune, Pull, Purpose, Pushed,
+    Receipt, Route, RouteError, Sealed, Shuffle, ShuffleReply, Signal, SignalKind, Split, Summary,
+    Tree, WalkTarget, Who,
 };
 use easypeers_proto::{MessageId, PeerId};
 
 use crate::broadcast::{Arrival, Headline, Refusal};
-use crate::mesh::{Effect, Input, Mesh, Opened, Output, Settings};
+use crate::mesh::{Input, Mesh, Opened, Output, Settings};
 use crate::message::{LinkId, Signed};
 use crate::rate::AUTHOR_RATE;
 use crate::testing::STARTED_MS;
@@ -144,13 +144,12 @@ impl<'a> Choices<'a> {
         }
     }
 
-    /// An addition (a frame type of a later release) of any kind.
-    pub fn addition(&mut self, now: Now) -> Addition {
+    /// A frame about the tree, a gap or a direct message.
+    pub fn other_frame(&mut self, now: Now) -> Frame {
         let prefix = |[a, b, c, d, ..]: &[u8; 20]| [*a, *b, *c, *d];
         match self.below(10) {
-            0 => Capabilities::ALL.into(),
+            0 => Capabilities::default().into(),
             9 => Latest::Receipt(vec![self.number().into()]).into(),
-            1 => (Capabilities::DIRECT | Capabilities::BROADCASTS).into(),
             6 | 7 => {
                 let path = self.list(|identity| prefix(identity.peer().as_bytes()));
                 let path = path.into_iter().take(Tree::MAX_PATH).collect();
@@ -159,7 +158,7 @@ impl<'a> Choices<'a> {
                 Tree::new(generation, cost, path).into()
             }
             8 => Summary::new(self.list(|message| prefix(&message.id())), self.flag()).into(),
-            4 => Mute::new(self.peer(), self.flag()).into(),
+            1 | 4 => Clock::new(self.peer(), self.time_ms(now)).into(),
             5 => {
                 let between = self.number().into()..self.number().into();
                 Missed::new(
@@ -356,26 +355,23 @@ impl<'a> Choices<'a> {
         // An id is a hash, so it belongs to one author.
         let id = self.message();
         let keys = keys(id.as_bytes()[0] % DISTINCT_IDS);
-        // The mesh reads only two things from the header: whether the message is an extension, and
-        // its place in its author's order.
-        let mut bytes = vec![0; NONCE_AT];
-        bytes[KIND_AT] = self.below(8);
-        bytes.extend([b"ep2o", b"ep2o", b"ep2l", b"none"][usize::from(self.below(4))]);
-        bytes.extend([0, self.below(4), 0, self.byte()]);
-        let start = bytes.len();
-        bytes.extend_from_slice(&payload);
-        Arc::new(Signed {
+        let (distance, age_ms) = (self.below(4).into(), u64::from(self.byte()) * 10);
+        let ordered = Some(Place::Ordered { distance, age_ms });
+        let places = [ordered, ordered, Some(Place::Latest(distance as u32)), None];
+        let is_ordered = matches!(kind, Kind::Broadcast | Kind::Manifest);
+        let numbers = (self.below(4).into(), self.number().into());
+        let draft = Draft {
+            lane: Lane(u32::from(is_ordered && self.below(8) == 7)),
+            place: places[usize::from(self.below(4))].filter(|_| is_ordered),
+            ..Draft::new(kind, numbers, self.time_ms(now), &payload)
+        };
+        Arc::new(Signed::from_draft(
             id,
-            origin: keys.address(),
             keys,
-            kind,
-            content: Content::Binary,
-            epoch: self.below(4).into(),
-            sequence: self.number().into(),
-            time_ms: self.time_ms(now),
-            payload: start..bytes.len(),
-            bytes: bytes.into(),
-        })
+            &draft,
+            Arc::clone(&payload),
+            0..payload.len(),
+        ))
     }
 
     /// A broadcast that came along this link.
@@ -383,9 +379,8 @@ impl<'a> Choices<'a> {
         Arrival {
             link,
             hops: self.byte(),
-            pushed: [Pushed::Tree, Pushed::Flood, Pushed::Pulled, Pushed::Renewed]
-                [usize::from(self.below(4))],
-            has: self.list(Self::peer),
+            pushed: [Pushed::Tree, Pushed::Flood, Pushed::Pulled][usize::from(self.below(3))],
+            has: self.list(|choices| crate::message::prefix_of(choices.peer().as_bytes())),
             message: self.signed(now),
         }
     }
@@ -416,7 +411,6 @@ impl<'a> Choices<'a> {
             8 => Input::Duplicate {
                 link,
                 id: self.message(),
-                pushed: Pushed::Tree,
             },
             9 => {
                 let refusals = [
@@ -520,17 +514,16 @@ pub fn run_mesh(bytes: &[u8]) -> u64 {
         let mut what = Start::default();
         // `Start` ends the formatting early by returning an error, which is ignored.
         if choices.below(8) == 7 {
-            let (link, frame) = (choices.link(), choices.addition(now));
+            let (link, frame) = (choices.link(), choices.other_frame(now));
             let _ = write!(what, "{frame:?}");
-            mesh.handle_addition(now, link, frame);
+            mesh.handle(now, Input::Frame { link, frame });
         } else {
             let input = choices.input(now);
             let _ = write!(what, "{input:?}");
             mesh.handle(now, input);
         }
-        let outputs = std::iter::from_fn(|| mesh.poll_effect());
-        let outputs =
-            outputs.filter(|effect| !matches!(effect, Effect::Output(Output::Disconnect(_))));
+        let outputs = std::iter::from_fn(|| mesh.poll_output());
+        let outputs = outputs.filter(|output| !matches!(output, Output::Disconnect(_)));
         let count = outputs.count();
         assert!(
             count <= MAX_OUTPUTS_PER_INPUT,

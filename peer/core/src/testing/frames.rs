@@ -9,18 +9,17 @@ use std::time::Duration;
 
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::crypto::envelope::{Content, Draft, Envelope, Kind};
+use easypeers_proto::crypto::envelope::{Draft, Envelope, Kind};
 use easypeers_proto::crypto::manifest::{CHUNK, Manifest};
-use easypeers_proto::wire::frame::{Capabilities, Chunk, Frame, Gossip, Neighbor, Pushed};
+use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::wire::frame::{Chunk, Frame, Gossip, Neighbor, Pushed};
 
 use super::{STARTED_MS, clocks, count_step};
 use crate::mesh::{self, Delivered, Input, LinkId};
 use crate::message::Signed;
 use crate::peer::frames::{Read, read};
 use crate::peer::signatures::Signatures;
-use crate::peer::{
-    CHANNEL, Ed25519, Outgoing, Output, Peer, Settings, SharedDocuments, Surroundings,
-};
+use crate::peer::{Ed25519, Outgoing, Output, Peer, Settings, SharedDocuments, Surroundings};
 use crate::rate::AUTHOR_RATE;
 use crate::time::{Mono, ms};
 
@@ -138,8 +137,6 @@ impl Subject {
                 max_links: 6,
             });
             self.peer.handle(now, Input::Frame { link, frame });
-            let all = Capabilities::DIRECT | Capabilities::BROADCASTS | Capabilities::MEMBERS;
-            self.peer.handle_addition(now, link, all.into());
         }
     }
 
@@ -155,7 +152,7 @@ impl Subject {
         let author = if choice & 2 == 0 { at } else { 2 };
         let mut bytes = match (choice >> 3) % 8 {
             0 => self.gossip(author, Kind::Broadcast, 0, data),
-            1 => self.gossip(author, Kind::Broadcast, CHANNEL, data),
+            1 => self.gossip(author, Kind::Broadcast, 1, data),
             2 => {
                 let kinds = [Kind::Manifest, Kind::Bridged, Kind::Beacon, Kind::Lookup];
                 self.gossip(author, kinds[usize::from(choice >> 6)], 0, data)
@@ -174,7 +171,6 @@ impl Subject {
         let link = self.links[at];
         match read(link, &bytes, now, self.peer.mesh(), &mut self.signatures) {
             Read::Input(input) => self.peer.handle(now, input),
-            Read::Addition(frame) => self.peer.handle_addition(now, link, frame),
             Read::Skip => {}
             // A driver would close the link here. We keep it, or most frames would reach a peer
             // whose links have only just come up.
@@ -193,23 +189,16 @@ impl Subject {
     }
 
     /// Encodes a frame with a broadcast that `others[author]` has really signed.
-    fn gossip(&mut self, author: usize, kind: Kind, extension: u8, payload: &[u8]) -> Vec<u8> {
+    fn gossip(&mut self, author: usize, kind: Kind, stream: u32, payload: &[u8]) -> Vec<u8> {
         self.sequence += 1;
+        let (numbers, time_ms) = ((STARTED_MS, self.sequence), STARTED_MS + ms(self.now));
         let draft = Draft {
-            kind,
-            content: Content::Binary,
-            epoch: STARTED_MS,
-            sequence: self.sequence,
-            time_ms: STARTED_MS + ms(self.now),
-            recipients: &[],
-            nonce: [0; 8],
-            payload,
+            lane: Lane(stream),
+            ..Draft::new(kind, numbers, time_ms, payload)
         };
-        let identity = &self.others[author];
-        let envelope = draft.sign_extension(extension, identity);
-        let envelope: Arc<[u8]> = envelope.unwrap_or_else(|| draft.sign(identity)).into();
+        let envelope: Arc<[u8]> = draft.sign(&self.others[author]).into();
         if kind == Kind::Manifest {
-            let decoded = Envelope::decode_any(&envelope).ok();
+            let decoded = Envelope::decode(&envelope).ok();
             self.manifest = decoded.map(|decoded| Signed::new(&decoded, Arc::clone(&envelope)));
         }
         let gossip = Gossip {
@@ -239,7 +228,7 @@ impl Subject {
     /// Takes all outputs of the peer, and asserts that what it forwards and delivers is authentic.
     fn settle(&mut self) {
         let fits = |signed: &Signed| {
-            Envelope::decode_any(&signed.bytes).is_ok_and(|envelope| envelope.verify().is_ok())
+            Envelope::decode(&signed.bytes).is_ok_and(|envelope| envelope.verify().is_ok())
         };
         while let Some(output) = self.peer.poll_output(&Plain) {
             match output {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::crypto::envelope::{Content, Kind};
+use easypeers_proto::crypto::envelope::{Draft, Kind};
 
 use crate::message::Signed;
 
@@ -18,16 +18,13 @@ pub(crate) fn signed(sequence: u64, payload: &[u8]) -> Arc<Signed> {
     let identity = Identity::from_seed(&[3; 32]);
     let mut id = [0; 20];
     id[..8].copy_from_slice(&sequence.to_be_bytes());
-    Arc::new(Signed {
-        id: MessageId::new(id),
-        origin: identity.address(),
-        keys: *identity.public(),
-        kind: Kind::Broadcast,
-        content: Content::Binary,
-        epoch: 1,
-        sequence,
-        time_ms: sequence,
-        bytes: payload.into(),
-        payload: 0..payload.len(),
-    })
+    let draft = Draft::new(Kind::Broadcast, (1, sequence), sequence, payload);
+    let (id, keys) = (MessageId::new(id), *identity.public());
+    Arc::new(Signed::from_draft(
+        id,
+        keys,
+        &draft,
+        payload.into(),
+        0..payload.len(),
+    ))
 }

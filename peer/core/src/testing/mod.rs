@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::wire::frame::{Capabilities, Neighbor};
+use easypeers_proto::wire::frame::Neighbor;
 use rand::RngExt;
 
 #[cfg(test)]
@@ -48,23 +48,11 @@ pub(crate) fn neighbors(max_peers: usize) -> Neighbors {
 
 /// Adds a link that is up. Its peer has a random identity, and reports that it has `links` of at
 /// most 6 links.
-#[cfg(test)]
 pub(crate) fn link_up(
     neighbors: &mut Neighbors,
     rng: &mut Random,
     number: u64,
     links: u32,
-) -> LinkId {
-    link_up_with(neighbors, rng, (number, links), Capabilities::default())
-}
-
-/// Adds a link that is up, as `link_up` does, to a neighbour with these capabilities. `number` is
-/// the link's id.
-pub(crate) fn link_up_with(
-    neighbors: &mut Neighbors,
-    rng: &mut Random,
-    (number, links): (u64, u32),
-    capabilities: Capabilities,
 ) -> LinkId {
     let link = LinkId(number);
     let identity = Identity::from_seed(&rng.random());
@@ -76,7 +64,6 @@ pub(crate) fn link_up_with(
         token: 0,
     };
     neighbors.handle(clocks(Mono::ZERO), rng, admitted);
-    neighbors.note_capabilities(link, capabilities);
     let said = Neighbor {
         epoch: 1,
         links,

@@ -10,17 +10,18 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::crypto::envelope::Content;
-use easypeers_proto::crypto::record::Record;
+use easypeers_proto::crypto::record::{Claims, Record, Seniority};
 use easypeers_proto::crypto::{Identity, TopicKey};
 use easypeers_proto::wire::description::{Hello, PeerKind};
-use easypeers_proto::wire::frame::{self, Addition, Capabilities, Frame};
+use easypeers_proto::wire::frame::{self, Frame};
 use easypeers_proto::{InfoHash, OfferId, PeerId};
 use rand::SeedableRng;
 
 use super::chaos::{Choices, MAX_OUTPUTS_PER_INPUT};
-use super::{STARTED_MS, clocks, link_up_with, neighbors};
+use super::{STARTED_MS, clocks, link_up, neighbors};
 use crate::broadcast::{self, Broadcast};
 use crate::direct::{self, Directs, Outlet};
+use crate::election::Fetched;
 use crate::members::Members;
 use crate::mesh::Neighbor;
 use crate::message::LinkId;
@@ -58,18 +59,7 @@ impl<'a> Alone<'a> {
             rng: Random::seed_from_u64(1),
         };
         for number in 0..LINK_COUNT {
-            // Two of the neighbours have no capabilities, like peers of the first release.
-            let capabilities = if number < 2 {
-                Capabilities::default()
-            } else {
-                Capabilities::ALL
-            };
-            link_up_with(
-                &mut alone.neighbors,
-                &mut alone.rng,
-                (number, 3),
-                capabilities,
-            );
+            link_up(&mut alone.neighbors, &mut alone.rng, number, 3);
         }
         alone
     }
@@ -169,11 +159,13 @@ pub fn run_broadcast(bytes: &[u8]) {
             Frame::Pull(pull) => broadcast::Input::Pull(link, pull),
             Frame::ChunkRequest(request) => broadcast::Input::ChunkRequest(link, request),
             _ => match alone.choices.below(8) {
-                6 | 7 => {
-                    let frame = alone.choices.addition(now);
-                    broadcast.on_addition(now, &alone.neighbors, link, frame);
-                    broadcast::Input::Timeout
-                }
+                6 | 7 => match alone.choices.other_frame(now) {
+                    Frame::Tree(place) => broadcast::Input::Tree(link, place),
+                    Frame::Summary(summary) => broadcast::Input::Summary(link, summary),
+                    Frame::Missed(gap) => broadcast::Input::Missed(link, gap),
+                    Frame::Clock(clock) => broadcast::Input::Clock(clock),
+                    _ => broadcast::Input::Timeout,
+                },
                 0 => broadcast::Input::Timeout,
                 1 => broadcast::Input::LargeTimeout,
                 2 => broadcast::Input::Compare(link),
@@ -182,10 +174,7 @@ pub fn run_broadcast(bytes: &[u8]) {
             },
         };
         broadcast.handle(now, &alone.neighbors, input);
-        assert!(
-            broadcast.take_outputs().len() + broadcast.take_additions().len()
-                <= MAX_OUTPUTS_PER_INPUT
-        );
+        assert!(broadcast.take_outputs().len() <= MAX_OUTPUTS_PER_INPUT);
         broadcast.check(&alone.neighbors);
     }
 }
@@ -392,7 +381,7 @@ pub fn run_direct(bytes: &[u8]) {
             2 | 3 => directs.advance(now, unread, |peer, _| {
                 (peer == neighbor.peer).then_some(Outlet::new(Some(neighbor), 0))
             }),
-            _ => directs.on_frame(now, neighbor, &choices.addition(now), unread),
+            _ => directs.on_frame(now, neighbor, &choices.other_frame(now), unread),
         }
         is_running = !choices.is_empty();
         if !is_running {
@@ -421,11 +410,18 @@ pub fn run_members(bytes: &[u8]) {
     let sign = |at: usize| {
         let about = [Some(("a", "")), Some(("b", "1")), None][at % 3];
         let incarnation = [1, 2, 3, STARTED_MS, u64::MAX][at % 5];
+        let seniority = Seniority {
+            entered_ms: incarnation,
+            is_in: at % 7 < 4,
+            can_host: at % 7 != 0,
+        };
         Arc::new(Record::sign(
             &identities[at % 4],
             &topic,
-            incarnation,
-            about,
+            Claims {
+                seniority,
+                ..Claims::new(incarnation, about)
+            },
         ))
     };
     let records: Vec<_> = (0..60).map(sign).collect();
@@ -450,9 +446,9 @@ pub fn run_members(bytes: &[u8]) {
         if choices.flag() {
             news.records.push(Arc::clone(record));
         } else {
-            news.lost.push((record.address(), record.incarnation()));
+            news.lost.push(frame::Report::about(record));
         }
-        let frame: Addition = match choices.below(5) {
+        let frame: Frame = match choices.below(5) {
             0 => roster.into(),
             1 => frame::Index::default().into(),
             2 => present.into(),
@@ -464,11 +460,9 @@ pub fn run_members(bytes: &[u8]) {
         );
         members.on_frame(now.mono, from, frame, |_| is_genuine);
         members.advance(now.mono, &neighbors[..usize::from(choices.below(8).min(3))]);
-        let census = crate::members::Census {
-            is_linked: true,
-            ..Default::default()
-        };
-        members.enter(now, census);
+        if !members.is_in() && members.fetch_list(now, false).fetched == Fetched::Whole {
+            members.rank_last(now);
+        }
         assert!(std::iter::from_fn(|| members.poll_output()).count() <= MAX_OUTPUTS_PER_INPUT);
         assert_eq!(members.digest().count as usize, members.list().count() + 1);
         assert!(members.poll_timeout().is_none_or(|due| due > now.mono));

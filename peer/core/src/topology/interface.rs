@@ -104,8 +104,6 @@ pub enum Output {
     Ban(LinkId, PeerId),
     /// More than this many links are up. Close those that `Topology::let_go` chooses.
     TooManyLinks(usize),
-    /// A lost link has left us below `max_peers`.
-    Incomplete,
     /// A shuffle claims that this member is reachable through this link, in this many hops.
     RouteLearnt(PeerId, LinkId, u8),
 }

@@ -367,7 +367,7 @@ impl Topology {
     fn on_link_lost(&mut self, now: Now, neighbors: &Neighbors) {
         let demand = self.demand(neighbors);
         match demand.links_below_target() {
-            0 => return,
+            0 => {}
             // `now.mono` counts from our start, so a member that has just joined does not wait.
             1 if demand.counted() > 1
                 && now.mono >= surplus::KEEP_SURPLUS_FOR
@@ -383,7 +383,6 @@ impl Topology {
                 self.search.hurry(now.mono);
             }
         }
-        self.out.push(Output::Incomplete);
     }
 
     /// Handles a SPLIT, which makes us the partner: we offer a link to the named peer in place of

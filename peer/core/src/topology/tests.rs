@@ -194,10 +194,7 @@ fn links_that_are_too_many_are_let_go_but_nobody_is_cut_off() {
 #[test]
 fn a_lost_link_is_looked_for_at_once() {
     let mut world = World::new(6, 5);
-    assert!(matches!(
-        world.handle(Mono::ZERO, Input::LinkLost)[..],
-        [Output::Incomplete]
-    ));
+    assert!(world.handle(Mono::ZERO, Input::LinkLost).is_empty());
     assert_eq!(world.topology.deadline(&world.neighbors), Some(Mono::ZERO));
 }
 

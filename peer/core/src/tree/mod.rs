@@ -24,7 +24,7 @@ pub(crate) mod pace;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use easypeers_proto::wire::frame::{Capabilities, Prefix, Tree as Place};
+use easypeers_proto::wire::frame::{Prefix, Tree as Place};
 
 use crate::map::Map;
 use crate::message::{LinkId, prefix_of};
@@ -186,16 +186,14 @@ impl Tree {
     }
 
     /// Registers a new link, and returns our place to be sent along it. Returns `None` if the
-    /// neighbour does not support the tree.
+    /// neighbour runs Easypeers 1.
     pub(crate) fn add_link(
         &mut self,
         now: Mono,
         neighbors: &Neighbors,
         link: LinkId,
     ) -> Option<Place> {
-        neighbors
-            .get(link)
-            .filter(|neighbor| neighbor.can(Capabilities::TREE))?;
+        neighbors.get(link).filter(|neighbor| !neighbor.is_v1())?;
         if self.theirs.is_empty() {
             // Start in the lowest generation, so that a newcomer does not take the role of the root
             // from the members that are already there.

@@ -22,7 +22,6 @@ const MIN_DOWNWARD_INTERVAL: Duration = Duration::from_millis(24);
 const PARENT_PACKET_TIMEOUT: Duration = Duration::from_millis(72);
 
 /// How long a frame is held before it is sent.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pace {
     /// The frame is sent this long after held frames were last sent in the same direction. All

@@ -12,7 +12,6 @@ use easypeers_core::message::Class;
 use easypeers_core::session::SessionError;
 use easypeers_core::signal::{self, AttemptId};
 use easypeers_core::tracker::TrackerId;
-use easypeers_proto::wire::frame::Addition;
 use easypeers_proto::{OfferId, PeerId};
 
 use super::pair::{KeyedLink, Origin};
@@ -25,8 +24,6 @@ use crate::model::Message;
 pub(super) enum Action {
     /// An input for the mesh.
     Mesh(mesh::Input),
-    /// A frame for the mesh that belongs to a protocol extension, which not every peer supports.
-    Addition(LinkId, Addition),
     /// Sign this message from a peer of Easypeers 1 (the older JavaScript library), and broadcast
     /// it in the mesh.
     #[cfg_attr(

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use easypeers_core::mesh::{Goodbye, Reason};
-use easypeers_proto::wire::frame::{self, Addition, Frame, GoodbyeReason};
+use easypeers_proto::wire::frame::{self, Frame, GoodbyeReason};
 
 /// Encodes a frame, once for all links.
 pub(super) fn encode(frame: &Frame) -> Arc<Vec<u8>> {
@@ -12,14 +12,6 @@ pub(super) fn encode(frame: &Frame) -> Arc<Vec<u8>> {
     frame.encode(&mut bytes);
     // A connection's send queue counts only the length of a frame towards its limit, so the buffer
     // must not keep spare capacity.
-    bytes.shrink_to_fit();
-    bytes.into()
-}
-
-/// Encodes a frame of a protocol extension, once for all links.
-pub(super) fn encode_addition(frame: &Addition) -> Arc<Vec<u8>> {
-    let mut bytes = Vec::new();
-    frame.encode(&mut bytes);
     bytes.shrink_to_fit();
     bytes.into()
 }

@@ -49,6 +49,7 @@ mod items;
 mod keyed;
 mod link_table;
 mod link_target;
+mod other_versions;
 mod pair;
 mod report;
 mod run_loop;

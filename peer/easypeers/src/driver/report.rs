@@ -15,8 +15,11 @@ use easypeers_core::mesh::Counters;
 use easypeers_core::peer;
 use easypeers_core::session::SessionError;
 use easypeers_core::time::Mono;
+use easypeers_proto::PeerId;
+use easypeers_proto::wire::description::HelloError;
 
 use super::action::Count;
+use super::other_versions;
 use super::tracker_status::{self, TrackerStatus};
 use crate::event_queue::EventSender;
 use crate::model::{
@@ -167,18 +170,39 @@ impl Report {
 
     /// Counts a link whose handshake was refused, and records the reason for the status.
     pub(super) fn on_refused(&mut self, error: SessionError) {
-        tracing::debug!(%error, reason = error.label(), "link refused");
-        self.stats.rejected += 1;
-        let mut refused = self.stats.links_refused.iter_mut();
-        if let Some((_, count)) = refused.find(|(label, _)| *label == error.label()) {
-            *count += 1;
-        }
+        self.count_refusal(error);
         let reason = match error.label() {
             "wrong_topic_key" if !self.has_secret => NO_SHARED_TOPIC.to_owned(),
             _ => format!("the last link was refused: {error}"),
         };
         let is_password = matches!(error.label(), "password" | "wrong_topic_key");
         self.trackers.note_failed(reason, is_password);
+    }
+
+    /// Notes an offer or an answer from a peer with another version of the protocol.
+    pub(super) fn on_other_version(&mut self, peer: PeerId) {
+        self.count_refusal(HelloError::OtherVersion.into());
+        if !self.trackers.other_versions.is_any_here() {
+            tracing::warn!(target: "easypeers::status", "{}", other_versions::ADVICE);
+        }
+        self.trackers.other_versions.note(self.clock.now(), peer);
+    }
+
+    /// Compares the trackers' new count with the number of other members on the list.
+    pub(super) fn on_count(&mut self, listed: usize) {
+        let counted = self.trackers.others().unwrap_or(0);
+        self.trackers
+            .other_versions
+            .on_count(self.clock.now(), counted, listed);
+    }
+
+    fn count_refusal(&mut self, error: SessionError) {
+        tracing::debug!(%error, reason = error.label(), "link refused");
+        self.stats.rejected += 1;
+        let mut refused = self.stats.links_refused.iter_mut();
+        if let Some((_, count)) = refused.find(|(label, _)| *label == error.label()) {
+            *count += 1;
+        }
     }
 
     /// A connection to another peer failed.
@@ -404,8 +428,8 @@ impl Report {
 
 #[cfg(test)]
 mod tests {
+    use easypeers_proto::InfoHash;
     use easypeers_proto::crypto::admission::AuthError;
-    use easypeers_proto::{InfoHash, PeerId};
     use futures_util::FutureExt;
 
     use super::*;

@@ -13,6 +13,7 @@ use easypeers_core::neighbors::CLOCK_TOLERANCE_MS;
 use easypeers_core::peer::Count;
 use easypeers_proto::tracker::refusal::RefusalCode;
 
+use super::other_versions::{self, OtherVersions};
 use crate::model::{State, Status, TrackerInfo, TrackerUrl};
 use crate::socket::Cause;
 use crate::tracker::{TrackerEvent, TrackerId};
@@ -83,6 +84,7 @@ pub(super) struct TrackerStatus {
     clock_ahead_ms: Option<i64>,
     /// How many members the trackers still count although they have vanished from our member list.
     pub(super) out_of_reach: usize,
+    pub(super) other_versions: OtherVersions,
     /// Whether the platform has WebRTC. This is cached, because in a browser the check is a call
     /// into JavaScript.
     has_webrtc: bool,
@@ -103,6 +105,7 @@ impl TrackerStatus {
             obstacle: None,
             clock_ahead_ms: None,
             out_of_reach: 0,
+            other_versions: OtherVersions::default(),
             has_webrtc: crate::link::has_webrtc(),
         }
     }
@@ -275,7 +278,7 @@ impl TrackerStatus {
     }
 
     /// The number of members other than this peer.
-    fn others(&self) -> Option<usize> {
+    pub(super) fn others(&self) -> Option<usize> {
         let others = self.members()?.saturating_sub(1);
         Some(usize::try_from(others).unwrap_or(usize::MAX))
     }
@@ -291,7 +294,10 @@ impl TrackerStatus {
         };
         let members = fresh().filter_map(|tracker| tracker.members).max();
         Count {
-            others: members.map(|count| count.saturating_sub(1) as usize),
+            others: members.map(|count| {
+                self.other_versions
+                    .discount(count.saturating_sub(1) as usize)
+            }),
             is_complete: self.all.iter().all(has_ended),
             is_starting: fresh().any(|tracker| tracker.is_starting && tracker.members.is_some()),
             is_off: false,
@@ -338,6 +344,7 @@ impl TrackerStatus {
             _ if self.is_password_wrong => "password_mismatch",
             _ if self.is_link_lost => "link_failed",
             (_, Some(0)) => "alone",
+            _ if self.other_versions.is_any_here() => "other_version",
             _ if self.failed.is_some() => "link_failed",
             _ => "linking",
         }
@@ -352,7 +359,10 @@ impl TrackerStatus {
         let connected = self.any_connected();
         let tried = self.all.iter().any(|known| known.lost.is_some());
         let enough = links >= max_peers.div_ceil(2)
-            || (links > 0 && self.others().is_some_and(|others| links >= others));
+            || (links > 0
+                && self
+                    .others()
+                    .is_some_and(|others| links >= self.other_versions.discount(others)));
         let state = match (links, connected) {
             (0, false) if tried => State::Offline,
             (0, _) => State::Connecting,
@@ -402,6 +412,11 @@ impl TrackerStatus {
         let obstacle = self.obstacle.as_ref();
         let obstacle = obstacle.map(|reason| format!("no connection can be made: {reason}"));
         parts.extend(obstacle.or_else(|| self.failed.clone()));
+        parts.extend(
+            self.other_versions
+                .is_any_here()
+                .then(|| other_versions::ADVICE.to_owned()),
+        );
         parts.extend(
             self.clock_ahead_ms
                 .map(|ahead_ms| clock_in_words(ahead_ms, links)),

@@ -14,7 +14,7 @@ use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::wire::frame::{Extra, ExtraStep};
 use tokio::sync::mpsc;
 
-use super::frames::encode_addition;
+use super::frames::encode;
 use super::pair::{KeyedLink, Origin};
 use crate::link::carrier::{Direct, Pending};
 use crate::link::framed::Outbox;
@@ -93,7 +93,7 @@ impl Upgrade {
     }
 
     fn send(&self, step: ExtraStep, round: u64, sdp: &str) {
-        let frame = encode_addition(&Extra::new(step, round, 0, sdp).into());
+        let frame = encode(&Extra::new(step, round, 0, sdp).into());
         // If the queue is full, this try fails and another one follows.
         let _ = self.outbox.push(Class::Control, None, frame);
     }

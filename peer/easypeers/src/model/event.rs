@@ -163,7 +163,7 @@ pub struct Status {
     /// | all is well | `connected`, `alone` |
     /// | under way | `connecting` to a tracker, `linking` to the others, `few_links` |
     /// | trackers | `no_tracker`, `tracker_refused`, `token_failed`, `identity_in_use` |
-    /// | links | `password_mismatch`, `link_failed`, `no_network` |
+    /// | links | `password_mismatch`, `other_version`, `link_failed`, `no_network` |
     /// | passes | `pass_failed`, `removed` |
     /// | this peer | `wrong_clock`, `closed` |
     pub code: &'static str,

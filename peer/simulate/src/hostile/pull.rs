@@ -83,7 +83,7 @@ impl Attack for Pulls {
                 let wanted = pull.ids.iter().filter_map(|id| self.offered.remove(id));
                 self.wanted.extend(wanted.map(|message| (conn, message)));
             }
-            Packet::Frame(_) | Packet::Addition(_) => {}
+            Packet::Frame(_) => {}
         }
         false
     }

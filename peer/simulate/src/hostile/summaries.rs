@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use easypeers_proto::wire::frame::{Addition, Prefix, Summary};
+use easypeers_proto::wire::frame::{Frame, Prefix, Summary};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -36,7 +36,7 @@ impl Attack for Summaries {
             if !asks {
                 ids.resize_with(IDS_PER_SUMMARY, || rng.random());
             }
-            Packet::Addition(Summary::new(ids, asks).into())
+            Packet::Frame(Summary::new(ids, asks).into())
         })
     }
 
@@ -46,6 +46,6 @@ impl Attack for Summaries {
             let [a, b, c, d, ..] = *message.id.as_bytes();
             self.heard.push_front([a, b, c, d]);
         }
-        matches!(packet, Packet::Addition(Addition::Summary(summary)) if summary.asks)
+        matches!(packet, Packet::Frame(Frame::Summary(summary)) if summary.asks)
     }
 }

@@ -10,7 +10,7 @@
 use std::collections::HashMap;
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::frame::{Addition, Prefix, Tree};
+use easypeers_proto::wire::frame::{Frame, Prefix, Tree};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -47,12 +47,12 @@ impl Attack for Places {
         let due = self.due.entry(target.conn).or_default();
         (*due <= target.now).then(|| {
             *due = target.now + TREE_INTERVAL;
-            Packet::Addition((self.lie)(target, rng).into())
+            Packet::Frame((self.lie)(target, rng).into())
         })
     }
 
     fn hear(&mut self, _: u32, packet: &Packet) -> bool {
-        matches!(packet, Packet::Addition(Addition::Tree(_)))
+        matches!(packet, Packet::Frame(Frame::Tree(_)))
     }
 }
 

@@ -8,7 +8,7 @@ use easypeers_core::broadcast::Arrival;
 use easypeers_core::mesh::{self, LinkId};
 use easypeers_core::message::Class;
 use easypeers_core::peer;
-use easypeers_proto::wire::frame::{Addition, Capabilities, Frame};
+use easypeers_proto::wire::frame::Frame;
 
 use super::{SIGNATURE_TIME, Turn};
 use crate::check;
@@ -27,11 +27,16 @@ impl Turn<'_> {
     pub(super) fn send(
         &mut self,
         links: &[LinkId],
-        mut packet: Packet,
+        packet: Packet,
         class: Class,
         turn: peer::Turn,
     ) {
-        self.observe(&mut packet);
+        if matches!(&packet, Packet::Frame(frame) if frame.is_about_members())
+            && !self.world.has_members
+        {
+            return;
+        }
+        self.observe(&packet);
         if check::ON {
             for link in links {
                 self.check_sent(index(link.0 as usize), &packet);
@@ -49,34 +54,20 @@ impl Turn<'_> {
         }
     }
 
-    /// Records an outgoing packet for the measurements. Also removes the capabilities for the
-    /// broadcast tree and the member list, if the scenario runs without them.
-    fn observe(&mut self, packet: &mut Packet) {
+    /// Records an outgoing packet for the measurements.
+    fn observe(&mut self, packet: &Packet) {
         let mut directs = self.node.directs.iter().rev();
-        match &*packet {
-            Packet::Addition(Addition::Capabilities(_)) => {
-                let mut all = Capabilities::DIRECT | Capabilities::BROADCASTS;
-                if self.world.has_members {
-                    all = all | Capabilities::MEMBERS;
-                }
-                if !self.world.floods_all {
-                    all = all | Capabilities::TREE;
-                }
-                *packet = Packet::Addition(all.into());
-            }
-            Packet::Addition(Addition::Tree(place)) => {
+        match packet {
+            Packet::Frame(Frame::Tree(place)) => {
                 self.world.peers[self.p].path.clone_from(&place.path);
             }
-            Packet::Addition(
-                Addition::Members(_)
-                | Addition::Roster(_)
-                | Addition::Index(_)
-                | Addition::Present(_),
+            Packet::Frame(
+                Frame::Members(_) | Frame::Roster(_) | Frame::Index(_) | Frame::Present(_),
             ) => {
                 let bytes = self.world.packets.frame_len(packet);
                 self.count(|costs| costs.list_frame(bytes));
             }
-            Packet::Addition(Addition::Direct(_)) => {
+            Packet::Frame(Frame::Direct(_)) => {
                 if let Some((_, direct)) = directs.next() {
                     self.world.directs.count_frame(*direct);
                 }
@@ -231,9 +222,6 @@ impl Turn<'_> {
                 data: chunk.data,
             },
             Packet::Frame(frame) => Input::Frame { link, frame },
-            Packet::Addition(frame) => {
-                return (self.node.peer).handle_addition(self.node.clocks(), link, frame);
-            }
         };
         self.mesh(input);
     }

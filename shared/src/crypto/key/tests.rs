@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::*;
 use crate::crypto::Identity;
 use crate::crypto::kept::{DocumentKeys, Kind};
-use crate::crypto::record::Record;
+use crate::crypto::record::{Claims, Record};
 use crate::store::{Action, Request};
 use crate::varint::Reader;
 
@@ -29,7 +29,14 @@ fn golden_vectors() {
     let identity = Identity::from_seed(&bytes("identity_seed").try_into().unwrap());
     let proof = edit.prove(&topic, identity.public());
     assert_eq!(proof.unwrap()[..], bytes("proof"));
-    let record = Record::sign_with(&identity, &topic, 7, Some(("Ann", "{}")), proof);
+    let record = Record::sign(
+        &identity,
+        &topic,
+        Claims {
+            proof,
+            ..Claims::new(7, Some(("Ann", "{}")))
+        },
+    );
     let mut written = Vec::new();
     record.write(&mut written);
     assert_eq!(written, bytes("member_record"));
@@ -87,10 +94,19 @@ fn a_proof_counts_for_one_member_one_topic_and_one_key() {
     let ([edit, view], [other, _]) = (keys(1), keys(2));
     let [ann, bob] = [1, 2].map(|seed| Identity::from_seed(&[seed; 32]));
     let [topic, elsewhere] = ["topic", "elsewhere"].map(InfoHash::of_topic);
-    let record = |identity, proof| Record::sign_with(identity, &topic, 1, None, proof);
+    let record = |identity, proof| {
+        Record::sign(
+            identity,
+            &topic,
+            Claims {
+                proof,
+                ..Claims::new(1, None)
+            },
+        )
+    };
     let proof = edit.prove(&topic, ann.public());
     assert!(record(&ann, proof).verify_writer(&topic, &view));
-    // Peers of earlier releases could not read it, so a topic without a key must not pass it on.
+    // Without the key, nobody can check the proof.
     assert!(!record(&ann, proof).verify(&topic));
     for wrong in [
         record(&bob, proof),

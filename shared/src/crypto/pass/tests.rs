@@ -133,9 +133,6 @@ proptest! {
 /// The SHA-256 of "7" begins with 790269.
 #[test]
 fn the_mark_of_a_user_is_part_of_the_wire_format() {
-    let [user, other] = [r#"{"id":"7"}"#, r#"{"id":"8"}"#].map(|json| User::parse(json).unwrap());
-    assert_eq!(user.mark().base_sequence(), 0x79_0269 << 39);
-    let mark = UserMark::of_sequence(user.mark().base_sequence() + 1_000_000_000);
-    assert!(mark.fits(&user) && !mark.fits(&other));
-    assert!(UserMark::of_sequence(1).fits(&other));
+    let user = User::parse(r#"{"id":"7"}"#).unwrap();
+    assert_eq!(user.mark(), UserMark([0x79, 0x02, 0x69]));
 }

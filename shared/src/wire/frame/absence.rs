@@ -8,9 +8,7 @@ use crate::PeerId;
 use crate::varint::Reader;
 
 /// HIDDEN: the sender runs in a hidden browser tab, which its browser may freeze at any moment.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Hidden {
     /// The longest time between two frames from the sender while it is running, in milliseconds.
     /// Zero means that the tab is visible again.
@@ -39,9 +37,7 @@ impl FrameFields for Hidden {
 }
 
 /// AWAY: a member that has fallen silent is expected back.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Away {
     /// The member's address.
     pub member: PeerId,
@@ -81,9 +77,7 @@ impl FrameFields for Away {
 ///
 /// It is sent before a requested broadcast whose author's clock is behind. Otherwise the
 /// broadcast's timestamp would make it seem older than it is.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Clock {
     /// The author's address.
     pub author: PeerId,

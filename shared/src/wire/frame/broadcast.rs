@@ -1,9 +1,7 @@
-//! Frames that spread broadcasts and repair what was lost (Plumtree: Leitão, Pereira and Rodrigues,
-//! 2007).
+//! Frames that spread broadcasts and repair what was lost.
 //!
-//! A *frame* is one message on a *link*, the connection between two neighbours. An *eager* link
-//! carries whole broadcasts. A *lazy* link carries only their ids (*announcements*), and the
-//! receiver *pulls* the broadcasts that it lacks.
+//! An *eager* link carries whole broadcasts. A *lazy* link carries only their ids
+//! (*announcements*), and the receiver *pulls* the broadcasts that it lacks.
 //!
 //! A *broadcast* is a message to all members of a room. The eager links form a spanning tree, which
 //! GRAFT and PRUNE change. DIGEST and MISSED detect losses. Of a large broadcast, only a list of
@@ -12,6 +10,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::tree::{Prefix, read_prefixes, write_prefixes};
 use super::{
     FLOODED, FrameError, FrameFields, HEADER_LEN, MAX_BODY, MAX_DIGEST, MAX_HAS, MAX_INDICES,
     MAX_MESSAGES, PULLED, U32_LEN, U64_LEN, list_len, read_ids, read_list, read_rest, write_ids,
@@ -30,85 +29,41 @@ pub struct Gossip {
     pub hops: u8,
     /// Why the broadcast is sent on this link.
     pub pushed: Pushed,
-    /// At most [`MAX_HAS`] members that already have the broadcast or are being sent it. If all of
-    /// them are [short](Self::short), only 4 bytes of each are written. That needs
-    /// [`Capabilities::BROADCASTS`](super::Capabilities::BROADCASTS).
-    pub has: Vec<PeerId>,
+    /// At most [`MAX_HAS`] members that already have the broadcast or are being sent it.
+    pub has: Vec<Prefix>,
     /// The [envelope](crate::crypto::envelope), at most [`MAX_BODY`] bytes, not decoded yet.
     pub envelope: Arc<[u8]>,
 }
 
-impl Gossip {
-    const FLAG_RENEWED: u8 = 4;
-    const FLAG_SHORT: u8 = 8;
-
-    /// Bytes of a short address, which saves 16 of the 20 bytes for each entry of `has`.
-    const SHORT_LEN: usize = 4;
-
-    /// The short form of an address in `has`: its first 4 bytes, then zeros.
-    #[must_use]
-    pub fn short(peer: PeerId) -> PeerId {
-        Self::padded(&peer.as_bytes()[..Self::SHORT_LEN])
-    }
-
-    fn padded(start: &[u8]) -> PeerId {
-        let mut bytes = [0; ID_LEN];
-        bytes[..Self::SHORT_LEN].copy_from_slice(start);
-        PeerId::new(bytes)
-    }
-
-    /// Whether `has` is written in the short form: all its addresses are short, and not all are
-    /// zero.
-    fn is_short(&self) -> bool {
-        let is_set = |peer: &PeerId| *peer.as_bytes() != [0; ID_LEN];
-        self.has.iter().any(is_set) && self.has.iter().all(|peer| *peer == Self::short(*peer))
-    }
-}
-
 impl FrameFields for Gossip {
     const KIND: u8 = 0x20;
-    const MAX_LEN: usize = HEADER_LEN + 1 + list_len(MAX_HAS, ID_LEN) + MAX_BODY;
+    const MAX_LEN: usize = HEADER_LEN + 1 + list_len(MAX_HAS, size_of::<Prefix>()) + MAX_BODY;
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
             hops: reader.u8()?,
-            pushed: match flags & (FLOODED | PULLED | Self::FLAG_RENEWED) {
+            pushed: match flags & (FLOODED | PULLED) {
                 0 => Pushed::Tree,
                 FLOODED => Pushed::Flood,
                 PULLED => Pushed::Pulled,
-                Self::FLAG_RENEWED => Pushed::Renewed,
                 _ => return Err(FrameError::Unknown),
             },
-            has: match flags & Self::FLAG_SHORT {
-                0 => read_ids(reader, MAX_HAS)?,
-                _ => read_list(reader, MAX_HAS, Self::SHORT_LEN, |reader| {
-                    reader.take(Self::SHORT_LEN).map(Self::padded)
-                })?,
-            },
+            has: read_prefixes(reader, MAX_HAS)?,
             envelope: read_rest(reader, MAX_BODY)?,
         })
     }
 
     fn flags(&self) -> u8 {
-        let pushed = match self.pushed {
+        match self.pushed {
             Pushed::Tree => 0,
             Pushed::Flood => FLOODED,
             Pushed::Pulled => PULLED,
-            Pushed::Renewed => Self::FLAG_RENEWED,
-        };
-        pushed | if self.is_short() { Self::FLAG_SHORT } else { 0 }
+        }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(self.hops);
-        if self.is_short() {
-            varint::write(self.has.len() as u64, out);
-            for peer in &self.has {
-                out.extend_from_slice(&peer.as_bytes()[..Self::SHORT_LEN]);
-            }
-        } else {
-            write_ids(&self.has, out);
-        }
+        write_prefixes(&self.has, out);
         out.extend_from_slice(&self.envelope);
     }
 }
@@ -116,15 +71,12 @@ impl FrameFields for Gossip {
 /// Why a broadcast is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Pushed {
-    /// It follows the spanning tree. A receiver that already has it answers with PRUNE.
+    /// It follows the spanning tree.
     Tree,
     /// It is flooded to every neighbour, so duplicates are expected.
     Flood,
     /// The receiver asked for it.
     Pulled,
-    /// It is sent to every neighbour to rebuild the tree. A receiver that already has it answers
-    /// with PRUNE.
-    Renewed,
 }
 
 /// IHAVE: announces broadcasts.
@@ -258,50 +210,9 @@ impl FrameFields for Pull {
     }
 }
 
-/// MUTE: asks for announcements in place of one author's small broadcasts, or cancels that request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Mute {
-    /// The author.
-    pub author: PeerId,
-    /// `true` mutes the author, and `false` unmutes it.
-    pub on: bool,
-}
-
-impl Mute {
-    const FLAG_ON: u8 = 1;
-
-    /// A frame with these fields.
-    #[must_use]
-    pub const fn new(author: PeerId, on: bool) -> Self {
-        Self { author, on }
-    }
-}
-
-impl FrameFields for Mute {
-    const KIND: u8 = 0x28;
-    const MAX_LEN: usize = HEADER_LEN + ID_LEN;
-
-    fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
-        Ok(Self::new(
-            PeerId::new(reader.array()?),
-            flags & Self::FLAG_ON != 0,
-        ))
-    }
-
-    fn flags(&self) -> u8 {
-        if self.on { Self::FLAG_ON } else { 0 }
-    }
-
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(self.author.as_bytes());
-    }
-}
-
 /// MISSED: asks which ordered broadcasts the receiver has from a gap in an author's sequence
 /// numbers. The receiver answers with IHAVE.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Missed {
     /// The author.
     pub author: PeerId,
@@ -336,20 +247,13 @@ impl Missed {
 
 impl FrameFields for Missed {
     const KIND: u8 = 0x29;
-    const MAX_LEN: usize = HEADER_LEN + ID_LEN + 1 + U32_LEN + 4 * U64_LEN;
+    const MAX_LEN: usize = HEADER_LEN + ID_LEN + U32_LEN + 4 * U64_LEN;
 
     fn decode(_: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
             author: PeerId::new(reader.array()?),
             epoch: reader.u64()?,
-            lane: {
-                let (kind, channel) = (reader.u8()?, reader.u32()?);
-                let lane = Lane::new(kind, channel);
-                if (lane.kind, lane.channel) != (kind, channel) {
-                    return Err(FrameError::Unknown);
-                }
-                lane
-            },
+            lane: Lane(reader.u32()?),
             between: reader.u64()?..reader.u64()?,
             from_ms: reader.u64()?,
         })
@@ -358,9 +262,10 @@ impl FrameFields for Missed {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.author.as_bytes());
         let Range { start, end } = self.between;
-        varint::write(self.epoch, out);
-        out.push(self.lane.kind);
-        write_numbers(&[self.lane.channel.into(), start, end, self.from_ms], out);
+        write_numbers(
+            &[self.epoch, self.lane.0.into(), start, end, self.from_ms],
+            out,
+        );
     }
 }
 

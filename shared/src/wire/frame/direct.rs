@@ -10,9 +10,12 @@
 
 use std::sync::Arc;
 
-use super::{FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, read_rest, write_numbers};
+use super::{
+    FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, flag, read_rest, write_numbers,
+};
 use crate::crypto::envelope::{Content, MAX_PAYLOAD};
 use crate::crypto::part::MAX_PARTS;
+use crate::crypto::pass::UserMark;
 use crate::varint::Reader;
 
 /// A flag of DIRECT: the message is text.
@@ -21,6 +24,8 @@ const TEXT: u8 = 1;
 const PART: u8 = 2;
 /// A flag of DIRECT and RECEIPT: the first field is a stream id.
 const STREAM: u8 = 4;
+/// A flag of DIRECT: the frame has the mark of its sender's user.
+const USER: u8 = 8;
 /// A flag of RECEIPT: other parts of the message are missing.
 const INCOMPLETE: u8 = 1;
 
@@ -46,7 +51,6 @@ fn write_stream(stream: u32, out: &mut Vec<u8>) {
 
 /// DIRECT: a message for the neighbour itself, or one part of a large one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Direct {
     /// The stream id, which is 0 for a plain message. Any other stream carries
     /// [items](crate::wire::item), and has its own sequence numbers and order.
@@ -60,6 +64,8 @@ pub struct Direct {
     pub oldest: u64,
     /// When it was first sent, in milliseconds since 1970 by the sender's clock.
     pub time_ms: u64,
+    /// Which user has sent the message, in a room with passes.
+    pub user: Option<UserMark>,
     /// Text or bytes.
     pub content: Content,
     /// Which part of its message it is, counted from 0.
@@ -79,6 +85,7 @@ impl Direct {
             sequence,
             oldest: oldest.min(sequence),
             time_ms,
+            user: None,
             content,
             index: 0,
             count: 1,
@@ -105,7 +112,8 @@ impl Direct {
 
 impl FrameFields for Direct {
     const KIND: u8 = 0x35;
-    const MAX_LEN: usize = HEADER_LEN + 3 * U64_LEN + 3 * U32_LEN + MAX_PAYLOAD;
+    const MAX_LEN: usize =
+        HEADER_LEN + 3 * U64_LEN + 3 * U32_LEN + size_of::<UserMark>() + MAX_PAYLOAD;
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         let stream = read_stream(flags, reader)?;
@@ -113,6 +121,9 @@ impl FrameFields for Direct {
         // `oldest` is written as its distance below `sequence`, which takes fewer bytes.
         let oldest = sequence.checked_sub(reader.u64()?);
         let time_ms = reader.u64()?;
+        let user = (flags & USER != 0)
+            .then(|| reader.array().map(UserMark))
+            .transpose()?;
         let (index, count) = if flags & PART == 0 {
             (0, 1)
         } else {
@@ -127,6 +138,7 @@ impl FrameFields for Direct {
             sequence,
             oldest: oldest.ok_or(FrameError::Number)?,
             time_ms,
+            user,
             content: match flags & TEXT {
                 0 => Content::Binary,
                 _ => Content::Text,
@@ -142,13 +154,16 @@ impl FrameFields for Direct {
             Content::Text => TEXT,
             Content::Binary => 0,
         };
-        text | stream_flag(self.stream) | if self.count > 1 { PART } else { 0 }
+        text | stream_flag(self.stream)
+            | flag(self.count > 1, PART)
+            | flag(self.user.is_some(), USER)
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
         write_stream(self.stream, out);
         let behind = self.sequence.saturating_sub(self.oldest);
         write_numbers(&[self.sequence, behind, self.time_ms], out);
+        out.extend(self.user.iter().flat_map(|user| user.0));
         if self.count > 1 {
             write_numbers(&[self.index.into(), self.count.into()], out);
         }
@@ -158,7 +173,6 @@ impl FrameFields for Direct {
 
 /// RECEIPT: acknowledges [`Direct`] frames with consecutive sequence numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Receipt {
     /// The stream that the confirmed frames belong to.
     pub stream: u32,

@@ -8,13 +8,47 @@
 //! All extra connections of a link are closed together. A *round* lasts from one such closing to
 //! the next, and frames of an earlier round are ignored.
 
-use super::{FrameError, FrameFields, HEADER_LEN, U64_LEN, read_rest, write_numbers};
+use super::{FrameError, FrameFields, HEADER_LEN, U64_LEN, flag, read_rest, write_numbers};
 use crate::varint::Reader;
 use crate::wire::sdp::MAX_SDP;
 
+/// CAPABILITIES: the side channels that the sender's platform supports. Each side of a link sends
+/// it once, after AUTH.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Capabilities {
+    /// The peer accepts QUIC connections on the network path of the link, with
+    /// [lanes](crate::wire::stream::lanes).
+    pub has_quic: bool,
+    /// The peer accepts [`Extra`] and [`Progress`] on a link with a browser, and
+    /// [stripes](crate::wire::stream::stripes).
+    pub has_extra: bool,
+}
+
+impl Capabilities {
+    const FLAG_QUIC: u8 = 1;
+    const FLAG_EXTRA: u8 = 2;
+}
+
+impl FrameFields for Capabilities {
+    const KIND: u8 = 0x03;
+    const MAX_LEN: usize = HEADER_LEN;
+
+    fn decode(flags: u8, _: &mut Reader<'_>) -> Result<Self, FrameError> {
+        Ok(Self {
+            has_quic: flags & Self::FLAG_QUIC != 0,
+            has_extra: flags & Self::FLAG_EXTRA != 0,
+        })
+    }
+
+    fn flags(&self) -> u8 {
+        flag(self.has_quic, Self::FLAG_QUIC) | flag(self.has_extra, Self::FLAG_EXTRA)
+    }
+
+    fn encode(&self, _: &mut Vec<u8>) {}
+}
+
 /// What an [`Extra`] does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ExtraStep {
     /// The peer that answered the link's offer asks the offerer for a total of `number`
     /// connections.
@@ -29,7 +63,6 @@ pub enum ExtraStep {
 
 /// EXTRA: one step in making or ending extra connections.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Extra {
     /// The step of the negotiation.
     pub step: ExtraStep,
@@ -85,7 +118,6 @@ impl FrameFields for Extra {
 /// PROGRESS: confirms frames that came over extra connections, and measures the round trip of the
 /// link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Progress {
     /// The sender's round.
     pub round: u64,

@@ -19,7 +19,6 @@ const RECEIPT: u8 = 2;
 
 /// LATEST: values for a neighbour, or the receipt for some.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Latest {
     /// Encoded items, one after another, that their sender sends to everybody. They get no receipt.
     ToAll(Arc<[u8]>),
@@ -82,7 +81,7 @@ impl FrameFields for Latest {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Addition;
+    use super::super::Frame;
     use super::*;
 
     fn read(kind: ItemKind, id: u64, body: usize, cut: usize) -> Result<(), FrameError> {
@@ -90,7 +89,7 @@ mod tests {
         item.id = id;
         item.body = &body;
         let bytes = [&[Latest::KIND, 0][..], &item.encode()].concat();
-        Addition::decode(&bytes[..bytes.len() - cut]).map(drop)
+        Frame::decode(&bytes[..bytes.len() - cut]).map(drop)
     }
 
     #[test]

@@ -67,7 +67,6 @@ impl FrameFields for Goodbye {
 
 /// Why a peer closes a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum GoodbyeReason {
     /// The peer leaves the swarm.
     Leaving,

@@ -13,7 +13,7 @@
 use std::sync::Arc;
 
 use super::{
-    FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, list_len, read_list, write_numbers,
+    FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, flag, list_len, read_list, write_numbers,
 };
 use crate::PeerId;
 use crate::crypto::pass::MAX_JWT;
@@ -35,25 +35,52 @@ const MAX_ENTRIES: usize = MAX_MEMBERS + 1;
 /// call.
 const FLAG_SPREAD: u8 = 1;
 
+/// A flag of MEMBERS. See [`Members::is_removal_notice`].
+const FLAG_REMOVAL_NOTICE: u8 = 2;
+
 /// MEMBERS: records, and reports of lost members.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Members {
     /// Whether the receiver should forward what is new to it. Not set in the answer to an
     /// [`Index`].
     pub is_news: bool,
     /// At most [`MAX_RECORDS`].
     pub records: Vec<Arc<Record>>,
-    /// Members whose link to another member has broken, each with its incarnation. At most
-    /// [`MAX_RECORDS`].
-    pub lost: Vec<(PeerId, u64)>,
+    /// At most [`MAX_RECORDS`].
+    pub lost: Vec<Report>,
+    /// The sender has removed the receiver from its list as crashed.
+    pub is_removal_notice: bool,
+}
+
+/// Says that another member's link to this member has broken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Report {
+    /// The member that seems to be lost.
+    pub member: PeerId,
+    /// The incarnation of its latest record.
+    pub incarnation: u64,
+    /// When the member entered the room, if it may be the host. A newcomer that lacks the member's
+    /// record learns from this that it may be missing the host.
+    pub candidate_since_ms: Option<u64>,
+}
+
+impl Report {
+    /// The report about the member with this record.
+    #[must_use]
+    pub fn about(record: &Record) -> Self {
+        Self {
+            member: record.address(),
+            incarnation: record.incarnation(),
+            candidate_since_ms: record.seniority().candidate_since_ms(),
+        }
+    }
 }
 
 impl FrameFields for Members {
     const KIND: u8 = 0x60;
     const MAX_LEN: usize = HEADER_LEN
         + list_len(MAX_RECORDS, record::MAX_LEN)
-        + list_len(MAX_RECORDS, ID_LEN + U64_LEN);
+        + list_len(MAX_RECORDS, ID_LEN + 2 * U64_LEN);
 
     fn decode(flags: u8, reader: &mut Reader<'_>) -> Result<Self, FrameError> {
         Ok(Self {
@@ -63,13 +90,18 @@ impl FrameFields for Members {
                 Record::read(reader).map(Arc::new)
             })?,
             lost: read_list(reader, MAX_RECORDS, ID_LEN, |reader| {
-                Ok((reader.peer_id()?, reader.u64()?))
+                Ok(Report {
+                    member: reader.peer_id()?,
+                    incarnation: reader.u64()?,
+                    candidate_since_ms: Some(reader.u64()?).filter(|ms| *ms != 0),
+                })
             })?,
+            is_removal_notice: flags & FLAG_REMOVAL_NOTICE != 0,
         })
     }
 
     fn flags(&self) -> u8 {
-        if self.is_news { FLAG_SPREAD } else { 0 }
+        flag(self.is_news, FLAG_SPREAD) | flag(self.is_removal_notice, FLAG_REMOVAL_NOTICE)
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
@@ -78,16 +110,18 @@ impl FrameFields for Members {
             record.write(out);
         }
         write_numbers(&[self.lost.len() as u64], out);
-        for (address, incarnation) in &self.lost {
-            out.extend_from_slice(address.as_bytes());
-            write_numbers(&[*incarnation], out);
+        for report in &self.lost {
+            out.extend_from_slice(report.member.as_bytes());
+            write_numbers(
+                &[report.incarnation, report.candidate_since_ms.unwrap_or(0)],
+                out,
+            );
         }
     }
 }
 
 /// ROSTER: a digest of the sender's member list, which includes the sender.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Roster {
     /// The number of members in the list.
     pub count: u32,
@@ -115,7 +149,6 @@ impl FrameFields for Roster {
 /// INDEX: lists the records that the sender has. The receiver answers with the records that are
 /// missing from it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Index {
     /// The fingerprints of the records that the sender has.
     pub fingerprints: Vec<u64>,
@@ -144,7 +177,6 @@ impl FrameFields for Index {
 
 /// PRESENT: members that have answered a roll call.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Present {
     /// Whether this frame starts a roll call, which the receiver should answer too.
     pub is_call: bool,
@@ -177,9 +209,7 @@ impl FrameFields for Present {
 ///
 /// The host sends this frame to its neighbours as a heartbeat, and any member sends it before a
 /// report about the host.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct HostTimeout {
     /// The host's address.
     pub host: PeerId,
@@ -209,9 +239,8 @@ impl FrameFields for HostTimeout {
     }
 }
 
-/// PASSES: the sender's pass, removals, or both. In a room with passes, it is the first frame after
-/// AUTH on each link.
-#[doc(hidden)]
+/// PASSES: the sender's pass, removals, or both. In a room with passes, it precedes NEIGHBOR on each
+/// link.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Passes {
     /// The sender's pass. Empty if the frame carries only removals.

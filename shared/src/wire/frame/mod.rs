@@ -1,5 +1,4 @@
-//! The frames of the peer protocol `ep2`. A *frame* is one message on a *link*, the connection
-//! between two peers. It consists of a kind byte, a flags byte, and the fields of that kind.
+//! The frames of the peer protocol `ep3`. A frame consists of a kind byte, a flags byte, and the fields of that kind.
 //!
 //! Numbers are unsigned LEB128 in the shortest form, and ids have 20 bytes. Lists and byte strings
 //! are preceded by their length, except that a frame's last byte string runs to the end of the
@@ -14,14 +13,13 @@
 //!
 //! - `link`: admission, acceptance, liveness and the end of a link.
 //! - `topology`: finding, replacing and exchanging links.
-//! - `broadcast`: broadcasts and their repair.
-//! - `routing`: direct messages.
-//! - `addition`: frames that not every peer knows. They are defined in `absence`, `direct`,
-//!   `extra`, `latest`, `members` and `tree`, and a few in `broadcast`. `Frame::decode` reports
-//!   them as unknown, and `Addition::decode` reads them.
+//! - `broadcast` and `tree`: broadcasts, their paths and their repair.
+//! - `direct`, `routing` and `latest`: messages to one member, and values of which only the newest
+//!   counts.
+//! - `members` and `absence`: the member list.
+//! - `extra`: further connections for large data.
 
 mod absence;
-mod addition;
 mod broadcast;
 mod direct;
 mod extra;
@@ -35,15 +33,16 @@ mod topology;
 mod tree;
 
 pub use absence::{Away, Clock, Hidden};
-pub use addition::{Addition, Capabilities};
 pub use broadcast::{
-    Chunk, ChunkRequest, Digest, Gossip, Graft, IHave, Missed, Mute, Prune, Pull, Pushed,
+    Chunk, ChunkRequest, Digest, Gossip, Graft, IHave, Missed, Prune, Pull, Pushed,
 };
 pub use direct::{Direct, Receipt};
-pub use extra::{Extra, ExtraStep, Progress};
+pub use extra::{Capabilities, Extra, ExtraStep, Progress};
 pub use latest::Latest;
 pub use link::{Auth, Goodbye, GoodbyeReason, Neighbor, Ping, Pong};
-pub use members::{HostTimeout, Index, MAX_MEMBERS, MAX_RECORDS, Members, Passes, Present, Roster};
+pub use members::{
+    HostTimeout, Index, MAX_MEMBERS, MAX_RECORDS, Members, Passes, Present, Report, Roster,
+};
 pub use routing::{Ack, Keys, Route, RouteError, Sealed, Who};
 pub use topology::{
     Beacons, Flip, FlipStep, LinkRequest, Purpose, Shuffle, ShuffleReply, Signal, SignalKind,
@@ -101,7 +100,6 @@ const PULLED: u8 = 2;
 
 /// Why a frame is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
-#[non_exhaustive]
 pub enum FrameError {
     /// The frame ends inside a field.
     #[error("frame is truncated")]
@@ -271,6 +269,8 @@ frames! {
     Auth,
     /// 0x02: the link is closed, with peers to try instead.
     Goodbye,
+    /// 0x03: the side channels that the sender's platform supports.
+    Capabilities,
     /// 0x10: the sender accepts the link, or its link counts have changed.
     Neighbor,
     /// 0x11: LINK_REQUEST, which passes from peer to peer in search of a new link.
@@ -302,6 +302,14 @@ frames! {
     ChunkRequest,
     /// 0x27: a piece of a large broadcast.
     Chunk,
+    /// 0x29: asks which broadcasts the receiver has from a gap in an author's sequence numbers.
+    Missed,
+    /// 0x2a: the sender's position in the spanning tree for broadcasts.
+    Tree,
+    /// 0x2b: broadcasts that the sender has, or asks for.
+    Summary,
+    /// 0x2c: the time on an author's clock.
+    Clock,
     /// 0x30: an encrypted direct message that is routed through the mesh.
     Route,
     /// 0x31: the receiver has decrypted a routed message.
@@ -312,6 +320,16 @@ frames! {
     Who,
     /// 0x34: the keys of a member.
     Keys,
+    /// 0x35: a direct message from a neighbour, or a part of one.
+    Direct,
+    /// 0x36: acknowledges DIRECT frames.
+    Receipt,
+    /// 0x37: values of which only the newest counts, or a receipt for some.
+    Latest,
+    /// 0x38: makes or ends extra connections for large data.
+    Extra,
+    /// 0x39: confirms the frames that extra connections have carried.
+    Progress,
     /// 0x40: the latest beacons that the sender heard, which reveal whether two peers were in the
     /// same mesh.
     Beacons,
@@ -319,6 +337,44 @@ frames! {
     Ping,
     /// 0x51: the sign of life.
     Pong,
+    /// 0x60: entries of the member list, and reports of lost members.
+    Members,
+    /// 0x61: the digest of the sender's member list.
+    Roster,
+    /// 0x62: asks for the entries of the member list that the sender lacks.
+    Index,
+    /// 0x63: a roll call that checks which members are still there, or answers to one.
+    Present,
+    /// 0x64: the sender's pass, and removals of users.
+    Passes,
+    /// 0x65: how soon a silent host may be replaced.
+    HostTimeout,
+    /// 0x66: whether the sender's browser tab is hidden.
+    Hidden,
+    /// 0x67: a silent member is expected back.
+    Away,
+}
+
+impl Frame {
+    /// Whether this frame keeps the member list up to date.
+    #[must_use]
+    pub const fn is_about_members(&self) -> bool {
+        matches!(
+            self,
+            Self::Members(_)
+                | Self::Roster(_)
+                | Self::Index(_)
+                | Self::Present(_)
+                | Self::HostTimeout(_)
+                | Self::Hidden(_)
+                | Self::Away(_)
+        )
+    }
+}
+
+/// Returns `bit` if the flag is set, and 0 otherwise.
+const fn flag(is_set: bool, bit: u8) -> u8 {
+    if is_set { bit } else { 0 }
 }
 
 /// The maximum encoded length of a list with `most` items of `each` bytes.

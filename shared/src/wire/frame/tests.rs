@@ -1,10 +1,16 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::crypto::Identity;
 use crate::crypto::PublicKeys;
 use crate::crypto::admission::Proof;
+use crate::crypto::envelope::Content;
 use crate::crypto::manifest::CHUNK;
-use crate::{MessageId, PeerId};
+use crate::crypto::pass::UserMark;
+use crate::crypto::place::Lane;
+use crate::crypto::record::{Claims, Record, Seniority};
+use crate::wire::item::{Item, ItemKind};
+use crate::{InfoHash, MessageId, PeerId};
 
 const ID: MessageId = MessageId::new([1; 20]);
 const ALICE: PeerId = PeerId::new([2; 20]);
@@ -163,14 +169,128 @@ fn all() -> Vec<Frame> {
         .into(),
         gossip(Pushed::Tree),
         gossip(Pushed::Pulled),
-        gossip(Pushed::Renewed),
-        Gossip {
-            hops: 2,
-            pushed: Pushed::Flood,
-            has: [ALICE, BOB].map(Gossip::short).into(),
-            envelope: (*b"envelope").into(),
-        }
-        .into(),
+    ]
+}
+
+/// More frames, with the names of their vectors.
+fn named() -> Vec<(&'static str, Frame)> {
+    let text = Direct::new(300, 298, 1_700_000_000_000, Content::Text, b"hello");
+    let part = Direct::new(7, 5, 1, Content::Binary, &[0xff]).part(2, 3);
+    let author = PeerId::new([2; 20]);
+    let (identity, topic) = (Identity::from_seed(&[1; 32]), InfoHash::of_topic("a topic"));
+    let seniority = Seniority {
+        entered_ms: 5,
+        is_in: true,
+        can_host: true,
+    };
+    let claims = Claims {
+        seniority,
+        ..Claims::new(7, Some(("Ann", "{}")))
+    };
+    let members = Members {
+        is_news: true,
+        records: vec![Record::sign(&identity, &topic, claims).into()],
+        lost: vec![Report {
+            member: author,
+            incarnation: 300,
+            candidate_since_ms: Some(5),
+        }],
+        is_removal_notice: false,
+    };
+    let mut value = Item::new(ItemKind::Message, "at");
+    value.id = 7;
+    value.number = 300;
+    value.body = &[1, 2];
+    vec![
+        (
+            "capabilities",
+            Capabilities {
+                has_quic: false,
+                has_extra: true,
+            }
+            .into(),
+        ),
+        (
+            "missed",
+            Missed::new((author, 1, Lane(3)), 5..300, 2).into(),
+        ),
+        ("direct", text.clone().into()),
+        (
+            "direct_of_user",
+            Direct {
+                user: Some(UserMark([1, 2, 3])),
+                ..text
+            }
+            .into(),
+        ),
+        ("direct_part", part.into()),
+        ("receipt", Receipt::new(300, 2, true).into()),
+        ("receipt_of_parts", Receipt::new(5, 1, false).into()),
+        (
+            "direct_of_stream",
+            Direct::new(1, 1, 1, Content::Binary, &[])
+                .of_stream(300)
+                .into(),
+        ),
+        (
+            "receipt_of_stream",
+            Receipt::new(1, 1, true).of_stream(300).into(),
+        ),
+        ("extra_want", Extra::new(ExtraStep::Want, 0, 3, "").into()),
+        (
+            "extra_offer",
+            Extra::new(ExtraStep::Offer, 300, 1, "v=0").into(),
+        ),
+        (
+            "extra_refusal",
+            Extra::new(ExtraStep::Answer, 300, 1, "").into(),
+        ),
+        ("extra_end", Extra::new(ExtraStep::End, 1, 0, "").into()),
+        ("progress", Progress::new(1, 300, 7, 0).into()),
+        ("members", members.into()),
+        (
+            "removal_notice",
+            Members {
+                is_removal_notice: true,
+                ..Members::default()
+            }
+            .into(),
+        ),
+        ("roster", Roster { count: 3, hash: 1 }.into()),
+        (
+            "index",
+            Index {
+                fingerprints: vec![1, 2],
+            }
+            .into(),
+        ),
+        (
+            "present",
+            Present {
+                is_call: true,
+                prefixes: vec![[7; 4]],
+            }
+            .into(),
+        ),
+        ("tree", Tree::new(300, 7, vec![[1; 4], [2; 4]]).into()),
+        ("tree_detached", Tree::new(1, 0, Vec::new()).into()),
+        ("summary", Summary::new(vec![[3; 4], [4; 4]], false).into()),
+        ("summary_asks", Summary::new(vec![[3; 4]], true).into()),
+        ("latest", Latest::ToAll(value.encode().into()).into()),
+        ("latest_to_one", Latest::ToOne(value.encode().into()).into()),
+        ("latest_receipt", Latest::Receipt(vec![5, 300]).into()),
+        (
+            "passes",
+            Passes {
+                own: "a.b.c".into(),
+                removals: "d.e.f g.h.i".into(),
+            }
+            .into(),
+        ),
+        ("host_timeout", HostTimeout::new(author, 3000).into()),
+        ("hidden", Hidden::new(1000).into()),
+        ("away", Away::new(author, 300, 3000).into()),
+        ("clock", Clock::new(author, 3000).into()),
     ]
 }
 
@@ -178,7 +298,7 @@ fn gossip(pushed: Pushed) -> Frame {
     Frame::from(Gossip {
         hops: 2,
         pushed,
-        has: vec![ALICE],
+        has: vec![[2; 4]],
         envelope: (*b"envelope").into(),
     })
 }
@@ -200,22 +320,32 @@ fn encode(frame: &Frame) -> Vec<u8> {
 
 #[test]
 fn every_frame_comes_back_and_no_cut_one_does() {
-    for frame in all() {
+    for frame in all()
+        .into_iter()
+        .chain(named().into_iter().map(|(_, frame)| frame))
+    {
         let bytes = encode(&frame);
         assert_eq!(Frame::decode(&bytes).as_ref(), Ok(&frame));
+        assert!(
+            Some(bytes.len()) <= Frame::max_len(frame.kind()),
+            "{frame:?}"
+        );
         // The byte string at the end ends with the frame: a shorter one is another frame.
         let open = match &frame {
             Frame::Gossip(gossip) => gossip.envelope.len(),
             Frame::Chunk(chunk) => chunk.data.len(),
             Frame::Route(route) => route.sealed.body.len(),
             Frame::Signal(signal) => signal.sdp.len(),
+            Frame::Direct(direct) => direct.data.len(),
+            Frame::Extra(extra) => extra.sdp.len(),
+            Frame::Latest(Latest::ToAll(items) | Latest::ToOne(items)) => items.len(),
             _ => 0,
         };
         for end in 0..bytes.len() - open {
             let error = Frame::decode(&bytes[..end]).unwrap_err();
             assert_eq!(error, FrameError::Truncated, "{frame:?} cut at {end}");
         }
-        if open == 0 {
+        if open == 0 && !matches!(frame, Frame::Direct(_) | Frame::Extra(_)) {
             let mut long = bytes.clone();
             long.push(0);
             assert_eq!(Frame::decode(&long), Err(FrameError::Trailing));
@@ -243,7 +373,7 @@ fn lists_and_bodies_have_limits() {
         Frame::from(Gossip {
             hops: 0,
             pushed: Pushed::Flood,
-            has: vec![ALICE; has],
+            has: vec![[2; 4]; has],
             envelope: vec![0; envelope].into(),
         })
     };
@@ -343,7 +473,7 @@ fn largest(more: usize) -> Vec<Frame> {
         Gossip {
             hops,
             pushed: Pushed::Tree,
-            has: vec![ALICE; MAX_HAS + more],
+            has: vec![[2; 4]; MAX_HAS + more],
             envelope: bytes(MAX_BODY),
         }
         .into(),
@@ -433,7 +563,8 @@ fn largest(more: usize) -> Vec<Frame> {
 fn max_len_is_the_length_of_the_largest_frame() {
     let (frames, longer) = (largest(0), largest(1));
     for kind in 0..=u8::MAX {
-        let there = frames.iter().any(|frame| frame.kind() == kind);
+        let there = frames.iter().any(|frame| frame.kind() == kind)
+            || named().iter().any(|(_, frame)| frame.kind() == kind);
         assert_eq!(Frame::max_len(kind).is_some(), there, "{kind:#04x}");
     }
     for (frame, longer) in frames.iter().zip(&longer) {
@@ -454,12 +585,12 @@ fn max_len_is_the_length_of_the_largest_frame() {
     }
 }
 
-/// These bytes never change: another implementation can rely on them.
+/// These bytes change only with the protocol's version, so another implementation can rely on them.
 #[test]
 fn golden_vectors() {
     let vectors: Vec<(String, String)> =
         serde_json::from_str(include_str!("../../../vectors/frames.json")).unwrap();
-    let named = [
+    let names = [
         ("auth", 0),
         ("goodbye", 1),
         ("neighbor", 2),
@@ -489,19 +620,32 @@ fn golden_vectors() {
         ("pong", 26),
         ("gossip_tree", 27),
         ("gossip_pulled", 28),
-        ("gossip_renewed", 29),
-        ("gossip_short", 30),
     ];
     let frames = all();
-    assert_eq!(named.len(), frames.len(), "every frame has a vector");
-    let made = named.map(|(name, at): (&str, usize)| {
-        let bytes = encode(&frames[at]);
-        (name.to_owned(), hex::encode(&bytes))
-    });
-    assert_eq!(vectors, made);
+    assert_eq!(names.len(), frames.len(), "every frame has a vector");
+    let made = names
+        .into_iter()
+        .map(|(name, at)| (name, frames[at].clone()))
+        .chain(named());
+    let made = made.map(|(name, frame)| (name.to_owned(), hex::encode(encode(&frame))));
+    assert_eq!(vectors, made.collect::<Vec<_>>());
 }
 
 proptest! {
+    #[test]
+    fn a_frame_has_one_form(
+        at in 0..named().len(),
+        rest in proptest::collection::vec(any::<u8>(), 1..40),
+    ) {
+        let bytes = [&[named()[at].1.kind()], &rest[..]].concat();
+        if let Ok(frame) = Frame::decode(&bytes) {
+            let mut again = encode(&frame);
+            // Unknown flags are not kept.
+            again[1] = bytes[1];
+            prop_assert_eq!(again, bytes);
+        }
+    }
+
     #[test]
     fn arbitrary_bytes_do_no_harm(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
         if let Ok(frame) = Frame::decode(&bytes)

@@ -3,9 +3,6 @@
 //! With TREE, each member tells its neighbours its path from the root and the cost of that path, so
 //! that they can choose a parent. With SUMMARY, neighbours repair the broadcasts that the tree has
 //! failed to deliver.
-//!
-//! Both frames are sent only to neighbours that have
-//! [`Capabilities::TREE`](super::Capabilities::TREE).
 
 use super::{
     FrameError, FrameFields, HEADER_LEN, U32_LEN, U64_LEN, list_len, read_list, write_numbers,
@@ -15,18 +12,20 @@ use crate::varint::Reader;
 /// The first 4 bytes of an address or of a message's id.
 pub type Prefix = [u8; 4];
 
-fn read_prefixes(reader: &mut Reader<'_>, most: usize) -> Result<Vec<Prefix>, FrameError> {
+pub(super) fn read_prefixes(
+    reader: &mut Reader<'_>,
+    most: usize,
+) -> Result<Vec<Prefix>, FrameError> {
     read_list(reader, most, size_of::<Prefix>(), |reader| reader.array())
 }
 
-fn write_prefixes(prefixes: &[Prefix], out: &mut Vec<u8>) {
+pub(super) fn write_prefixes(prefixes: &[Prefix], out: &mut Vec<u8>) {
     write_numbers(&[prefixes.len() as u64], out);
     out.extend_from_slice(prefixes.as_flattened());
 }
 
 /// TREE: the sender's position in the tree.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Tree {
     /// The tree's generation. A tree with a higher generation replaces one with a lower. A member
     /// starts a new generation when it has lost its path to the root, for example.
@@ -74,7 +73,6 @@ impl FrameFields for Tree {
 /// SUMMARY: lists broadcasts that the sender has (like IHAVE) or wants (like PULL). It uses
 /// prefixes of their ids, which take a fifth of the bytes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Summary {
     /// The id prefixes of at most [`Summary::MAX_IDS`] broadcasts.
     pub ids: Vec<Prefix>,

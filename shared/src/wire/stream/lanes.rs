@@ -18,7 +18,6 @@ use crate::wire::frame::{Chunk, ChunkRequest, Direct, Receipt};
 
 /// A stream of frames. Its number is the index of its QUIC stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Lane {
     /// Small frames, which should not wait behind the large frames of the other lane.
     Quick,
@@ -36,7 +35,6 @@ pub type Counts = [u64; 2];
 
 /// What is wrong with a lane.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum LaneError {
     /// The bytes are not a stream of messages.
     #[error(transparent)]

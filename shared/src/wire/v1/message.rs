@@ -49,7 +49,6 @@ pub const MAX_TO: usize = 32;
 
 /// Why a message is dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum MessageError {
     /// No colon where the prefix should end.
     #[error("length prefix is missing")]

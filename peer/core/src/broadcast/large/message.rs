@@ -287,7 +287,7 @@ impl LargeMessage {
     /// pieces in flight goes first.
     pub(super) fn goes_before(&self, other: &Self) -> bool {
         let (this, that) = (&self.message, &other.message);
-        if this.is_ordered() && that.is_ordered() && this.lane() == that.lane() {
+        if this.is_ordered() && that.is_ordered() && this.lane == that.lane {
             this.sequence < that.sequence
         } else {
             self.in_flight < other.in_flight

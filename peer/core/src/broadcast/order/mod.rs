@@ -211,8 +211,6 @@ pub(super) struct Order {
     started_ms: u64,
     /// How far before our start the application wants messages.
     history: Duration,
-    /// The kinds of extensions that are delivered.
-    extensions: Vec<u8>,
     runs: ExpiringMap<RunId, Run>,
     gaps: Map<RunId, Gap>,
     /// The earliest deadline of any gap.
@@ -234,7 +232,7 @@ pub(super) struct Order {
 }
 
 fn run_of(message: &Signed) -> RunId {
-    (message.origin, message.epoch, message.lane())
+    (message.origin, message.epoch, message.lane)
 }
 
 impl Order {
@@ -242,7 +240,6 @@ impl Order {
         Self {
             started_ms,
             history,
-            extensions: Vec::new(),
             runs: ExpiringMap::new(MAX_AUTHORS, AUTHOR_TTL),
             gaps: Map::default(),
             due: None,
@@ -285,12 +282,6 @@ impl Order {
         self.runs.expire_unless(now, is_speaking);
         self.late.expire(now);
         self.reported_clocks.expire(now);
-    }
-
-    pub(super) fn listen(&mut self, kind: u8) {
-        if !self.extensions.contains(&kind) {
-            self.extensions.push(kind);
-        }
     }
 
     /// Delivers everything that is held.
@@ -387,8 +378,7 @@ impl Order {
         is_pushed: bool,
         out: &mut Vec<Output>,
     ) {
-        let is_unknown = (message.extension()).is_some_and(|kind| !self.extensions.contains(&kind));
-        if is_unknown || matches!(message.kind, Kind::Beacon | Kind::Lookup) {
+        if matches!(message.kind, Kind::Beacon | Kind::Lookup) {
             return;
         }
         let (id, cutoffs) = (run_of(message), self.cutoffs(now));
@@ -447,7 +437,7 @@ impl Order {
             return;
         };
         let missing = run.missing_before(cutoffs, &complete.message);
-        match complete.message.place() {
+        match complete.message.place {
             Some(Place::Latest(key)) if !run.is_newest(key, sequence) => {}
             Some(Place::Ordered { .. })
                 if sequence > run.last && (missing.is_some() || self.gaps.contains_key(&id)) =>
@@ -533,7 +523,7 @@ impl Order {
         } = complete;
         if let Some(run) = self.runs.get_mut(&run_of(&message)) {
             run.highest = run.highest.max(message.sequence);
-            if !matches!(message.place(), Some(Place::Latest(_))) {
+            if !matches!(message.place, Some(Place::Latest(_))) {
                 if message.sequence < run.last {
                     self.late.insert(now, message.id, ());
                 }

@@ -150,14 +150,14 @@ impl Run {
             distance: distance @ 1..,
             age_ms,
             ..
-        }) = message.place()
+        }) = message.place
         else {
             return None;
         };
         // The message says how many sequence numbers (`distance`) and milliseconds (`age_ms`) its
         // predecessor lies back. It waits only for a predecessor that we know to be wanted, or that
         // is recent enough to be wanted and still in a neighbour's cache.
-        let previous = message.sequence.saturating_sub(distance.into());
+        let previous = message.sequence.saturating_sub(distance);
         let may_come = age_ms < ms(cache::MAX_AGE)
             && message.time_ms.saturating_sub(age_ms) >= self.waits_from_ms(cutoffs, message);
         (previous > self.last && (self.wants(previous) || may_come)).then_some(previous)
@@ -171,7 +171,7 @@ impl Run {
         message: &Signed,
         before_ms: u64,
     ) -> bool {
-        let Some(Place::Ordered { age_ms, .. }) = message.place() else {
+        let Some(Place::Ordered { age_ms, .. }) = message.place else {
             return false;
         };
         let ahead_ms = self.ahead_ms();

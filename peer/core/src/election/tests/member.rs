@@ -6,6 +6,8 @@ use std::time::Duration;
 use easypeers_proto::PeerId;
 
 use super::room::{Rule, Setup, Trouble};
+use easypeers_proto::crypto::record::Seniority;
+
 use crate::election::rank::{self, Rank};
 use crate::election::{Action, Count, Election, Facts, Fetched, ListFacts};
 use crate::liveness::{Cause, CheckFacts, CheckTimes, Remedy, SelfCheck, deadlines};
@@ -45,6 +47,7 @@ pub(super) enum Status {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Known {
     pub(super) incarnation: u64,
+    pub(super) seniority: Seniority,
     pub(super) status: Status,
     /// When the member is removed, unless it is a neighbour.
     pub(super) expires_at: Option<Mono>,
@@ -94,6 +97,7 @@ pub(super) struct Member {
     pub(super) is_gone: bool,
     pub(super) trouble: Option<(Trouble, Mono)>,
     pub(super) incarnation: u64,
+    pub(super) seniority: Seniority,
     pub(super) is_in: bool,
     pub(super) list: [Known; MAX_MEMBERS],
     pub(super) links: [Option<Link>; MAX_MEMBERS],
@@ -135,6 +139,7 @@ impl Member {
             is_gone: false,
             trouble: None,
             incarnation: START_MS,
+            seniority: Seniority::default(),
             is_in: false,
             list: Default::default(),
             links: Default::default(),
@@ -177,7 +182,8 @@ impl Member {
     }
 
     fn candidates(&self) -> impl Iterator<Item = Rank> {
-        (self.listed()).filter_map(|at| rank::of_candidate(address(at), self.list[at].incarnation))
+        let able = self.listed().filter(|at| self.list[*at].seniority.can_host);
+        able.filter_map(|at| self.rank_of(at))
     }
 
     pub(super) fn is_host(&self) -> bool {
@@ -185,12 +191,12 @@ impl Member {
     }
 
     pub(super) fn rank(&self) -> Option<Rank> {
-        rank::of_incarnation(address(self.at), self.incarnation)
+        Rank::new(address(self.at), self.seniority)
     }
 
     pub(super) fn rank_of(&self, other: usize) -> Option<Rank> {
         let known = Some(self.list[other]).filter(|entry| entry.is_listed())?;
-        rank::of_incarnation(address(other), known.incarnation)
+        Rank::new(address(other), known.seniority)
     }
 
     pub(super) fn listed(&self) -> impl Iterator<Item = usize> {
@@ -318,7 +324,9 @@ impl Member {
     }
 
     pub(super) fn sign(&mut self) {
-        self.incarnation = rank::next(self.incarnation, self.is_in, self.can_host());
+        self.incarnation += 1;
+        self.seniority.is_in = self.is_in;
+        self.seniority.can_host = self.can_host();
     }
 
     pub(super) fn suspect(&mut self, now: Mono, other: usize) {
@@ -435,11 +443,10 @@ impl Member {
     }
 
     fn rank_last(&mut self, now: Mono) {
-        let known = self.listed().map(|at| self.list[at].incarnation);
+        let known = self.listed().map(|at| self.list[at].seniority.entered_ms);
         let known = known.filter(|_| self.setup.has(Rule::NewcomerRanksLast));
-        let highest = known.chain(self.is_in.then_some(self.incarnation)).max();
-        let entry = rank::after(highest.unwrap_or(0), self.clocks(now).wall_ms);
-        self.incarnation = self.incarnation.max(entry);
+        let latest_ms = known.fold(self.seniority.entered_ms, u64::max);
+        self.seniority.entered_ms = rank::entry_time(latest_ms, self.clocks(now).wall_ms);
         self.is_in = true;
         self.sign();
     }
@@ -496,7 +503,7 @@ impl Member {
             lacks_reported_host: false,
             has_lasting_path: true,
             is_first_newcomer: (self.listed())
-                .all(|at| at > self.at && !rank::has_been_in(self.list[at].incarnation)),
+                .all(|at| at > self.at && self.list[at].seniority.entered_ms == 0),
         }
     }
 

@@ -192,6 +192,7 @@ impl Room {
         let entry = |at: usize| match at == about {
             true => Known {
                 incarnation: self.members[at].incarnation,
+                seniority: self.members[at].seniority,
                 status: Status::Alive,
                 expires_at: None,
                 has_lease: self.members[at].election.lease().is_some(),
@@ -431,6 +432,7 @@ impl Room {
             let is_far = receiver.links[about].is_none() && news.status != Status::Left;
             receiver.list[about] = Known {
                 incarnation: news.incarnation,
+                seniority: news.seniority,
                 status: if news.status == Status::Left {
                     Status::Left
                 } else {

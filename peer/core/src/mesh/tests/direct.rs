@@ -172,7 +172,9 @@ fn nobody_answers_while_lookups_bring_many_new_authors() {
                 link,
                 hops: 3,
                 pushed: Pushed::Flood,
-                has: vec![world.nodes[1].me, world.nodes[2].me],
+                has: [1, 2]
+                    .map(|at| crate::message::prefix_of(world.nodes[at].me.as_bytes()))
+                    .into(),
                 message: Arc::clone(&message),
             };
             world.input(0, Input::Gossip(arrival));

@@ -116,11 +116,7 @@ fn a_member_that_keeps_asking_cannot_make_the_room_flood() {
         for at in (0..MEMBERS).step_by(5) {
             for link in world.nodes[at].links() {
                 let question = Summary::new(vec![[7; 4]], true);
-                world.send(
-                    at,
-                    link,
-                    Arrival::Frame(Outgoing::Addition(question.into())),
-                );
+                world.send(at, link, Arrival::Frame(Outgoing::Frame(question.into())));
             }
         }
     });

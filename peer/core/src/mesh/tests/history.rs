@@ -10,8 +10,8 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
 fn the_history_that_one_member_asks_for_does_not_reach_another() {
-    for (size, is_old) in [(10, false), (10, true), (2000, false), (70_000, false)] {
-        let (mut world, links) = chain(4, &[], 90);
+    for size in [10, 2000, 70_000] {
+        let (mut world, links) = chain(4, 90);
         world.cut(links[1]);
         world.cut(links[2]);
         let too_old = world.say(0, size, None).id;
@@ -20,7 +20,6 @@ fn the_history_that_one_member_asks_for_does_not_reach_another() {
         world.run(10 * SECOND);
         world.restart(3, Duration::ZERO);
         world.restart(2, 30 * SECOND);
-        world.nodes[2].is_old = is_old;
         world.link(2, 3);
         world.run(SECOND);
         world.link(2, 1);
@@ -35,7 +34,7 @@ fn the_history_that_one_member_asks_for_does_not_reach_another() {
 
 #[test]
 fn history_is_in_order_however_long_it_is() {
-    let (mut world, links) = chain(2, &[], 91);
+    let (mut world, links) = chain(2, 91);
     let mut sent = Vec::new();
     for _ in 0..380 {
         sent.push(world.say(0, 10, None).id);
@@ -53,7 +52,7 @@ fn history_is_in_order_however_long_it_is() {
 #[test]
 fn an_old_message_that_is_pushed_again_is_not_delivered() {
     for author in [0, 1] {
-        let (mut world, links) = chain(3, &[], 92);
+        let (mut world, links) = chain(3, 92);
         world.cut(links[1]);
         let message = world.say(author, 10, None);
         world.run(10 * SECOND);
@@ -72,7 +71,7 @@ fn an_old_message_that_is_pushed_again_is_not_delivered() {
 fn an_author_whose_clock_is_off_is_heard_from_the_start_and_not_from_before() {
     for skew_ms in [-120_000, -1000, 120_000] {
         for author in [0, 1] {
-            let (mut world, links) = chain(3, &[], 93);
+            let (mut world, links) = chain(3, 93);
             world.cut(links[1]);
             world.nodes[author].skew_ms = skew_ms;
             world.overlook_sleep();
@@ -101,7 +100,7 @@ fn a_newcomer_gets_what_a_slow_clock_sent_while_it_was_connecting() {
     ];
     for (skew_ms, count, is_heard) in cases {
         for (offerer, answerer) in [(1, 2), (2, 1)] {
-            let (mut world, links) = chain(3, &[], 96);
+            let (mut world, links) = chain(3, 96);
             world.cut(links[1]);
             world.nodes[0].skew_ms = skew_ms;
             world.overlook_sleep();
@@ -126,7 +125,7 @@ fn a_newcomer_gets_what_a_slow_clock_sent_while_it_was_connecting() {
 
 #[test]
 fn a_member_that_returns_gets_what_it_missed_and_nothing_again() {
-    let (mut world, links) = chain(2, &[], 94);
+    let (mut world, links) = chain(2, 94);
     let sent = [10, 70_000].map(|size| world.say(0, size, None).id);
     world.say(1, 10, None);
     world.run(5 * SECOND);

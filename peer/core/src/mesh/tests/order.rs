@@ -8,6 +8,7 @@ use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::place::{Lane, Place};
 use rand::RngExt;
+use easypeers_proto::wire::frame::Frame;
 
 use crate::mesh::{Input, LinkId};
 use crate::message::Signed;
@@ -19,33 +20,33 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Sizes that are flooded, go along the tree, and are fetched in pieces.
 const PAYLOAD_SIZES: [usize; 6] = [1, 100, 1000, 2000, 16_000, 70_000];
 
-/// Members in a row, of which those with these numbers have no capabilities.
-pub(super) fn chain(count: usize, old: &[usize], seed: u64) -> (World, Vec<LinkId>) {
+/// Members in a row.
+pub(super) fn chain(count: usize, seed: u64) -> (World, Vec<LinkId>) {
     let mut world = World::new(count, 2, seed);
     world.drops_walks = true;
-    for at in old {
-        world.nodes[*at].is_old = true;
-    }
     let links = (1..count).map(|at| world.link(at - 1, at)).collect();
     world.run(3 * SECOND);
     (world, links)
 }
 
+/// Without these frames, a gap stays open until the next digest.
+const fn repairs_quickly(frame: &Frame) -> bool {
+    matches!(frame, Frame::Missed(_) | Frame::Summary(_))
+}
+
 #[test]
-fn small_and_large_broadcasts_keep_their_order_also_through_old_relays() {
-    for old in [&[][..], &[1, 2]] {
-        let (mut world, _) = chain(4, old, 80);
-        let sizes = PAYLOAD_SIZES
-            .iter()
-            .rev()
-            .chain(&PAYLOAD_SIZES)
-            .chain(PAYLOAD_SIZES.iter().rev());
-        let sent: Vec<_> = sizes.map(|size| world.say(0, *size, None).id).collect();
-        world.run(5 * SECOND);
-        for at in 1..4 {
-            assert_eq!(world.heard(at), sent, "node {at}");
-            assert_eq!(world.nodes[at].late, []);
-        }
+fn small_and_large_broadcasts_keep_their_order() {
+    let (mut world, _) = chain(4, 80);
+    let sizes = PAYLOAD_SIZES
+        .iter()
+        .rev()
+        .chain(&PAYLOAD_SIZES)
+        .chain(PAYLOAD_SIZES.iter().rev());
+    let sent: Vec<_> = sizes.map(|size| world.say(0, *size, None).id).collect();
+    world.run(5 * SECOND);
+    for at in 1..4 {
+        assert_eq!(world.heard(at), sent, "node {at}");
+        assert_eq!(world.nodes[at].late, []);
     }
 }
 
@@ -57,10 +58,6 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
     let (mut all, mut late) = (0, 0);
     for seed in 100..148 {
         let mut world = World::new(NODES, 4, seed);
-        let has_old = seed % 3 == 0;
-        for node in &mut world.nodes {
-            node.is_old = has_old && world.rng.random_bool(0.3);
-        }
         world.connect_randomly(4);
         world.loss = [0.0, 0.02, 0.1, 0.3][seed as usize % 4];
         let mut sent = Vec::new();
@@ -94,7 +91,7 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
             let mut highest = Vec::new();
             for id in &heard {
                 let message = sent.iter().find(|message| message.id == *id).unwrap();
-                let key = match message.place() {
+                let key = match message.place {
                     Some(Place::Latest(key)) => Some(key),
                     _ => None,
                 };
@@ -107,13 +104,13 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
             }
             for message in sent.iter().filter(|message| message.origin != node.me) {
                 let is_replaced = sent.iter().any(|newer| {
-                    (newer.origin, newer.place()) == (message.origin, message.place())
+                    (newer.origin, newer.place) == (message.origin, message.place)
                         && !newer.is_ordered()
                         && newer.sequence > message.sequence
                 });
                 assert!(is_replaced || once.contains(&message.id), "lost at {at}");
             }
-            if !has_old && seed % 4 < 3 {
+            if seed % 4 < 3 {
                 all += heard.len();
                 late += node.late.len();
             }
@@ -124,7 +121,7 @@ fn whatever_is_not_late_is_in_order_and_everything_arrives_once() {
 
 #[test]
 fn a_lost_message_is_asked_for_before_its_time_is_up() {
-    let (mut world, _) = chain(3, &[], 81);
+    let (mut world, _) = chain(3, 81);
     let first = world.say(0, 10, None).id;
     world.run(SECOND);
     world.loss = 1.0;
@@ -139,7 +136,8 @@ fn a_lost_message_is_asked_for_before_its_time_is_up() {
 
 #[test]
 fn after_two_seconds_later_messages_go_on_and_the_missing_one_is_late() {
-    let (mut world, _) = chain(2, &[0], 82);
+    let (mut world, _) = chain(2, 82);
+    world.nodes[0].drops = repairs_quickly;
     world.run(SECOND);
     world.loss = 1.0;
     let lost = world.say(0, 10, None).id;
@@ -157,7 +155,7 @@ fn after_two_seconds_later_messages_go_on_and_the_missing_one_is_late() {
 
 #[test]
 fn messages_wait_as_long_as_large_ones_before_them_make_progress() {
-    let (mut world, _) = chain(3, &[], 83);
+    let (mut world, _) = chain(3, 83);
     world.piece = 200 * MS;
     let sent = [1 << 20, 1 << 20, 10, 1 << 20, 10].map(|size| world.say(0, size, None).id);
     world.run(10 * SECOND);
@@ -167,11 +165,10 @@ fn messages_wait_as_long_as_large_ones_before_them_make_progress() {
 }
 
 #[test]
-fn each_channel_of_an_extension_has_its_own_order_and_only_listeners_get_it() {
-    let (mut world, _) = chain(3, &[], 88);
-    world.nodes[2].mesh_mut().listen(9);
+fn each_channel_has_its_own_order() {
+    let (mut world, _) = chain(3, 88);
     world.piece = 100 * MS;
-    let [files, chat] = [1, 2].map(|channel| Lane::new(9, channel));
+    let [files, chat] = [1, 2].map(Lane);
     let file = world.say_in(files, 1, 1 << 20, None).id;
     let after_file = world.say_in(files, 1, 10, None).id;
     world.loss = 1.0;
@@ -180,13 +177,13 @@ fn each_channel_of_an_extension_has_its_own_order_and_only_listeners_get_it() {
     let line = world.say_in(chat, 1, 10, None).id;
     let plain = world.say(1, 10, None).id;
     world.run(20 * SECOND);
-    assert_eq!(world.heard(0), [plain]);
-    assert_eq!(world.heard(2), [plain, lost, line, file, after_file]);
+    let released = &world.nodes[2].released;
+    assert_eq!(*released, [plain, lost, line, file, after_file]);
 }
 
 #[test]
 fn a_peer_that_leaves_gets_what_was_held() {
-    let (mut world, _) = chain(2, &[], 89);
+    let (mut world, _) = chain(2, 89);
     world.sign(0, Kind::Broadcast, Lane::PLAIN, b"never sent", None);
     let held = world.say(0, 10, None).id;
     world.run(SECOND);
@@ -200,7 +197,8 @@ fn a_peer_that_leaves_gets_what_was_held() {
 
 #[test]
 fn what_exceeds_the_room_waits_no_longer() {
-    let (mut world, _) = chain(2, &[0], 84);
+    let (mut world, _) = chain(2, 84);
+    world.nodes[0].drops = repairs_quickly;
     world.run(SECOND);
     world.loss = 1.0;
     world.say(0, 10, None);
@@ -220,7 +218,7 @@ fn what_exceeds_the_room_waits_no_longer() {
 
 #[test]
 fn beacons_lookups_and_authors_without_order_hold_nothing_up() {
-    let (mut world, _) = chain(2, &[], 85);
+    let (mut world, _) = chain(2, 85);
     let first = world.say(0, 10, None).id;
     // They take numbers, and need not arrive.
     world.message(0, Kind::Beacon, b"");
@@ -235,7 +233,7 @@ fn beacons_lookups_and_authors_without_order_hold_nothing_up() {
 
 #[test]
 fn a_newcomer_does_not_wait_for_what_was_said_before_it_came() {
-    let (mut world, links) = chain(3, &[], 86);
+    let (mut world, links) = chain(3, 86);
     world.say(0, 10, None);
     world.cut(links[1]);
     world.run(10 * SECOND);
@@ -251,23 +249,19 @@ fn a_newcomer_does_not_wait_for_what_was_said_before_it_came() {
 /// wait for them.
 #[test]
 fn a_newcomer_in_a_stream_hears_it_within_a_second() {
-    for old in [&[][..], &[1]] {
-        let (mut world, links) = chain(3, old, 87);
-        world.cut(links[1]);
-        let mut sent = Vec::new();
-        for step in 0..150 {
-            match step {
-                30 => world.restart(2, Duration::ZERO),
-                60 => drop(world.link(1, 2)),
-                _ => {}
-            }
-            sent.push(world.say(0, 10, None).id);
-            world.run(16 * MS);
-            assert!(step < 120 || !world.heard(2).is_empty(), "step {step}");
+    let (mut world, links) = chain(3, 87);
+    world.cut(links[1]);
+    let mut sent = Vec::new();
+    for step in 0..150 {
+        match step {
+            30 => world.restart(2, Duration::ZERO),
+            60 => drop(world.link(1, 2)),
+            _ => {}
         }
-        world.run(SECOND);
-        if old.is_empty() {
-            assert_eq!(world.heard(2), sent[30..]);
-        }
+        sent.push(world.say(0, 10, None).id);
+        world.run(16 * MS);
+        assert!(step < 120 || !world.heard(2).is_empty(), "step {step}");
     }
+    world.run(SECOND);
+    assert_eq!(world.heard(2), sent[30..]);
 }

@@ -4,24 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::crypto::manifest::CHUNK;
 use easypeers_proto::crypto::place::Lane;
-use easypeers_proto::wire::frame::Mute;
 
 use crate::mesh::{Input, Pace};
 use crate::message::Signed;
-use crate::peer::world::{Arrival, Costs, World};
-use crate::peer::{Outgoing, Output};
+use crate::peer::Output;
+use crate::peer::world::{Costs, World};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A room in which everybody has six links.
-fn room(count: usize, old: &[usize], seed: u64) -> World {
+fn room(count: usize, seed: u64) -> World {
     let mut world = World::new(count, 6, seed);
     world.drops_walks = true;
-    for at in old {
-        world.nodes[*at].is_old = true;
-    }
     let steps = if count < 12 { [1, 2, 3] } else { [1, 3, 8] };
     for at in 0..count {
         for step in steps {
@@ -45,8 +40,8 @@ fn talk(world: &mut World, hertz: u32, seconds: u32) -> u64 {
 }
 
 /// Frames, bytes, copies and checked signatures for each broadcast and receiver.
-fn costs(count: usize, old: &[usize], hertz: u32) -> [f64; 4] {
-    let mut world = room(count, old, 50);
+fn costs(count: usize, hertz: u32) -> [f64; 4] {
+    let mut world = room(count, 50);
     let before = talk(&mut world, hertz, 10);
     world.costs = Costs::default();
     let sent = talk(&mut world, hertz, 30);
@@ -59,7 +54,7 @@ fn costs(count: usize, old: &[usize], hertz: u32) -> [f64; 4] {
     } = world.costs;
     let each = [frames, bytes, copies, checks];
     let each = each.map(|sum| sum as f64 / sent as f64 / (count - 1) as f64);
-    println!("{count} members, {} old, {hertz} Hz: {each:.2?}", old.len());
+    println!("{count} members, {hertz} Hz: {each:.2?}");
     world.run(3 * SECOND);
     for (at, node) in world.nodes.iter().enumerate() {
         let others = (before + sent) as usize / count * (count - 1);
@@ -72,10 +67,10 @@ fn costs(count: usize, old: &[usize], hertz: u32) -> [f64; 4] {
 #[test]
 #[ignore = "slow"]
 fn in_a_busy_room_each_receiver_gets_one_copy() {
-    let [frames, bytes, copies, checks] = costs(8, &[], 30);
+    let [frames, bytes, copies, checks] = costs(8, 30);
     assert!(copies < 1.15 && frames < 1.2 && bytes < 290.0 && checks < 0.4);
     for hertz in [2, 20] {
-        let [frames, bytes, copies, _] = costs(20, &[], hertz);
+        let [frames, bytes, copies, _] = costs(20, hertz);
         assert!(
             copies < 1.01 && frames < 1.25 && bytes < 245.0,
             "{hertz} Hz"
@@ -85,7 +80,7 @@ fn in_a_busy_room_each_receiver_gets_one_copy() {
 
 #[test]
 fn in_a_busy_room_the_root_sets_the_pace_and_the_others_pass_its_packets_on() {
-    let mut world = room(20, &[], 56);
+    let mut world = room(20, 56);
     talk(&mut world, 5, 3);
     world.run(SECOND);
     let paces = |world: &World, at: usize, message: &Signed| -> Vec<Pace> {
@@ -147,7 +142,7 @@ fn in_a_room_that_its_links_cover_an_author_sends_directly_and_at_once() {
 
 #[test]
 fn a_quiet_room_floods_and_a_stall_does_not_make_a_busy_one_quiet() {
-    let mut world = room(20, &[], 56);
+    let mut world = room(20, 56);
     let copies = |world: &mut World, pause| {
         world.run(pause);
         world.costs.copies = 0;
@@ -177,7 +172,7 @@ fn innermost(world: &World) -> usize {
 #[ignore = "slow"]
 fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
     for delay in [2 * SECOND, 1000 * SECOND] {
-        let mut world = room(20, &[], 57);
+        let mut world = room(20, 57);
         let mut sent = talk(&mut world, 5, 3);
         let culprit = innermost(&world);
         world.nodes[culprit].delay = delay;
@@ -210,7 +205,7 @@ fn a_member_that_delays_or_drops_inside_the_tree_is_routed_around() {
 #[test]
 fn a_member_whose_copy_is_lost_hears_of_it_although_the_message_names_it() {
     for lost in 0..6 {
-        let mut world = room(20, &[], 59);
+        let mut world = room(20, 59);
         talk(&mut world, 5, 3);
         // After a pause, an author sends to all its neighbours and names them.
         world.run(11 * SECOND);
@@ -227,7 +222,7 @@ fn a_member_whose_copy_is_lost_hears_of_it_although_the_message_names_it() {
 
 #[test]
 fn the_last_words_of_a_member_get_past_a_parent_that_drops_them() {
-    let mut world = room(20, &[], 58);
+    let mut world = room(20, 58);
     talk(&mut world, 5, 3);
     world.run(SECOND);
     let mesh = world.nodes[7].mesh();
@@ -248,43 +243,8 @@ fn the_last_words_of_a_member_get_past_a_parent_that_drops_them() {
 }
 
 #[test]
-fn a_neighbour_without_the_tree_gets_every_copy_until_it_mutes_their_author() {
-    let mut world = World::new(3, 6, 59);
-    world.drops_walks = true;
-    world.nodes[2].lacks_tree = true;
-    world.link(0, 1);
-    let link = world.link(1, 2);
-    world.run(SECOND);
-    let pulled = |world: &mut World| {
-        world.costs.pulled = 0;
-        for _ in 0..40 {
-            world.say(0, 50, None);
-            world.run(SECOND / 20);
-        }
-        world.run(2 * SECOND);
-        world.costs.pulled
-    };
-    assert_eq!(pulled(&mut world), 0);
-    for (on, expected) in [(true, 40), (false, 0)] {
-        let mute = Mute::new(world.nodes[0].me, on);
-        world.deliver(1, link, Arrival::Frame(Outgoing::Addition(mute.into())));
-        assert_eq!(pulled(&mut world), expected);
-    }
-    assert_eq!(world.heard(2).len(), 120);
-}
-
-#[test]
-#[ignore = "slow"]
-fn old_members_get_every_copy_as_before() {
-    let [_, bytes, copies, _] = costs(8, &[0, 1, 2, 3, 4, 5, 6, 7], 30);
-    assert!(copies > 1.7);
-    let [_, mixed_bytes, mixed_copies, _] = costs(8, &[0, 3], 30);
-    assert!(mixed_copies < copies && mixed_bytes < bytes);
-}
-
-#[test]
 fn the_default_rate_carries_sixty_a_second() {
-    let mut world = room(8, &[], 51);
+    let mut world = room(8, 51);
     for _ in 0..60 * 30 {
         world.say(0, 50, Some("cursor"));
         world.run(Duration::from_millis(16));
@@ -298,7 +258,7 @@ fn the_default_rate_carries_sixty_a_second() {
 fn when_a_link_is_lost_or_falls_silent_the_others_step_in() {
     for is_silent in [false, true] {
         for lost in 0..6 {
-            let mut world = room(8, &[], 52);
+            let mut world = room(8, 52);
             let mut sent = Vec::new();
             for step in 0..200 {
                 if step == 100 {
@@ -320,38 +280,17 @@ fn when_a_link_is_lost_or_falls_silent_the_others_step_in() {
 }
 
 #[test]
-fn unknown_kinds_pass_between_new_members_only_and_are_not_delivered() {
-    for size in [10, 2000, 5 * CHUNK] {
-        let mut world = room(8, &[2, 5], 53);
-        let id = world.say_extension(0, size).id;
-        world.run(3 * SECOND);
-        world.costs.digest_replies = 0;
-        world.run(70 * SECOND);
-        for (at, node) in world.nodes.iter().enumerate() {
-            assert_eq!(node.mesh().knows(&id), !node.is_old, "node {at}");
-            assert!(
-                node.mesh().manifest(&id).is_none(),
-                "node {at} lacks pieces"
-            );
-            assert_eq!(world.heard(at), []);
-        }
-        assert_eq!(world.costs.digest_replies, 0, "every comparison agrees");
-        assert_eq!(world.unconfirmed(), []);
-    }
-}
-
-#[test]
-fn unknown_kinds_are_repaired_and_count_towards_the_rate_of_their_author() {
-    let mut world = room(8, &[], 54);
+fn broadcasts_of_a_channel_are_repaired_and_count_towards_the_rate_of_their_author() {
+    let mut world = room(8, 54);
     world.loss = 1.0;
-    let id = world.say_extension(0, 10).id;
+    let id = world.say_in(Lane(1), 0, 10, None).id;
     world.loss = 0.0;
     world.run(40 * SECOND);
     assert!(world.nodes.iter().all(|node| node.mesh().knows(&id)));
     let link = world.nodes[1].links()[0];
     let mut accepted = 0;
     for _ in 0..1000 {
-        let message = world.sign(5, Kind::Broadcast, Lane::new(9, 0), &[0; 10], None);
+        let message = world.sign(5, Kind::Broadcast, Lane(1), &[0; 10], None);
         let id = message.id;
         world.push(1, link, message);
         accepted += usize::from(world.nodes[1].mesh().knows(&id));

@@ -57,11 +57,6 @@ impl World {
         self.say_in(Lane::PLAIN, from, size, latest)
     }
 
-    /// Broadcasts this many bytes as a kind of message that no version knows yet.
-    pub(super) fn say_extension(&mut self, from: usize, size: usize) -> Arc<Signed> {
-        self.say_in(Lane::new(u8::MAX, 0), from, size, None)
-    }
-
     pub(super) fn say_in(
         &mut self,
         lane: Lane,

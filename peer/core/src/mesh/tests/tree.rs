@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::Tree;
+use easypeers_proto::wire::frame::{Frame, Tree};
 
 use crate::mesh::{Input, LinkId, Output};
 use crate::peer::Outgoing;
@@ -144,7 +144,8 @@ fn lied_to(generation: u64, cost: u32, members: u8) -> World {
         }
     }
     world.run(Duration::from_secs(3));
-    world.nodes[0].is_old = true;
+    // The liar says nothing else about the tree.
+    world.nodes[0].drops = |frame| matches!(frame, Frame::Tree(_) | Frame::Summary(_));
     let place = Tree::new(
         generation,
         cost,
@@ -154,7 +155,7 @@ fn lied_to(generation: u64, cost: u32, members: u8) -> World {
         world.send(
             0,
             link,
-            Arrival::Frame(Outgoing::Addition(place.clone().into())),
+            Arrival::Frame(Outgoing::Frame(place.clone().into())),
         );
     }
     world.run(Duration::from_secs(2));
@@ -185,8 +186,7 @@ fn a_false_root_does_not_outlive_the_liar() {
     }
 }
 
-/// Peers of earlier releases believe any generation and pass it on, and an honest clock may be
-/// ahead of ours.
+/// An honest clock may be ahead of ours.
 #[test]
 fn a_neighbour_whose_generation_is_early_gets_everything_and_counts_later() {
     let mut world = lied_to(STARTED_MS + 10_000, 0, 2);
@@ -248,30 +248,6 @@ fn a_ring_that_is_longer_than_any_path_settles() {
     let id = publish(&mut world, 0);
     world.run(Duration::from_secs(10));
     assert!((1..90).all(|at| world.delivered(at, id) == 1));
-}
-
-#[test]
-fn members_without_the_tree_get_larger_broadcasts_about_once() {
-    let mut world = World::new(16, 4, 71);
-    for at in [1, 2, 6, 11] {
-        world.nodes[at].lacks_tree = true;
-    }
-    for at in 0..16 {
-        world.link(at, (at + 1) % 16);
-        world.link(at, (at + 5) % 16);
-    }
-    world.run(Duration::from_secs(5));
-    for from in (0..16).chain(0..16) {
-        world.costs.copies = 0;
-        let id = publish(&mut world, from);
-        world.run(Duration::from_secs(3));
-        assert!((0..16).all(|at| at == from || world.delivered(at, id) == 1));
-    }
-    assert!(
-        world.costs.copies <= 19,
-        "{} copies for 15 others",
-        world.costs.copies
-    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::frame::Frame;
 use easypeers_proto::wire::item::ItemKind;
 
 use super::super::world::{Plain, SECOND, World};
@@ -83,7 +83,7 @@ fn receipts(world: &World) -> usize {
 }
 
 fn is_datagram(frame: &Outgoing) -> bool {
-    matches!(frame, Outgoing::Addition(Addition::Latest(_)))
+    matches!(frame, Outgoing::Frame(Frame::Latest(_)))
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn late_datagrams_do_not_follow_the_reliable_copy() {
 #[test]
 fn a_datagram_that_overtakes_the_join_of_its_sender_is_not_delivered_before_it() {
     for is_direct in [false, true] {
-        let mut world = pair(|frame| matches!(frame, Outgoing::Addition(Addition::Members(_))));
+        let mut world = pair(|frame| matches!(frame, Outgoing::Frame(Frame::Members(_))));
         send(&mut world, 1, is_direct);
         world.run(SECOND / 20);
         assert_eq!((heard(&world).len(), receipts(&world)), (0, 0));

@@ -95,7 +95,7 @@ impl Peer {
             is_successor_listed: self.room.election.successor().is_some_and(is_listed),
             is_linked: self.is_linked(),
             lease_renewed_at: self.lease_renewed_at(),
-            listless_neighbors: self.mesh.listless_neighbors(),
+            v1_neighbors: self.mesh.v1_neighbors(),
             introduced_at: self.introduced_at,
             is_compared: self.room.exchange.progress(),
             is_handling: self.requests.is_running_for_host(),

@@ -17,7 +17,7 @@ use easypeers_proto::wire::item::Item;
 use super::{RecentWrites, STATE_WRITES_CALL};
 use crate::direct::MAX_MESSAGE;
 use crate::election::rank;
-use crate::peer::{CHANNEL, Encoded, Origin, Output, Peer};
+use crate::peer::{Encoded, Origin, Output, Peer};
 use crate::state::{Around, Exchange};
 
 /// The shortest time between two broadcasts of writes. It leaves more than half of a peer's rate
@@ -152,7 +152,7 @@ impl Peer {
         room.next_broadcast = now + MIN_BROADCAST_INTERVAL;
         let (data, lane) = (
             (Content::Binary, room.marked(items).into()),
-            Lane::new(CHANNEL, Exchange::STREAM),
+            Lane(Exchange::STREAM),
         );
         self.sender
             .broadcast(now, data, lane, None, vec![STATE_WRITES_CALL]);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use easypeers_proto::InfoHash;
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::envelope::Content;
-use easypeers_proto::crypto::record::Record;
+use easypeers_proto::crypto::record::{Claims, Record, Seniority};
 use easypeers_proto::wire::frame::{MAX_MEMBERS, MAX_RECORDS, Members};
 use easypeers_proto::wire::item::{Item, ItemKind};
 use rand::seq::IndexedRandom;
@@ -175,7 +175,7 @@ fn bring(world: &mut World, to: usize, records: &[Record]) {
     let link = world.ends.iter().find(|(_, ends)| ends.contains(&to));
     let (link, mut frame) = (*link.unwrap().0, Members::default());
     frame.records = records.iter().cloned().map(Into::into).collect();
-    world.deliver(to, link, Arrival::Frame(Outgoing::Addition(frame.into())));
+    world.deliver(to, link, Arrival::Frame(Outgoing::Frame(frame.into())));
 }
 
 #[test]
@@ -238,7 +238,19 @@ fn a_viewer_is_never_the_host_and_does_not_decide_which_writer_is() {
     // This record claims the last possible rank. If writers had to rank after it, they would tie
     // and be ordered by address.
     let (topic, identity) = (InfoHash::of_topic(TOPIC), Identity::from_seed(&[9; 32]));
-    let last = Record::sign(&identity, &topic, u64::MAX << 20, Some(("", "")));
+    let seniority = Seniority {
+        entered_ms: u64::MAX,
+        is_in: true,
+        can_host: true,
+    };
+    let last = Record::sign(
+        &identity,
+        &topic,
+        Claims {
+            seniority,
+            ..Claims::new(1, Some(("", "")))
+        },
+    );
     bring(&mut world, viewer, &[last]);
     let writers = [(); 5].map(|()| join(&mut world, true, &[viewer]));
     for at in writers.into_iter().chain([viewer]) {
@@ -252,7 +264,14 @@ fn the_proof_of_a_writer_is_of_no_use_to_another_member() {
     let topic = InfoHash::of_topic(TOPIC);
     let proof = key(true).prove(&topic, world.nodes[writer].identity.public());
     let identity = &world.nodes[changed].identity;
-    let record = Record::sign_with(identity, &topic, u64::MAX, Some(("", "")), proof);
+    let record = Record::sign(
+        identity,
+        &topic,
+        Claims {
+            proof,
+            ..Claims::new(u64::MAX, Some(("", "")))
+        },
+    );
     for at in [writer, viewer] {
         bring(&mut world, at, std::slice::from_ref(&record));
         assert_eq!(rejected(&world, at), 1);
@@ -293,7 +312,11 @@ fn a_list_that_viewers_have_filled_still_takes_a_writer() {
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&(number as u64).to_be_bytes());
         let identity = Identity::from_seed(&seed);
-        Record::sign(&identity, &InfoHash::of_topic(TOPIC), 1, Some(("", "")))
+        Record::sign(
+            &identity,
+            &InfoHash::of_topic(TOPIC),
+            Claims::new(1, Some(("", ""))),
+        )
     };
     let invented: Vec<_> = (0..MAX_MEMBERS).map(invent).collect();
     (invented.chunks(MAX_RECORDS)).for_each(|records| bring(&mut world, viewer, records));

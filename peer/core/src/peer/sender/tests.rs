@@ -2,7 +2,7 @@
 
 use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::place::Place;
-use easypeers_proto::wire::frame::{Capabilities, Neighbor};
+use easypeers_proto::wire::frame::Neighbor;
 
 use super::*;
 use crate::direct::MAX_MESSAGE;
@@ -65,7 +65,7 @@ impl Test {
     }
 
     fn publish(&mut self, stream: u32, item: &str) -> Call {
-        self.queue(item.as_bytes().into(), Lane::new(CHANNEL, stream), None)
+        self.queue(item.as_bytes().into(), Lane(stream), None)
     }
 
     /// Takes the sender's events. Returns what the mesh is given, with its number of pieces.
@@ -88,8 +88,8 @@ impl Test {
         self.answers.get(&call).cloned()
     }
 
-    /// The mesh gets a neighbour with these capabilities.
-    fn link(&mut self, number: u8, capabilities: Capabilities) {
+    /// The mesh gets a neighbour, which is a member or runs Easypeers 1.
+    fn link(&mut self, number: u8, is_member: bool) {
         let now = Now {
             mono: self.now,
             wall_ms: 0,
@@ -98,12 +98,14 @@ impl Test {
         let admitted = Input::LinkAdmitted {
             link,
             peer: identity.address(),
-            keys: Some(*identity.public()),
+            keys: is_member.then_some(*identity.public()),
             offered: true,
             token: 0,
         };
         self.mesh.handle(now, admitted);
-        self.mesh.handle_addition(now, link, capabilities.into());
+        if !is_member {
+            return;
+        }
         let frame = Neighbor {
             epoch: 1,
             links: 1,
@@ -234,7 +236,7 @@ fn the_latest_takes_turns_with_a_long_queue() {
         let _answer = test.send("-", Some("cursor"));
         let (message, _) = test.next().unwrap();
         test.sender.on_published(message.id, Ok(()));
-        let is_latest = matches!(message.place(), Some(Place::Latest(_)));
+        let is_latest = matches!(message.place, Some(Place::Latest(_)));
         assert_eq!(is_latest, message.payload() == b"-");
         sent.extend_from_slice(message.payload());
     }
@@ -274,7 +276,7 @@ fn a_burst_of_items_shares_a_few_envelopes() {
 #[test]
 fn items_wait_for_a_neighbour_that_takes_them_and_plain_broadcasts_go_on() {
     let mut test = Test::new();
-    test.link(2, Capabilities::default());
+    test.link(2, false);
     let early = test.publish(1, "early");
     let _plain = test.send("plain", None);
     assert_eq!(test.texts(), ["plain"]);
@@ -289,7 +291,7 @@ fn items_wait_for_a_neighbour_that_takes_them_and_plain_broadcasts_go_on() {
     let error = Failure::NoChannels;
     assert_eq!(test.answer(early).unwrap(), Err(error));
     assert!(test.answer(flushed).is_none(), "one item still waits");
-    test.link(3, Capabilities::BROADCASTS);
+    test.link(3, true);
     assert_eq!(test.texts(), ["late"]);
     test.next();
     assert_eq!(test.answer(flushed).unwrap(), Ok(Answer::Flushed));

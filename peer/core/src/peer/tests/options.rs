@@ -189,7 +189,7 @@ fn an_invented_timeout_counts_only_on_a_new_link_and_only_until_the_host_answers
         world.act(0, |peer, now| peer.mesh.ping_all(now));
         world.run(2 * STEP);
         let frame = HostTimeout::new(host, 2000).into();
-        world.deliver(2, link, Arrival::Frame(Outgoing::Addition(frame)));
+        world.deliver(2, link, Arrival::Frame(Outgoing::Frame(frame)));
         let believes = |world: &World| world.nodes[2].peer.members.has_host_timeout(host);
         assert_eq!(believes(&world), is_believed);
         world.act(2, |peer, now| peer.members.report_member(now.mono, host));
@@ -359,7 +359,7 @@ fn a_member_that_invents_a_timeout_cannot_remove_anybody_who_answers() {
     for (victim, timeout_ms, stall) in [(0, 1, 3), (0, 2000, 0), (1, 2000, 3), (0, u64::MAX, 3)] {
         let address = world.nodes[victim].me;
         let frame = HostTimeout::new(address, timeout_ms).into();
-        world.deliver(2, link, Arrival::Frame(Outgoing::Addition(frame)));
+        world.deliver(2, link, Arrival::Frame(Outgoing::Frame(frame)));
         world.sleep(victim);
         world.act(2, |peer, now| peer.members.report_member(now.mono, address));
         world.run(stall * SECOND);

@@ -8,7 +8,7 @@ use easypeers_proto::crypto::Identity;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::pass::{Login, Pass, sign};
 use easypeers_proto::crypto::place::Lane;
-use easypeers_proto::crypto::record::Record;
+use easypeers_proto::crypto::record::{Claims, Record};
 use easypeers_proto::wire::frame::{Members, Pushed};
 use serde_json::json;
 
@@ -203,7 +203,7 @@ fn a_message_without_a_record_counts_as_rejected_when_it_times_out_but_not_when_
     let origin = Origin {
         id: easypeers_proto::MessageId::new([1; 20]),
         from: easypeers_proto::PeerId::new([9; 20]),
-        user: easypeers_proto::crypto::pass::UserMark::default(),
+        user: None,
         is_direct: false,
         is_late: false,
     };
@@ -269,9 +269,16 @@ fn a_member_cannot_bring_in_the_record_and_the_messages_of_somebody_without_a_go
         let good = (case == 6).then(|| world.login(stranger).pass);
         let pass = bad_passes(&world, stranger).get(case).cloned().or(good);
         let (link, node) = (world.nodes[1].links()[0], &mut world.nodes[stranger]);
+        node.peer.signer.user = pass.as_ref().map(|pass| pass.user.mark());
         let mut frame = Members::default();
-        let record =
-            Record::sign_with_pass(&node.identity, &node.topic, 1, Some(("", "")), None, pass);
+        let record = Record::sign(
+            &node.identity,
+            &node.topic,
+            Claims {
+                pass,
+                ..Claims::new(1, Some(("", "")))
+            },
+        );
         frame.is_news = true;
         frame.records = vec![record.into()];
         let message = node
@@ -287,7 +294,7 @@ fn a_member_cannot_bring_in_the_record_and_the_messages_of_somebody_without_a_go
         // Without passes, the message would not wait this long for its record.
         steps(&mut world, 10 * SECOND);
         assert_eq!(world.heard(0), []);
-        world.send(1, link, Arrival::Frame(Outgoing::Addition(frame.into())));
+        world.send(1, link, Arrival::Frame(Outgoing::Frame(frame.into())));
         steps(&mut world, 40 * SECOND);
         assert_eq!(world.heard(0).len(), usize::from(case == 6), "case {case}");
     }
@@ -477,9 +484,9 @@ fn a_message_waits_for_the_record_of_the_user_who_wrote_it() {
     let mut world = room(2, HOUR);
     // The messages of user 2 overtake its record, while user 1 is still known at the same address.
     world.nodes[1].account.user = 2;
-    let base = world.login(1).pass.user.mark().base_sequence();
-    world.nodes[1].peer.signer.count_from(base);
-    world.nodes[1].peer.directs.count_from(base);
+    let mark = world.login(1).pass.user.mark();
+    world.nodes[1].peer.signer.user = Some(mark);
+    world.nodes[1].peer.directs.set_user(mark);
     world.broadcast(1, b"to all");
     world.send_to(1, world.nodes[0].me, b"to one");
     let delivered = |world: &World| {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::{Addition, Frame, Gossip, Pushed};
+use easypeers_proto::wire::frame::{Frame, Gossip, Pushed};
 use rand::RngExt;
 
 use super::World;
@@ -49,11 +49,11 @@ impl Costs {
             Outgoing::Frame(frame) => {
                 self.digest_replies +=
                     u64::from(matches!(frame, Frame::Digest(digest) if digest.reply));
-                self.talk += u64::from(matches!(frame, Frame::Route(_)));
-                frame.encode(&mut bytes);
-            }
-            Outgoing::Addition(frame) => {
-                self.talk += u64::from(!matches!(frame, Addition::Tree(_) | Addition::Summary(_)));
+                let is_direct = matches!(
+                    frame,
+                    Frame::Route(_) | Frame::Direct(_) | Frame::Receipt(_) | Frame::Latest(_)
+                );
+                self.talk += u64::from(is_direct || frame.is_about_members());
                 frame.encode(&mut bytes);
             }
             Outgoing::Gossip {
@@ -182,11 +182,10 @@ impl World {
         }
     }
 
-    /// The additions (frames of the types that the first release lacks) that are in flight, each
-    /// with its receiver.
-    pub(crate) fn additions_in_flight(&mut self) -> impl Iterator<Item = (usize, &mut Addition)> {
+    /// The frames that are in flight, other than broadcasts, each with its receiver.
+    pub(crate) fn frames_in_flight(&mut self) -> impl Iterator<Item = (usize, &mut Frame)> {
         (self.queue.values_mut()).filter_map(|(to, _, arrival)| match arrival {
-            Arrival::Frame(Outgoing::Addition(frame)) => Some((*to, frame)),
+            Arrival::Frame(Outgoing::Frame(frame)) => Some((*to, frame)),
             _ => None,
         })
     }
@@ -228,9 +227,7 @@ impl World {
                     Some(_) => sent += Duration::from_millis(self.rng.random_range(0..60)),
                     None => {}
                 },
-                Outgoing::Addition(Addition::Capabilities(all)) => {
-                    *all = self.capabilities(ends).unwrap_or(*all);
-                }
+                Outgoing::Frame(frame) if frame.is_about_members() && !self.has_lists => return,
                 _ => {}
             }
             self.costs.count(frame);
@@ -259,19 +256,8 @@ impl World {
             }
         };
         let input = match frame {
-            Outgoing::Addition(_) if node.is_old => return,
             Outgoing::Gossip { .. } if node.is_deaf => return,
-            Outgoing::Addition(mut frame) => {
-                if let (Addition::Passes(passes), true) =
-                    (&mut frame, node.account.ignores_removals)
-                {
-                    passes.removals.clear();
-                }
-                if let Addition::Direct(direct) = &frame {
-                    node.received += direct.data.len();
-                }
-                return self.act(at, |peer, now| peer.handle_addition(now, link, frame));
-            }
+            Outgoing::Frame(frame) if (node.drops)(&frame) => return,
             Outgoing::Gossip {
                 hops,
                 pushed,
@@ -282,7 +268,7 @@ impl World {
                 costs.pulled += u64::from(pushed == Pushed::Pulled);
                 let id = message.id;
                 if node.mesh().knows(&id) {
-                    return self.input(at, Input::Duplicate { link, id, pushed });
+                    return self.input(at, Input::Duplicate { link, id });
                 }
                 node.received += message.payload().len();
                 let arrival = broadcast::Arrival {
@@ -293,7 +279,7 @@ impl World {
                     message,
                 };
                 let may_wait = node.mesh().may_defer_check(self.now - node.slept, &arrival);
-                costs.checks += u64::from(node.is_old || !may_wait);
+                costs.checks += u64::from(!may_wait);
                 Input::Gossip(arrival)
             }
             // A driver cannot verify a chunk without the manifest of its broadcast, and drops it.
@@ -313,8 +299,12 @@ impl World {
             }
             Outgoing::Frame(Frame::Who(_)) if self.drops_questions => return,
             Outgoing::Frame(Frame::LinkRequest(_)) if self.drops_walks => return,
-            Outgoing::Frame(frame) => {
-                match &frame {
+            Outgoing::Frame(mut frame) => {
+                match &mut frame {
+                    Frame::Passes(passes) if node.account.ignores_removals => {
+                        passes.removals.clear()
+                    }
+                    Frame::Direct(direct) => node.received += direct.data.len(),
                     Frame::Who(_) => costs.flooded += 1,
                     Frame::Route(route) => {
                         costs.flooded += u64::from(route.flood);

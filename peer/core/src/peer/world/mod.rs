@@ -1,7 +1,7 @@
 //! A *world* is a simulated network of whole peers in virtual time, for the tests of this crate.
 //! Links are queues, and every random choice comes from a seed that is printed.
 //!
-//! - `node` wraps one peer with its clocks as a *node*, and can imitate older releases.
+//! - `node` wraps one peer with its clocks as a *node*.
 //! - `links` delays, drops and delivers frames.
 //! - `documents` is an application with one shared state.
 //! - `tracker`, `store` and `backend` are the servers, which only [`World::step`] runs.
@@ -20,7 +20,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::envelope::Content;
-use easypeers_proto::wire::frame::Capabilities;
 use easypeers_proto::{MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
 
@@ -32,7 +31,7 @@ use self::store::Store;
 pub(crate) use self::tracker::Tracker;
 use super::{Answer, Call, Failure, Outgoing, Output, Peer, Pieces, Step, Surroundings};
 use crate::members::Members;
-use crate::mesh::{self, Effect, Input, LinkId};
+use crate::mesh::{self, Input, LinkId};
 use crate::random::Random;
 use crate::signal;
 use crate::time::{Mono, Now};
@@ -91,7 +90,7 @@ pub(crate) struct World {
     pub(crate) max_peers: usize,
     pub(crate) now: Mono,
     pub(crate) rng: Random,
-    /// The peers advertise support for member lists.
+    /// The links carry the frames of member lists.
     pub(crate) has_lists: bool,
     /// An exchange of offer and answer creates a link.
     pub(crate) makes_links: bool,
@@ -182,14 +181,13 @@ impl World {
     /// Restarts a node that has no links, with the same keys.
     pub(crate) fn restart(&mut self, at: usize, history: Duration) {
         let (old, seed) = (&self.nodes[at], self.rng.random());
-        let mut node = Node::new(
+        let node = Node::new(
             (old.seed, seed),
             (self.now, old.skew_ms),
             self.max_peers,
             history,
             None,
         );
-        node.is_old = old.is_old;
         self.nodes[at] = node;
     }
 
@@ -310,10 +308,12 @@ impl World {
         act(&mut node.peer, now);
         self.settle(at);
         let Node {
-            peer, lacks_states, ..
+            peer,
+            has_only_list,
+            ..
         } = &mut self.nodes[at];
         peer.advance(now, &Plain);
-        if *lacks_states {
+        if *has_only_list {
             (peer.members).advance(now.mono, &peer.mesh.member_neighbors());
             peer.release_early(now.mono, &Plain);
             peer.step = Step::Directs;
@@ -369,12 +369,17 @@ impl World {
         let node = &mut self.nodes[at];
         let tab = Tab::of(node);
         // `SameMesh` never becomes an output of the peer, so it is observed here.
-        while let Some(effect) = node.peer.mesh.poll_effect() {
-            node.has_met_own_mesh |= matches!(effect, Effect::Output(mesh::Output::SameMesh));
-            node.peer.on_effect(effect, &tab);
+        while let Some(output) = node.peer.mesh.poll_output() {
+            node.has_met_own_mesh |= matches!(output, mesh::Output::SameMesh);
+            if let mesh::Output::Deliver { message, .. }
+            | mesh::Output::DeliverLarge { message, .. } = &output
+            {
+                node.released.push(message.id);
+            }
+            node.peer.on_mesh(output, &tab);
         }
         // Some changes of the member list never become outputs of the peer either.
-        while node.lacks_states
+        while node.has_only_list
             && let Some(output) = node.peer.members.poll_output()
         {
             node.note_list_change(&output);
@@ -391,9 +396,9 @@ impl World {
         let node = &mut self.nodes[at];
         match output {
             Output::Send {
-                frame: Outgoing::Addition(_),
+                frame: Outgoing::Frame(frame),
                 ..
-            } if node.is_old => {}
+            } if (node.drops)(&frame) => {}
             Output::Send { links, frame, .. } => {
                 node.sent += links.len() * node.own_bytes(&frame);
                 for link in links {
@@ -401,7 +406,7 @@ impl World {
                 }
             }
             Output::Datagram(link, frame) => {
-                self.send(at, link, Arrival::Frame(Outgoing::Addition(frame.into())));
+                self.send(at, link, Arrival::Frame(Outgoing::Frame(frame.into())));
             }
             Output::Close(link, ref goodbye, _) => {
                 let is_goodbye = goodbye.is_some();
@@ -448,15 +453,6 @@ impl World {
                 self.link(at, other.unwrap());
             }
             _ => {}
-        }
-    }
-
-    /// The capabilities that a link between these nodes has, or `None` if it has all of them.
-    fn capabilities(&self, ends: [usize; 2]) -> Option<Capabilities> {
-        let others = Capabilities::DIRECT | Capabilities::BROADCASTS | Capabilities::TREE;
-        match ends.iter().any(|at| self.nodes[*at].lacks_tree) {
-            true => Some(Capabilities::BROADCASTS),
-            false => (!self.has_lists).then_some(others),
         }
     }
 

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::Identity;
-use easypeers_proto::crypto::envelope::{Content, Draft, KIND_AT, Kind, NONCE_AT};
+use easypeers_proto::crypto::envelope::{Content, Draft, Kind};
 use easypeers_proto::crypto::key::Key;
 use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::crypto::record::Record;
-use easypeers_proto::wire::frame::{Addition, Frame};
+use easypeers_proto::wire::frame::Frame;
 use easypeers_proto::{InfoHash, MessageId, PeerId};
 use rand::{RngExt, SeedableRng};
 
@@ -36,22 +36,19 @@ const SIGNATURE_LEN: usize = 64;
 struct Blank(Random);
 
 impl Crypto for Blank {
-    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>, extension: u8) -> Option<Signed> {
-        let mut bytes = [&[0; HEADER_LEN], draft.payload, &[0; SIGNATURE_LEN]].concat();
-        bytes[KIND_AT] = extension;
-        bytes[NONCE_AT..][..draft.nonce.len()].copy_from_slice(&draft.nonce);
-        Some(Signed {
-            id: MessageId::new(self.0.random()),
-            origin: identity.address(),
-            keys: *identity.public(),
-            kind: draft.kind,
-            content: draft.content,
-            epoch: draft.epoch,
-            sequence: draft.sequence,
-            time_ms: draft.time_ms,
-            bytes: bytes.into(),
-            payload: HEADER_LEN..HEADER_LEN + draft.payload.len(),
-        })
+    fn sign(&mut self, identity: &Identity, draft: &Draft<'_>) -> Option<Signed> {
+        let bytes = [&[0; HEADER_LEN], draft.payload, &[0; SIGNATURE_LEN]].concat();
+        let (id, payload) = (
+            MessageId::new(self.0.random()),
+            HEADER_LEN..HEADER_LEN + draft.payload.len(),
+        );
+        Some(Signed::from_draft(
+            id,
+            *identity.public(),
+            draft,
+            bytes.into(),
+            payload,
+        ))
     }
 
     fn verify(&self, _: &Record, _: &InfoHash) -> bool {
@@ -101,6 +98,8 @@ pub(crate) struct Node {
     pub(super) post: Option<(Vec<u8>, Mono)>,
     /// All broadcasts to this node are dropped.
     pub(crate) is_deaf: bool,
+    /// The node neither sends nor takes the frames for which this returns true.
+    pub(crate) drops: fn(&Frame) -> bool,
     /// When the node's next timer is due, by the world's clock.
     pub(super) due: Option<Mono>,
     /// How far the node's wall clock is off.
@@ -108,20 +107,12 @@ pub(crate) struct Node {
     /// How far the node's monotonic clock is behind the world's, because it started later or the
     /// machine slept.
     pub(crate) slept: Duration,
-    /// The node neither sends nor accepts the frame types that later releases added, like a peer of
-    /// the first release.
-    pub(crate) is_old: bool,
-    /// The node does not advertise support for the broadcast tree, like a peer of the second
-    /// release.
-    pub(crate) lacks_tree: bool,
-    /// The node behaves like a peer of the second release. It keeps a member list, but does not
-    /// synchronise the room's shared states, and never takes a *rank* (a place in the order in
-    /// which members entered the room, by which the host is chosen).
-    pub(crate) lacks_states: bool,
+    /// The node keeps a member list, but runs no election and synchronises no shared states.
+    pub(crate) has_only_list: bool,
     /// How long the node delays the broadcasts of other peers before it forwards them.
     pub(crate) delay: Duration,
     pub(crate) events: Vec<Output>,
-    /// If the node `lacks_states`, the changes of its member list: `+` for a join, `~` for an
+    /// If the node `has_only_list`, the changes of its member list: `+` for a join, `~` for an
     /// update and `-` for a leave. `!`, with this node's own address, means that a neighbour has
     /// reported removing this node as crashed.
     pub(crate) list_changes: Vec<(char, PeerId)>,
@@ -141,6 +132,8 @@ pub(crate) struct Node {
     /// means that a new link, which neither end needed as a neighbour, led only to a member of the
     /// mesh that this node is already in.
     pub(crate) has_met_own_mesh: bool,
+    /// The broadcasts of all lanes, in the order in which the mesh delivered them.
+    pub(crate) released: Vec<MessageId>,
 }
 
 impl Node {
@@ -178,12 +171,11 @@ impl Node {
             account: Account::default(),
             post: None,
             is_deaf: false,
+            drops: |_| false,
             due: Some(start),
             skew_ms,
             slept: start,
-            is_old: false,
-            lacks_tree: false,
-            lacks_states: false,
+            has_only_list: false,
             delay: Duration::ZERO,
             events: Vec::new(),
             list_changes: Vec::new(),
@@ -193,6 +185,7 @@ impl Node {
             received: 0,
             sent: 0,
             has_met_own_mesh: false,
+            released: Vec::new(),
         }
     }
 
@@ -227,7 +220,7 @@ impl Node {
     /// otherwise.
     pub(super) fn own_bytes(&self, frame: &Outgoing) -> usize {
         match frame {
-            Outgoing::Addition(Addition::Direct(direct)) => direct.data.len(),
+            Outgoing::Frame(Frame::Direct(direct)) => direct.data.len(),
             Outgoing::Frame(Frame::Route(route)) if route.sealed.from == self.me => {
                 route.sealed.body.len()
             }

@@ -146,27 +146,6 @@ fn a_host_that_restarts_with_its_identity_is_a_newcomer() {
 }
 
 #[test]
-fn a_member_of_an_older_release_is_never_the_host_and_states_cross_it() {
-    let mut world = room(2);
-    let old = world.join(0, &[]);
-    world.nodes[old].lacks_states = true;
-    let first = world.join(0, &[old]);
-    world.set(first, "a", "1");
-    // It waits two seconds for a member that is in, and two more for the states of its neighbour.
-    world.run(5 * SECOND);
-    let second = world.join(0, &[]);
-    world.set(second, "b", "2");
-    world.run(LATENCY);
-    world.link_once(second, old);
-    world.run(SECOND);
-    for at in [first, second] {
-        assert_eq!(world.nodes[at].hosts, [world.nodes[first].me]);
-        assert!(world.is_current(at));
-        assert_eq!(world.board(at).len(), 2);
-    }
-}
-
-#[test]
 fn a_newcomer_gets_a_full_state_once_and_then_nothing_is_sent() {
     let mut world = chain(&[0; 4]);
     // Members that load while it is being written get it with the answer and as a broadcast.
@@ -244,11 +223,8 @@ fn a_member_with_a_wrong_clock_loads_from_its_only_neighbour_which_came_later() 
 }
 
 /// Joins at once, crashes, goodbyes, restarts, partitions and writes, with wrong clocks and lost
-/// messages. States cross members of an older release as sealed messages, which need clocks within
-/// five minutes. So a storm has either such members or such clocks.
+/// messages.
 fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
-    let has_older = world.rng.random_bool(0.5);
-    let skews = if has_older { &SKEWS[..4] } else { &SKEWS };
     for round in 0..40 {
         let alive = world.alive();
         let at = *alive.choose(&mut world.rng).unwrap();
@@ -256,9 +232,8 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
             0 | 1 if alive.len() < 10 => {
                 for _ in 0..world.rng.random_range(1..4) {
                     let others: Vec<_> = world.alive().sample(&mut world.rng, 2).copied().collect();
-                    let skew_ms = *skews.choose(&mut world.rng).unwrap();
+                    let skew_ms = *SKEWS.choose(&mut world.rng).unwrap();
                     let new = world.join(skew_ms, &[]);
-                    world.nodes[new].lacks_states = has_older && world.rng.random_bool(0.2);
                     // Its tracker may know nothing of the others.
                     if world.rng.random_bool(0.2) {
                         world.count(new, 0);
@@ -280,12 +255,11 @@ fn storm(world: &mut World, expected: &mut BTreeMap<String, String>) {
                 let other = *alive.choose(&mut world.rng).unwrap();
                 world.link_once(at, other);
             }
-            _ if !world.nodes[at].lacks_states => {
+            _ => {
                 let key = world.rng.random_range(0..4).to_string();
                 let value = *["", "1", "2", "3"].choose(&mut world.rng).unwrap();
                 world.set(at, &key, value);
             }
-            _ => {}
         }
         // The first peer survives, so its writes must. It deletes every other one, which the rest
         // may have got.
@@ -335,7 +309,6 @@ fn weather(seed: u64) {
         world.run(SECOND);
     }
 
-    alive.retain(|at| !world.nodes[*at].lacks_states);
     let (host, board) = (world.nodes[0].hosts.last(), world.board(0));
     assert!(alive.iter().any(|at| Some(&world.nodes[*at].me) == host));
     for at in alive {

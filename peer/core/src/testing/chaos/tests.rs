@@ -67,10 +67,12 @@ fn every_kind_of_frame_is_fed() {
     let mut kinds = std::collections::BTreeSet::new();
     while !choices.is_empty() {
         kinds.insert(choices.frame(now).kind());
+        kinds.insert(choices.other_frame(now).kind());
     }
     for kind in 0..=255 {
-        // AUTH, GOODBYE, GOSSIP and CHUNK never reach the mesh as frames.
-        let elsewhere = [0x01, 0x02, 0x20, 0x27].contains(&kind);
+        // AUTH, GOODBYE, GOSSIP and CHUNK never reach the mesh as frames. Neither do those about
+        // extra links, the progress of direct messages, and members.
+        let elsewhere = matches!(kind, 0x01 | 0x02 | 0x20 | 0x27 | 0x38 | 0x39 | 0x60..);
         let known = Frame::max_len(kind).is_some();
         assert!(!known || elsewhere || kinds.contains(&kind), "{kind:02x}");
     }

@@ -10,6 +10,7 @@
 use std::sync::Arc;
 
 use easypeers_core::mesh::{Input, LinkId, Mesh, Reason};
+use easypeers_core::message::Class;
 use easypeers_core::peer::frames::{Read, read};
 use easypeers_core::reasons::CloseReason;
 use easypeers_core::time::Now;
@@ -20,7 +21,8 @@ use easypeers_proto::wire::frame::GoodbyeReason;
 use super::LinkTable;
 use super::throttling::THROTTLED_STATUS_DURATION;
 use crate::driver::action::{Action, Count};
-use crate::link::framed::FromLink;
+use crate::driver::frames;
+use crate::link::framed::{FromLink, side_capabilities};
 
 impl LinkTable {
     /// Handles an event of a link's task.
@@ -47,6 +49,9 @@ impl LinkTable {
                 if entry.expected != peer {
                     return vec![self.close(link, None, &"another peer has answered in its place")];
                 }
+                let capabilities = frames::encode(&side_capabilities(self.uses_quic).into());
+                // The queue is still empty, so nothing is dropped.
+                let _ = entry.outbox.push(Class::Control, None, capabilities);
                 // Only a link that can be replaced through a tracker has an `origin`, and is
                 // watched for failures.
                 let origin = entry.origin.clone();
@@ -129,7 +134,6 @@ impl LinkTable {
     fn on_frame(&mut self, link: LinkId, bytes: &[u8], now: Now, mesh: &Mesh) -> Vec<Action> {
         match read(link, bytes, now, mesh, &mut self.signatures) {
             Read::Input(input) => vec![Action::Mesh(input)],
-            Read::Addition(frame) => vec![Action::Addition(link, frame)],
             Read::Skip => Vec::new(),
             Read::Goodbye(goodbye) => {
                 let why = match goodbye.reason {

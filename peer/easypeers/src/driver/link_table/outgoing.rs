@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use easypeers_core::mesh::LinkId;
 use easypeers_core::message::Class;
-use easypeers_proto::wire::frame::Addition;
 
 use super::LinkTable;
-use crate::link::framed::{Outbox, Source, side_capabilities};
+use crate::link::framed::{Outbox, Source};
 
 impl LinkTable {
     /// Queues a frame on each of these links. Returns how many messages were dropped to make room.
@@ -73,14 +72,5 @@ impl LinkTable {
     pub(in crate::driver) fn has_lost_own(&self, link: LinkId) -> bool {
         let entry = self.links.get(&link);
         entry.is_some_and(|entry| entry.outbox.has_lost_own())
-    }
-
-    /// If `frame` lists the protocol extensions that the core supports, adds those that the link
-    /// layer implements. Other frames are returned unchanged.
-    pub(in crate::driver) fn with_capabilities(&self, frame: Addition) -> Addition {
-        match frame {
-            Addition::Capabilities(ours) => (ours | side_capabilities(self.uses_quic)).into(),
-            frame => frame,
-        }
     }
 }

@@ -9,7 +9,7 @@ use easypeers_core::mesh::{Input, LinkId};
 use easypeers_core::peer::Turn;
 use easypeers_core::signal;
 use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::frame::Frame;
 
 use super::Membership;
 use crate::driver::action::Action;
@@ -25,12 +25,15 @@ impl Membership {
 
     pub(super) fn act(&mut self, action: Action) {
         match action {
-            Action::Mesh(input) => self.tell_mesh(input),
-            Action::Addition(link, frame) => {
-                if let Addition::Extra(extra) = &frame {
-                    self.successors.on_extra(link, extra);
+            Action::Mesh(input) => {
+                if let Input::Frame {
+                    link,
+                    frame: Frame::Extra(extra),
+                } = &input
+                {
+                    self.successors.on_extra(*link, extra);
                 }
-                self.peer.handle_addition(self.clock.both(), link, frame);
+                self.tell_mesh(input);
             }
             Action::Bridge(body) => self.peer.publish(self.clock.both(), Kind::Bridged, &body),
             Action::Goodbye(link) => {
@@ -46,7 +49,7 @@ impl Membership {
             }
             Action::Watch(link, origin, outbox) => {
                 // Of two links to one peer, the mesh keeps the one with the higher ordinal.
-                self.peer.set_next_rank(origin.ordinal);
+                self.peer.set_next_ordinal(origin.ordinal);
                 (self.successors).watch(self.clock.now(), link, origin, outbox);
             }
             Action::Broken(link) => self.successors.on_broken(link),

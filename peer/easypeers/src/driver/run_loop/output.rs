@@ -68,7 +68,7 @@ impl Membership {
                 }
             }
             Output::Datagram(link, frame) => {
-                (self.io.links).send_datagram(link, frames::encode_addition(&frame.into()));
+                (self.io.links).send_datagram(link, frames::encode(&frame.into()));
             }
             Output::Release(link) => self.io.links.release(link),
             Output::Close(link, None, CloseReason::Unanswered) => {
@@ -193,9 +193,6 @@ impl Membership {
     fn encode(&mut self, frame: Outgoing) -> Option<Arc<Vec<u8>>> {
         Some(match frame {
             Outgoing::Frame(frame) => frames::encode(&frame),
-            Outgoing::Addition(frame) => {
-                frames::encode_addition(&self.io.links.with_capabilities(frame))
-            }
             Outgoing::Gossip {
                 hops,
                 pushed,

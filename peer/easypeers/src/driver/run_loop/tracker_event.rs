@@ -1,9 +1,9 @@
 //! Handles the events of the tracker connections, and tells their tasks how many more links
 //! (connections to other peers) this peer wants.
 
-use easypeers_core::peer::is_from_member;
 use easypeers_core::session::SessionError;
 use easypeers_core::signal::{self, Via};
+use easypeers_proto::wire::description::{Hello, HelloError};
 
 use super::Membership;
 use crate::socket::Cause;
@@ -16,13 +16,15 @@ impl Membership {
     /// It also disconnects from a *redundant* tracker, which already knows this peer through
     /// another URL.
     pub(super) fn on_tracker(&mut self, event: TrackerEvent) {
-        if self.is_useless(&event) {
-            self.io.report.on_refused(SessionError::NoCommonExtension);
+        if self.refuse_if_useless(&event) {
             return self.tell_status();
         }
         let was_connected = self.io.report.is_connected(event.tracker());
         let was_lost = self.io.report.is_lost(event.tracker());
         self.io.report.on_tracker(&event);
+        if matches!(event, TrackerEvent::Announced { .. }) {
+            self.io.report.on_count(self.peer.members().list().count());
+        }
         while let Some((tracker, is_redundant)) = self.io.report.next_redundant() {
             self.trackers.set_redundant(tracker, is_redundant);
         }
@@ -126,16 +128,25 @@ impl Membership {
         states.notify();
     }
 
-    /// Whether the event is an offer or answer from a peer of Easypeers 1 (the older JavaScript
-    /// library), although we accept no such peers. It must not use up one of our offers or
-    /// connection attempts.
-    fn is_useless(&self, event: &TrackerEvent) -> bool {
-        match event {
-            TrackerEvent::Offer { sdp, .. } | TrackerEvent::Answer { sdp, .. } => {
-                !self.credentials.accepts_v1 && !is_from_member(sdp)
+    /// Refuses an offer or answer from a peer that we cannot link to, before it uses up one of our
+    /// offers or connection attempts. Returns whether it has.
+    fn refuse_if_useless(&mut self, event: &TrackerEvent) -> bool {
+        let (TrackerEvent::Offer { peer, sdp, .. } | TrackerEvent::Answer { peer, sdp, .. }) =
+            event
+        else {
+            return false;
+        };
+        match Hello::read(sdp) {
+            Err(HelloError::OtherVersion) => {
+                self.io.report.on_other_version(*peer);
+                self.tell_count();
             }
-            _ => false,
+            Ok(None) | Err(HelloError::Malformed) if !self.credentials.accepts_v1 => {
+                self.io.report.on_refused(SessionError::NoCommonExtension);
+            }
+            _ => return false,
         }
+        true
     }
 
     /// Tells the core how many other members the trackers count, and how reliable that count is.

@@ -37,8 +37,10 @@ async fn an_impostor_gets_no_message_of_a_member_and_does_not_keep_it_out() {
     );
     let (handle, to) = (honest.handle.clone(), member.address());
     tokio::spawn(async move { handle.send_to_v1(to, "second secret").await });
-    let is_sealed = |frame: &Vec<u8>| matches!(Frame::decode(frame), Ok(Frame::Route(_)));
-    while !member.frames.iter().any(is_sealed) {
+    let is_direct = |frame: &Vec<u8>| {
+        matches!(Frame::decode(frame), Ok(Frame::Direct(_))) && is_text(frame, "second secret")
+    };
+    while !member.frames.iter().any(is_direct) {
         member.read().await;
     }
     while impostor.hears().await.is_some() {}

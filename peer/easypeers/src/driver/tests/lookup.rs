@@ -24,7 +24,7 @@ fn is_lookup_for(peer: PeerId, frame: Frame) -> bool {
     };
     let envelope = Envelope::decode(&gossip.envelope).unwrap();
     envelope.verify().unwrap();
-    envelope.kind() == Kind::Lookup && envelope.payload() == peer.as_bytes()
+    envelope.draft().kind == Kind::Lookup && envelope.draft().payload == peer.as_bytes()
 }
 
 #[tokio::test]

@@ -8,9 +8,7 @@ use std::time::Duration;
 use easypeers_proto::crypto::envelope::{Content, Draft, Kind};
 use easypeers_proto::crypto::{Identity, TopicKey};
 use easypeers_proto::wire::description::PeerKind;
-use easypeers_proto::wire::frame::{
-    Ack, Addition, Capabilities, Frame, Gossip, Neighbor, Ping, Pushed,
-};
+use easypeers_proto::wire::frame::{Ack, Frame, Gossip, Keys, Neighbor, Ping, Pushed, Who};
 use easypeers_proto::wire::stream::write_extended;
 use easypeers_proto::{InfoHash, PeerId};
 use tokio::time::Instant;
@@ -37,22 +35,8 @@ pub(super) struct Rogue {
 impl Rogue {
     /// Answers the peer's offer and becomes its neighbour.
     pub(super) async fn join(number: u8, client: &mut Client) -> Self {
-        Self::join_with(number, client, None).await
-    }
-
-    /// Answers the peer's offer, and becomes a neighbour that names these capabilities.
-    pub(super) async fn join_with(
-        number: u8,
-        client: &mut Client,
-        capabilities: Option<Capabilities>,
-    ) -> Self {
         let identity = Arc::new(Identity::from_seed(&[number; 32]));
         let rogue = Self::connect(identity.address(), identity, client).await;
-        if let Some(capabilities) = capabilities {
-            let mut frame = Vec::new();
-            Addition::from(capabilities).encode(&mut frame);
-            rogue.send_bytes(&frame).await;
-        }
         let neighbor = Neighbor {
             epoch: rogue.clock.started_ms(),
             links: 1,
@@ -174,16 +158,14 @@ impl Rogue {
     ) -> Vec<u8> {
         static SEQUENCE: AtomicU64 = AtomicU64::new(1);
         let time_ms = self.clock.wall_ms().checked_add_signed(-age_ms).unwrap();
+        // The epoch is before any time that a test gives.
+        let numbers = (
+            self.clock.started_ms() - 600_000,
+            SEQUENCE.fetch_add(1, Ordering::Relaxed),
+        );
         Draft {
-            kind,
             content,
-            // Before any time that a test gives.
-            epoch: self.clock.started_ms() - 600_000,
-            sequence: SEQUENCE.fetch_add(1, Ordering::Relaxed),
-            time_ms,
-            recipients: &[],
-            nonce: rt::random(),
-            payload,
+            ..Draft::new(kind, numbers, time_ms, payload)
         }
         .sign(&self.identity)
     }
@@ -197,7 +179,7 @@ impl Rogue {
                 };
                 let envelope =
                     easypeers_proto::crypto::envelope::Envelope::decode(&gossip.envelope).unwrap();
-                Some(String::from_utf8(envelope.payload().to_vec()).unwrap())
+                Some(String::from_utf8(envelope.draft().payload.to_vec()).unwrap())
             });
             let texts: Vec<String> = gossip.collect();
             if texts.last().is_some_and(|text| text == last) {
@@ -280,24 +262,29 @@ async fn nonsense_in_a_frame_closes_the_link_and_nothing_else() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forged_acknowledgement_is_refused() {
     let tracker = Tracker::bind().await;
-    let (honest, mut rogue, witness, _client) = surrounded(&tracker).await;
-    let to = witness.address();
+    let (honest, mut rogue, mut witness, _client) = surrounded(&tracker).await;
+    // The receiver is behind the witness.
+    let receiver = Identity::from_seed(&[3; 32]);
+    let to = receiver.address();
     let handle = honest.handle.clone();
     let sent = tokio::spawn(async move { handle.send_to(to, "secret").await });
-    let (mut witness, mut route) = (witness, None);
+    let mut route = None;
     while route.is_none() {
         witness.read().await;
-        route = witness
-            .frames
-            .iter()
-            .find_map(|frame| match Frame::decode(frame) {
-                Ok(Frame::Route(route)) => Some(route.sealed),
-                _ => None,
-            });
+        for frame in std::mem::take(&mut witness.frames) {
+            match Frame::decode(&frame) {
+                Ok(Frame::Who(Who { id, .. })) => {
+                    let keys = *receiver.public();
+                    witness.send(Keys { id, keys, hops: 1 }).await;
+                }
+                Ok(Frame::Route(found)) => route = Some(found.sealed),
+                _ => {}
+            }
+        }
     }
     let sealed = route.unwrap();
     let (id, from, to, body) = (sealed.id, sealed.from, sealed.to, &sealed.body);
-    assert_eq!((from, to), (honest.handle.address(), witness.address()));
+    assert_eq!((from, to), (honest.handle.address(), receiver.address()));
     assert!(!body.windows(6).any(|text| text == b"secret"), "sealed");
     for rogue in [&mut rogue, &mut witness] {
         let ack = Ack {
@@ -312,7 +299,7 @@ async fn a_forged_acknowledgement_is_refused() {
     }
     honest.stats(|stats| stats.rejected > 0).await;
     assert!(!sent.is_finished());
-    let opened = easypeers_proto::crypto::seal::open(body, &witness.identity, from).unwrap();
+    let opened = easypeers_proto::crypto::seal::open(body, &receiver, from).unwrap();
     let ack = Ack {
         id,
         from: to,

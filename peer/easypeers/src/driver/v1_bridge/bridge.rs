@@ -34,6 +34,7 @@ use easypeers_core::rate::{Rate, TokenBucket};
 use easypeers_core::session::Credentials;
 use easypeers_core::time::Mono;
 use easypeers_proto::crypto::envelope::{Content, Kind, bridged_id};
+use easypeers_proto::crypto::place::Lane;
 use easypeers_proto::wire::v1::MAX_TEXT;
 use easypeers_proto::wire::v1::message;
 use easypeers_proto::{MessageId, PeerId};
@@ -321,7 +322,7 @@ impl V1Bridge {
         signed: &Signed,
         v1_links: &[(LinkId, PeerId)],
     ) -> Option<Action> {
-        if matches!(signed.kind, Kind::Bridged | Kind::Lookup) || signed.extension().is_some() {
+        if matches!(signed.kind, Kind::Bridged | Kind::Lookup) || signed.lane != Lane::PLAIN {
             return None;
         }
         let (links, mut has): (Vec<LinkId>, Vec<PeerId>) = v1_links

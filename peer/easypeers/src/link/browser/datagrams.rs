@@ -6,7 +6,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use easypeers_proto::wire::frame::{Addition, Latest};
+use easypeers_proto::wire::frame::{Frame, Latest};
 use js_sys::{ArrayBuffer, Uint8Array};
 use tokio::sync::Notify;
 use wasm_bindgen::JsCast;
@@ -51,7 +51,7 @@ impl Arrived {
     /// one invalid byte, so that the reader counts them as malformed.
     fn push(&self, data: &JsValue) {
         let fits = |bytes: &&ArrayBuffer| {
-            Some(bytes.byte_length() as usize) <= Addition::max_len(Latest::KIND)
+            Some(bytes.byte_length() as usize) <= Frame::max_len(Latest::KIND)
         };
         let bytes = data.dyn_ref::<ArrayBuffer>().filter(fits);
         let mut datagrams = self.datagrams.borrow_mut();

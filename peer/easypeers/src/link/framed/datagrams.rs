@@ -19,7 +19,7 @@ use std::sync::Arc;
 use easypeers_core::latest::ACCEPTED;
 use easypeers_core::rate::TokenBucket;
 use easypeers_core::time::Mono;
-use easypeers_proto::wire::frame::Addition;
+use easypeers_proto::wire::frame::Frame;
 use tokio::sync::mpsc;
 
 use super::ends::{Ends, FromLink};
@@ -82,8 +82,7 @@ async fn read(channel: &Datagrams, ends: &Ends) {
 
 /// Whether a received datagram is within the rate limit and is a well-formed LATEST frame.
 fn takes(allowance: &mut TokenBucket, now: Mono, bytes: &[u8]) -> bool {
-    allowance.take(now, ACCEPTED)
-        && matches!(Addition::decode(bytes), Ok(Some(Addition::Latest(_))))
+    allowance.take(now, ACCEPTED) && matches!(Frame::decode(bytes), Ok(Frame::Latest(_)))
 }
 
 #[cfg(test)]

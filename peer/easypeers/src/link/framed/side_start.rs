@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use easypeers_proto::crypto::admission::Role;
 use easypeers_proto::wire::description::PeerKind;
-use easypeers_proto::wire::frame::{Addition, Capabilities, Extra, Progress};
+use easypeers_proto::wire::frame::{Capabilities, Extra, Frame, Progress};
 use tokio::sync::{mpsc, watch};
 
 use super::ends::{Ends, FromLink};
@@ -27,9 +27,9 @@ const MAX_QUEUED_SIGNALS: usize = 32;
 
 /// The kinds of side channel that this peer supports.
 pub(crate) fn capabilities(uses_quic: bool) -> Capabilities {
-    match cfg!(quic) && uses_quic {
-        true => Capabilities::EXTRA | Capabilities::QUIC,
-        false => Capabilities::EXTRA,
+    Capabilities {
+        has_quic: cfg!(quic) && uses_quic,
+        has_extra: true,
     }
 }
 
@@ -46,7 +46,7 @@ pub(super) struct SideChannel {
     /// channel.
     extras: Option<Arc<Extras>>,
     /// The queue of control frames for the task of the extra connections, once that runs.
-    signals: Option<mpsc::Sender<Addition>>,
+    signals: Option<mpsc::Sender<Frame>>,
     task: Option<TaskGuard>,
     #[cfg(quic)]
     quic: Option<Box<crate::link::native::quic::Quic>>,
@@ -126,9 +126,9 @@ impl SideChannel {
         let [Capabilities::KIND | Extra::KIND | Progress::KIND, ..] = frame else {
             return true;
         };
-        match (Addition::decode(frame), &self.signals) {
-            (Ok(Some(Addition::Capabilities(theirs))), _) => self.start(theirs),
-            (Ok(Some(signal)), Some(signals)) => drop(signals.send(signal).await),
+        match (Frame::decode(frame), &self.signals) {
+            (Ok(Frame::Capabilities(theirs)), _) => self.start(theirs),
+            (Ok(signal), Some(signals)) => drop(signals.send(signal).await),
             (Ok(_), _) => {}
             (Err(_), _) => return true,
         }
@@ -142,7 +142,7 @@ impl SideChannel {
             return;
         };
         let side = self.side.clone();
-        if self.has_page && theirs.contains(Capabilities::EXTRA) {
+        if self.has_page && theirs.has_extra {
             let (sender, signals) = mpsc::channel(MAX_QUEUED_SIGNALS);
             self.signals = Some(sender);
             self.task = Some(rt::spawn_guarded(extra::run(
@@ -152,7 +152,7 @@ impl SideChannel {
             return;
         }
         #[cfg(quic)]
-        if let Some(quic) = (self.quic.take()).filter(|_| theirs.contains(Capabilities::QUIC)) {
+        if let Some(quic) = (self.quic.take()).filter(|_| theirs.has_quic) {
             self.task = Some(rt::spawn_guarded(super::quic::run(
                 side,
                 quic.listen(self.token),

@@ -61,7 +61,6 @@ const MAX_DIGITS: usize = 309;
 
 /// Why a certificate is refused, or a key or certificate not made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum CertificateError {
     /// Not an object with the parts it must have.
     #[error("part of the certificate is missing or of another type")]

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use easypeers_core::time::Mono;
 use easypeers_proto::crypto::admission::Role;
-use easypeers_proto::wire::frame::{Addition, Extra, ExtraStep};
+use easypeers_proto::wire::frame::{Extra, ExtraStep, Frame};
 use easypeers_proto::wire::stream::lanes::{Counts, Lane};
 use easypeers_proto::wire::stream::stripes::{Cutter, Joiner};
 
@@ -304,8 +304,8 @@ impl Lanes for Bundle<'_> {
         poll_fn(|context| {
             if let Poll::Ready(Some(signal)) = self.neighbor.signals.poll_recv(context) {
                 match signal {
-                    Addition::Extra(extra) => self.on_extra(&extra)?,
-                    Addition::Progress(progress) if progress.round == self.neighbor.round => {
+                    Frame::Extra(extra) => self.on_extra(&extra)?,
+                    Frame::Progress(progress) if progress.round == self.neighbor.round => {
                         self.taken = progress.taken;
                         self.neighbor.on_progress(progress, self.told, self.kept);
                     }

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use easypeers_proto::crypto::admission::Role;
-use easypeers_proto::wire::frame::{Addition, Extra, ExtraStep, Progress};
+use easypeers_proto::wire::frame::{Extra, ExtraStep, Frame, Progress};
 use tokio::sync::mpsc;
 
 pub(crate) use self::allowance::Extras;
@@ -51,7 +51,7 @@ struct Neighbor {
     role: Role,
     /// The control frames that the neighbour sends on the link's data channel. EXTRA frames open
     /// and close connections. PROGRESS frames acknowledge our frames and measure the round trip.
-    signals: mpsc::Receiver<Addition>,
+    signals: mpsc::Receiver<Frame>,
     /// The number of the current or next round. Control frames carry it, so that late ones are
     /// recognised.
     round: u64,
@@ -66,7 +66,7 @@ pub(super) async fn run(
     side: Side,
     extras: Arc<Extras>,
     role: Role,
-    signals: mpsc::Receiver<Addition>,
+    signals: mpsc::Receiver<Frame>,
 ) {
     let outbox = &side.ends.outbox;
     let mut neighbor = Neighbor {
@@ -123,13 +123,13 @@ impl Neighbor {
     async fn called(&mut self) -> Extra {
         loop {
             match self.signals.recv().await {
-                Some(Addition::Extra(extra)) if extra.round >= self.round => {
+                Some(Frame::Extra(extra)) if extra.round >= self.round => {
                     self.round = extra.round;
                     if matches!(extra.step, ExtraStep::Want | ExtraStep::Offer) {
                         return extra;
                     }
                 }
-                Some(Addition::Progress(progress)) => self.on_progress(progress, 0, 0),
+                Some(Frame::Progress(progress)) => self.on_progress(progress, 0, 0),
                 Some(_) => {}
                 None => std::future::pending().await,
             }
@@ -165,7 +165,7 @@ impl Neighbor {
         self.say(&Extra::new(step, self.round, number, sdp).into());
     }
 
-    fn say(&self, frame: &Addition) {
+    fn say(&self, frame: &Frame) {
         let mut bytes = Vec::new();
         frame.encode(&mut bytes);
         self.outbox.push_signal(bytes);

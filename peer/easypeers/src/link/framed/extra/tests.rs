@@ -98,6 +98,11 @@ impl End {
     }
 }
 
+const EXTRA: Capabilities = Capabilities {
+    has_quic: false,
+    has_extra: true,
+};
+
 /// The link's offerer and its answerer. Both are of this kind and name these capabilities. `change`
 /// may replace their EXTRA frames.
 async fn pair(
@@ -150,7 +155,7 @@ async fn pair(
                 {
                     let mut frame = payload.into_owned();
                     on_link.lock().unwrap().push(frame.clone());
-                    if let Ok(Some(Addition::Extra(extra))) = Addition::decode(&frame) {
+                    if let Ok(Frame::Extra(extra)) = Frame::decode(&frame) {
                         frame = encode(&change(extra).await.into());
                     }
                     to.tell(FromLink::Frame(frame)).await;
@@ -162,7 +167,7 @@ async fn pair(
     ([offerer.0, answerer.0], link)
 }
 
-fn encode(frame: &Addition) -> Vec<u8> {
+fn encode(frame: &Frame) -> Vec<u8> {
     let mut bytes = Vec::new();
     frame.encode(&mut bytes);
     bytes
@@ -174,8 +179,7 @@ fn unchanged(extra: Extra) -> rt::Boxed<Extra> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn large_frames_leave_the_link_both_ways_and_small_ones_keep_their_place() {
-    let ([mut offerer, mut answerer], _link) =
-        pair(PeerKind::Browser, Capabilities::EXTRA, unchanged).await;
+    let ([mut offerer, mut answerer], _link) = pair(PeerKind::Browser, EXTRA, unchanged).await;
     assert_eq!(
         answerer
             .transfer(&mut offerer, &[9, LARGE_FRAME_BYTES])
@@ -206,8 +210,8 @@ async fn large_frames_leave_the_link_both_ways_and_small_ones_keep_their_place()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_without_a_page_or_without_the_capability_has_none() {
     for (kind, named) in [
-        (PeerKind::Native, Capabilities::EXTRA),
-        (PeerKind::Browser, Capabilities::ALL),
+        (PeerKind::Native, EXTRA),
+        (PeerKind::Browser, Capabilities::default()),
     ] {
         let ([mut offerer, mut answerer], _link) = pair(kind, named, unchanged).await;
         assert_eq!(
@@ -222,8 +226,7 @@ async fn a_link_without_a_page_or_without_the_capability_has_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_round_that_one_side_ends_loses_nothing_and_another_follows() {
-    let ([mut offerer, mut answerer], _link) =
-        pair(PeerKind::Browser, Capabilities::EXTRA, unchanged).await;
+    let ([mut offerer, mut answerer], _link) = pair(PeerKind::Browser, EXTRA, unchanged).await;
     offerer.warm_up(&mut answerer).await;
     // An answer to no offer.
     (answerer.outbox).push_signal(encode(&Extra::new(ExtraStep::Answer, 0, 99, "").into()));
@@ -264,8 +267,7 @@ async fn a_connection_from_anybody_but_the_neighbour_is_refused() {
             extra
         })
     };
-    let ([mut offerer, mut answerer], _link) =
-        pair(PeerKind::Browser, Capabilities::EXTRA, change).await;
+    let ([mut offerer, mut answerer], _link) = pair(PeerKind::Browser, EXTRA, change).await;
     while answerer.steps(ExtraStep::Answer) == 0 {
         assert_eq!(
             offerer

@@ -10,62 +10,57 @@
 
 use std::sync::Arc;
 
-use easypeers_proto::crypto::envelope::Kind;
-use easypeers_proto::crypto::pass::UserMark;
-use easypeers_proto::wire::frame::{self, Addition, Frame, Pushed, SignalKind};
+use easypeers_proto::crypto::place::Lane;
+use easypeers_proto::wire::frame::{self, Frame, Pushed, SignalKind};
 use easypeers_proto::{MessageId, OfferId, PeerId};
 
 use super::pacer::Hold;
-use super::{Body, CHANNEL, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn};
-use crate::mesh::{self, Effect, Goodbye, Input, LinkId, Reason, SHORT, Unsent};
+use super::{Body, Failure, Origin, Outgoing, Output, Peer, Surroundings, Turn};
+use crate::mesh::{self, Goodbye, Input, LinkId, Neighbor, Reason, SHORT, Unsent};
 use crate::message::{Class, Signed};
 use crate::reasons::CloseReason;
 use crate::signal::{self, Via};
 
 impl Peer {
-    /// Handles one output of the mesh. Incoming frames about the member list, direct messages and
-    /// `latest` values go to the parts that handle them.
-    pub(super) fn on_effect(&mut self, effect: Effect, around: &dyn Surroundings) {
-        match effect {
-            Effect::Output(output) => self.on_mesh(output, around),
-            Effect::Send {
-                links,
-                frame,
-                class,
-            } => {
-                // A SUMMARY that only lists our recent broadcasts is not urgent, unlike one that
-                // asks for some.
-                if matches!(&frame, Addition::Summary(summary) if !summary.asks) {
-                    self.send_paced(links, Outgoing::Addition(frame), class, around);
-                } else {
-                    self.send(links, Outgoing::Addition(frame), class, Turn::First);
-                }
+    /// Passes a neighbour's frame about the member list, a direct message or a `latest` value to the
+    /// part that handles it.
+    fn on_neighbor_frame(&mut self, from: Neighbor, frame: Frame, around: &dyn Surroundings) {
+        match frame {
+            Frame::HostTimeout(frame) => self.on_host_timeout(from.peer, frame),
+            Frame::Hidden(frame) => self.on_hidden(from.peer, frame),
+            Frame::Away(frame) => self.on_away(from, frame),
+            Frame::Latest(frame) => self.on_datagram(from, frame, around),
+            Frame::Direct(_) | Frame::Receipt(_) if !around.allows(from.peer) => {
+                self.refuse(from.link)
             }
-            Effect::Members(from, Addition::HostTimeout(frame)) => {
-                self.on_host_timeout(from.peer, frame)
+            Frame::Direct(_) | Frame::Receipt(_) => {
+                self.directs
+                    .on_frame(self.now, from, &frame, around.unread());
             }
-            Effect::Members(from, Addition::Hidden(frame)) => self.on_hidden(from.peer, frame),
-            Effect::Members(from, Addition::Away(frame)) => self.on_away(from, frame),
-            Effect::Members(from, frame) => {
-                if let Addition::Roster(roster) = frame {
+            frame => {
+                if let Frame::Roster(roster) = frame {
                     self.on_roster(from.peer, roster);
                 }
                 let (signer, topic) = (&self.signer, &self.topic);
                 let verify = |record: &_| signer.crypto().verify(record, topic);
                 self.members.on_frame(self.now.mono, from, frame, verify);
             }
-            Effect::Direct(from, _) if !around.allows(from.peer) => self.refuse(from.link),
-            Effect::Direct(from, frame) => {
-                (self.directs).on_frame(self.now, from, &frame, around.unread());
-            }
-            Effect::Latest(from, frame) => self.on_datagram(from, frame, around),
         }
     }
 
-    fn on_mesh(&mut self, output: mesh::Output, around: &dyn Surroundings) {
+    pub(super) fn on_mesh(&mut self, output: mesh::Output, around: &dyn Surroundings) {
         use mesh::Output as Mesh;
         let now = self.now;
         match output {
+            Mesh::Frame(from, frame) => self.on_neighbor_frame(from, frame, around),
+            // A SUMMARY that only lists our recent broadcasts is not urgent, unlike one that asks for some.
+            Mesh::Send {
+                links,
+                frame: Frame::Summary(summary),
+                class,
+            } if !summary.asks => {
+                self.send_paced(links, Outgoing::Frame(summary.into()), class, around);
+            }
             Mesh::Send {
                 links,
                 frame,
@@ -302,11 +297,11 @@ impl Peer {
         let origin = Origin {
             id: message.id,
             from: message.origin,
-            user: UserMark::of_sequence(message.sequence),
+            user: message.user,
             is_direct: false,
             is_late,
         };
-        if message.kind == Kind::Bridged || message.extension() != Some(CHANNEL) {
+        if message.lane == Lane::PLAIN {
             let size = data.as_ref().map_or(message.bytes.len(), Vec::len);
             let plain = Output::Broadcast {
                 message,
