@@ -4,8 +4,9 @@
 //! In JSON an id is a *binary string*: 20 code points U+0000..=U+00FF, one per byte (the "latin1"
 //! form of bittorrent-tracker). Between its quotes it takes 20 to 120 bytes of JSON text. Ids are
 //! opaque: some clients put ASCII text there. For people, ids are written as 40 hex digits
-//! ([`Display`](fmt::Display), [`FromStr`]). Serde writes the binary string, which released peers
-//! expect, and reads both forms.
+//! ([`Display`](fmt::Display), [`FromStr`]). Serde writes peer ids and message ids in that
+//! form, as JavaScript has them, and an infohash as the binary string. It reads both forms, because
+//! stored documents may hold either.
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sha1::{Digest, Sha1};
 
 /// Length of an id in bytes.
-pub const ID_LEN: usize = 20;
+pub(crate) const ID_LEN: usize = 20;
 
 /// Why a text is not an id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -60,7 +61,7 @@ macro_rules! id_type {
             ///
             /// # Errors
             /// [`IdError::Length`] or [`IdError::NotBinary`].
-            pub fn from_binary(text: &str) -> Result<Self, IdError> {
+            pub(crate) fn from_binary(text: &str) -> Result<Self, IdError> {
                 collect(text.chars().map(|c| u8::try_from(u32::from(c)).map_err(|_| IdError::NotBinary)))
                     .map(Self)
             }
@@ -117,13 +118,6 @@ macro_rules! id_type {
             }
         }
 
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let text: String = self.0.iter().map(|&byte| char::from(byte)).collect();
-                serializer.serialize_str(&text)
-            }
-        }
-
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
                 struct Binary;
@@ -161,6 +155,24 @@ id_type! {
     /// Names one message, 20 bytes. For a signed message, it is a SHA-1 over everything that is
     /// signed, which includes the author's keys, a nonce and the payload.
     MessageId
+}
+
+impl Serialize for InfoHash {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.0.map(char::from).iter().collect::<String>())
+    }
+}
+
+impl Serialize for PeerId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl Serialize for MessageId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
 }
 
 impl InfoHash {
@@ -298,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn serde_reads_both_forms_and_writes_the_binary_one() {
+    fn serde_reads_both_forms_and_writes_hexadecimal_digits() {
         let (id, binary) = (PeerId::new([0xab; 20]), "\u{ab}".repeat(20));
         for text in [&binary, &"ab".repeat(20), &"AB".repeat(20)] {
             assert_eq!(
@@ -306,7 +318,7 @@ mod tests {
                 id
             );
         }
-        assert_eq!(serde_json::to_value(id).unwrap(), binary);
+        assert_eq!(serde_json::to_value(id).unwrap(), "ab".repeat(20));
         let error = serde_json::from_str::<PeerId>("\"abab\"").unwrap_err();
         assert!(
             error.to_string().contains("40 hexadecimal digits"),
@@ -332,7 +344,7 @@ mod tests {
             prop_assert_eq!(PeerId::from_json(&json), Ok(id));
             prop_assert_eq!(serde_json::from_str::<PeerId>(&json).unwrap(), id);
             let serde = serde_json::to_string(&id).unwrap();
-            prop_assert_eq!(PeerId::from_json(&serde), Ok(id));
+            prop_assert_eq!(serde_json::from_str::<PeerId>(&serde).unwrap(), id);
             prop_assert_eq!(id.to_string().parse(), Ok(id));
         }
 

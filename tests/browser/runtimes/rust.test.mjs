@@ -97,6 +97,7 @@ test('awkward values come back from Rust as they were, or are refused', { skip, 
     Option: [null, 0],
     Vec: [[], floats],
     HexAddress: [own],
+    PeerId: [own],
     Map: [{}, { [own]: true }],
     Json: [{ '': [null, false, {}], floats }]
   }

@@ -17,7 +17,6 @@ use easypeers_proto::{MessageId, PeerId};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Serialize, Serializer};
 
-use super::hex_address::HexAddress;
 use super::send_error::SendError;
 
 /// How deep JSON may nest. serde_json reads no deeper.
@@ -30,7 +29,6 @@ const MAX_DEPTH: usize = 127;
 #[non_exhaustive]
 pub struct Member {
     /// The member's peer address, which is authenticated.
-    #[serde(serialize_with = "write_address")]
     pub address: PeerId,
     /// The name that the member has chosen, or else the [`Nickname`] of its address. Any member can
     /// take any name.
@@ -44,10 +42,6 @@ pub struct Member {
     /// The authenticated user that the member belongs to, in a room with passes.
     #[serde(serialize_with = "write_user", skip_serializing_if = "Option::is_none")]
     pub user: Option<User>,
-}
-
-fn write_address<S: Serializer>(address: &PeerId, serializer: S) -> Result<S::Ok, S::Error> {
-    HexAddress(*address).serialize(serializer)
 }
 
 fn write_user<S: Serializer>(user: &Option<User>, serializer: S) -> Result<S::Ok, S::Error> {

@@ -15,6 +15,7 @@ pub(crate) fn start(peer: &Easypeers) -> Result<(), AppError> {
     echo::<Vec<f64>>(peer, "Vec")?;
     echo::<BTreeMap<HexAddress, bool>>(peer, "Map")?;
     echo::<HexAddress>(peer, "HexAddress")?;
+    echo::<PeerId>(peer, "PeerId")?;
     echo::<Json>(peer, "Json")?;
     echo::<Value>(peer, "Value")?;
     let ok = |value| std::future::ready(Ok::<Json, String>(value));
