@@ -17,6 +17,7 @@
 //! - [`place`]: the order of an author's broadcasts.
 //! - [`record`]: a member's signed entry in the member list.
 //! - [`seal`]: encryption of direct messages, which only the receiver can open.
+//! - [`sealed_description`]: hides the IP addresses in the offers of a room with a key.
 //!
 //! Every kind of signature and every derived key has its own label. Bytes that were made for one
 //! purpose are therefore never valid for another.
@@ -36,6 +37,7 @@ pub mod pass;
 pub mod place;
 pub mod record;
 pub mod seal;
+pub mod sealed_description;
 pub mod secret;
 pub(crate) mod share_attribute;
 pub mod topic;

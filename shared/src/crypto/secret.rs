@@ -9,8 +9,9 @@
 //! To use it, call `Secret::start` for each new link, append `KeyExchange::line` to our session
 //! description, and pass the other side's description to `KeyExchange::finish`.
 
-use super::admission::Role;
+use super::admission::{AuthError, Role};
 use super::cpace::{Exchange, Generator, ShareError};
+use super::sealed_description::{self, NONCE_LEN};
 use super::share_attribute::{read_share, share_line};
 use super::topic::TopicError;
 use super::{TopicKey, hkdf_sha256};
@@ -40,6 +41,8 @@ pub struct Secret {
     key: TopicKey,
     /// The CPace generator. `None` if the swarm has no password.
     generator: Option<Generator>,
+    /// Whether `key` is too strong to guess, so that session descriptions can be sealed with it.
+    is_room_key: bool,
 }
 
 impl From<TopicKey> for Secret {
@@ -48,6 +51,7 @@ impl From<TopicKey> for Secret {
         Self {
             key,
             generator: None,
+            is_room_key: false,
         }
     }
 }
@@ -64,7 +68,40 @@ impl Secret {
         Ok(Self {
             key,
             generator: Some(generator),
+            is_room_key: false,
         })
+    }
+
+    /// The secret of a swarm with an edit key or with passes, from the topic key that these give.
+    #[must_use]
+    pub const fn from_room_key(key: TopicKey) -> Self {
+        Self {
+            key,
+            generator: None,
+            is_room_key: true,
+        }
+    }
+
+    /// Returns what stands for the WebRTC part `webrtc` in our session description. `random` must
+    /// be fresh random bytes.
+    #[must_use]
+    pub fn hide_addresses(&self, webrtc: &str, random: [u8; NONCE_LEN]) -> String {
+        match self.is_room_key {
+            true => sealed_description::seal(&self.key, webrtc, random),
+            false => webrtc.to_owned(),
+        }
+    }
+
+    /// Returns the text to give to WebRTC from the other side's session description.
+    ///
+    /// # Errors
+    /// [`AuthError::WrongTopicKey`] if the two sides have different keys, or only one has a key.
+    pub fn webrtc_part(&self, sdp: &str) -> Result<String, AuthError> {
+        match self.is_room_key {
+            true => sealed_description::open(&self.key, sdp),
+            false if sealed_description::is_sealed(sdp) => Err(AuthError::WrongTopicKey),
+            false => Ok(sdp.to_owned()),
+        }
     }
 
     pub(super) const fn key(&self) -> &TopicKey {

@@ -514,13 +514,7 @@ impl Dialer {
                 let Some(offer) = self.offers.remove(&attempt) else {
                     return Some(Action::Signal(Input::AttemptFailed { attempt }));
                 };
-                match offer.accept(&self.usable_transports, peer, sdp) {
-                    Ok(opening) => self.open(attempt, opening),
-                    Err(error) => self.start(async move {
-                        let result = Err(error);
-                        Job::Opened { attempt, result }
-                    }),
-                }
+                self.open(attempt, offer.accept(&self.usable_transports, peer, sdp));
                 None
             }
             Output::MakeAnswer { attempt, peer, sdp } => {
@@ -662,7 +656,14 @@ impl Dialer {
 
     /// Opens the WebRTC connection and the fallback connection concurrently, and reports each one
     /// that opens. A failure is reported only if neither opens.
-    fn open(&mut self, attempt: AttemptId, opening: Opening) {
+    fn open(&mut self, attempt: AttemptId, opening: Result<Opening, DialError>) {
+        let opening = match opening {
+            Ok(opening) => opening,
+            Err(error) => {
+                let result = Err(error);
+                return self.start(async move { Job::Opened { attempt, result } });
+            }
+        };
         let (is_wanted, unwanted) = oneshot::channel();
         self.opening.insert(attempt, is_wanted);
         self.since_last_link.insert(attempt);

@@ -4,7 +4,7 @@
 //! Each offer or answer is a session description (SDP). Besides the WebRTC part, it has our own
 //! lines. They introduce the peer and, in a room with a password, carry a share of CPace, a
 //! password-authenticated key exchange. Afterwards, both sides have what they need for the
-//! handshake on the link.
+//! handshake on the link. In a room with a key, the WebRTC part is encrypted.
 //!
 //! A description also lists the trackers that offer the *WebSocket fallback*, in which the tracker
 //! relays the link's traffic. If a peer has no WebRTC, or WebRTC cannot make a description, the
@@ -144,7 +144,17 @@ impl OwnLines {
 
 /// Whether a description has a part for WebRTC, and not only our own lines.
 fn has_webrtc(sdp: &str) -> bool {
-    !sdp.starts_with("a=easypeers")
+    !sdp.is_empty() && !sdp.starts_with("a=easypeers")
+}
+
+/// Our description: the WebRTC part, which may be empty, and then our own `lines`.
+fn describe(credentials: &Credentials, webrtc: &str, lines: &str) -> String {
+    credentials.secret.hide_addresses(webrtc, rt::random()) + lines
+}
+
+/// The text for WebRTC in the other side's description.
+fn read_webrtc(credentials: &Credentials, sdp: &str) -> Result<String, SessionError> {
+    Ok(credentials.secret.webrtc_part(sdp)?)
 }
 
 /// The WebRTC part of our description, if there is one, and its head start over the fallback.
@@ -195,8 +205,8 @@ impl WebRtcPart {
         })
     }
 
-    fn sdp(&self, lines: &str) -> String {
-        [self.pending.as_ref().map_or("", Pending::sdp), lines].concat()
+    fn sdp(&self) -> &str {
+        self.pending.as_ref().map_or("", Pending::sdp)
     }
 }
 
@@ -221,7 +231,11 @@ impl KeyedOffer {
 
     /// The description to send.
     pub(super) fn sdp(&self) -> String {
-        self.webrtc.sdp(&self.ours.lines())
+        describe(
+            &self.ours.credentials,
+            self.webrtc.sdp(),
+            &self.ours.lines(),
+        )
     }
 
     /// Applies the answer of `peer`. `transports` may list more trackers than when the offer was
@@ -237,8 +251,9 @@ impl KeyedOffer {
         let fallback = trackers
             .find(|fallback| Some(fallback.id) == chosen)
             .cloned();
+        let theirs = read_webrtc(&self.ours.credentials, &answer);
         let pair = self.ours.agree(Role::Offerer, peer, &answer, fallback)?;
-        Opening::new(pair, self.webrtc, answer)
+        Opening::new(pair, self.webrtc, theirs?)
     }
 }
 
@@ -247,7 +262,9 @@ impl KeyedOffer {
 pub(super) struct KeyedAnswer {
     /// The description to send.
     pub(super) sdp: String,
-    pub(super) opening: Opening,
+    /// An error if the other side has another key. It still gets an answer, without a WebRTC part,
+    /// so that it can tell its user.
+    pub(super) opening: Result<Opening, DialError>,
 }
 
 impl KeyedAnswer {
@@ -275,10 +292,19 @@ impl KeyedAnswer {
         let lines = ours.lines();
         // Check the description first, because making a connection is more expensive.
         let pair = ours.agree(Role::Answerer, peer, &offer, fallback)?;
-        let webrtc = WebRtcPart::make(transports, Some(&offer), pair.fallback.is_some()).await?;
+        let theirs = match read_webrtc(credentials, &offer) {
+            Ok(theirs) => theirs,
+            Err(error) => {
+                return Ok(Self {
+                    sdp: describe(credentials, "", &lines),
+                    opening: Err(error.into()),
+                });
+            }
+        };
+        let webrtc = WebRtcPart::make(transports, Some(&theirs), pair.fallback.is_some()).await?;
         Ok(Self {
-            sdp: webrtc.sdp(&lines),
-            opening: Opening::new(pair, webrtc, offer)?,
+            sdp: describe(credentials, webrtc.sdp(), &lines),
+            opening: Ok(Opening::new(pair, webrtc, theirs)?),
         })
     }
 }
@@ -288,7 +314,7 @@ impl KeyedAnswer {
 pub(super) struct Opening {
     pair: Arc<Pair>,
     webrtc: WebRtcPart,
-    /// The other side's description.
+    /// The other side's description, as WebRTC gets it.
     theirs: String,
 }
 

@@ -338,9 +338,9 @@ impl Node {
         let key = self.shared.states.lock().key.clone();
         let secret = match (key, self.options.password.clone()) {
             (Some(key), _) if self.account.is_some() => {
-                key.topic_key_with_passes(&info_hash).into()
+                Secret::from_room_key(key.topic_key_with_passes(&info_hash))
             }
-            (Some(key), _) => key.topic_key(&info_hash).into(),
+            (Some(key), _) => Secret::from_room_key(key.topic_key(&info_hash)),
             // Argon2 is deliberately slow and takes a good part of a second, so it runs through
             // `rt::computing`.
             (_, Some(password)) => {

@@ -8,6 +8,7 @@ mod ice;
 mod impostor;
 mod lookup;
 mod man_in_the_middle;
+mod outsiders;
 mod password;
 #[cfg(quic)]
 mod quic;
@@ -80,7 +81,7 @@ async fn answer(client: &mut tracker::Client, credentials: &Arc<Credentials>) ->
     let answer = KeyedAnswer::make(&transports, credentials, (client.peer_id, None), sdp);
     let KeyedAnswer { sdp, opening } = answer.await.unwrap();
     client.answer(offer_id, credentials.address, &sdp).await;
-    let open = opening.direct().await.unwrap();
+    let open = opening.unwrap().direct().await.unwrap();
     let Carrier::WebRtc(link) = open.link else {
         panic!("{open:?}");
     };

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use easypeers_core::schedule::Deficit;
 use easypeers_core::time::Mono;
+use easypeers_proto::crypto::sealed_description::is_sealed;
 use easypeers_proto::tracker::extensions::TrackerMessage;
 use easypeers_proto::tracker::refusal::RefusalCode;
 use easypeers_proto::tracker::{Event, ServerMessage};
@@ -181,13 +182,15 @@ impl Task {
     ///
     /// The offers of the first announce are made while we connect. They may lack the local IP
     /// address from which we have since reached the tracker. The driver has learned of the
-    /// connection by now, and has made better offers if it can.
+    /// connection by now, and has made better offers if it can. Sealed offers do not show their
+    /// addresses, so the driver is always asked again for those.
     fn is_premature(&mut self, command: &Command, socket: &Socket) -> bool {
         let (Command::Announce(offers), Some(address)) = (command, socket.local_address()) else {
             return false;
         };
         let lacks_it = |sdp: &str| {
-            sdp.contains("\na=candidate:") && own_hosts(sdp).iter().all(|own| own.ip() != address)
+            let is_elsewhere = || own_hosts(sdp).iter().all(|own| own.ip() != address);
+            is_sealed(sdp) || (sdp.contains("\na=candidate:") && is_elsewhere())
         };
         std::mem::take(&mut self.is_prepared) && offers.iter().any(|(_, sdp)| lacks_it(sdp))
     }
