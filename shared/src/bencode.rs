@@ -54,7 +54,7 @@ pub enum Value<'a> {
 impl<'a> Value<'a> {
     /// The integer, if the value is one.
     #[must_use]
-    pub const fn as_integer(self) -> Option<i64> {
+    pub(crate) const fn as_integer(self) -> Option<i64> {
         match self {
             Self::Integer(number) => Some(number),
             _ => None,
@@ -72,7 +72,7 @@ impl<'a> Value<'a> {
 
     /// The dictionary, if the value is one.
     #[must_use]
-    pub const fn as_dict(self) -> Option<Dict<'a>> {
+    pub(crate) const fn as_dict(self) -> Option<Dict<'a>> {
         match self {
             Self::Dict(dict) => Some(dict),
             _ => None,

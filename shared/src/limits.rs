@@ -16,4 +16,4 @@ pub const MAX_SCRAPE: usize = 100;
 /// Longest malformed `info_hash` in bytes that a failure message repeats. The client needs it to
 /// match the failure to its request. The usual mistake, 40 hex digits, takes 42 bytes with the
 /// quotes.
-pub const MAX_INFO_HASH_ECHO: usize = 256;
+pub(crate) const MAX_INFO_HASH_ECHO: usize = 256;

@@ -178,11 +178,11 @@ const fn cap(what: &'static str, per_link: usize, in_all: usize, beyond: &'stati
 
 /// Limits our pending offers over the mesh. One neighbour may cause only half of them, so newcomers
 /// can still join through the other neighbours.
-pub const INVITATIONS: Cap = cap("our offers over the mesh", 4, 8, "refused");
+pub(crate) const INVITATIONS: Cap = cap("our offers over the mesh", 4, 8, "refused");
 
 /// Limits the pending offers to guests that one neighbour's walks may cause. A full member has room
 /// for only two guests, and cannot verify how far a walk has travelled.
-pub const GUESTS: Cap = cap(
+pub(crate) const GUESTS: Cap = cap(
     "our offers to guests, whose walks came far",
     1,
     ANY,
@@ -193,7 +193,7 @@ pub const GUESTS: Cap = cap(
 /// asks another partner after 17 s, when the first connection may still be failing. Together, such
 /// answers may also use only half of the links that we can accept, which leaves the rest for
 /// trackers and our own walks.
-pub const UNASKED: Cap = cap(
+pub(crate) const UNASKED: Cap = cap(
     "answers to offers that we did not look for",
     2,
     ANY,
@@ -201,11 +201,11 @@ pub const UNASKED: Cap = cap(
 );
 
 /// Limits our pending answers to offers over the mesh: one for each link that we may want.
-pub const ANSWERS: Cap = cap("offers over the mesh that we answer", ANY, 32, "refused");
+pub(crate) const ANSWERS: Cap = cap("offers over the mesh that we answer", ANY, 32, "refused");
 
 /// Limits the connections being set up over the mesh. It is above [`INVITATIONS`] because a failing
 /// attempt outlasts its invitation.
-pub const ATTEMPTS: Cap = cap(
+pub(crate) const ATTEMPTS: Cap = cap(
     "connections being made over the mesh",
     ANY,
     16,
@@ -214,7 +214,7 @@ pub const ATTEMPTS: Cap = cap(
 
 /// Limits the flips whose offers a neighbour has told us to expect. An honest neighbour prepares
 /// one every few seconds at most, and each lasts for 30 s.
-pub const PREPARED: Cap = cap(
+pub(crate) const PREPARED: Cap = cap(
     "flips that were prepared",
     8,
     ANY,
@@ -223,7 +223,7 @@ pub const PREPARED: Cap = cap(
 
 /// Limits the exchanges of other members whose paths we remember. A member that forwards at the
 /// highest allowed rate collects about 1,500 in the 30 s for which they are kept.
-pub const PATHS: Cap = cap(
+pub(crate) const PATHS: Cap = cap(
     "exchanges that pass through",
     ANY,
     4096,
@@ -232,7 +232,7 @@ pub const PATHS: Cap = cap(
 
 /// Limits the signals that we relay for one exchange: an offer, an answer and a refusal for each
 /// partner that a splitter may try.
-pub const RELAYS: Cap = cap(
+pub(crate) const RELAYS: Cap = cap(
     "descriptions passed on for one exchange",
     ANY,
     10,
@@ -249,7 +249,7 @@ pub const MISSING: Cap = cap(
 );
 
 /// Limits the large messages that wait for memory. One neighbour may cause a quarter of them.
-pub const LARGE: Cap = cap("large messages without room yet", 256, 1024, "dropped");
+pub(crate) const LARGE: Cap = cap("large messages without room yet", 256, 1024, "dropped");
 
 /// All limits on what neighbours cause.
 pub const CAPS: [Cap; 10] = [

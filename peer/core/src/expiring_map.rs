@@ -225,7 +225,7 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
 
     /// Removes expired entries. Those that `renew` returns `true` for stay, as if they were
     /// inserted now.
-    pub fn expire_unless(&mut self, now: Mono, renew: impl Fn(&V) -> bool) {
+    pub(crate) fn expire_unless(&mut self, now: Mono, renew: impl Fn(&V) -> bool) {
         while let Some(oldest) = self.entries.front()
             && self.has_expired(now, oldest)
         {
@@ -245,12 +245,12 @@ impl<K: Copy + Eq + Hash, V> ExpiringMap<K, V> {
     }
 
     /// Removes the oldest entry and returns its value.
-    pub fn pop_oldest(&mut self) -> Option<V> {
+    pub(crate) fn pop_oldest(&mut self) -> Option<V> {
         self.drop_oldest().map(|oldest| oldest.value)
     }
 
     /// Removes the oldest entry if it has expired, and returns its value.
-    pub fn pop_expired(&mut self, now: Mono) -> Option<V> {
+    pub(crate) fn pop_expired(&mut self, now: Mono) -> Option<V> {
         let oldest = self.entries.front()?;
         let expired = self.has_expired(now, oldest);
         expired.then(|| self.pop_oldest())?

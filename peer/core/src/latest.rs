@@ -260,7 +260,7 @@ impl<C> Values<C> {
     }
 
     /// Handles a neighbour's receipt for the values with these numbers.
-    pub fn on_receipt(&mut self, now: Mono, from: PeerId, numbers: &[u64]) {
+    pub(crate) fn on_receipt(&mut self, now: Mono, from: PeerId, numbers: &[u64]) {
         self.keys.retain_mut(|key| {
             let is_named = |call: &Call<C>| numbers.contains(&call.number);
             let named = (key.value.to == Some(from)).then(|| key.calls.iter().rposition(is_named));

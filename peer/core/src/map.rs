@@ -116,7 +116,7 @@ impl<K: Ord, V> Map<K, V> {
     }
 
     /// The values, in order of their keys.
-    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
         self.entries.iter_mut().map(|(_, value)| value)
     }
 

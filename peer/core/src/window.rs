@@ -21,7 +21,7 @@ impl<const WORDS: usize> Default for Window<WORDS> {
 
 impl<const WORDS: usize> Window<WORDS> {
     /// How many consecutive sequence numbers the window covers.
-    pub const WIDTH: u64 = WORDS as u64 * 64;
+    pub(crate) const WIDTH: u64 = WORDS as u64 * 64;
 
     /// Records that the message with this sequence number has been seen.
     pub fn note(&mut self, sequence: u64) {

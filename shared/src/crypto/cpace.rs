@@ -21,9 +21,9 @@ use super::admission::Role;
 use crate::varint;
 
 /// Length of a share in bytes.
-pub const SHARE_LEN: usize = 32;
+pub(crate) const SHARE_LEN: usize = 32;
 /// Length of the key of an exchange in bytes.
-pub const KEY_LEN: usize = 64;
+pub(crate) const KEY_LEN: usize = 64;
 
 const GENERATOR_LABEL: &[u8] = b"CPaceRistretto255";
 const KEY_LABEL: &[u8] = b"CPaceRistretto255_ISK";

@@ -21,9 +21,9 @@ use super::hkdf_sha256;
 use crate::{InfoHash, PeerId};
 
 /// Length of a seed in bytes.
-pub const SEED_LEN: usize = 32;
+pub(crate) const SEED_LEN: usize = 32;
 /// Length of both public keys together in bytes.
-pub const PUBLIC_KEYS_LEN: usize = 64;
+pub(crate) const PUBLIC_KEYS_LEN: usize = 64;
 /// Length of an Ed25519 signature in bytes.
 pub const SIGNATURE_LEN: usize = 64;
 

@@ -6,7 +6,7 @@
 use crate::varint::{self, Reader};
 
 /// Largest number of parts of one message. The largest message takes 342 parts of 48 KiB.
-pub const MAX_PARTS: u32 = 512;
+pub(crate) const MAX_PARTS: u32 = 512;
 
 /// A part that borrows its bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -21,11 +21,11 @@ use crate::InfoHash;
 
 /// Memory of Argon2id (RFC 9106) in KiB: 19 MiB. OWASP recommends it with two passes, and a tab on
 /// a phone can afford it.
-pub const ARGON2_MEMORY_KIB: u32 = 19 * 1024;
+pub(crate) const ARGON2_MEMORY_KIB: u32 = 19 * 1024;
 /// Passes of Argon2id over that memory, as OWASP recommends with 19 MiB.
-pub const ARGON2_PASSES: u32 = 2;
+pub(crate) const ARGON2_PASSES: u32 = 2;
 /// Lanes of Argon2id: one, because WebAssembly has one thread.
-pub const ARGON2_LANES: u32 = 1;
+pub(crate) const ARGON2_LANES: u32 = 1;
 
 /// The capacity that is reserved for Argon2's memory, in KiB.
 ///
@@ -36,7 +36,7 @@ const RESERVED_KIB: usize = match cfg!(target_env = "gnu") {
     false => ARGON2_MEMORY_KIB as usize,
 };
 /// Length of an HMAC-SHA256 in bytes.
-pub const MAC_LEN: usize = 32;
+pub(crate) const MAC_LEN: usize = 32;
 
 const TOPIC_LABEL: &[u8] = b"easypeers/2 topic key from text";
 const PASSWORD_LABEL: &[u8] = b"easypeers/2 topic key from password";

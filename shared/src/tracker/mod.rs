@@ -53,7 +53,7 @@ impl Action {
 /// match is a key or a whole value. The receiving client parses the description anyway; here it is
 /// enough not to relay obvious garbage.
 #[must_use]
-pub fn is_description(raw: &RawValue) -> bool {
+pub(crate) fn is_description(raw: &RawValue) -> bool {
     let text = raw.get();
     text.starts_with('{') && text.contains("\"sdp\"") && text.contains("\"type\"")
 }

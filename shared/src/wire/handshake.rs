@@ -8,7 +8,7 @@
 use crate::{InfoHash, PeerId};
 
 /// Length of a handshake in bytes.
-pub const HANDSHAKE_LEN: usize = 68;
+pub(crate) const HANDSHAKE_LEN: usize = 68;
 
 /// How every handshake starts.
 pub(super) const PROTOCOL: &[u8; 20] = b"\x13BitTorrent protocol";

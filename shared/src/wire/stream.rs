@@ -42,7 +42,7 @@ pub const MAX_MESSAGE: u32 = Frame::LONGEST as u32 + EXTENDED_LEN;
 /// The largest message in compatibility mode, on a link to Easypeers 1 (the older JavaScript
 /// library). Such a peer has no size limit, and lists every member that it has heard of in its
 /// messages.
-pub const MAX_V1_MESSAGE: u32 = 1 << 20;
+pub(crate) const MAX_V1_MESSAGE: u32 = 1 << 20;
 
 /// The message type of the extension protocol.
 const EXTENDED: u8 = 20;

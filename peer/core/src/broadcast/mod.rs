@@ -398,7 +398,7 @@ impl Broadcast {
     }
 
     /// Returns the outputs since the last call, in order.
-    pub fn take_outputs(&mut self) -> Vec<Output> {
+    pub(crate) fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.out)
     }
 

@@ -118,7 +118,7 @@ impl Directs {
     ///
     /// # Errors
     /// [`Busy`] if the queue is full.
-    pub fn send_items(
+    pub(crate) fn send_items(
         &mut self,
         now: Mono,
         to: PeerId,
@@ -144,25 +144,25 @@ impl Directs {
 
     /// Handles the result of a lookup of a member's public keys. `None` means that the mesh has
     /// given up.
-    pub fn on_keys(&mut self, peer: PeerId, keys: Option<PublicKeys>) {
+    pub(crate) fn on_keys(&mut self, peer: PeerId, keys: Option<PublicKeys>) {
         self.outgoing.on_keys(peer, keys, &mut self.out);
     }
 
     /// Handles a sealed message for this peer. Here and below, `unread` is the number of bytes of
     /// direct messages that the application has not read yet.
-    pub fn on_sealed(&mut self, now: Now, sealed: &Sealed, hops: u8, unread: usize) {
+    pub(crate) fn on_sealed(&mut self, now: Now, sealed: &Sealed, hops: u8, unread: usize) {
         let (sealer, out) = (&self.sealer, &mut self.out);
         (self.incoming).on_sealed(now, sealer, (sealed, hops), unread, out);
     }
 
     /// Handles the acknowledgement of a sealed message.
-    pub fn on_proof(&mut self, now: Mono, id: MessageId, proof: [u8; 16], hops: u8) {
+    pub(crate) fn on_proof(&mut self, now: Mono, id: MessageId, proof: [u8; 16], hops: u8) {
         (self.outgoing).on_proof(now, id, (proof, hops), &mut self.out);
     }
 
     /// Handles a sealed message that was not acknowledged in time. `reachable` says whether the
     /// mesh had a route to its receiver.
-    pub fn on_undelivered(&mut self, id: MessageId, reachable: bool) {
+    pub(crate) fn on_undelivered(&mut self, id: MessageId, reachable: bool) {
         self.outgoing.on_undelivered(id, reachable, &mut self.out);
     }
 

@@ -268,7 +268,7 @@ impl Members {
 
     /// Whether this member has said goodbye or was lost, within the last minute.
     #[must_use]
-    pub fn is_gone(&self, address: PeerId) -> bool {
+    pub(crate) fn is_gone(&self, address: PeerId) -> bool {
         // A member that has linked to us again is back, even if its new record has not arrived yet.
         let is_back = |link: &Link| link.peer == address && !link.is_leaving;
         self.list

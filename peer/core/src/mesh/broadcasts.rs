@@ -33,7 +33,7 @@ impl Mesh {
 
     /// Prepares to leave: delivers the broadcasts that wait for earlier ones, and makes sure that
     /// our last broadcasts are sent to all neighbours.
-    pub fn release_held(&mut self, now: Now) {
+    pub(crate) fn release_held(&mut self, now: Now) {
         self.turn(now, false, |mesh| {
             mesh.broadcast.leave(now, &mesh.neighbors);
             mesh.route_broadcasts(now);
@@ -55,7 +55,7 @@ impl Mesh {
 
     /// Asks the neighbours soon to confirm our [`unconfirmed`](Self::unconfirmed) broadcasts,
     /// because the application is waiting for them.
-    pub fn hurry(&mut self, now: Now) {
+    pub(crate) fn hurry(&mut self, now: Now) {
         self.turn(now, false, |mesh| mesh.broadcast.hurry());
     }
 

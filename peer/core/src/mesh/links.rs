@@ -122,13 +122,13 @@ impl Mesh {
 
     /// This member, if it is a neighbour.
     #[must_use]
-    pub fn direct_neighbor(&self, peer: PeerId) -> Option<Neighbor> {
+    pub(crate) fn direct_neighbor(&self, peer: PeerId) -> Option<Neighbor> {
         self.member_at(self.neighbors.link_to(peer)?)
     }
 
     /// The neighbours that are members, as opposed to peers of Easypeers 1.
     #[must_use]
-    pub fn member_neighbors(&self) -> Vec<Neighbor> {
+    pub(crate) fn member_neighbors(&self) -> Vec<Neighbor> {
         let links = self.neighbors.mesh_links();
         links.filter_map(|(id, _)| self.member_at(id)).collect()
     }

@@ -113,13 +113,13 @@ impl Mesh {
 
     /// Whether there is a link to this member, up or being accepted.
     #[must_use]
-    pub fn is_neighbor(&self, peer: PeerId) -> bool {
+    pub(crate) fn is_neighbor(&self, peer: PeerId) -> bool {
         self.neighbors.has(peer)
     }
 
     /// Whether there is a link to a peer of Easypeers 1 that claims this address.
     #[must_use]
-    pub fn is_v1_neighbor(&self, peer: PeerId) -> bool {
+    pub(crate) fn is_v1_neighbor(&self, peer: PeerId) -> bool {
         self.neighbors.has_v1(peer)
     }
 
@@ -132,7 +132,7 @@ impl Mesh {
 
     /// Whether links to this peer are refused, because it has broken the protocol's rules.
     #[must_use]
-    pub fn is_banned(&self, peer: PeerId) -> bool {
+    pub(crate) fn is_banned(&self, peer: PeerId) -> bool {
         self.neighbors.is_banned(peer)
     }
 

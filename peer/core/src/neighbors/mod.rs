@@ -62,7 +62,7 @@ pub use interface::{Goodbye, Input, NeighborView, Output, Penalty, Reason};
 
 /// How many links above `max_peers` are accepted. A new link comes up before the link that it
 /// replaces is closed, so both need room for a while.
-pub const SLACK: usize = 2;
+pub(crate) const SLACK: usize = 2;
 
 /// A mesh counts as sparse if `max_peers` is at most this. See [`Neighbors::is_sparse`].
 const MAX_PEERS_OF_SPARSE_MESH: usize = 4;
@@ -317,7 +317,7 @@ impl Neighbors {
     }
 
     /// Returns the outputs since the last call, in order.
-    pub fn take_outputs(&mut self) -> Vec<Output> {
+    pub(crate) fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.out)
     }
 
@@ -526,7 +526,7 @@ impl Neighbors {
 
     /// Whether this peer is banned.
     #[must_use]
-    pub fn is_banned(&self, peer: PeerId) -> bool {
+    pub(crate) fn is_banned(&self, peer: PeerId) -> bool {
         self.banned.contains(&peer)
     }
 
@@ -682,7 +682,7 @@ impl Neighbors {
 
     /// Whether there is a link to a peer of Easypeers 1 that claims this address.
     #[must_use]
-    pub fn has_v1(&self, peer: PeerId) -> bool {
+    pub(crate) fn has_v1(&self, peer: PeerId) -> bool {
         let mut links = self.links.values();
         links.any(|link| link.peer == peer && link.is_v1())
     }

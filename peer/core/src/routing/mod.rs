@@ -45,7 +45,7 @@ use relay::Relay;
 use signed_lookups::SignedLookups;
 
 pub use interface::{Context, Input, Opened, Output};
-pub use receipts::{MAX_SENDS, SHORT};
+pub(crate) use receipts::{MAX_SENDS, SHORT};
 pub(crate) use routes::Basis;
 pub use routes::Routes;
 
@@ -157,7 +157,7 @@ impl Routing {
     }
 
     /// Returns the outputs produced since the last call, in order.
-    pub fn take_outputs(&mut self) -> Vec<Output> {
+    pub(crate) fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.out)
     }
 

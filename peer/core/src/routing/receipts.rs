@@ -23,7 +23,7 @@ use crate::message::LinkId;
 use crate::time::Mono;
 
 /// The limit on our own unacknowledged messages.
-pub const MAX_SENDS: usize = 256;
+pub(crate) const MAX_SENDS: usize = 256;
 
 /// How long a received message is remembered. A duplicate is acknowledged again without being
 /// decrypted.
@@ -35,7 +35,7 @@ const TRAFFIC_WINDOW: Duration = Duration::from_secs(10);
 const MAX_TRACKED_RECEIVERS: u32 = 64;
 
 /// Direct messages up to this size do not wait behind larger ones in the queues along their route.
-pub const SHORT: usize = 4 << 10;
+pub(crate) const SHORT: usize = 4 << 10;
 
 /// Larger messages are parts of a transfer, and are never flooded. They wait in queues along their
 /// route, so their timeout runs from the receiver's last acknowledgement.

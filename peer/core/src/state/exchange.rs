@@ -273,26 +273,26 @@ impl Exchange {
     }
 
     /// Chooses the partners again, because the results of [`Around::allows`] have changed.
-    pub const fn choose_again(&mut self) {
+    pub(crate) const fn choose_again(&mut self) {
         self.chosen_for = None;
     }
 
     /// Whether [`take_writes`](Self::take_writes) has writes to return.
     #[must_use]
-    pub const fn has_writes(&self, tables: &Tables) -> bool {
+    pub(crate) const fn has_writes(&self, tables: &Tables) -> bool {
         tables.last_written() > self.published
     }
 
     /// Returns the items for a broadcast, with our newest write to each key since the previous
     /// broadcast. The result may be empty.
-    pub fn take_writes(&mut self, tables: &Tables) -> Vec<u8> {
+    pub(crate) fn take_writes(&mut self, tables: &Tables) -> Vec<u8> {
         let after = std::mem::replace(&mut self.published, tables.version());
         items_of(&mut tables.own_writes(after), 0)
     }
 
     /// Handles an item of the kind `State`. `is_direct` is false if it came in a broadcast. Returns
     /// whether all of it was valid.
-    pub fn on_item(
+    pub(crate) fn on_item(
         &mut self,
         now: Now,
         (from, is_direct): (PeerId, bool),
@@ -347,7 +347,7 @@ impl Exchange {
     }
 
     /// Handles the outcome of a [`Message`].
-    pub fn on_receipt(&mut self, now: Mono, to: PeerId, is_delivered: bool) {
+    pub(crate) fn on_receipt(&mut self, now: Mono, to: PeerId, is_delivered: bool) {
         self.on_audience_receipt(now, to, is_delivered);
         let Some(partner) = self.partners.get_mut(&to) else {
             return;

@@ -413,7 +413,7 @@ pub fn run_members(bytes: &[u8]) {
         let seniority = Seniority {
             entered_ms: incarnation,
             is_in: at % 7 < 4,
-            can_host: at % 7 != 0,
+            can_host: !at.is_multiple_of(7),
         };
         Arc::new(Record::sign(
             &identities[at % 4],

@@ -194,7 +194,7 @@ impl Topology {
     }
 
     /// Returns the outputs produced since the last call, in order.
-    pub fn take_outputs(&mut self) -> Vec<Output> {
+    pub(crate) fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.out)
     }
 

@@ -62,7 +62,7 @@ pub const MAX_BODY: usize = (64 << 10) + 1024;
 /// have the broadcast.
 ///
 /// With six links for each peer, this covers the neighbours of the sender and of the previous hop.
-pub const MAX_HAS: usize = 32;
+pub(crate) const MAX_HAS: usize = 32;
 
 /// The most peer addresses in a GOODBYE or SHUFFLE frame.
 pub const MAX_PEERS: usize = 16;
@@ -221,7 +221,7 @@ macro_rules! frames {
             }
 
             /// Bytes of the largest frame of any kind.
-            pub const LONGEST: usize = {
+            pub(crate) const LONGEST: usize = {
                 let mut longest = 0;
                 let mut kinds: &[usize] = &[$($kind::MAX_LEN),*];
                 while let [first, others @ ..] = kinds {
@@ -252,7 +252,7 @@ macro_rules! frames {
 
                 /// Bytes of the largest frame of this kind that decodes, the kind and the flags
                 /// included.
-                pub const MAX_LEN: usize = <Self as FrameFields>::MAX_LEN;
+                pub(crate) const MAX_LEN: usize = <Self as FrameFields>::MAX_LEN;
             }
 
             impl From<$kind> for Frame {

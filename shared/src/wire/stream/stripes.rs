@@ -21,7 +21,7 @@ use super::{FRAME_ID, write_extended};
 
 /// Bytes of the longest stripe. Every WebRTC stack takes messages of this length (RFC 8831, section
 /// 6.6).
-pub const LONGEST: usize = 16 << 10;
+pub(crate) const LONGEST: usize = 16 << 10;
 
 /// A sender adds no frame while this many bytes are unconfirmed.
 ///

@@ -27,7 +27,7 @@ use crate::{PeerId, bencode};
 
 /// Most bytes of the JSON: 64 KiB and a certificate, which takes 7 kB with the largest key. Text,
 /// `has` and `to` at their own limits fit even when they are written with escapes.
-pub const MAX_JSON: usize = 80 << 10;
+pub(crate) const MAX_JSON: usize = 80 << 10;
 
 /// How many bytes are searched for the colon that ends the length prefix. A correct prefix takes 6
 /// with its colon.
@@ -42,10 +42,10 @@ const MAX_ID_BYTES: usize = 128;
 
 /// The most addresses in `has`, which take 43 bytes each. The list has the author's neighbours and
 /// one address for each hop, so even a hundred would be unusual.
-pub const MAX_HAS: usize = 512;
+pub(crate) const MAX_HAS: usize = 512;
 
 /// The most addresses in `to`. Easypeers 1 writes one.
-pub const MAX_TO: usize = 32;
+pub(crate) const MAX_TO: usize = 32;
 
 /// Why a message is dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -7,8 +7,8 @@ use std::time::Duration;
 use easypeers_proto::MessageId;
 use easypeers_proto::crypto::envelope::Kind;
 use easypeers_proto::crypto::place::{Lane, Place};
-use rand::RngExt;
 use easypeers_proto::wire::frame::Frame;
+use rand::RngExt;
 
 use crate::mesh::{Input, LinkId};
 use crate::message::Signed;

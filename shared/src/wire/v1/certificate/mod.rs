@@ -50,11 +50,11 @@ use prime::{below, prime};
 
 /// Bits of the smallest modulus that we accept. Easypeers 1 makes 256 bits (0.1) and 512 bits
 /// (0.3).
-pub const MIN_KEY_BITS: u64 = 128;
+pub(crate) const MIN_KEY_BITS: u64 = 128;
 
 /// Bits of the largest modulus accepted, which is that of Easypeers 1. A key of
 /// 1,024 bits would make the most expensive message 2.7 times as expensive.
-pub const MAX_KEY_BITS: u64 = 512;
+pub(crate) const MAX_KEY_BITS: u64 = 512;
 
 /// Decimal digits of the largest number: n² of [`MAX_KEY_BITS`].
 const MAX_DIGITS: usize = 309;
