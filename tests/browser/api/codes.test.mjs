@@ -386,6 +386,7 @@ const ELSEWHERE = {
   'tests/browser/media/media.test.mjs': ['ended', 'network'],
   'tests/browser/access/server.test.mjs': ['too_many_removals'],
   'tests/browser/compat.test.mjs': ['not_for_v1'],
+  'tests/browser/releases/versions.test.mjs': ['other_version'],
   'peer/easypeers/src/files/tests.rs': ['corrupt']
 }
 
