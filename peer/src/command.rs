@@ -7,9 +7,6 @@
 //! chat in a room of that name. Anybody can join that room, and could read a transfer code or a
 //! text that the user types there. So a person at a terminal gets an error or is asked for the
 //! code, and a script gets a warning.
-//!
-//! A *code* is the phrase that `peer send` prints, such as `4821-otter-lemon-harbor`. A *share
-//! link* is a URL that contains a code and names a tracker.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal};
@@ -18,10 +15,8 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
 
-use crate::args::Arguments;
-use crate::paths::quoted;
-use crate::prompt::Invitation;
-use crate::transfer::{Code, Content, Destination, Filter, Task};
+use crate::settings::args::Arguments;
+use crate::transfer::{Code, Content, Destination, Filter, Invitation, Task, quoted};
 
 const SEND_FORMS: &str = "peer send FILE..., peer send --text TEXT, or COMMAND | peer send -";
 const RECEIVE_FORM: &str = "peer receive CODE";
@@ -72,7 +67,7 @@ impl Terminals {
             input: io::stdin().is_terminal(),
             output: io::stdout().is_terminal(),
             errors: io::stderr().is_terminal(),
-            is_piped: crate::stdio::is_pipe(&io::stdout()),
+            is_piped: crate::terminal::stdio::is_pipe(&io::stdout()),
         }
     }
 }
@@ -97,7 +92,7 @@ impl Command {
         let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
         let mut definition = Arguments::command();
         if words.iter().any(|word| word == "-h") {
-            definition = definition.override_help(crate::help::SUMMARY);
+            definition = definition.override_help(crate::settings::help::SUMMARY);
         }
         let matches = definition.clone().try_get_matches_from(words)?;
         let is_given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
@@ -120,7 +115,7 @@ impl Command {
         // This comes after `decide`, so that a variable with the value `send` or `receive` names a
         // chat room and never starts a transfer.
         if !is_given("topic")
-            && let Some(topic) = crate::config::variable("EASYPEERS_TOPIC")
+            && let Some(topic) = crate::settings::config::variable("EASYPEERS_TOPIC")
         {
             command.arguments.topic = topic;
         }

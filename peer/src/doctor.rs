@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use easypeers::tracker::doctor::{Finding, Verdict, examine};
 use easypeers::visible;
 
-use crate::args::Arguments;
+use crate::settings::args::Arguments;
 
 /// The column at which a finding's text begins, after its verdict and the name of its check.
 const INDENT: usize = 18;
@@ -37,7 +37,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         }
         false => report(&findings),
     };
-    writeln!(crate::stdio::stdout(), "{text}").context("cannot write to standard output")?;
+    writeln!(crate::terminal::stdio::stdout(), "{text}")
+        .context("cannot write to standard output")?;
     Ok(ExitCode::from(u8::from(!is_ok)))
 }
 

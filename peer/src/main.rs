@@ -1,48 +1,25 @@
 //! The terminal program `peer`. It is a peer-to-peer chat for people, a tool for scripts that pipe
 //! lines into and out of a room, and a file transfer tool.
 //!
-//! - `args`, `command`, `help`, `ice`, `config`, `identity_file`: the command line, what it asks
-//!   for, and the files it names.
-//! - `input`, `pipe`, `typed`, `paste`, `line`, `completion`, `members`: typed lines.
-//! - `console`, `stdio`: the terminal or the pipes. `prompt`: questions to the user.
-//! - `transfer`: `peer send` and `peer receive`. `disk`: what differs between file systems.
-//!   `paths`: paths in messages.
-//! - `output`, `json`: printed lines. `view`, `labels`, `wrap`: the chat as a person sees it.
-//! - `tracker_page`: the demo page that share links lead to.
-//! - `chat`: the main loop, which connects input and output with the library.
-//! - `metrics`, `healthcheck`, `supervisor`: for Prometheus, containers and systemd.
-//! - `doctor`: `--doctor`, which diagnoses connection problems.
+//! - `command`: decides what the command line asks for.
+//! - `chat`, `transfer`, `doctor`: the three things that it can ask for.
+//! - `settings`, `service`, `terminal`: what those have in common.
+//!
+//! These words have one meaning in the whole crate:
+//!
+//! - A *room* is named by its topic. Its peers are its *members*, and their network is the *mesh*.
+//! - A *link* is a direct connection to another peer, which is then a *neighbour*.
+//! - A *code* is the phrase that `peer send` prints, such as `4821-otter-lemon-harbor`. It names a
+//!   room and contains the room's password.
+//! - A *share link* is the URL of a tracker's demo page, with a topic or a code.
 
-mod args;
 mod chat;
 mod command;
-mod completion;
-mod config;
-mod console;
-mod disk;
 mod doctor;
-mod healthcheck;
-mod help;
-mod ice;
-mod identity_file;
-mod input;
-mod json;
-mod labels;
-mod line;
-mod members;
-mod metrics;
-mod output;
-mod paste;
-mod paths;
-mod pipe;
-mod prompt;
-mod stdio;
-mod supervisor;
-mod tracker_page;
+mod service;
+mod settings;
+mod terminal;
 mod transfer;
-mod typed;
-mod view;
-mod wrap;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -53,10 +30,11 @@ use clap::CommandFactory;
 use easypeers_cli::container;
 use tracing_subscriber::EnvFilter;
 
-use args::Arguments;
 use command::{Command, Terminals};
-use console::{Console, LogWriter};
-use members::Members;
+use service::healthcheck;
+use settings::args::Arguments;
+use settings::{config, identity_file};
+use terminal::{stdio, wrap};
 
 fn main() -> ExitCode {
     match run() {
@@ -103,19 +81,15 @@ fn run() -> anyhow::Result<ExitCode> {
     }
     let identity = arguments.identity.as_deref().map(identity_file::load);
     let identity = identity.transpose()?;
-    if let Some(task) = task {
-        return run_transfer(task, arguments, identity);
+    match task {
+        Some(task) => run_transfer(task, arguments, identity),
+        None => chat::run(
+            arguments,
+            identity,
+            log_filter(&arguments.log_level)?,
+            runtime()?,
+        ),
     }
-    let members = Members::default();
-    let (console, typed) = input::open(arguments.json, members.clone())?;
-    let log = start_log(&arguments.log_level, &console)?;
-    let runtime = runtime()?;
-    let code = runtime.block_on(chat::run(arguments, identity, &console, typed, members));
-    log.flush_all();
-    console.restore();
-    // Do not wait for the thread that reads standard input, which may block for ever.
-    runtime.shutdown_background();
-    code
 }
 
 fn run_transfer(
@@ -168,20 +142,4 @@ fn log_filter(level: &str) -> anyhow::Result<EnvFilter> {
     let filter = (ours.filter_map(|directive| directive.parse().ok()))
         .fold(filter, EnvFilter::add_directive);
     Ok(filter.add_directive("easypeers::status=off".parse()?))
-}
-
-fn start_log(filter: &str, console: &Arc<Console>) -> anyhow::Result<LogWriter> {
-    let filter = log_filter(filter)?;
-    let log = LogWriter::start(Arc::clone(console)).context("cannot start a thread for the log")?;
-    let writer = log.clone();
-    let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_target(false)
-        .with_ansi(false)
-        .with_writer(move || writer.clone())
-        .finish();
-    // We avoid `init`. If any dependency enables the bridge to the `log` crate, `init` would also
-    // show what the WebRTC stack logs there.
-    tracing::subscriber::set_global_default(subscriber).context("cannot start the log")?;
-    Ok(log)
 }

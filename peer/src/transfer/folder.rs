@@ -1,8 +1,7 @@
 //! The receiver's destination folder. This module writes what the library's file transfer does not
 //! handle: files from packs, streams, modification times and executable bits.
 //!
-//! A *pack* is a bundle of small files, a *stream* is the sender's standard input, and a *stamp* is
-//! a file's modification time and executable bit. All functions use blocking I/O.
+//! All functions use blocking I/O.
 //!
 //! Nothing is written through a symbolic link, and a file gets its final name only once it is
 //! complete.
@@ -20,8 +19,8 @@ use easypeers::{FileError, create_folder};
 use easypeers_cli::platform::disk::sync;
 use easypeers_proto::wire::file::{CHUNK, PARTIAL};
 
+use super::disk;
 use super::list::{Entry, List, Stamp};
-use crate::disk;
 
 #[derive(Debug)]
 pub(super) struct Folder {

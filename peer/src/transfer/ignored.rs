@@ -136,7 +136,7 @@ impl Listing {
         listing.unwrap_or_else(|reason| {
             screen.note(&format!(
                 "warning: git cannot list {} ({reason}), so --gitignore also leaves out tracked files that match a pattern",
-                crate::paths::quoted(folder)
+                super::paths::quoted(folder)
             ));
             None
         })

@@ -15,9 +15,9 @@ use tokio::time::timeout;
 
 use super::code::Code;
 use super::screen::{Screen, amount};
-use crate::args::Arguments;
-use crate::config;
-use crate::tracker_page::{self, needs_token};
+use crate::settings::args::Arguments;
+use crate::settings::config;
+use crate::settings::tracker_page::{self, needs_token};
 
 /// How long a tracker may take to say where its demo page is.
 const PAGE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);

@@ -1,7 +1,4 @@
-//! The description of an *offer*, which is everything that one `peer send` makes available.
-//!
-//! A *stream* is the sender's standard input, and a *stamp* is a file's modification time and
-//! executable bit.
+//! The description of an offer.
 //!
 //! The receiver fetches this description first. Every release understands the [`List`] of names and
 //! sizes. The [`Details`] were added in version 2 of the protocol.

@@ -1,8 +1,5 @@
 //! How `peer send` and `peer receive` find each other, count wrong codes, and learn that the other
 //! side has stopped or is gone.
-//!
-//! The *code* is the short phrase that the sender prints. It names a room and contains the room's
-//! password. A *link* is a direct connection between two peers.
 
 use std::time::Duration;
 

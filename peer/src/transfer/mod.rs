@@ -6,12 +6,18 @@
 //! - `meeting`: how the two sides find each other, and notice that the other has gone.
 //! - `list`: the description of an offer. `offer`, `wildcards`, `walk` and `ignored` build it.
 //! - `send`, `receive`: the two sides.
-//! - `source`: the receiver's requests to the sender. `folder`: the receiver's disk.
+//! - `source`: the receiver's requests to the sender. `folder`, `disk`: the receiver's disk.
 //! - `pack`: many small files in one transfer. `stream`: standard input in many transfers.
 //! - `memory`: transfers from and into a buffer, which packs and streams use.
-//! - `screen`, `failure`: output and errors.
+//! - `screen`, `prompt`, `paths`, `failure`: output, questions and errors.
+//!
+//! An *offer* is everything that one `peer send` makes available, and its *list* has the names and
+//! sizes. A *stream* is the sender's standard input, whose size is unknown. A *pack* is one
+//! transfer that bundles many small files. A *stamp* is a file's modification time and executable
+//! bit.
 
 mod code;
+mod disk;
 mod failure;
 mod folder;
 mod ignored;
@@ -21,6 +27,8 @@ mod meeting;
 mod memory;
 mod offer;
 mod pack;
+mod paths;
+mod prompt;
 mod receive;
 mod screen;
 mod send;
@@ -39,12 +47,14 @@ use serde_json::json;
 
 pub(crate) use code::Code;
 pub(crate) use offer::Content;
+pub(crate) use paths::quoted;
+pub(crate) use prompt::Invitation;
 pub(crate) use receive::Destination;
 pub(crate) use walk::Filter;
 
 use self::failure::{code_of, fail};
 use self::screen::{Outlook, Screen};
-use crate::args::Arguments;
+use crate::settings::args::Arguments;
 
 /// What the command line asks for.
 #[derive(Debug)]

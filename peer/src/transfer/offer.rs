@@ -2,7 +2,7 @@
 //! and a way to read each file in it.
 //!
 //! A text, or an input that is short and ends soon, is offered as one file from memory. Any other
-//! input is a *stream*: its size is unknown, and it can be read only once.
+//! input is a stream, which can be read only once.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! A pack carries many small files in one transfer, which saves a round trip for each of them.
 //!
-//! Before a transfer, the receiver fetches the sender's *list* of all offered files with their
+//! Before a transfer, the receiver fetches the sender's list of all offered files with their
 //! names and sizes. It requests a pack by the files' indices in that list, so a pack needs no names
 //! or lengths.
 //!

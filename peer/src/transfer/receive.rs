@@ -2,11 +2,9 @@
 //! fetches those that are missing or differ.
 //!
 //! If one file fails, it is reported and the other files continue. The command succeeds only if
-//! every offered file is on the disk. A *stream* is the sender's standard input, whose size is
-//! unknown, and a *pack* is one transfer that bundles many small files.
+//! every offered file is on the disk.
 //!
-//! An *offer* is everything that one `peer send` makes available, and its *list* has the names and
-//! sizes. The offer may also be a text, which is printed. With `--stdout`, a single file or a
+//! An offer may also be a text, which is printed. With `--stdout`, a single file or a
 //! stream goes to standard output. At a terminal, the user is asked before files are saved or
 //! replaced.
 
@@ -24,17 +22,17 @@ use indicatif::DecimalBytes;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
+use super::disk;
 use super::failure::{Failure, code_of, fail};
 use super::folder::{self, Draft, Folder};
 use super::list::{self, Details, List};
 use super::meeting::{find_sender, guard, reach_tracker};
 use super::memory::{self, MAX_CONCURRENT_TRANSFERS};
+use super::paths::quoted;
 use super::screen::{Arrived, Outlook, Screen, amount};
 use super::source::{REQUEST_TIMEOUT, Source};
 use super::{pack, stream};
-use crate::disk;
-use crate::paths::quoted;
-use crate::stdio;
+use crate::terminal::stdio;
 
 /// We assume that the sender hashes a file at least this fast, and extend the request's timeout
 /// accordingly.

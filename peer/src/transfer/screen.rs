@@ -1,9 +1,8 @@
 //! What `peer send` and `peer receive` print: lines, questions and a progress bar for people, or
 //! JSON for scripts.
 //!
-//! Results go to standard output, and notes, questions and the bar to standard error. A *stream* is
-//! the sender's standard input, whose size is unknown. Bytes are *resumed* or *kept* if the
-//! receiver had them before this transfer.
+//! Results go to standard output, and notes, questions and the bar to standard error. Bytes are
+//! *resumed* or *kept* if the receiver had them before this transfer.
 
 use std::fmt::Write as _;
 use std::io::Write;
@@ -16,7 +15,8 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::list::{Entry, List};
-use crate::{prompt, stdio, wrap};
+use super::prompt;
+use crate::terminal::{stdio, wrap};
 
 const BAR_TEMPLATE: &str =
     "{wide_bar} {decimal_bytes}/{decimal_total_bytes}  {decimal_bytes_per_sec}  {eta} left";

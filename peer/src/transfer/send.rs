@@ -1,8 +1,7 @@
 //! `peer send`: answers requests until one receiver has got everything that can be sent.
 //!
 //! Only one receiver is served at a time. If that receiver fails, the code that the sender printed
-//! stays valid, so the same or another receiver can try again. A *stream* is standard input of
-//! unknown size, and a *pack* is one transfer that bundles many small files.
+//! stays valid, so the same or another receiver can try again.
 //!
 //! The receiver drives the transfer. It requests the `list` and the `details` of the offer, and the
 //! `hash` of any file that it may already have. After `start`, it requests files (`get`), packs
@@ -31,7 +30,7 @@ use super::offer::Offer;
 use super::screen::{Arrived, Screen, amount};
 use super::stream::{self, Input};
 use super::{invitation, memory, pack};
-use crate::args::Arguments;
+use crate::settings::args::Arguments;
 
 /// How long the sender stays at the end, so that its last answer reaches the receiver.
 const RECEIVER_LEAVE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,7 +4,7 @@
 //! as a `FileOffer`. This module makes the requests and matches each file offer to its request by
 //! name. Any other file offer is rejected.
 //!
-//! A *stream* is the sender's standard input. After one request, the sender offers its *parts* one
+//! After one request for a stream, the sender offers its *parts* one
 //! after another without being asked again. Requests are repeated while the connection is down.
 
 use std::collections::HashMap;

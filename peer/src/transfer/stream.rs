@@ -1,4 +1,4 @@
-//! The *stream* of `peer send -`: standard input of unknown length, sent as file transfers named
+//! The stream of `peer send -`: standard input of unknown length, sent as file transfers named
 //! `part 0`, `part 1` and so on.
 //!
 //! An empty part marks the end, so an interrupted stream is never mistaken for a complete one.
@@ -22,7 +22,7 @@ use tokio::task::spawn_blocking;
 use super::memory::{self, MAX_CONCURRENT_TRANSFERS, MAX_IN_MEMORY_BYTES};
 use super::screen::{Arrived, Screen};
 use super::source::Source;
-use crate::stdio;
+use crate::terminal::stdio;
 
 /// The file name under which the receiver saves a stream.
 pub(super) const FILE_NAME: &str = "stdin";

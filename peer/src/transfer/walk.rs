@@ -17,8 +17,8 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use super::ignored::Rules;
 use super::list::{Details, Entry, List, Stamp};
+use super::paths::quoted;
 use super::screen::Screen;
-use crate::paths::quoted;
 
 /// The most files and folders in one offer. With more, their details would not fit into one
 /// message.

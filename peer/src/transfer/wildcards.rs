@@ -8,7 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use anyhow::ensure;
 use glob::{MatchOptions, Pattern};
 
-use crate::paths::quoted;
+use super::paths::quoted;
 
 /// Replaces each path that has a wildcard with its matches, in the order of their names.
 pub(super) fn expand(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {

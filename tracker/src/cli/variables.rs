@@ -159,7 +159,8 @@ mod tests {
     fn variables_in_this_repository_are_known() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let mut folders = vec![root.join("deploy")];
-        let mut texts = vec![std::fs::read_to_string(root.join("peer/src/args.rs")).unwrap()];
+        let mut texts =
+            vec![std::fs::read_to_string(root.join("peer/src/settings/args.rs")).unwrap()];
         while let Some(folder) = folders.pop() {
             for entry in std::fs::read_dir(folder).unwrap() {
                 let path = entry.unwrap().path();

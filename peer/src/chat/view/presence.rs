@@ -10,7 +10,7 @@ use easypeers::PeerId;
 use textwrap::core::display_width;
 use tokio::time::Instant;
 
-use crate::members::Members;
+use crate::chat::members::Members;
 
 /// Changes are reported once there has been no further one for this long.
 const QUIET_PERIOD: Duration = Duration::from_secs(1);

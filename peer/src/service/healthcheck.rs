@@ -7,7 +7,7 @@ use anyhow::Context;
 use clap::Parser as _;
 use easypeers_cli::{container, health};
 
-use crate::args::Arguments;
+use crate::settings::args::Arguments;
 
 /// Requests `/healthz` from the address of `--metrics-listen`.
 pub(crate) fn ask(metrics: Option<SocketAddr>) -> anyhow::Result<()> {

@@ -1,7 +1,4 @@
 //! The output of `peer --json`: each event is one JSON object on its own line.
-//!
-//! A *peer* is named by its address in hex, a *link* is a direct connection to another peer, and a
-//! *neighbour* is the peer at its other end.
 
 use std::time::Duration;
 

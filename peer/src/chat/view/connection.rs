@@ -1,7 +1,7 @@
 //! Decides when the terminal chat tells the user about the connection: when it is slow to start,
 //! when it is lost, and when it is back.
 //!
-//! Each note about a problem says what to do. A *link* is a direct connection to another peer.
+//! Each note about a problem says what to do.
 
 use std::time::Duration;
 

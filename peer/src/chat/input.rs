@@ -20,8 +20,9 @@ use tokio::sync::mpsc;
 use super::completion::Completion;
 use super::console::{Console, Printer};
 use super::members::Members;
+use super::pipe;
 use super::typed::Typed;
-use super::{pipe, stdio};
+use crate::terminal::stdio;
 
 /// The most lines that are read ahead.
 const MAX_READ_AHEAD_LINES: usize = 16;

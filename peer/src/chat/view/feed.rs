@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::connection::{Connection, Problem};
 use super::presence::Presence;
-use crate::members::Members;
+use crate::chat::members::Members;
 
 /// How long a message waits for its author's name. A newcomer's first message can arrive before its
 /// name does.

@@ -2,8 +2,8 @@
 
 use easypeers::{Easypeers, PeerInfo, Receipt};
 
-use crate::labels::distinct_start;
-use crate::members::Members;
+use crate::chat::labels::distinct_start;
+use crate::chat::members::Members;
 
 /// Says whether a direct message was delivered. `line` identifies the line that the user typed.
 pub(crate) fn receipt(line: &str, to: &str, receipt: Receipt) -> String {
@@ -41,7 +41,7 @@ pub(crate) fn who(peer: &Easypeers, names: &Members) -> String {
     text
 }
 
-/// The reply to `/peers`, with two lines for each link (a connection to another peer). `details`
+/// The reply to `/peers`, with two lines for each link. `details`
 /// formats the second line.
 pub(crate) fn peers(
     links: &[PeerInfo],

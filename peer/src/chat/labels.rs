@@ -1,4 +1,4 @@
-//! Makes the *label* under which the terminal chat shows a member. Anybody can choose any name, so
+//! Makes the label under which the terminal chat shows a member. Anybody can choose any name, so
 //! a label must not be mistaken for another member or for the program's own text.
 //!
 //! An ordinary name is written as it is, and any other in quotes. If two peers have names that

@@ -8,8 +8,9 @@ use easypeers::{Easypeers, Status};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::timeout;
 
-use crate::args::Arguments;
-use crate::{labels, tracker_page};
+use crate::chat::labels;
+use crate::settings::args::Arguments;
+use crate::settings::tracker_page;
 
 /// How long the tracker may take to say where its demo page is.
 const PAGE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);

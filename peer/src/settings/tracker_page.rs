@@ -3,7 +3,7 @@
 
 use easypeers::tracker::TrackerUrl;
 
-use crate::args::Arguments;
+use super::args::Arguments;
 
 /// The tracker for a share link, preferably one that other machines can reach. Returns `None` if
 /// only public trackers are used, because they have no demo page.

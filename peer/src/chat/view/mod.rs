@@ -15,7 +15,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 pub(crate) use self::feed::{Entry, Feed};
-use crate::wrap;
+use crate::terminal::wrap;
 
 /// The width of `14:02 `. The further lines of a message are indented by it, so that only the
 /// program writes into the first column.

@@ -1,8 +1,5 @@
 //! The chat's directory of the members that it has seen, with their chosen names. It resolves the
 //! receiver of `/msg` from a name or the start of an address, and supplies Tab completion.
-//!
-//! A member that has chosen no name has a *nickname*, such as "Teal Otter", which is derived from
-//! its address.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -72,8 +69,7 @@ impl Members {
         known.labels.remove(peer);
     }
 
-    /// A peer's *label*, which is what the chat on a terminal calls it: its name, with the start of
-    /// its address if another name looks alike.
+    /// A peer's label under its present name.
     pub(crate) fn label(&self, peer: &PeerId) -> String {
         let name = self.lock().chosen_name(peer).map(str::to_owned);
         let name = name.unwrap_or_else(|| Nickname::of(peer).to_string());

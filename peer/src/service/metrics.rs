@@ -2,7 +2,7 @@
 //! format at `/metrics`, and its health at `/healthz` and `/readyz`.
 //!
 //! `/healthz` succeeds whenever the program answers. `/readyz` succeeds only while the peer has a
-//! *link*, which is a connection to another peer, and has status 503 otherwise.
+//! link, and has status 503 otherwise.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

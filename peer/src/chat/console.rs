@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use easypeers_cli::platform::terminal::{self, Modes};
 
-use crate::stdio::{self, Blocking};
-use crate::wrap;
+use crate::terminal::stdio::{self, Blocking};
+use crate::terminal::wrap;
 
 /// Prints above the prompt.
 pub(crate) type Printer = Box<dyn FnMut(String) + Send>;

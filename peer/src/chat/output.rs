@@ -20,9 +20,10 @@ use easypeers::{
 use super::console::Console;
 use super::json::{self, Line, Who, milliseconds};
 use super::labels::{self, SHORT_ADDRESS_DIGITS};
+use super::line;
 use super::members::{Members, shown_name};
 use super::view::{self, Entry, answers, greeting};
-use super::{line, wrap};
+use crate::terminal::wrap;
 
 /// The column in which the values of `/info` begin.
 const INFO_INDENT: usize = 12;
@@ -340,7 +341,7 @@ impl Output {
         )
     }
 
-    /// The answer to `/peers`: this peer's links, which are its direct connections to other peers.
+    /// The answer to `/peers`: this peer's links.
     pub(crate) fn peers(&self, peers: &[PeerInfo]) -> io::Result<()> {
         self.print(
             || json::peers(peers),

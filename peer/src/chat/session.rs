@@ -1,7 +1,6 @@
 //! The main loop of the terminal chat. It sends each input line to the room or runs it as a
 //! command, and prints the room's events.
 //!
-//! The *mesh* is the network of the room's peers, and a *link* is a connection to one of them.
 //! Error messages refer to an input line by its *name*, such as `line 3 ("hello")`.
 //!
 //! Input comes from a person or from a pipe. No line may be lost silently, so before it exits, the
@@ -27,17 +26,17 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use super::args::Arguments;
 use super::console::Console;
 use super::line::{self, Line, LineError};
 use super::members::Members;
-use super::metrics;
 use super::output::Output;
 use super::paste;
-use super::stdio;
-use super::supervisor;
 use super::typed::Typed;
 use super::view::{Feed, greeting};
+use crate::service::metrics;
+use crate::service::supervisor;
+use crate::settings::args::Arguments;
+use crate::terminal::stdio;
 
 /// The most messages that may be waiting for a link or a delivery receipt. At this limit, no
 /// further input is read.

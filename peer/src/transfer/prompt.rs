@@ -5,8 +5,8 @@
 
 use std::io::{self, Write};
 
-use crate::transfer::Code;
-use crate::{stdio, wrap};
+use super::code::Code;
+use crate::terminal::{stdio, wrap};
 
 /// What the sender prints in front of the code.
 const COMMAND_WORDS: [&str; 2] = ["peer", "receive"];
