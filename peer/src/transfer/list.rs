@@ -1,7 +1,5 @@
-//! The description of an offer.
-//!
-//! The receiver fetches this description first. Every release understands the [`List`] of names and
-//! sizes. The [`Details`] were added in version 2 of the protocol.
+//! The description of an offer, which the receiver fetches first: the [`List`] of names and sizes,
+//! and its [`Details`].
 
 use std::collections::HashSet;
 use std::fs::{File, Metadata};

@@ -142,7 +142,7 @@ pub(super) async fn guard<T>(peer: &Easypeers, screen: &Screen) -> anyhow::Resul
     )
 }
 
-/// Checks whether a member still answers. No release has a handler for `alive`, so the error "no
+/// Checks whether a member still answers. Neither side has a handler for `alive`, so the error "no
 /// handler" is the expected answer.
 pub(super) async fn is_alive(peer: &Easypeers, member: PeerId) -> bool {
     let answer = peer.request_within::<_, Value>(KEEPALIVE_INTERVAL, member, "alive", &Value::Null);

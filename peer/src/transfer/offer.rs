@@ -16,7 +16,7 @@ use super::screen::Screen;
 use super::stream::{self, Input};
 use super::walk::{self, Filter};
 
-/// A receiver with version 1 of the protocol cannot show a text, and saves it under this name.
+/// The name of a text in the list, where it counts as one file.
 const TEXT_FILE_NAME: &str = "text.txt";
 
 /// What the command line asks to send.

@@ -77,9 +77,6 @@ struct Receiver<'a> {
     screen: &'a Screen,
     list: Arc<List>,
     details: Arc<Details>,
-    /// Whether the sender speaks version 1 of the protocol, which has only the requests `list`,
-    /// `hash`, `get` and `done`.
-    is_old: bool,
     /// The error of the first item that did not arrive, and the number of such items.
     missed: RefCell<Option<(anyhow::Error, usize)>>,
     /// Whether an item failed on the receiver's side. The user can fix that, so the offer is left
@@ -99,8 +96,7 @@ pub(super) async fn run(peer: &Easypeers, to: &Destination, screen: &Screen) -> 
             to,
             screen,
             list: list.into(),
-            is_old: details.is_none(),
-            details: details.unwrap_or_default().into(),
+            details: details.into(),
             missed: None.into(),
             may_retry: false.into(),
         };
@@ -139,7 +135,7 @@ impl Receiver<'_> {
         }
         // Files from a disk come with a stamp (their modification time). An offer of one file
         // without a stamp can only be the sender's standard input.
-        let is_input = !self.is_old && self.details.files.is_empty() && files == 1;
+        let is_input = self.details.files.is_empty() && files == 1;
         if self.to.may_mean_stdout && is_input {
             return fail(
                 "rejected",
@@ -197,9 +193,6 @@ impl Receiver<'_> {
 
     /// Reserves the offer for this receiver. Fails if the sender is serving another one.
     async fn start(&self) -> anyhow::Result<()> {
-        if self.is_old {
-            return Ok(());
-        }
         let started = self
             .source
             .ask("start", &Value::Null, REQUEST_TIMEOUT)
@@ -531,9 +524,7 @@ impl Receiver<'_> {
             code_of(&error),
             "refused" | "changed" | "bad_name" | "exists" | "busy" | "io"
         );
-        // A sender of version 1 ends its offer when it cannot send a file, so no further file would
-        // arrive.
-        if !is_of_file || (self.is_old && !is_here) {
+        if !is_of_file {
             return Err(error.context(self.shown(&file.name)));
         }
         self.miss(&file.name, error, is_here);

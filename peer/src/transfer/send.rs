@@ -89,9 +89,6 @@ struct Sender<'a> {
 #[derive(Default)]
 struct Turn {
     receiver: Option<PeerId>,
-    /// Whether the receiver can skip a file that cannot be sent. Receivers of version 2 can, and
-    /// show it by requesting `start`.
-    skips: bool,
     /// The running transfers by name. A request whose answer was lost is repeated, and must not
     /// start a second transfer.
     running: HashMap<String, Transfer>,
@@ -156,9 +153,8 @@ fn answer_requests(
     // full.
     let (tell, asked) = mpsc::channel(memory::MAX_CONCURRENT_TRANSFERS);
     let shared = Arc::clone(offer);
-    peer.handle("list", move |version: Value, _| {
-        let too_old = "this offer is a stream, which needs a newer version on your side. The code still works";
-        ready(if shared.details.stream && version.is_null() { Err(too_old) } else { Ok(shared.list.clone()) })
+    peer.handle("list", move |_: Value, _| {
+        ready(Ok::<_, Infallible>(shared.list.clone()))
     })?;
     let shared = Arc::clone(offer);
     peer.handle("details", move |_: Value, _| {
@@ -198,9 +194,7 @@ fn answer_requests(
     handle(peer, &tell, "stored", Asked::Stored)?;
     handle(peer, &tell, "stream", |_: Value| Asked::Stream)?;
     handle(peer, &tell, "stop", Asked::Stop)?;
-    handle(peer, &tell, "done", |missed: Option<usize>| {
-        Asked::Done(missed.unwrap_or(0))
-    })?;
+    handle(peer, &tell, "done", Asked::Done)?;
     Ok(asked)
 }
 
@@ -225,8 +219,7 @@ async fn pass_on(tell: mpsc::Sender<Question>, request: Request, asked: Asked) -
 }
 
 impl<'a> Sender<'a> {
-    /// Serves requests until a receiver has sent `done`. Fails if the stream breaks, or if a file
-    /// cannot be sent to a receiver that cannot skip it.
+    /// Serves requests until a receiver has sent `done`. Fails if the stream breaks.
     async fn serve(&mut self, mut asked: mpsc::Receiver<Question>) -> anyhow::Result<()> {
         loop {
             tokio::select! {
@@ -242,15 +235,6 @@ impl<'a> Sender<'a> {
                     }
                 }
             }
-            if let Some((index, error)) = self
-                .turn
-                .faults
-                .first_key_value()
-                .filter(|_| !self.turn.skips)
-            {
-                return Err(error.clone())
-                    .context(format!("{:?}", self.offer.list.files[*index].name));
-            }
         }
     }
 
@@ -261,7 +245,7 @@ impl<'a> Sender<'a> {
             Asked::Compared(index) => drop(self.compared.insert(index)),
             Asked::Stop(code) => self.on_stop(from, &code)?,
             _ if !self.may_serve(from).await => return Ok(Err(BUSY_ERROR.to_owned())),
-            Asked::Start => self.turn.skips = true,
+            Asked::Start => {}
             Asked::Get(index) => return Ok(self.on_get(from, index).await),
             Asked::Pack(name, bytes, hashes) => {
                 if !self.turn.running.contains_key(&name) {

@@ -35,10 +35,6 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// broken.
 const BUSY_BYTES: u64 = 16 << 10;
 
-/// The argument of the `list` request. Receivers of version 1 send `null`, and cannot receive a
-/// stream.
-const PROTOCOL_VERSION: u8 = 2;
-
 enum Slot {
     /// A call is waiting for the offer with this name.
     Wanted(oneshot::Sender<FileOffer>),
@@ -111,21 +107,16 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Fetches and checks the description of the offer. A sender of version 1 has no details.
-    pub(super) async fn list(&self) -> anyhow::Result<(List, Option<Details>)> {
+    /// Fetches and checks the description of the offer.
+    pub(super) async fn list(&self) -> anyhow::Result<(List, Details)> {
         let (list, details) = tokio::join!(
-            self.ask::<_, List>("list", &PROTOCOL_VERSION, 3 * REQUEST_TIMEOUT),
-            self.ask("details", &Value::Null, 3 * REQUEST_TIMEOUT)
+            self.ask::<_, List>("list", &Value::Null, 3 * REQUEST_TIMEOUT),
+            self.ask::<_, Details>("details", &Value::Null, 3 * REQUEST_TIMEOUT)
         );
         let list = list?;
         list.check().context("the sender's list is refused")?;
-        let details: Option<Details> = match details {
-            Err(error) if matches!(error.downcast_ref(), Some(AppError::NoHandler(_))) => None,
-            details => details?,
-        };
-        let is_single = details
-            .as_ref()
-            .is_some_and(|details| details.stream || details.text.is_some());
+        let details = details?;
+        let is_single = details.stream || details.text.is_some();
         ensure!(
             !is_single || list.files.len() == 1,
             "the sender's list is refused"

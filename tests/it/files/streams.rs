@@ -5,12 +5,10 @@ use std::io::{Read, Write};
 use std::process::{Child, Stdio};
 
 use e2e::{TempDir, TestServer};
-use easypeers::AppError;
 use rustix::process::Signal;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::programs::{fails, receive, send, succeed};
-use super::turns::join;
 use super::{content, tree};
 use crate::mesh::process::Process;
 use crate::program::command;
@@ -125,10 +123,6 @@ async fn a_stream_that_is_cut_short_fails_on_both_sides() {
 async fn a_stream_waits_for_a_receiver_that_can_take_it_and_is_saved_as_a_file() {
     let (server, to) = (TestServer::start().await, TempDir::new());
     let (mut sender, code) = offer(&server, &["-"]).await;
-    let (old, address) = join(&server, &code).await;
-    let refusal = old.request::<_, Value>(address, "list", &Value::Null).await;
-    assert!(matches!(refusal, Err(AppError::Handler(words)) if words.contains("newer version")));
-    old.close().await;
     // As in `peer receive CODE | tar x`.
     let mut piped = Piped::receive(&server, &code, &[]);
     assert_eq!(
