@@ -1,12 +1,9 @@
 //! Interprets the command line of `peer`: decides whether to chat, send or receive, and checks that
 //! the flags fit that choice.
 //!
-//! Every flag that is given either has an effect, or causes an error or a warning. For
-//! compatibility, a command line that an earlier release accepted gets only a warning. The
-//! exception is `peer send`, `peer receive` or `peer CODE` with nothing else, which parses as a
-//! chat in a room of that name. Anybody can join that room, and could read a transfer code or a
-//! text that the user types there. So a person at a terminal gets an error or is asked for the
-//! code, and a script gets a warning.
+//! A flag that has no effect is an error, except with `--doctor`, which users add to the command
+//! line that fails. So is `peer send` or `peer CODE` with nothing else, which would parse as a chat
+//! in an open room of that name.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal};
@@ -16,6 +13,7 @@ use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
 
 use crate::settings::args::Arguments;
+use crate::settings::room;
 use crate::transfer::{Code, Content, Destination, Filter, Invitation, Task, quoted};
 
 const SEND_FORMS: &str = "peer send FILE..., peer send --text TEXT, or COMMAND | peer send -";
@@ -110,16 +108,15 @@ impl Command {
         for path in paths.chain(&mut arguments.operands) {
             easypeers_cli::home::expand(path, home.as_deref());
         }
-        let decided = command.decide(&given, terminals);
-        decided.map_err(|text| Arguments::command().error(ErrorKind::InvalidValue, text))?;
+        let refuse = |text| Arguments::command().error(ErrorKind::InvalidValue, text);
+        command.decide(&given, terminals).map_err(refuse)?;
+        command.check_flags(&given).map_err(refuse)?;
         // This comes after `decide`, so that a variable with the value `send` or `receive` names a
         // chat room and never starts a transfer.
-        if !is_given("topic")
-            && let Some(topic) = crate::settings::config::variable("EASYPEERS_TOPIC")
-        {
-            command.arguments.topic = topic;
+        if command.task.is_none() && uses_trackers(&command.arguments) {
+            let variables = Vec::from_iter(std::env::vars_os());
+            room::settle(&mut command.arguments, is_given, &variables).map_err(refuse)?;
         }
-        command.warn_of_flags(&given);
         Ok(command)
     }
 
@@ -151,9 +148,6 @@ impl Command {
                 .map(|operand| operand.to_string_lossy()),
         )
         .join(" ");
-        // Whether a person reads the output. Only then does a doubtful command line cause an error
-        // instead of a warning.
-        let is_watched = !arguments.json && terminals.output && terminals.errors;
         let can_ask = !arguments.json && terminals.input && terminals.errors;
         let is_code = |text: &str| text.parse::<Code>().is_ok();
         let is_redirected = terminals.is_piped || (terminals.errors && !terminals.output);
@@ -172,12 +166,9 @@ impl Command {
             Task::Receive(invitation.code, destination)
         };
         if arguments.text.as_deref() == Some("-") && !terminals.input {
-            let hint =
-                "--text - sends the character -. To send standard input, run COMMAND | peer send -";
-            if is_watched {
-                return Err(hint.to_owned());
-            }
-            self.warnings.push(hint.to_owned());
+            return Err(
+                "--text - would send the character -. To send standard input, run COMMAND | peer send -".to_owned(),
+            );
         }
         let task = match &*arguments.topic {
             "send" if has_more => Task::Send(content(arguments)?),
@@ -193,7 +184,7 @@ impl Command {
                 return Err(text);
             }
             _ if other_job(arguments).is_some() => return Ok(()),
-            "receive" if can_ask && (is_watched || has_more) => {
+            "receive" if can_ask && (terminals.output || has_more) => {
                 let missing = || format!("the code is missing. Type it, or run {RECEIVE_FORM}");
                 receive(Invitation::ask().ok_or_else(missing)?)
             }
@@ -210,15 +201,9 @@ impl Command {
                     ),
                     _ => return Ok(()),
                 };
-                if is_watched {
-                    return Err(format!(
-                        "{topic:?} alone would be a chat that anyone can read. {forms}"
-                    ));
-                }
-                self.warnings.push(format!(
-                    "{topic:?} alone is the topic of a chat, which anyone can join. {forms}"
+                return Err(format!(
+                    "{topic:?} alone would be a chat that anyone can read. {forms}"
                 ));
-                return Ok(());
             }
         };
         if arguments.compat || arguments.identifier.is_some() {
@@ -245,9 +230,9 @@ impl Command {
         Ok(())
     }
 
-    /// Adds a warning for each given flag that has no effect in the chosen mode, and for an unknown
-    /// log level.
-    fn warn_of_flags(&mut self, given: &[&str]) {
+    /// Refuses a flag that has no effect in the chosen mode. With `--doctor`, it only adds
+    /// warnings.
+    fn check_flags(&mut self, given: &[&str]) -> Result<(), String> {
         let arguments = &self.arguments;
         let job = other_job(arguments);
         let has_effect = |flag: &str| match job {
@@ -261,24 +246,16 @@ impl Command {
             |job| format!("--{job}"),
         );
         let idle = given.iter().filter(|flag| !has_effect(flag));
-        self.warnings
-            .extend(idle.map(|flag| format!("--{flag} has no effect with {context}")));
+        let mut problems =
+            Vec::from_iter(idle.map(|flag| format!("--{flag} has no effect with {context}")));
         if job.is_some() && self.task.is_some() {
-            self.warnings
-                .push(format!("nothing is sent or received with {context}"));
+            problems.push(format!("nothing is sent or received with {context}"));
         }
-        // `EnvFilter` takes any word that is not a level for the name of a module, and then logs
-        // nothing else.
-        let level = &arguments.log_level;
-        let is_module =
-            level.contains(['=', ':', ',']) || level.starts_with("easypeers") || level == "peer";
-        if !is_module
-            && level
-                .parse::<tracing::level_filters::LevelFilter>()
-                .is_err()
-        {
-            self.warnings.push(format!("--log-level: {level:?} is no level, so nothing is logged. Use off, error, warn, info, debug or trace"));
+        if job != Some("doctor") && !problems.is_empty() {
+            return Err(problems.join("; "));
         }
+        self.warnings = problems;
+        Ok(())
     }
 }
 
@@ -383,42 +360,13 @@ mod tests {
     }
 
     #[test]
-    fn a_person_never_joins_an_open_topic_by_mistake_and_a_script_is_warned() {
-        for (line, form) in [
+    fn a_mistake_is_an_error_for_people_and_for_scripts() {
+        for (line, reason) in [
             ("send", "| peer send -"),
+            ("send --json", "| peer send -"),
             ("receive", "peer receive CODE"),
             ("CODE", "peer receive 4821"),
-        ] {
-            assert!(
-                read(line, true).unwrap_err().to_string().contains(form),
-                "{line}"
-            );
-            for command in
-                [read(line, false), read(&format!("{line} --json"), true)].map(Result::unwrap)
-            {
-                assert!(
-                    command.task.is_none() && command.warnings[0].contains(form),
-                    "{line}"
-                );
-            }
-        }
-    }
-
-    #[test]
-    fn a_text_of_one_dash_gets_a_hint() {
-        let hint = "COMMAND | peer send -";
-        assert!(
-            read("send --text -", true)
-                .unwrap_err()
-                .to_string()
-                .contains(hint)
-        );
-        assert!(read("send --text -", false).unwrap().warnings[0].contains(hint));
-    }
-
-    #[test]
-    fn a_flag_without_an_effect_is_named() {
-        for (line, warning) in [
+            ("send --text -", "COMMAND | peer send -"),
             (
                 "send a --password x",
                 "--password has no effect with \"peer send\"",
@@ -432,6 +380,24 @@ mod tests {
                 "--stay has no effect with \"peer receive\"",
             ),
             (
+                "--healthcheck --metrics-listen 127.0.0.1:1 --json",
+                "--json has no effect with --healthcheck",
+            ),
+            ("--man --doctor", "--doctor has no effect with --man"),
+            ("--log-level verbose", "expected off, error"),
+        ] {
+            for is_watched in [true, false] {
+                let error = read(line, is_watched).unwrap_err();
+                assert_eq!(error.exit_code(), 2, "{line}");
+                assert!(error.to_string().contains(reason), "{line}: {error}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_doctor_takes_any_command_line_and_names_what_it_does_not_test() {
+        for (line, warning) in [
+            (
                 "--doctor --udp-port 4000",
                 "--udp-port has no effect with --doctor",
             ),
@@ -439,21 +405,8 @@ mod tests {
                 "send a --doctor",
                 "nothing is sent or received with --doctor",
             ),
-            (
-                "--healthcheck --metrics-listen 127.0.0.1:1 --json",
-                "--json has no effect with --healthcheck",
-            ),
-            ("--man --doctor", "--doctor has no effect with --man"),
-            (
-                "--log-level verbose",
-                "--log-level: \"verbose\" is no level",
-            ),
         ] {
-            let warnings = read(line, true).unwrap().warnings;
-            assert!(
-                matches!(&warnings[..], [one] if one.starts_with(warning)),
-                "{line}: {warnings:?}"
-            );
+            assert_eq!(read(line, true).unwrap().warnings, [warning]);
         }
         for line in [
             "garden --stay --password x",

@@ -323,9 +323,15 @@ fn identifier(text: &str) -> Result<InfoHash, String> {
 }
 
 fn log_level(text: &str) -> Result<String, String> {
-    tracing_subscriber::EnvFilter::try_new(text)
-        .map(|_| text.to_owned())
-        .map_err(|_| "expected off, error, warn, info, debug or trace".to_owned())
+    // `EnvFilter` takes any word that is not a level for the name of a module, and then logs
+    // nothing else.
+    let is_module =
+        text.contains(['=', ':', ',']) || text.starts_with("easypeers") || text == "peer";
+    let is_level = text.parse::<tracing::level_filters::LevelFilter>().is_ok();
+    if (is_module || is_level) && tracing_subscriber::EnvFilter::try_new(text).is_ok() {
+        return Ok(text.to_owned());
+    }
+    Err("expected off, error, warn, info, debug or trace".to_owned())
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ pub(crate) fn path() -> Option<PathBuf> {
 
 /// The value of an environment variable. An empty one counts as not set, because that is how
 /// Compose passes on a variable that has no value.
-pub(crate) fn variable(name: &str) -> Option<String> {
+fn variable(name: &str) -> Option<String> {
     let value = std::env::var_os(name)?.to_string_lossy().into_owned();
     Some(value).filter(|value| !value.trim().is_empty())
 }

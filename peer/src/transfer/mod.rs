@@ -126,7 +126,9 @@ async fn in_topic(
     screen: &Screen,
     work: impl AsyncFnOnce(&Easypeers) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
+    // The code replaces any secret from the environment, which is meant for chats.
     options.password = Some(code.password.clone());
+    options.key = None;
     signals::ignore_others().context("cannot wait for signals")?;
     let mut signals = Signals::stop_or_hangup().context("cannot wait for signals")?;
     let peer = Easypeers::join(&code.topic(), options).await?;

@@ -157,17 +157,6 @@ async fn a_file_that_cannot_be_sent_ends_the_offer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn send_and_receive_alone_are_topics() {
-    let server = TestServer::start().await;
-    for topic in ["send", "receive"] {
-        let identifier = easypeers::InfoHash::of_topic(topic).to_string();
-        let peer = Process::start(&server, topic, &["--json"]);
-        peer.event(json!({"event": "ready", "identifier": identifier}))
-            .await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_file_goes_through_the_tracker_and_a_wrong_code_counts_there_too() {
     let (server, from, to) = (TestServer::start().await, TempDir::new(), TempDir::new());
     let file = from.write("large", content(1 << 20));

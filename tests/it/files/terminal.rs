@@ -130,6 +130,9 @@ async fn a_secret_that_is_piped_into_send_goes_nowhere() {
         let mut terminal = Terminal::with("xterm", &server, &[word], Some(input));
         assert_eq!(terminal.ended().await.code(), Some(2));
         terminal.shows(form).await;
+        let mut script = Process::start(&server, word, &[]);
+        assert_eq!(script.ended().await.code(), Some(2));
+        script.note(form).await;
     }
 }
 

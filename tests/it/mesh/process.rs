@@ -667,3 +667,56 @@ fn bad_flags_are_told_in_words() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_or_secret_that_is_empty_or_misspelt_opens_no_room() {
+    let server = TestServer::start().await;
+    let tracker = format!("ws://{}", server.address());
+    let run = |flags: &[&str], variable: Option<(&str, &str)>| {
+        let arguments = [&["--tracker", &tracker, "--bind", "127.0.0.1"], flags].concat();
+        let output = command("peer", &arguments).envs(variable).output().unwrap();
+        (
+            output.status.code(),
+            String::from_utf8(output.stderr).unwrap(),
+        )
+    };
+    for (flags, variable, reason) in [
+        (&["--password", ""][..], None, "--password is empty"),
+        (&["--key="], None, "--key is empty"),
+        (&[" "], None, "the topic is empty"),
+        (
+            &[],
+            Some(("EASYPEERS_PASSWORD", "")),
+            "EASYPEERS_PASSWORD is empty",
+        ),
+        (&[], Some(("EASYPEERS_KEY", "")), "EASYPEERS_KEY is empty"),
+        (
+            &[],
+            Some(("EASYPEERS_TOPIC", "")),
+            "EASYPEERS_TOPIC is empty",
+        ),
+        (
+            &[],
+            Some(("EASYPEER_PASSWORD", "x")),
+            "mean EASYPEERS_PASSWORD?",
+        ),
+        (
+            &[],
+            Some(("EASYPEERS_PASSWORD_FILE", "x")),
+            "mean EASYPEERS_PASSWORD?",
+        ),
+        (&[], Some(("EASYPEERS_ROOM", "x")), "mean EASYPEERS_TOPIC?"),
+    ] {
+        let (code, said) = run(flags, variable);
+        assert!(code == Some(2) && said.contains(reason), "{reason}: {said}");
+    }
+    for (flags, variable) in [
+        (&["garden"][..], ("EASYPEERS_TOPIC", "")),
+        (&["--password", "x"], ("EASYPEERS_PASSWORD", "")),
+        (&["--password", "x"], ("EASYPEERS_PASSWORD_FILE", "x")),
+        (&[], ("EASYPEERS_TOPIC", "send")),
+    ] {
+        let (code, said) = run(flags, Some(variable));
+        assert_eq!(code, Some(0), "{said}");
+    }
+}
