@@ -8,11 +8,15 @@ use std::collections::{HashMap, VecDeque};
 
 use easypeers::PeerId;
 use unicode_security::{GeneralSecurityProfile, skeleton};
+use unicode_segmentation::UnicodeSegmentation;
+
+use crate::terminal::text::quote;
 
 /// How many hex digits of a peer address are shown to people.
 pub(crate) const SHORT_ADDRESS_DIGITS: usize = 8;
 
-/// Longer names are cut, so that a label leaves room for a message.
+/// Longer names are cut, so that a label leaves room for a message. A letter with its marks counts
+/// as one character, and so does a joined emoji.
 const MAX_NAME_CHARS: usize = 24;
 
 /// A name with more words could be read as a sentence, or as a list of members.
@@ -94,11 +98,11 @@ pub(crate) fn distinct_start(peer: &PeerId, others: &[PeerId]) -> String {
 pub(crate) fn written(name: &str) -> String {
     let start = start_of(name);
     if start.len() < name.len() {
-        format!("{start:?}...")
+        format!("{}...", quote(start))
     } else if name.split(' ').count() <= MAX_UNQUOTED_WORDS && name.split(' ').all(is_ordinary) {
         name.to_owned()
     } else {
-        format!("{name:?}")
+        quote(name)
     }
 }
 
@@ -119,7 +123,7 @@ fn is_ordinary(word: &str) -> bool {
 }
 
 fn start_of(name: &str) -> &str {
-    let end = name.char_indices().nth(MAX_NAME_CHARS);
+    let end = name.grapheme_indices(true).nth(MAX_NAME_CHARS);
     end.map_or(name, |(at, _)| &name[..at])
 }
 
@@ -139,6 +143,7 @@ mod tests {
             "bot-2",
             "Zo\u{eb}",
             "\u{674e}\u{660e}",
+            "कुमार",
         ] {
             assert_eq!(written(name), name);
         }
@@ -158,7 +163,7 @@ mod tests {
             "Ben\u{200b}",
             "\u{1b}[2J\n",
         ] {
-            assert_eq!(written(name), format!("{name:?}"));
+            assert_eq!(written(name), quote(name));
         }
         assert_eq!(
             written(&"a".repeat(256)),

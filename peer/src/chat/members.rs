@@ -9,6 +9,7 @@ use icu_normalizer::ComposingNormalizer;
 
 use super::labels::Labels;
 use super::line::{self, Address, LineError};
+use crate::terminal::text::quote;
 
 /// The most addresses that are remembered. The one that was seen longest ago is dropped first.
 const MAX_SEEN: usize = 2048;
@@ -105,7 +106,7 @@ impl Members {
         }
         let names = &self.lock().names;
         let named = names.iter().filter_map(|(peer, name)| {
-            let text = after(name, typed).or_else(|| after(&format!("{name:?}"), typed));
+            let text = after(name, typed).or_else(|| after(&quote(name), typed));
             Some((*peer, text?))
         });
         match named.collect::<Vec<_>>()[..] {
@@ -164,7 +165,7 @@ impl Members {
 pub(crate) fn shown_name(peer: &PeerId, chosen: Option<&str>) -> String {
     let nickname = Nickname::of(peer).to_string();
     match chosen {
-        Some(name) if name != nickname => format!("{name:?}"),
+        Some(name) if name != nickname => quote(name),
         _ => nickname,
     }
 }

@@ -23,6 +23,7 @@ use super::labels::{self, SHORT_ADDRESS_DIGITS};
 use super::line;
 use super::members::{Members, shown_name};
 use super::view::{self, Entry, answers, greeting};
+use crate::terminal::text::quote;
 use crate::terminal::wrap;
 
 /// The column in which the values of `/info` begin.
@@ -91,7 +92,8 @@ impl Output {
                 } else {
                     String::new()
                 };
-                format!("joining {topic:?} (swarm {identifier}) as {name}{address}{help}")
+                let topic = quote(topic);
+format!("joining {topic} (swarm {identifier}) as {name}{address}{help}")
             },
         )
     }
@@ -289,7 +291,7 @@ impl Output {
         } else if chosen.is_empty() {
             "* the others see your nickname again".to_owned()
         } else {
-            format!("* the others see you as {chosen:?}")
+            format!("* the others see you as {}", quote(chosen))
         });
     }
 
@@ -485,10 +487,11 @@ fn info_text(topic: &str, peer: &Easypeers, status: &Status, stats: &Stats) -> S
     let trackers = peer.trackers();
     let trackers: Vec<String> = trackers.iter().map(tracker_text).collect();
     format!(
-        "  address   {}\n  topic     {topic:?}\n  swarm     {}\n  trackers  {}\n  state     {}\n  \
+        "  address   {}\n  topic     {}\n  swarm     {}\n  trackers  {}\n  state     {}\n  \
          links     {} (--max-peers is {})\n  messages  {} sent, {} received, {} forwarded, {} dropped for slow peers\n  \
          traffic   {} bytes sent, {} received",
         peer.address(),
+        quote(topic),
         peer.identifier(),
         trackers.join("\n            "),
         status_text(status),

@@ -37,6 +37,7 @@ use crate::service::metrics;
 use crate::service::supervisor;
 use crate::settings::args::Arguments;
 use crate::terminal::stdio;
+use crate::terminal::text::quote;
 
 /// The most messages that may be waiting for a link or a delivery receipt. At this limit, no
 /// further input is read.
@@ -641,7 +642,7 @@ fn name(number: usize, text: &str) -> String {
     } else {
         ""
     };
-    format!("line {number} ({excerpt:?}{dots})")
+    format!("line {number} ({}{dots})", quote(&excerpt))
 }
 
 #[cfg(test)]

@@ -11,6 +11,8 @@ use anyhow::{Context, bail};
 use easypeers::check_file_name;
 use serde::{Deserialize, Serialize};
 
+use crate::terminal::text::quote;
+
 /// The files and folders of an offer. Names are relative paths with `/` as the separator, and a
 /// folder is listed before the folders inside it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -61,9 +63,9 @@ impl List {
             .map(|file| &file.name)
             .chain(&self.folders)
         {
-            check_file_name(name).with_context(|| format!("{name:?}"))?;
+            check_file_name(name).with_context(|| quote(name))?;
             if !seen.insert(name) {
-                bail!("two files or folders have the name {name:?}");
+                bail!("two files or folders have the name {}", quote(name));
             }
         }
         Ok(())

@@ -2,6 +2,8 @@
 
 use std::path::{MAIN_SEPARATOR, Path};
 
+use crate::terminal::text::quote;
+
 /// The path in quotes. Control characters are escaped, because another member may have chosen the
 /// name.
 pub(crate) fn quoted(path: &Path) -> String {
@@ -9,7 +11,7 @@ pub(crate) fn quoted(path: &Path) -> String {
 }
 
 fn quoted_with(separator: char, path: &Path) -> String {
-    let text = format!("{path:?}");
+    let text = path.to_str().map_or_else(|| format!("{path:?}"), quote);
     if separator == '/' {
         return text;
     }
@@ -21,6 +23,11 @@ fn quoted_with(separator: char, path: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_path_keeps_its_vowel_signs() {
+        assert_eq!(quoted_with('/', Path::new("फ़ोटो/कुल")), "\"फ़ोटो/कुल\"");
+    }
 
     #[test]
     fn a_path_of_windows_has_single_backslashes() {

@@ -33,6 +33,7 @@ use super::screen::{Arrived, Outlook, Screen, amount};
 use super::source::{REQUEST_TIMEOUT, Source};
 use super::{pack, stream};
 use crate::terminal::stdio;
+use crate::terminal::text::quote;
 
 /// We assume that the sender hashes a file at least this fast, and extend the request's timeout
 /// accordingly.
@@ -297,7 +298,7 @@ impl Receiver<'_> {
                 Found::Obstacle => {
                     let reason = clashes.get(&index).map_or_else(
                         || "it is a folder. Choose another place with --dir".to_owned(),
-                        |other| format!("this disk takes its name and {other:?} for the same. Save it on another disk, or rename it at the sender"),
+                        |other| format!("this disk takes its name and {} for the same. Save it on another disk, or rename it at the sender", quote(other)),
                     );
                     self.miss(&file.name, Failure("exists", reason).into(), true);
                 }

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use crate::chat::labels;
 use crate::settings::args::Arguments;
 use crate::settings::tracker_page;
+use crate::terminal::text::quote;
 
 /// How long the tracker may take to say where its demo page is.
 const PAGE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,7 +30,7 @@ pub(crate) fn first_line(topic: &str, peer: &Easypeers, can_type: bool) -> Strin
     } else {
         ""
     };
-    format!("You are {name} in {topic:?}.{hint}")
+    format!("You are {name} in {}.{hint}", quote(topic))
 }
 
 /// Waits until a tracker is reached and the members are known. Returns the line with the share
