@@ -1,16 +1,17 @@
 //! Tab completion in the chat's line editor: a command at the start of a line, and after `/msg` a
 //! member by address or name.
 
-use easypeers::PeerId;
+use easypeers::{Nickname, PeerId};
 use rustyline::completion::{Completer, Pair};
 use rustyline::highlight::Highlighter;
 use rustyline::hint::Hinter;
 use rustyline::validate::Validator;
 use rustyline::{Context, Helper};
 
-use super::line::{Address, COMMANDS};
+use super::labels::{distinct_start, with_address};
+use super::line::COMMANDS;
 use super::members::Members;
-use super::output::short;
+use super::receiver::folded;
 
 /// The most members that are listed. The editor would show a longer list in pages, and cannot print
 /// incoming messages while it waits for a key.
@@ -24,7 +25,7 @@ impl Completion {
     fn candidates(&self, typed: &str) -> (usize, Vec<Pair>) {
         if let Some(word) = typed.strip_prefix("/msg ") {
             let word = word.trim_start();
-            return (typed.len() - word.len(), self.members(&word.to_lowercase()));
+            return (typed.len() - word.len(), self.members(&folded(word)));
         }
         let commands = COMMANDS
             .iter()
@@ -36,32 +37,36 @@ impl Completion {
         (0, commands.map(pair).collect())
     }
 
-    /// The members whose address, name, or any word of the name starts with `word`, which is in
-    /// lower case.
+    /// The members whose address, name, or any word of the name starts with the folded `word`.
     ///
-    /// The completion is always an address, because names need not be unique. It is abbreviated
-    /// unless that would be ambiguous.
+    /// The completion has the name, so that the user sees who it is, and the address, so that it
+    /// keeps meaning that member.
     fn members(&self, word: &str) -> Vec<Pair> {
-        let fits = |peer: &PeerId| {
-            let name = self.0.name(peer).trim_matches('"').to_lowercase();
-            peer.to_string().starts_with(word)
+        let (seen, word) = (self.0.all(), word.trim_start_matches('"'));
+        let complete = |peer: &PeerId| {
+            let present = self.0.present_name(peer);
+            let name = present
+                .clone()
+                .unwrap_or_else(|| Nickname::of(peer).to_string());
+            let name = folded(&name);
+            let fits = peer.to_string().starts_with(word)
                 || name.starts_with(word)
-                || name.split(' ').any(|part| part.starts_with(word))
-        };
-        let pair = |peer: PeerId| {
-            let is_clear = self.0.resolve(&Address::Prefix(short(&peer))).is_ok();
-            let address = if is_clear {
-                short(&peer)
-            } else {
-                peer.to_string()
-            };
-            Pair {
-                display: format!("{} {address}", self.0.name(&peer)),
-                replacement: format!("{address} "),
+                || name.split_whitespace().any(|part| part.starts_with(word));
+            match present {
+                Some(name) => fits.then(|| with_address(peer, &name, &seen)),
+                // It has left, or runs Easypeers 1, which has no member list.
+                None => (fits && !word.is_empty()).then(|| distinct_start(peer, &seen)),
             }
         };
-        let fitting = self.0.all().into_iter().filter(fits);
-        fitting.take(MAX_LISTED).map(pair).collect()
+        let pair = |display: String| Pair {
+            replacement: format!("{display} "),
+            display,
+        };
+        seen.iter()
+            .filter_map(complete)
+            .take(MAX_LISTED)
+            .map(pair)
+            .collect()
     }
 }
 
@@ -89,12 +94,13 @@ impl Helper for Completion {}
 mod tests {
     use super::*;
 
-    const MACAW: &str = "0123456789abcdef0123456789abcdef01234567";
-
-    fn completed(members: &[&str], typed: &str) -> Vec<String> {
+    /// The address of each member repeats one byte: 0x11, 0x22 and so on.
+    fn completed(names: &[&str], typed: &str) -> Vec<String> {
         let completion = Completion(Members::default());
-        for member in members {
-            completion.0.note(member.parse().unwrap());
+        for (name, number) in names.iter().zip(1..) {
+            completion
+                .0
+                .note_name(PeerId::new([0x11 * number; 20]), name);
         }
         let (start, candidates) = completion.candidates(typed);
         let line = |pair: &Pair| format!("{}{}", &typed[..start], pair.replacement);
@@ -105,25 +111,19 @@ mod tests {
     fn commands_are_completed_and_texts_are_not() {
         assert_eq!(completed(&[], "/m"), ["/msg "]);
         assert_eq!(completed(&[], "/").len(), COMMANDS.len());
-        for text in ["", "hello /m", "//m", "/msg 01234567 h", "\u{e9}"] {
-            assert!(completed(&[MACAW], text).is_empty(), "{text}");
+        for text in ["", "hello /m", "//m", "/msg Anna h", "\u{e9}"] {
+            assert!(completed(&["Anna"], text).is_empty(), "{text}");
         }
     }
 
     #[test]
     fn a_member_is_found_by_its_address_or_its_name() {
-        let other = "f".repeat(40);
-        for typed in ["/msg 01", "/msg Blue M", "/msg maca"] {
-            assert_eq!(completed(&[MACAW, &other], typed), ["/msg 01234567 "]);
+        let names = ["Blue Macaw", "कुमार"];
+        let [macaw, kumar] = ["/msg Blue Macaw (11111111) ", "/msg कुमार (22222222) "];
+        for typed in ["/msg 11", "/msg Blue M", "/msg maca", "/msg \"Blue"] {
+            assert_eq!(completed(&names, typed), [macaw]);
         }
-        let latest_first = ["/msg ffffffff ", "/msg 01234567 "];
-        assert_eq!(completed(&[MACAW, &other], "/msg "), latest_first);
-    }
-
-    #[test]
-    fn addresses_that_start_alike_are_completed_in_full() {
-        let twin = format!("01234567{}", "0".repeat(32));
-        let line = format!("/msg {MACAW} ");
-        assert_eq!(completed(&[MACAW, &twin], "/msg macaw"), [line]);
+        assert_eq!(completed(&names, "/msg कु"), [kumar]);
+        assert_eq!(completed(&names, "/msg "), [kumar, macaw]);
     }
 }

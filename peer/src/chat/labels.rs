@@ -26,8 +26,11 @@ const MAX_UNQUOTED_WORDS: usize = 2;
 /// quoted.
 const RESERVED_WORDS: [&str; 6] = ["you", "nobody", "and", "other", "others", "members"];
 
-/// How many printed names are remembered. The one that was printed longest ago is dropped.
-const MAX_PRINTED_NAMES: usize = 2048;
+/// How many names are remembered besides the present ones. The oldest is dropped first.
+const MAX_PAST_NAMES: usize = 2048;
+
+/// How many of those one peer may have, so that it cannot push out the others by renaming itself.
+const MAX_PAST_NAMES_OF_PEER: usize = 8;
 
 /// A name, normalised so that names that look alike are equal. It ignores case, punctuation and
 /// confusable characters.
@@ -43,42 +46,99 @@ impl Appearance {
     }
 }
 
+/// A name that a peer has or once had.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Named {
+    pub(crate) peer: PeerId,
+    pub(crate) name: String,
+    appearance: Appearance,
+}
+
+impl Named {
+    fn new(peer: PeerId, name: &str) -> Self {
+        Self {
+            peer,
+            name: name.to_owned(),
+            appearance: Appearance::of(name),
+        }
+    }
+
+    /// Whether `other` is another peer whose name looks like this one.
+    pub(crate) fn is_namesake(&self, other: &Self) -> bool {
+        self.peer != other.peer && self.appearance == other.appearance
+    }
+}
+
 /// The names that a label must be told apart from.
 #[derive(Debug, Default)]
 pub(crate) struct Labels {
-    /// The names of this peer and of the members that are here.
-    current: HashMap<PeerId, Appearance>,
-    /// The names that the user has seen, the latest last. They are kept so that nobody can take
-    /// over a name unnoticed after its owner has left.
-    printed: VecDeque<(PeerId, Appearance)>,
+    own: Option<Named>,
+    /// The names of the members that are here. The library limits their number.
+    present: HashMap<PeerId, Named>,
+    /// The names that the user may have seen, the latest last. They are kept so that nobody can
+    /// take over a name unnoticed after its owner has left.
+    past: VecDeque<Named>,
 }
 
 impl Labels {
-    pub(crate) fn insert(&mut self, peer: PeerId, name: &str) {
-        self.current.insert(peer, Appearance::of(name));
+    pub(crate) fn set_own(&mut self, peer: PeerId, name: &str) {
+        self.own = Some(Named::new(peer, name));
     }
 
-    pub(crate) fn remove(&mut self, peer: &PeerId) {
-        self.current.remove(peer);
+    pub(crate) fn insert(&mut self, peer: PeerId, name: &str) {
+        self.remove(&peer);
+        self.present.insert(peer, Named::new(peer, name));
+    }
+
+    /// Moves a member's name into the past, and returns it.
+    pub(crate) fn remove(&mut self, peer: &PeerId) -> Option<String> {
+        let named = self.present.remove(peer)?;
+        let name = named.name.clone();
+        self.remember(named);
+        Some(name)
+    }
+
+    /// The name of a member that is here.
+    pub(crate) fn name(&self, peer: &PeerId) -> Option<&str> {
+        self.present.get(peer).map(|named| &*named.name)
+    }
+
+    /// The names of the other peers, first the present ones and then the past ones.
+    pub(crate) fn others(&self) -> impl Iterator<Item = &Named> {
+        self.present.values().chain(&self.past)
     }
 
     /// Returns the label, such as `Ben` or `Ben (8a9458d6)`, and remembers that it was printed.
     pub(crate) fn label(&mut self, peer: PeerId, name: &str) -> String {
-        let entry = (peer, Appearance::of(name));
-        let printed = self.printed.iter().map(|(other, name)| (other, name));
-        let namesakes = (self.current.iter().chain(printed))
-            .filter(|(other, name)| **other != peer && **name == entry.1);
-        let namesakes = Vec::from_iter(namesakes.map(|(other, _)| *other));
-        self.printed.retain(|other| *other != entry);
-        if self.printed.len() == MAX_PRINTED_NAMES {
-            self.printed.pop_front();
-        }
-        self.printed.push_back(entry);
+        let named = Named::new(peer, name);
+        let namesakes = self
+            .others()
+            .chain(&self.own)
+            .filter(|other| named.is_namesake(other));
+        let namesakes = Vec::from_iter(namesakes.map(|other| other.peer));
+        self.remember(named);
         if namesakes.is_empty() {
             return written(name);
         }
-        format!("{} ({})", written(name), distinct_start(&peer, &namesakes))
+        with_address(&peer, name, &namesakes)
     }
+
+    fn remember(&mut self, named: Named) {
+        self.past.retain(|other| *other != named);
+        let is_its = |other: &Named| other.peer == named.peer;
+        if self.past.iter().filter(|other| is_its(other)).count() == MAX_PAST_NAMES_OF_PEER {
+            let oldest = self.past.iter().position(is_its);
+            oldest.and_then(|at| self.past.remove(at));
+        } else if self.past.len() == MAX_PAST_NAMES {
+            self.past.pop_front();
+        }
+        self.past.push_back(named);
+    }
+}
+
+/// A label such as `Ben (8a9458d6)`, whose address is not the start of any of `others`.
+pub(crate) fn with_address(peer: &PeerId, name: &str, others: &[PeerId]) -> String {
+    format!("{} ({})", written(name), distinct_start(peer, others))
 }
 
 /// The start of a peer address, with enough digits to tell it from the addresses of `others`.
@@ -96,14 +156,19 @@ pub(crate) fn distinct_start(peer: &PeerId, others: &[PeerId]) -> String {
 
 /// The name as it is if it is ordinary, and otherwise quoted and escaped.
 pub(crate) fn written(name: &str) -> String {
-    let start = start_of(name);
-    if start.len() < name.len() {
-        format!("{}...", quote(start))
+    if let Some(shortened) = shortened(name) {
+        shortened
     } else if name.split(' ').count() <= MAX_UNQUOTED_WORDS && name.split(' ').all(is_ordinary) {
         name.to_owned()
     } else {
         quote(name)
     }
+}
+
+/// How a long name is written, or `None` if the name is short.
+pub(crate) fn shortened(name: &str) -> Option<String> {
+    let start = start_of(name);
+    (start.len() < name.len()).then(|| format!("{}...", quote(start)))
 }
 
 /// Whether a word can be shown without quotes: it has only the characters of identifiers, nothing

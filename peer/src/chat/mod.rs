@@ -1,7 +1,8 @@
 //! The chat: `peer TOPIC`, for a person at a terminal or a script with pipes.
 //!
 //! - `input`, `pipe`, `typed`, `completion`: read lines.
-//! - `line`, `paste`: what a line asks for. `members`, `labels`: who has which name.
+//! - `line`, `paste`: what a line asks for. `receiver`: whom a `/msg` means.
+//! - `members`, `labels`: who has which name.
 //! - `session`: the main loop, which connects input and output with the library.
 //! - `output`, `json`, `view`: what is printed. `console`: where it is printed.
 //!
@@ -19,6 +20,7 @@ mod members;
 mod output;
 mod paste;
 mod pipe;
+mod receiver;
 mod session;
 mod typed;
 mod view;

@@ -325,7 +325,7 @@ format!("joining {topic} (swarm {identifier}) as {name}{address}{help}")
                     (count, true) => format!("* {count} of the other members:"),
                 };
                 for member in &members {
-                    self.members.note_name(member);
+                    self.members.note_name(member.address, &member.name);
                     text += &format!(
                         "\n  {}  {}",
                         member.address,
@@ -507,7 +507,7 @@ fn info_text(topic: &str, peer: &Easypeers, status: &Status, stats: &Stats) -> S
 }
 
 /// The abbreviated form of a peer address.
-pub(crate) fn short(peer: &PeerId) -> String {
+fn short(peer: &PeerId) -> String {
     let mut hex = peer.to_string();
     hex.truncate(SHORT_ADDRESS_DIGITS);
     hex

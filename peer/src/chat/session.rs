@@ -27,10 +27,11 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
 use super::console::Console;
-use super::line::{self, Line, LineError};
+use super::line::{self, Line, LineError, Source};
 use super::members::Members;
 use super::output::Output;
 use super::paste;
+use super::receiver::{Scope, Unclear};
 use super::typed::Typed;
 use super::view::{Feed, greeting};
 use crate::service::metrics;
@@ -84,11 +85,7 @@ struct Chat {
     started: Instant,
     /// Whether a person types the lines.
     is_typed: bool,
-    /// False with `--no-commands`.
-    has_commands: bool,
-    /// Whether a leading slash has been removed from a piped line that began with `//`. This is
-    /// explained only once.
-    has_lost_slash: bool,
+    source: Source,
     /// False once a tracker has answered, or the hint on how to start one is printed.
     may_hint: bool,
     /// The status that was printed last.
@@ -144,8 +141,12 @@ pub(crate) async fn run(
         members,
         started: Instant::now(),
         is_typed: console.is_typed,
-        has_commands: !arguments.no_commands,
-        has_lost_slash: false,
+        source: match (console.is_typed, arguments.json) {
+            _ if arguments.no_commands => Source::Verbatim,
+            (true, _) => Source::Person,
+            (false, true) => Source::JsonPipe,
+            (false, false) => Source::Pipe,
+        },
         may_hint: true,
         printed: None,
         failed: false,
@@ -232,7 +233,7 @@ impl Chat {
     ) -> io::Result<()> {
         let stay = arguments.stay;
         self.output
-            .ready(&self.topic, &self.peer, self.has_commands)?;
+            .ready(&self.topic, &self.peer, !arguments.no_commands)?;
         self.on_state(&self.peer.status())?;
         let mut reading = true;
         let mut output_closed = pin!(stdio::output_closed());
@@ -259,7 +260,6 @@ impl Chat {
                 line = typed.recv(), if reading && self.pending.len() < MAX_PENDING => match line {
                     Some(Typed::Line(line)) => {
                         if self.on_input(&line).await? == Next::Leave {
-                            self.hint_at_lines_after_quit(typed).await;
                             return Ok(());
                         }
                     }
@@ -309,19 +309,6 @@ impl Chat {
         if let Some(feed) = &mut self.feed {
             feed.on_members_loaded(Instant::now());
         }
-    }
-
-    /// A `/quit` in the middle of piped text was probably not meant as a command.
-    async fn hint_at_lines_after_quit(&self, typed: &mut mpsc::Receiver<Typed>) {
-        if !self.is_typed && has_more(typed).await {
-            self.hint_at_commands("is /quit, so the rest is not sent");
-        }
-    }
-
-    /// Explains that the last piped line was taken for a command. `effect` continues "line 3 ...".
-    fn hint_at_commands(&self, effect: &str) {
-        let cure = "--no-commands sends every line as it is";
-        (self.output).note(&format!("* line {} {effect}; {cure}", self.lines));
     }
 
     /// Reports an error if the chat ends early while a pipe still has lines, so that they are not
@@ -430,7 +417,7 @@ impl Chat {
     /// because its chosen name arrives later, so a note tells the user that both are the same peer.
     fn on_name(&self, member: &Member) {
         let before = self.members.name(&member.address);
-        self.members.note_name(member);
+        self.members.note_name(member.address, &member.name);
         let is_neighbour =
             || (self.peer.peers().iter()).any(|neighbor| neighbor.address == member.address);
         if self.members.name(&member.address) != before && is_neighbour() {
@@ -496,41 +483,16 @@ impl Chat {
         }
     }
 
-    /// Parses a line. From a pipe, an unknown command such as `/tmp is full` is sent as text. A
-    /// line that looks like a mistyped `/msg` stays an error, because everybody would read the
-    /// private message.
     fn parse(&self, line: &str) -> Result<Line, LineError> {
-        if !self.has_commands && !line.is_empty() {
-            return Ok(Line::Broadcast(line.to_owned()));
-        }
-        match line::parse(line) {
-            Err(LineError::Unknown(_)) if !self.is_typed && !self.names_a_member(line) => {
-                Ok(Line::Broadcast(line.to_owned()))
-            }
-            parsed => parsed,
-        }
-    }
-
-    /// Whether the first word is followed by a receiver and a text, as in a mistyped `/msg`.
-    fn names_a_member(&self, line: &str) -> bool {
-        let words = line.split_once(char::is_whitespace);
-        words.is_some_and(|(_, rest)| self.members.receiver(rest.trim_start()).is_ok())
-    }
-
-    /// Whether a line of a paste is meant as a command. A line such as `/* a comment */` is text.
-    fn is_pasted_command(&self, line: &str) -> bool {
-        match self.parse(line) {
-            Ok(Line::Empty | Line::Broadcast(_)) => false,
-            Err(LineError::Unknown(name)) => {
-                name.eq_ignore_ascii_case("/msg") || self.names_a_member(line)
-            }
-            _ => true,
-        }
+        line::parse(line, self.source, |text| {
+            let found = self.members.receiver(text, Scope::PresentAndPast);
+            !matches!(found, Err(Unclear::Nobody(_)))
+        })
     }
 
     /// Carries out one line, or the several lines of a paste.
     async fn on_input(&mut self, input: &str) -> io::Result<Next> {
-        let Some(lines) = paste::split(input, |line| self.is_pasted_command(line)) else {
+        let Some(lines) = paste::split(input, |line| self.parse(line)) else {
             self.lines += 1;
             self.failed = true;
             let why = "it mixes commands and text; paste them separately";
@@ -551,10 +513,6 @@ impl Chat {
         match self.parse(line) {
             Ok(Line::Empty) => {}
             Ok(Line::Broadcast(text)) => {
-                if text.len() < line.len() && !self.is_typed && !self.has_lost_slash {
-                    self.has_lost_slash = true;
-                    self.hint_at_commands("starts with //, so one slash is removed");
-                }
                 let peer = self.peer.clone();
                 let name = name(self.lines, &text);
                 self.start(
@@ -574,7 +532,7 @@ impl Chat {
                 }
                 Err(why) => {
                     self.failed = true;
-                    self.output.error(&why)?;
+                    self.output.error(&why.to_string())?;
                 }
             },
             Ok(Line::Nick(name)) => match self.peer.set_profile(&name, &serde_json::Value::Null) {
@@ -600,19 +558,24 @@ impl Chat {
         Ok(Next::Continue)
     }
 
-    /// Splits the argument of `/msg` into the receiver and the text. A pipe delivers its first line
-    /// before any member is known, so for piped input this waits for the member list.
-    async fn receiver<'a>(&self, typed: &'a str) -> Result<(PeerId, &'a str), String> {
-        let found = self.members.receiver(typed);
-        if found.is_ok() || self.is_typed {
-            return found;
+    /// Splits the argument of `/msg` into the receiver and the text.
+    ///
+    /// A pipe delivers its first line before the members are known, and a name that fits one of
+    /// them may fit a second. So for piped input this waits for the member list.
+    async fn receiver<'a>(&self, typed: &'a str) -> Result<(PeerId, &'a str), Unclear> {
+        if !self.is_typed && line::first_word(typed).0.parse::<PeerId>().is_err() {
+            let deadline = self.started + MEMBER_LIST_TIMEOUT;
+            let _ = tokio::time::timeout_at(deadline, self.peer.joined()).await;
         }
-        let _ =
-            tokio::time::timeout_at(self.started + MEMBER_LIST_TIMEOUT, self.peer.joined()).await;
         for member in self.peer.members() {
-            self.members.note_name(&member);
+            self.members.note_name(member.address, &member.name);
         }
-        self.members.receiver(typed)
+        let scope = if self.is_typed {
+            Scope::PresentAndPast
+        } else {
+            Scope::Present
+        };
+        self.members.receiver(typed, scope)
     }
 
     /// Starts sending before the next line is read, because lines have to arrive in the order in

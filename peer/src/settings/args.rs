@@ -209,8 +209,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     pub(crate) stay: bool,
 
-    /// Send each line as it is, even if it starts with a slash. Use it for logs and other text that
-    /// you did not write
+    /// Send each line as it is, even if it starts with /msg
     #[arg(long)]
     pub(crate) no_commands: bool,
 

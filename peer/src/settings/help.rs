@@ -33,7 +33,7 @@ Examples:
   peer                                      chat in the topic \"demo\", tracker on this machine
   peer garden --public                      chat in \"garden\" over the public trackers
   echo 'backup done' | peer ops             send one line and leave
-  tail -f app.log | peer ops --no-commands  send every line as it is
+  tail -f app.log | peer ops                send every line of a log
   peer ops --json </dev/null --stay         print events and messages, one JSON object per line
   peer send photos notes.txt                offer a folder and a file, and print a code
   peer receive 4821-otter-lemon-harbor      fetch them on another machine

@@ -57,11 +57,9 @@ for (const kind in kinds) {
       await bob.run(() => easypeers.setProfile({ name: 'Bob', colour: undefined }))
       assert.deepEqual(await ann.got(1), [['update', 'Bob', { x: 1 }]])
 
-      const native = await startPeer(lab.ws, topic)
+      const native = await startPeer(lab.ws, topic, '--name', 'Cy')
       try {
-        assert.equal((await ann.got(1))[0][0], 'join')
-        native.say('/nick Cy')
-        assert.deepEqual(await ann.got(1), [['update', 'Cy', {}]])
+        assert.deepEqual(await ann.got(1), [['join', 'Cy', {}]])
         await native.event('join', { peer: ann.address, name: 'Ann' })
         assert.equal(await ann.run(to => codeOf(() => easypeers.request(to, 'sum')), native.address), 'no_handler')
       } finally {

@@ -127,8 +127,8 @@ async fn no_end_of_the_chat_loses_lines_without_a_word() {
     let server = TestServer::start().await;
     let nobody = format!("/msg {} hello", "00".repeat(20));
     // The second signal has to come while the peer still waits for an answer to line 2.
-    let endings = ["twice", "quit", "pipe", "INT", "TERM"].map(|ending| {
-        let alone = Process::start(&server, &format!("alone, {ending}"), &[]);
+    let endings = ["twice", "pipe", "INT", "TERM"].map(|ending| {
+        let alone = Process::start(&server, &format!("alone, {ending}"), &["--json"]);
         for line in ["x", &nobody, "/info"] {
             alone.say(line);
         }
@@ -136,13 +136,9 @@ async fn no_end_of_the_chat_loses_lines_without_a_word() {
     });
     for (ending, mut alone) in endings {
         // It has read the lines before.
-        alone.note("  swarm  ").await;
+        alone.event(serde_json::json!({"event": "info"})).await;
         let code = match ending {
             "pipe" => alone.leave().await.code(),
-            "quit" => {
-                alone.say("/quit");
-                alone.ended().await.code()
-            }
             _ => {
                 if ending != "INT" {
                     alone.signal(Signal::TERM);
@@ -153,9 +149,10 @@ async fn no_end_of_the_chat_loses_lines_without_a_word() {
                 alone.ended().await.code()
             }
         };
-        let is_named = |part: &str| alone.notes().iter().any(|note| note.contains(part));
-        assert!(is_named("line 1 (\"x\") not sent: "), "{ending}");
-        assert!(is_named("line 2 (\"hello\") not "), "{ending}");
+        let is_named = |part: &str| alone.lines().iter().any(|line| line.contains(part));
+        assert!(is_named(r#"line 1 (\"x\") not sent: "#), "{ending}");
+        let has_failed = is_named(r#"line 2 (\"hello\") not "#) || is_named(r#""unreachable""#);
+        assert!(has_failed, "{ending}");
         let expected = if ending == "twice" { 130 } else { 1 };
         assert_eq!(code, Some(expected), "{ending}");
     }

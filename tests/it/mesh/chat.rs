@@ -100,6 +100,8 @@ async fn namesakes_get_their_addresses_and_every_answer_fits() {
     anna.edits().await;
     anna.keys("/who\r/peers\r/info\r/help\r/nothing\r/msg Nemo hi\r/nick Annie\r");
     anna.shows("* You are now called Annie.").await;
+    anna.shows("(--max-peers is 6)").await;
+    anna.shows("/msg ADDRESS text").await;
     anna.assert_no_line_wraps();
     let lines = anna.lines();
     assert!(

@@ -11,7 +11,7 @@ use super::terminal::Terminal;
 struct Room {
     terminal: Terminal,
     members: [Process; 2],
-    _server: TestServer,
+    server: TestServer,
 }
 
 impl Room {
@@ -25,7 +25,7 @@ impl Room {
         Self {
             terminal,
             members,
-            _server: server,
+            server,
         }
     }
 
@@ -127,4 +127,47 @@ async fn a_line_that_the_terminal_cuts_is_named_and_not_sent() {
         terminal.keys("\u{4}");
         assert_eq!(terminal.ended().await.code(), Some(1));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_line_that_may_be_private_reaches_its_receiver_or_nobody() {
+    let mut room = Room::open().await;
+    for (number, start) in [" /msg ", "\u{3000}/msg\u{3000}", "／MSG "]
+        .iter()
+        .enumerate()
+    {
+        room.enter(&format!("{start}Anna {number}"), true).await;
+        room.members[0]
+            .event(json!({"data": number.to_string()}))
+            .await;
+    }
+    for (number, start) in ["draft/msg", "\\msg", "//msg", "/mgs"].iter().enumerate() {
+        room.enter(&format!("{start} Anna secret"), true).await;
+        let refusals = async || {
+            room.terminal
+                .shown()
+                .matches("the line was not sent")
+                .count()
+                > number
+        };
+        e2e::until(start, refusals).await;
+    }
+    assert_eq!(room.received().await, [&["0", "1", "2"][..], &[]]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_that_changes_hands_under_a_draft_gets_nothing() {
+    let mut room = Room::open().await;
+    room.terminal.edits().await;
+    room.terminal.keys("/msg Anna secret");
+    room.members[0].leave().await;
+    room.terminal.shows("* Anna left.").await;
+    room.members[0] = Process::start(&room.server, "paste", &["--json", "--name", "Anna"]);
+    let label = format!("Anna ({})", &room.members[0].address().await[..8]);
+    room.terminal.shows(&format!("* {label} joined.")).await;
+    room.terminal.keys("\r");
+    room.terminal.shows("! the line was not sent").await;
+    room.terminal.keys(&format!("/msg {label} hello\r"));
+    room.members[0].event(json!({"data": "hello"})).await;
+    assert_eq!(texts_of(&room.members[0], true), ["hello"]);
 }

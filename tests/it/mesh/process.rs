@@ -227,13 +227,12 @@ async fn people_read_one_line_a_message() {
     };
     let (a, b) = (from(&alice), from(&bob));
     alice.say("\ttabs and  spaces stay ");
-    alice.say("//not a command");
+    alice.say("/not a command");
     bob.line(&format!("{a}: /not a command")).await;
     // With this round trip, Bob has also confirmed the broadcasts before he leaves.
     alice.say(&format!("/msg {b} psst"));
     alice.note(&format!("delivered to {b} over 1 link")).await;
-    bob.say("/quit");
-    assert!(bob.ended().await.success());
+    assert!(bob.leave().await.success());
     let lines = [
         format!("{a}: \ttabs and  spaces stay "),
         format!("{a} (direct): psst"),
@@ -297,7 +296,7 @@ async fn a_pipe_may_have_paths_and_come_from_windows() {
     let bob = Process::start(&server, "paths", &["--stay"]);
     bob.note("nobody else").await;
     let mut alice = Process::start(&server, "paths", &[]);
-    alice.say("\u{feff}one\r\n/var/log/full\n/tmp is full\r\n/peers\r\ntwo");
+    alice.say("\u{feff}one\r\n/var/log/full\n/tmp is full\r\n\r\ntwo");
     assert!(alice.leave().await.success());
     e2e::until("all lines", || std::future::ready(bob.lines().len() == 4)).await;
     let texts: Vec<String> = bob
@@ -396,8 +395,10 @@ async fn a_peer_that_leaves_prints_every_message_that_it_acknowledged() {
     let to = bob.address().await.parse().unwrap();
     let mut alice = super::Peer::join("last words", super::options(&server)).await;
     alice.links(1).await;
-    // The rate keeps it in the mesh for two seconds after `/quit`.
-    bob.say("1\n2\n3\n4\n5\n/quit");
+    // The rate keeps it in the mesh for two seconds after the signal.
+    bob.say("1\n2\n3\n4\n5\n/info");
+    bob.event(serde_json::json!({"event": "info"})).await;
+    bob.signal(Signal::TERM);
     let mut delivered = 0;
     while let Ok(easypeers::Receipt::Delivered { .. }) = alice.handle.send_to(to, "x").await {
         delivered += 1;

@@ -62,17 +62,15 @@ async fn a_listener_without_input_is_told_how_to_stay() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_in_piped_text_get_a_hint_and_can_be_switched_off() {
+async fn a_piped_log_is_sent_as_it_is() {
     let (server, other) = room().await;
-    let send = format!("printf '// comment\n/quit\nlast\n' | {PEER}");
-    let mut sender = script(&server, &send);
+    let log = ["// comment", "/quit", "/nick Ben", "/who", "last"];
+    let mut sender = script(&server, &format!("printf '{}' | {PEER}", log.join("\n")));
     assert!(sender.ended().await.success());
-    sender.note("one slash is removed; --no-commands").await;
-    sender.note("line 2 is /quit").await;
     // A sender needs nobody to read its output.
-    let mut sender = script(&server, &format!("{send} --no-commands | true"));
-    assert!(sender.ended().await.success());
-    for text in ["/ comment", "// comment", "/quit", "last"] {
+    let send = format!("echo /msg Anna hi | {PEER} --no-commands | true");
+    assert!(script(&server, &send).ended().await.success());
+    for text in log.into_iter().chain(["/msg Anna hi"]) {
         other.event(json!({"event": "message", "data": text})).await;
     }
 }

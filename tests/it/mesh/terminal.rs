@@ -291,14 +291,12 @@ async fn tab_completes_commands_and_members() {
 async fn members_are_listed_with_names_that_stay_text() {
     let server = TestServer::start().await;
     let mut alice = Terminal::start(&server, "who");
-    let mut bob = Process::start(&server, "who", &["--json"]);
+    let name = "Bob\u{1b}[2J\" 00000000: hi";
+    let mut bob = Process::start(&server, "who", &["--json", "--name", name]);
     let script = Process::start(&server, "who", &["--json"]);
     let b = bob.address().await;
-    script.event(json!({"event": "join", "peer": b})).await;
-    let name = "Bob\u{1b}[2J\" 00000000: hi";
-    bob.say(&format!("/nick {name}"));
     script
-        .event(json!({"event": "update", "peer": b, "name": name}))
+        .event(json!({"event": "join", "peer": b, "name": name}))
         .await;
     let shown = "\"Bob\\u{1b}[2J\\\" 00000000: hi\"";
     e2e::until("the name in the list", || {
@@ -325,8 +323,12 @@ async fn members_are_listed_with_names_that_stay_text() {
             .iter()
             .any(|member| member["name"] == name)
     );
-    bob.say(&format!("/nick {}", "x".repeat(257)));
-    bob.event(json!({"event": "error"})).await;
+    alice.keys(&format!("/nick {}\r", "x".repeat(257)));
+    alice.shows("! /nick: ").await;
+    alice.keys("/nick Alice\r");
+    script
+        .event(json!({"event": "update", "name": "Alice"}))
+        .await;
     bob.leave().await;
     script.event(json!({"event": "leave", "peer": b})).await;
 }
@@ -392,10 +394,6 @@ async fn three_processes_and_their_commands() {
         (&info["topic"], &info["max_peers"]),
         (&json!("three"), &json!(9))
     );
-    plain.say("/info");
-    plain.note("  links     2 (--max-peers is 6)").await;
-    plain.say("/help");
-    plain.note("/msg ADDRESS text").await;
     // From a pipe this would be text, but it looks like a direct message.
     plain.say(&format!("/mgs {} secret", &s[..4]));
     plain.note("! unknown command /mgs").await;
@@ -422,7 +420,6 @@ async fn three_processes_and_their_commands() {
     plain
         .line(&format!("{}: hi \\u{{1b}}[2J", &from[..8]))
         .await;
-    third.say("/quit");
-    assert!(third.ended().await.success());
+    assert!(third.leave().await.success());
     plain.note(&format!("* {} disconnected", &t[..8])).await;
 }

@@ -20,7 +20,9 @@ pub(crate) fn receipt(line: &str, to: &str, receipt: Receipt) -> String {
 pub(crate) fn who(peer: &Easypeers, names: &Members) -> String {
     let mut members = peer.members();
     members.sort_by_cached_key(|member| member.name.to_lowercase());
-    members.iter().for_each(|member| names.note_name(member));
+    members
+        .iter()
+        .for_each(|member| names.note_name(member.address, &member.name));
     let mut text = match (members.len(), peer.members_are_partial()) {
         (0, _) => "* Nobody else is here.".to_owned(),
         (1, _) => "* One other member is here:".to_owned(),
