@@ -26,7 +26,7 @@ dependencies() {
   without easypeers-proto peer,compat "${pure[@]}"
   without easypeers-core "" "${pure[@]}"
   # A library, without a program.
-  without easypeers compat,testing axum clap libsqlite3-sys prometheus rustyline
+  without easypeers compat,testing axum clap libsqlite3-sys prometheus textwrap
   # Without compatibility with Easypeers 1 there is none of its arithmetic.
   without easypeers-proto peer num-bigint num-integer
   tracker_leaves_sqlite_to_applications

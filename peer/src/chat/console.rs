@@ -4,24 +4,21 @@
 //! It also detects when a write is blocked because nothing reads the output, restores the terminal
 //! at exit, and writes log lines on a separate thread (`LogWriter`).
 
-use std::fmt;
 use std::io::{self, IsTerminal, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, SyncSender};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use easypeers_cli::platform::terminal::{self, Modes};
+use easypeers_cli::platform::terminal;
 
-use crate::terminal::stdio::{self, Blocking};
+use super::editor::Editor;
+use crate::terminal::stdio::Blocking;
 use crate::terminal::wrap;
 
-/// Prints above the prompt.
-pub(crate) type Printer = Box<dyn FnMut(String) + Send>;
-
+#[derive(Debug)]
 pub(crate) struct Console {
-    /// The line editor's way to print above its prompt. `None` if there is no editor.
-    printer: Option<Mutex<Printer>>,
+    pub(crate) editor: Option<Editor>,
     /// Whether standard output is a terminal. If not, a program reads it.
     pub(crate) is_terminal: bool,
     /// Whether standard error is a terminal too, so that no program reads any of the output.
@@ -31,45 +28,28 @@ pub(crate) struct Console {
     /// Whether standard output shows colours, and nobody has switched them off
     /// (<https://no-color.org>).
     pub(crate) has_colours: bool,
-    /// The modes of the terminal before the editor changed them.
-    modes: Modes,
     /// Incremented before and after each write of a chat line, so it is odd during a write.
     writes: AtomicU64,
 }
 
-impl fmt::Debug for Console {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Console")
-            .field("is_terminal", &self.is_terminal)
-            .finish_non_exhaustive()
-    }
-}
-
 impl Console {
-    /// Remembers the terminal's modes, then calls `editor`, which may change them and returns the
-    /// editor's printer.
-    pub(crate) fn new<E>(editor: impl FnOnce() -> Result<Option<Printer>, E>) -> Result<Self, E> {
-        let modes = Modes::save();
+    /// Opens the line editor if the terminal allows it. With `json` there is none, because a script
+    /// reads the output.
+    pub(crate) fn open(json: bool) -> Self {
         let is_terminal = io::stdout().is_terminal();
-        Ok(Self {
-            printer: editor()?.map(Mutex::new),
+        Self {
+            editor: if json { None } else { Editor::open() },
             is_terminal,
             is_watched: is_terminal && io::stderr().is_terminal(),
             is_typed: io::stdin().is_terminal(),
             has_colours: is_terminal && terminal::has_colours(),
-            modes,
             writes: AtomicU64::new(0),
-        })
+        }
     }
 
     /// Whether a line is being edited.
     pub(crate) const fn has_prompt(&self) -> bool {
-        self.printer.is_some()
-    }
-
-    /// Whether another thread is in the editor's printer.
-    pub(crate) fn is_printing(&self) -> bool {
-        (self.printer.as_ref()).is_some_and(|printer| printer.try_lock().is_err())
+        self.editor.is_some()
     }
 
     /// Prints a line of the chat on standard output.
@@ -118,32 +98,19 @@ impl Console {
 
     /// Prints through the line editor. Returns false, and prints nothing, if there is none.
     fn print(&self, text: &str) -> bool {
-        let Some(printer) = &self.printer else {
-            return false;
-        };
-        let mut print = printer.lock().unwrap_or_else(PoisonError::into_inner);
-        print(format!("{text}\n"));
-        true
+        self.editor
+            .as_ref()
+            .map(|editor| editor.print(text))
+            .is_some()
     }
 
-    /// Restores the terminal's modes at exit. The line editor cannot do that, because it is still
-    /// waiting for input.
+    /// Restores the terminal at exit, while the input thread still waits for a key.
     pub(crate) fn restore(&self) {
-        // In a background job, the terminal belongs to the shell, and setting its modes would stop
-        // this job.
-        if self.has_prompt() && !stdio::is_in_background() {
-            self.modes.restore();
-            if cfg!(unix) {
-                let _ = write!(Blocking(io::stdout().lock()), "{BRACKETED_PASTE_OFF}");
-            }
-            // The shell's next prompt should start on a new line.
-            let _ = writeln!(io::stderr().lock());
+        if let Some(editor) = &self.editor {
+            editor.close();
         }
     }
 }
-
-/// The editor switches bracketed paste on. Later programs would get its markers as input.
-const BRACKETED_PASTE_OFF: &str = "\x1b[?2004l";
 
 /// A write of a chat line that takes longer than this counts as stuck.
 const OUTPUT_STUCK_AFTER: Duration = Duration::from_secs(10);

@@ -1,6 +1,6 @@
 //! The chat: `peer TOPIC`, for a person at a terminal or a script with pipes.
 //!
-//! - `input`, `pipe`, `typed`, `completion`: read lines.
+//! - `input`, `editor`, `pipe`, `typed`: read lines.
 //! - `line`, `paste`: what a line asks for. `receiver`: whom a `/msg` means.
 //! - `members`, `labels`: who has which name.
 //! - `session`: the main loop, which connects input and output with the library.
@@ -10,8 +10,8 @@
 //! its peer address. Its *label* is what the chat on a terminal calls it: its name, with the start
 //! of its address if another name looks alike.
 
-mod completion;
 mod console;
+mod editor;
 mod input;
 mod json;
 mod labels;
@@ -45,11 +45,14 @@ pub(crate) fn run(
     log_filter: EnvFilter,
     runtime: Runtime,
 ) -> anyhow::Result<ExitCode> {
-    let members = Members::default();
-    let (console, typed) = input::open(arguments.json, members.clone())?;
-    let log = start_log(log_filter, &console)?;
-    let code = runtime.block_on(session::run(arguments, identity, &console, typed, members));
-    log.flush_all();
+    let (console, members) = (Arc::new(Console::open(arguments.json)), Members::default());
+    let code = start_log(log_filter, &console).and_then(|log| {
+        let typed = input::start(Arc::clone(&console), members.clone())
+            .context("cannot start the thread that reads standard input")?;
+        let code = runtime.block_on(session::run(arguments, identity, &console, typed, members));
+        log.flush_all();
+        code
+    });
     console.restore();
     // Do not wait for the thread that reads standard input, which may block for ever.
     runtime.shutdown_background();

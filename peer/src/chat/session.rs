@@ -41,7 +41,7 @@ use crate::terminal::stdio;
 use crate::terminal::text::quote;
 
 /// The most messages that may be waiting for a link or a delivery receipt. At this limit, no
-/// further input is read.
+/// further input is read from a pipe. A terminal is always read, because Ctrl-C may be next.
 const MAX_PENDING: usize = 32;
 
 /// How many sent lines are remembered, so that we can report those that did not arrive.
@@ -257,7 +257,7 @@ impl Chat {
                 }
                 () = sleep_until(feed_due.unwrap_or(self.started)), if feed_due.is_some() => {}
                 Some((name, outcome)) = self.pending.next() => self.on_outcome(&name, outcome)?,
-                line = typed.recv(), if reading && self.pending.len() < MAX_PENDING => match line {
+                line = typed.recv(), if reading && (self.is_typed || self.pending.len() < MAX_PENDING) => match line {
                     Some(Typed::Line(line)) => {
                         if self.on_input(&line).await? == Next::Leave {
                             return Ok(());

@@ -11,7 +11,12 @@ use tokio::sync::oneshot;
 
 pub(crate) use system::{
     discard_typed_input, is_in_background, is_pipe, make_terminal_blocking, may_be_cut_by_terminal,
+    read_single_keys,
 };
+
+/// Input that follows within this time belongs to the same paste or key, because nobody types so
+/// fast.
+pub(crate) const BURST_GAP: Duration = Duration::from_millis(50);
 
 /// How often a background job checks whether `fg` has given it the terminal.
 const FOREGROUND_CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -104,6 +109,12 @@ impl Read for ForegroundInput {
     }
 }
 
+/// Whether more input follows the line that was just read from a terminal, as in a paste.
+pub(crate) fn is_more_typed() -> bool {
+    std::thread::sleep(BURST_GAP);
+    !is_in_background() && system::has_unread_input()
+}
+
 /// Returns when the program that reads standard output has closed it. If the system cannot detect
 /// that, it never returns.
 pub(crate) async fn output_closed() {
@@ -149,7 +160,10 @@ mod system {
     use rustix::event::{PollFd, PollFlags, poll};
     use rustix::fs::{FileType, fstat};
     use rustix::process::{Signal, kill_current_process_group};
-    use rustix::termios::{LocalModes, QueueSelector, tcflush, tcgetattr};
+    use rustix::termios::{
+        InputModes, LocalModes, OptionalActions, QueueSelector, SpecialCodeIndex, tcflush,
+        tcgetattr, tcsetattr,
+    };
 
     use super::Until;
 
@@ -163,6 +177,35 @@ mod system {
             && bytes >= MAX_TERMINAL_LINE_BYTES
             && tcgetattr(io::stdin())
                 .is_ok_and(|modes| modes.local_modes.contains(LocalModes::ICANON))
+    }
+
+    /// Makes the terminal pass on every key at once, without echoing it or acting on it. Ctrl-S
+    /// then no longer stops the output.
+    pub(crate) fn read_single_keys() {
+        let Ok(mut modes) = tcgetattr(io::stdin()) else {
+            return;
+        };
+        modes.input_modes -= InputModes::ICRNL | InputModes::ISTRIP | InputModes::IXON;
+        modes.local_modes -=
+            LocalModes::ECHO | LocalModes::ICANON | LocalModes::IEXTEN | LocalModes::ISIG;
+        modes.special_codes[SpecialCodeIndex::VMIN] = 1;
+        modes.special_codes[SpecialCodeIndex::VTIME] = 0;
+        let _ = tcsetattr(io::stdin(), OptionalActions::Now, &modes);
+    }
+
+    /// Whether the terminal has input for us, even if it is less than a line.
+    pub(super) fn has_unread_input() -> bool {
+        let has_bytes = || rustix::io::ioctl_fionread(io::stdin()).is_ok_and(|bytes| bytes > 0);
+        has_bytes()
+            || tcgetattr(io::stdin()).is_ok_and(|usual| {
+                // An unfinished line is counted only outside canonical mode.
+                let mut modes = usual.clone();
+                modes.local_modes -= LocalModes::ICANON;
+                let _ = tcsetattr(io::stdin(), OptionalActions::Now, &modes);
+                let has_bytes = has_bytes();
+                let _ = tcsetattr(io::stdin(), OptionalActions::Now, &usual);
+                has_bytes
+            })
     }
 
     /// Discards what was typed and not yet read, if standard input is a terminal.
@@ -223,6 +266,13 @@ mod system {
     pub(super) const fn suspend() {}
 
     pub(crate) const fn may_be_cut_by_terminal(_: usize) -> bool {
+        false
+    }
+
+    /// The console is switched for each key that is read.
+    pub(crate) const fn read_single_keys() {}
+
+    pub(super) const fn has_unread_input() -> bool {
         false
     }
 

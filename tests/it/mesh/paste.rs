@@ -16,8 +16,12 @@ struct Room {
 
 impl Room {
     async fn open() -> Self {
+        Self::on("xterm").await
+    }
+
+    async fn on(kind: &str) -> Self {
         let server = TestServer::start().await;
-        let terminal = Terminal::start(&server, "paste");
+        let terminal = Terminal::with(kind, &server, &["paste"], None);
         let members = ["Anna", "Cleo"]
             .map(|name| Process::start(&server, "paste", &["--json", "--name", name]));
         terminal.shows("Anna").await;
@@ -38,7 +42,7 @@ impl Room {
     /// Returns the direct messages and then the broadcasts that each member has got.
     async fn received(&mut self) -> [Vec<String>; 2] {
         // Each kind keeps its order, so nothing can follow these.
-        self.terminal.keys("/msg Anna end\r/msg Cleo end\rend\r");
+        self.terminal.keys("end\r/msg Anna end\r/msg Cleo end\r");
         let mut received = [Vec::new(), Vec::new()];
         for (member, texts) in self.members.iter().zip(&mut received) {
             for is_direct in [true, false] {
@@ -68,6 +72,7 @@ async fn pasted_commands_run_one_by_one() {
         let mut room = Room::open().await;
         room.enter("\n/msg Anna a\n/msg Cleo b", has_bracketed_paste)
             .await;
+        room.terminal.shows("* Delivered to Cleo.").await;
         assert_eq!(room.received().await, [["a"], ["b"]]);
     }
 }
@@ -77,6 +82,7 @@ async fn a_private_line_after_pasted_text_does_not_reach_the_room() {
     let paste = "hello\n/msg Anna secret";
     let mut room = Room::open().await;
     room.enter(paste, false).await;
+    room.terminal.shows("* Delivered to Anna.").await;
     assert_eq!(
         room.received().await,
         [&["secret", "hello"][..], &["hello"]]
@@ -170,4 +176,30 @@ async fn a_name_that_changes_hands_under_a_draft_gets_nothing() {
     room.terminal.keys(&format!("/msg {label} hello\r"));
     room.members[0].event(json!({"data": "hello"})).await;
     assert_eq!(texts_of(&room.members[0], true), ["hello"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lines_after_msg_stay_private_without_bracketed_paste() {
+    for kind in ["xterm", "dumb"] {
+        let mut room = Room::on(kind).await;
+        room.terminal.paste("/msg Anna one\n\ntwo\nthree", false);
+        room.terminal.shows("three").await;
+        // The user presses Enter some time later.
+        room.members[1].say("meanwhile");
+        room.terminal.shows("Cleo: meanwhile").await;
+        room.terminal.keys("\r");
+        room.terminal.shows("* Delivered to Anna.").await;
+        let expected = [&["one\n\ntwo\nthree", "meanwhile"][..], &[]];
+        assert_eq!(room.received().await, expected, "{kind}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_line_in_latin_1_is_refused_whole_and_the_chat_goes_on() {
+    for kind in ["xterm", "dumb"] {
+        let mut room = Room::on(kind).await;
+        room.terminal.bytes(b"/msg Anna caf\xe9 secret\rmore\r");
+        room.terminal.shows("not sent: it is not UTF-8").await;
+        assert_eq!(room.received().await, [[""; 0]; 2], "{kind}");
+    }
 }

@@ -6,7 +6,7 @@ use std::os::fd::OwnedFd;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 
-use e2e::TestServer;
+use e2e::{TempDir, TestServer};
 use easypeers::Nickname;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
@@ -167,7 +167,11 @@ impl Terminal {
     }
 
     pub(crate) fn keys(&mut self, keys: &str) {
-        self.keyboard.write_all(keys.as_bytes()).unwrap();
+        self.bytes(keys.as_bytes());
+    }
+
+    pub(super) fn bytes(&mut self, bytes: &[u8]) {
+        self.keyboard.write_all(bytes).unwrap();
     }
 
     pub(super) fn hang_up(&self) {
@@ -232,9 +236,6 @@ async fn a_prompt_survives_incoming_messages() {
     e2e::until("the whole line at the other end", whole).await;
     alice.keys("/peers\r");
     alice.shows("  up ").await;
-    // Between two lines the key is a signal, which this terminal sends to nobody.
-    let unedited = || std::future::ready(!alice.is_plain());
-    e2e::until("the editor has the terminal again", unedited).await;
     alice.keys("\u{3}");
     assert!(alice.ended().await.success());
     assert!(alice.is_plain(), "the terminal is as it was");
@@ -333,8 +334,6 @@ async fn members_are_listed_with_names_that_stay_text() {
     script.event(json!({"event": "leave", "peer": b})).await;
 }
 
-/// The editor reads what is typed ahead before it prints, while the chat prints before it takes the
-/// next line.
 #[tokio::test(flavor = "multi_thread")]
 async fn many_pasted_commands_do_not_freeze_the_chat() {
     let server = TestServer::start().await;
@@ -422,4 +421,93 @@ async fn three_processes_and_their_commands() {
         .await;
     assert!(third.leave().await.success());
     plain.note(&format!("* {} disconnected", &t[..8])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_key_holds_messages_back_or_takes_a_letter() {
+    let server = TestServer::start().await;
+    let mut alice = Terminal::start(&server, "keys");
+    alice.shows("* Nobody else is here yet.").await;
+    let bob = Process::start(&server, "keys", &["--json"]);
+    alice.shows(" joined.").await;
+    // Esc, and Ctrl with R, S, Q, V, X, ] and \.
+    for (number, key) in "\x1b\x12\x13\x11\x16\x18\x1d\x1c".chars().enumerate() {
+        alice.keys(&key.to_string());
+        bob.say(&format!("question {number}"));
+        alice.shows(&format!(": question {number}")).await;
+        alice.keys(&format!("no thanks {number}\r"));
+        bob.event(json!({"data": format!("no thanks {number}")}))
+            .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_and_topics_are_shown_and_completed_in_every_script() {
+    let (server, topic) = (TestServer::start().await, "ห้องนั่งเล่น");
+    let mut alice = Terminal::start(&server, topic);
+    alice.shows(&format!("in \"{topic}\".")).await;
+    for (name, start) in [("कुमार 👩\u{200d}💻", "कु"), ("علی\u{200c}رضا", "علی")]
+    {
+        let member = Process::start(&server, topic, &["--json", "--name", name]);
+        alice.shows(name).await;
+        alice.keys(&format!("/msg {start}\tpsst\r"));
+        member.event(json!({"data": "psst", "direct": true})).await;
+    }
+}
+
+/// A tmux server of this test, which ends when this is dropped.
+struct Tmux(TempDir);
+
+impl Tmux {
+    fn run(&self, words: &[&str]) -> String {
+        let mut tmux = Command::new("tmux");
+        tmux.args(["-f", "/dev/null", "-S"])
+            .arg(self.0.path("socket"));
+        String::from_utf8(tmux.args(words).output().unwrap().stdout).unwrap()
+    }
+
+    async fn shows(&self, part: &str) -> String {
+        let screen = || self.run(&["capture-pane", "-p", "-S", "-"]);
+        e2e::until(part, async || screen().contains(part)).await;
+        screen()
+    }
+}
+
+impl Drop for Tmux {
+    fn drop(&mut self) {
+        self.run(&["kill-server"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resizing_the_window_under_a_long_draft_erases_no_message() {
+    needs::program!("tmux");
+    let (server, tmux) = (TestServer::start().await, Tmux(TempDir::new()));
+    let (peer, tracker) = (command("peer", &[]), format!("ws://{}", server.address()));
+    let peer = [
+        peer.get_program().to_str().unwrap(),
+        "wide",
+        "--bind",
+        "127.0.0.1",
+        "--tracker",
+        &tracker,
+    ];
+    tmux.run(&[&["new-session", "-d", "-x", "40", "-y", "24"][..], &peer].concat());
+    tmux.shows("Nobody else").await;
+    let bob = Process::start(&server, "wide", &["--json", "--name", "Bob"]);
+    tmux.shows("Bob joined.").await;
+    let draft = format!("{}end", "draft ".repeat(16));
+    tmux.run(&["send-keys", "-l", &draft]);
+    tmux.shows(" end").await;
+    let widths = ["120", "30", "60"];
+    for width in widths {
+        tmux.run(&["resize-window", "-x", width]);
+        bob.say(&format!("at {width}"));
+        tmux.shows(&format!("Bob: at {width}")).await;
+    }
+    tmux.run(&["send-keys", "Enter"]);
+    bob.event(json!({"data": draft})).await;
+    let screen = tmux.shows("Bob joined.").await;
+    let has = |width| screen.contains(&format!("Bob: at {width}"));
+    assert!(widths.into_iter().all(has), "{screen}");
 }
