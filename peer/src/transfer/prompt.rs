@@ -4,6 +4,8 @@
 //! `Invitation` parses what the user pastes, whether at the prompt or on the command line.
 
 use std::io::{self, Write};
+use std::sync::mpsc::{Receiver, sync_channel};
+use std::time::Duration;
 
 use super::code::Code;
 use crate::terminal::{stdio, wrap};
@@ -11,15 +13,53 @@ use crate::terminal::{stdio, wrap};
 /// What the sender prints in front of the code.
 const COMMAND_WORDS: [&str; 2] = ["peer", "receive"];
 
+/// A line that can be read within this time was typed before the question.
+const TYPED_AHEAD_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// A line of input, or `None` at its end.
+type Answer = io::Result<Option<String>>;
+
 /// Asks a question whose answer must not be typed ahead. An Enter that follows a pasted code would
 /// otherwise accept files before the user has seen their list. Returns `None` if the input ends.
-pub(crate) fn confirm(question: &str) -> io::Result<Option<String>> {
+pub(crate) fn confirm(question: &str) -> Answer {
     stdio::discard_typed_input();
-    ask(question)
+    let answer = skip_typed_lines(read_line)?;
+    show(question)?;
+    answer.recv().unwrap_or(Ok(None))
 }
 
-fn ask(question: &str) -> io::Result<Option<String>> {
-    write!(io::stderr(), "{} ", wrap::for_stderr(question))?;
+/// Reads and drops lines until one takes its time, and returns the channel on which that one will
+/// arrive. Unlike discarding the terminal's input, this also works on Windows.
+fn skip_typed_lines(
+    read: impl Fn() -> Answer + Clone + Send + 'static,
+) -> io::Result<Receiver<Answer>> {
+    loop {
+        let ((tell, answer), (start, started)) = (sync_channel(1), sync_channel(1));
+        let read = read.clone();
+        std::thread::Builder::new().spawn(move || {
+            let _ = start.send(());
+            tell.send(read())
+        })?;
+        let _ = started.recv();
+        let Ok(early) = answer.recv_timeout(TYPED_AHEAD_TIMEOUT) else {
+            return Ok(answer);
+        };
+        if early?.is_none() {
+            return Ok(answer);
+        }
+    }
+}
+
+fn ask(question: &str) -> Answer {
+    show(question)?;
+    read_line()
+}
+
+fn show(question: &str) -> io::Result<()> {
+    write!(io::stderr(), "{} ", wrap::for_stderr(question))
+}
+
+fn read_line() -> Answer {
     io::stdin().lines().next().transpose()
 }
 
@@ -82,6 +122,20 @@ mod tests {
     use super::*;
 
     const CODE: &str = "4821-otter-lemon-harbor";
+
+    #[test]
+    fn lines_that_were_typed_ahead_are_no_answer() {
+        let (keys, typed) = sync_channel(3);
+        let typed = std::sync::Arc::new(std::sync::Mutex::new(typed));
+        let read = move || Ok(typed.lock().unwrap().recv().ok().map(str::to_owned));
+        keys.send("").unwrap();
+        keys.send("y").unwrap();
+        let answer = skip_typed_lines(read.clone()).unwrap();
+        keys.send("n").unwrap();
+        assert_eq!(answer.recv().unwrap().unwrap().as_deref(), Some("n"));
+        drop(keys);
+        assert!(skip_typed_lines(read).unwrap().recv().is_err());
+    }
 
     #[test]
     fn the_command_of_the_sender_is_read_with_its_options() {
