@@ -161,7 +161,7 @@ fn handshake(
     certificate: &CertificateDer<'static>,
     key: PrivateKeyDer<'static>,
 ) -> Result<(), rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(e2e::tls::provider());
     let mut roots = RootCertStore::empty();
     roots.add(root.clone()).unwrap();
     let client = ClientConfig::builder_with_provider(Arc::clone(&provider))

@@ -196,6 +196,8 @@ mod socket;
 #[cfg(all(feature = "testing", not(target_family = "wasm")))]
 pub mod testing;
 mod text;
+#[cfg(not(target_family = "wasm"))]
+mod tls;
 pub mod tracker;
 #[cfg(all(target_family = "wasm", feature = "javascript"))]
 pub mod web;

@@ -10,10 +10,10 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
+use e2e::tls::provider;
 use rustls::{
     ClientConfig, RootCertStore,
     client::Resumption,
-    crypto::ring,
     pki_types::{CertificateDer, ServerName, pem::PemObject},
 };
 use tokio::{
@@ -194,14 +194,14 @@ impl Target {
 
 fn tls_config(insecure: bool, ca: Option<&Path>) -> Result<Arc<ClientConfig>> {
     if insecure {
-        return Ok(any_certificate::client_config()?);
+        return Ok(any_certificate::client_config(provider())?);
     }
     let ca = ca.context("wss needs --ca FILE or --insecure")?;
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_file_iter(ca)? {
         roots.add(certificate?)?;
     }
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(provider()))
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();

@@ -12,12 +12,21 @@ use std::io::{self, Write as _};
 use std::sync::Arc;
 
 use libfuzzer_sys::fuzz_target;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection};
 use tracker::fuzzing::Tls;
 
 /// Bytes that the tracker decrypts at a time.
 const PLAINTEXT_BUFFER_BYTES: usize = 64 * 1024;
+
+#[expect(
+    deprecated,
+    reason = "rustls prefers aws-lc-rs for its post-quantum key exchange, but ring is smaller and easier to cross-compile"
+)]
+fn provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
 
 struct Configs {
     client: Arc<ClientConfig>,
@@ -31,7 +40,7 @@ impl Configs {
         let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).expect("a key");
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).expect("a certificate");
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(provider());
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .expect("versions")

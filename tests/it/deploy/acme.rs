@@ -54,7 +54,7 @@ async fn connect(port: u16, root: &str) -> Option<TlsStream<TcpStream>> {
     let mut roots = rustls::RootCertStore::empty();
     let root = CertificateDer::from_pem_slice(root.as_bytes());
     roots.add(root.unwrap()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(e2e::tls::provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -33,8 +33,8 @@ use super::nodes::{Entry, Nodes};
 use super::socket::{Io, STALL_TIMEOUT, explain, write_notice};
 use super::splice::checks;
 use super::ticket::Ticket;
-use crate::net::any_certificate;
 use crate::net::socket::keep_latency_low;
+use crate::net::{any_certificate, crypto};
 use crate::telemetry::metrics::{Hop, LinkClosed};
 use crate::ws::{CLOSE_TIMEOUT, frame};
 
@@ -118,7 +118,7 @@ async fn connect(nodes: &Nodes, entry: Entry) -> io::Result<BufReader<Box<dyn Io
         stream.write_all(b"PROXY UNKNOWN\r\n").await?;
     }
     let io: Box<dyn Io> = if entry.is_tls {
-        let connector = TlsConnector::from(any_certificate::client_config()?);
+        let connector = TlsConnector::from(any_certificate::client_config(crypto::provider())?);
         let host = ServerName::from(entry.address.ip());
         Box::new(connector.connect(host, stream).await?)
     } else {

@@ -8,7 +8,7 @@ use easypeers_cli::health;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
 
-use crate::net::{any_certificate, unix};
+use crate::net::{any_certificate, crypto, unix};
 use crate::settings::{Listen, Settings};
 
 /// Requests `/healthz` from the first address of `--listen`.
@@ -58,7 +58,7 @@ fn speak(
     if !tls {
         return health::ask(&mut stream);
     }
-    let config = any_certificate::client_config()?;
+    let config = any_certificate::client_config(crypto::provider())?;
     let client = ClientConnection::new(config, name).map_err(io::Error::other)?;
     health::ask(&mut StreamOwned::new(client, stream))
 }

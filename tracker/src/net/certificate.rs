@@ -10,9 +10,10 @@ use std::time::{Duration, SystemTime};
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier as _;
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, Error, RootCertStore};
+
+use crate::net::crypto;
 
 /// Verifies the certificate of the server `name`, as a client that trusts `authority` would.
 pub(crate) fn verify(
@@ -23,7 +24,7 @@ pub(crate) fn verify(
 ) -> Result<(), Error> {
     let mut roots = RootCertStore::empty();
     roots.add(authority.clone())?;
-    let provider = Arc::new(default_provider());
+    let provider = Arc::new(crypto::provider());
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider)
         .build()
         .map_err(|error| Error::General(error.to_string()))?;

@@ -4,6 +4,7 @@ pub(crate) mod acme;
 pub(crate) mod any_certificate;
 pub(crate) mod authority;
 pub(crate) mod certificate;
+pub(crate) mod crypto;
 pub(crate) mod listen;
 mod memory;
 mod pem_file;

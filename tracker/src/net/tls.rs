@@ -9,7 +9,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::SystemTime;
 
 use rustls::ServerConfig;
-use rustls::crypto::ring::{Ticketer, default_provider};
+use rustls::crypto::ring::Ticketer;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ProducesTickets, ResolvesServerCert};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -20,6 +20,7 @@ use super::authority::{self, Trust};
 use super::certificate;
 use super::pem_file::{chain, private_key};
 use super::tls_error::TlsError;
+use crate::net::crypto;
 use crate::settings::Settings;
 
 /// The ALPN protocol name that TURN clients may offer (RFC 7443).
@@ -179,7 +180,7 @@ fn misfit(
     cert_path: &Path,
     key_path: &Path,
 ) -> TlsError {
-    let provider = default_provider();
+    let provider = crypto::provider();
     let fits = |certificate: &CertificateDer<'static>| {
         CertifiedKey::from_der(vec![certificate.clone()], key.clone_key(), &provider).is_ok()
     };
@@ -200,7 +201,7 @@ fn acceptor(
     key: PrivateKeyDer<'static>,
     tickets: &Arc<dyn ProducesTickets>,
 ) -> Result<TlsAcceptor, TlsError> {
-    let certificate = CertifiedKey::from_der(chain, key, &default_provider())?;
+    let certificate = CertifiedKey::from_der(chain, key, &crypto::provider())?;
     let certificate = Arc::new(SingleCertAndKey::from(certificate));
     Ok(Arc::new(config(certificate, tickets)?).into())
 }
@@ -209,7 +210,7 @@ fn config(
     certificate: Arc<dyn ResolvesServerCert>,
     tickets: &Arc<dyn ProducesTickets>,
 ) -> Result<ServerConfig, TlsError> {
-    let provider = Arc::new(default_provider());
+    let provider = Arc::new(crypto::provider());
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()

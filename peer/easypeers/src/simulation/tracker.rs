@@ -151,7 +151,6 @@ impl Tracker {
             return stream.write_all(&response).await.ok();
         }
         let mut query = String::new();
-        #[expect(clippy::result_large_err, reason = "tungstenite chooses the type")]
         let note_query = |request: &Request, response| {
             query.push_str(request.uri().query().unwrap_or_default());
             Ok(response)

@@ -28,7 +28,7 @@ pub(super) struct Answers {
 pub(super) async fn start(files: &TempDir, answers: &Arc<Mutex<Answers>>) -> String {
     let chain = vec![CertificateDer::from_pem_file(files.path("cert.pem")).unwrap()];
     let key = PrivateKeyDer::from_pem_file(files.path("key.pem")).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(e2e::tls::provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

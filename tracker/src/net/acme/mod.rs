@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use instant_acme::CertificateIdentifier;
-use rustls::crypto::ring::{default_provider, sign};
+use rustls::crypto::ring::sign;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -35,6 +35,7 @@ use self::failure::Failure;
 use self::store::{Issued, Store};
 use super::certificate;
 use super::tls_error::TlsError;
+use crate::net::crypto;
 use crate::settings::Settings;
 
 /// The ALPN protocol name that an authority offers when it validates the domain.
@@ -151,7 +152,7 @@ impl Served {
         let validity = validity.ok_or("the certificate cannot be read")?;
         let key = PrivateKeyDer::from_pem_slice(issued.key.as_bytes());
         let key = key.map_err(|_| "the certificate's key cannot be read")?;
-        let certificate = CertifiedKey::from_der(chain, key, &default_provider());
+        let certificate = CertifiedKey::from_der(chain, key, &crypto::provider());
         let certificate = certificate.map_err(|_| "the key does not belong to the certificate")?;
         Ok(Self {
             certificate: Arc::new(certificate),

@@ -30,7 +30,7 @@ use crate::rt::warn_once;
 
 /// The TLS configuration for connections to trackers and proxies.
 pub(super) fn config() -> Result<ClientConfig, Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(crate::tls::provider());
     let trust = Trust {
         algorithms: provider.signature_verification_algorithms,
         local: local_certificates,
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn a_host_without_a_store_trusts_the_public_authorities() {
         let trust = Trust {
-            algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+            algorithms: crate::tls::provider().signature_verification_algorithms,
             local: Vec::new,
         };
         let chain = CertificateDer::pem_slice_iter(include_bytes!("public-chain.pem"));

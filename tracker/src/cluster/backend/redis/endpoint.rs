@@ -206,7 +206,7 @@ impl RedisEndpoint {
                 // The crate `redis` uses the process's default crypto provider, and panics if there
                 // is none and rustls was built with two. If the application has installed one, this
                 // call changes nothing.
-                let _ = rustls::crypto::ring::default_provider().install_default();
+                let _ = crate::net::crypto::provider().install_default();
                 Client::build_with_tls(info, self.files.read()?)?
             }
             _ => Client::open(info)?,

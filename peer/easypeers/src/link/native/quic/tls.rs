@@ -64,7 +64,7 @@ impl Tls {
 
     /// Returns our certificate with its key, and the verifier for the other side's certificate.
     fn parts(&self) -> Result<(Arc<SingleCertAndKey>, Arc<Pinned>), QuicError> {
-        let mut provider = rustls::crypto::ring::default_provider();
+        let mut provider = crate::tls::provider();
         // Prefer AES-128-GCM, which is the fastest of the three suites and the one that DTLS uses.
         let first = rustls::CipherSuite::TLS13_AES_128_GCM_SHA256;
         provider
