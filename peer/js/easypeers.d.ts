@@ -347,8 +347,8 @@ export interface SharedState<T = Record<string, any>> {
   /**
    * Deletes a kept state from the tracker's store for good. Members that have it open stop saving it, and they and later visitors get the error
    * `deleted`. The values stay in the memory of open members. The name cannot be kept again in this topic.
-   * @throws Rejects with `invalid_argument` without `keep`, `read_only` with a view key, `deleted` if it was erased before, `old_store` if the
-   * tracker is too old, and `unreachable` if the tracker does not answer. A failed call is not tried again.
+   * @throws Rejects with `invalid_argument` without `keep`, `read_only` with a view key, `deleted` if it was erased before,
+   * and `unreachable` if the tracker does not answer. A failed call is not tried again.
    * @example
    * ```js
    * await peer.state('game', { keep: true }).erase()
@@ -532,7 +532,7 @@ export type ErrorCode =
   /** The store of a kept document does not answer now. It may also be `unreachable` or `busy`. */
   | 'unavailable' | 'token_failed'
   /** The store refuses a kept document, or one of its records is damaged. */
-  | 'no_store' | 'wrong_secret' | 'bad_token' | 'forbidden' | 'old_store' | 'document_full' | 'address_full' | 'store_full' | 'bad_record'
+  | 'no_store' | 'wrong_secret' | 'bad_token' | 'forbidden' | 'document_full' | 'address_full' | 'store_full' | 'bad_record'
   /** A kept document was erased, or a viewer has content that the only writer lacks. */
   | 'deleted' | 'diverged'
   /** A listener or an observer of a Yjs document has thrown. */

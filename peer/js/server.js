@@ -141,7 +141,7 @@ function notRemoved (url, status, answer) {
   if (REFUSAL_CODES.includes(answer?.code)) return failure(answer.code, `the tracker did not remove the user: ${String(answer.message).slice(0, 400)}`)
   const fault = `${url} answered with status ${status} and did not confirm the removal`
   if (status === 408 || status === 429 || status >= 500) return failure('unavailable', `${fault}. Check the tracker and its proxy, and call remove again.`)
-  return failure('no_removals', `${fault}. Check the option "tracker", upgrade the tracker if it is older than this package, and let a proxy forward that path.`)
+  return failure('no_removals', `${fault}. Check the option "tracker", and let a proxy forward that path.`)
 }
 
 /** Signs passes and removals with the backend's Ed25519 key. server.d.ts documents its options. */

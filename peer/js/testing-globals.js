@@ -93,6 +93,8 @@ export class Response {
   constructor (status, bytes) {
     const parts = [bytes]
     this.status = status
+    // This tracker refuses a token only if its user was removed.
+    this.headers = new Map(status === 401 ? [['easypeers-refusal', 'removed']] : [])
     this.body = { getReader: () => ({ read: async () => ({ value: parts.pop() }) }) }
   }
 }

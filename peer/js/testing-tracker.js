@@ -97,7 +97,7 @@ export class Tracker {
     if (answer) return send(others.find(other => other.id === message.to_peer_id), { ...from, offer_id, answer })
     const stays = message.event !== 'stopped'
     if (stays && others.some(other => other.id === id)) {
-      return send(client, { action, info_hash: swarm, 'failure reason': 'peer_id is in use by another connection' })
+      return send(client, { action, info_hash: swarm, 'failure reason': 'peer_id is in use by another connection', code: 'peer_id_in_use' })
     }
     Object.assign(client, { id, swarm: stays ? swarm : undefined })
     send(client, { action, interval: 120, info_hash: swarm, complete: 0, incomplete: others.length + Number(stays), fallback: TRACKER_NAME })

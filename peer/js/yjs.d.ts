@@ -95,8 +95,8 @@ export class EasypeersProvider {
   /**
    * Deletes the document from the tracker's store for good. Members that have it open and later visitors get the error `deleted`, and their
    * providers disconnect. The name cannot be kept again in this topic. Copies on devices and in backups remain.
-   * @throws Rejects with `invalid_argument` without `keep`, `read_only` with a view key, `deleted` if it was erased before, `old_store` if the
-   * tracker is too old, `closed` while disconnected, and `unreachable` if the tracker does not answer. A failed call is not tried again.
+   * @throws Rejects with `invalid_argument` without `keep`, `read_only` with a view key, `deleted` if it was erased before,
+   * `closed` while disconnected, and `unreachable` if the tracker does not answer. A failed call is not tried again.
    * @example
    * ```js
    * await provider.erase()

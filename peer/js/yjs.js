@@ -27,7 +27,7 @@ const DOCUMENTS = Symbol.for('easypeers documents')
 const documentsOf = peer => peer[DOCUMENTS]()
 
 /** The errors that do not go away by themselves, and that prevent a document from loading. */
-const REFUSAL_CODES = ['no_store', 'old_store', 'wrong_secret', 'bad_token', 'forbidden', 'deleted', 'too_long']
+const REFUSAL_CODES = ['no_store', 'wrong_secret', 'bad_token', 'forbidden', 'deleted', 'too_long']
 
 /** The awareness of the last provider that each document has had. @type {WeakMap<import('yjs').Doc, Awareness>} */
 const lastAwareness = new WeakMap()

@@ -73,20 +73,6 @@ async fn a_hidden_tab_may_announce_two_minutes_late() {
     }
 }
 
-/// With a long `timeout`, it announces less often than the tracker asks.
-#[tokio::test]
-async fn a_peer_of_the_first_release_stays_without_announces() {
-    let server = behind_proxy(|_| {}).await;
-    let mut old = [tab(&server).await];
-    let (swarm, id) = (serde_json::json!(hash(1)), serde_json::json!(peer(1)));
-    let start = r#"{"numwant":0,"uploaded":0,"downloaded":0,"left":null,"event":"started""#;
-    let rest = format!(r#""action":"announce","info_hash":{swarm},"peer_id":{id},"offers":[]}}"#);
-    old[0].send(format!("{start},{rest}")).await;
-    assert!(matches!(old[0].next().await, Received::Announced { .. }));
-    pass(&server, 600, &mut old).await;
-    assert_eq!(server.scrape(hash(1)).await.incomplete, 1);
-}
-
 #[tokio::test]
 async fn expired_entries_make_room_under_the_limit_of_their_socket() {
     let server = behind_proxy(|s| s.max_swarms_per_connection = 2).await;

@@ -5,9 +5,7 @@
 //! messages of their own. `TrackerMessage` decodes everything that a peer can receive.
 //!
 //! The fields are decoded in the same pass as the rest of a message. White space and the order of
-//! keys do not matter, and a field of the wrong type counts as absent. Releases up to 0.1.5 search
-//! the text for these fields instead of parsing it, so the encoders must keep writing exactly these
-//! bytes.
+//! keys do not matter, and a field of the wrong type counts as absent.
 
 use std::borrow::Cow;
 
@@ -32,11 +30,6 @@ pub struct AnnounceExtensions {
     pub follow: bool,
     /// Asks to be told of peers that are [`gone`], for as long as the connection lasts.
     pub gone: bool,
-    /// `uploaded` and `downloaded` are 0 and `left` is null, as in every announce of Easypeers.
-    ///
-    /// The tracker uses this to recognise such peers. It is only decoded, because the announce
-    /// itself writes those fields.
-    pub has_no_torrent: bool,
 }
 
 impl AnnounceExtensions {
@@ -82,7 +75,6 @@ impl ResponseExtensions {
             response.pop();
             response.extend_from_slice(b",\"anonymous\":true}");
         }
-        // Released peers find this field only at the end.
         if let Some(left_ms) = self.starting_ms {
             starting::tell(response, left_ms);
         }
@@ -135,7 +127,7 @@ impl<'a> TrackerMessage<'a> {
     fn extend(message: ServerMessage<'a>, fields: &Fields<'a>) -> Self {
         if let ServerMessage::Failure { reason, .. } = message {
             let code = fields.code.and_then(json::text);
-            let code = RefusalCode::of_failure(code.as_deref(), &reason);
+            let code = code.as_deref().and_then(RefusalCode::of_failure);
             return Self::Refused(reason, code);
         }
         let extensions = ResponseExtensions {

@@ -28,8 +28,6 @@ pub(super) struct Fields<'a> {
     event: Option<&'a RawValue>,
     left: Option<&'a RawValue>,
     numwant: Option<&'a RawValue>,
-    uploaded: Option<&'a RawValue>,
-    downloaded: Option<&'a RawValue>,
     fallback: Option<&'a RawValue>,
     starting: Option<&'a RawValue>,
     user: Option<&'a RawValue>,
@@ -105,15 +103,12 @@ impl<'a> Fields<'a> {
 
     /// Reads the fields that Easypeers adds to an announce.
     pub(super) fn extensions(&self) -> AnnounceExtensions {
-        let progress =
-            [self.uploaded, self.downloaded, self.left].map(|field| field.map(RawValue::get));
         AnnounceExtensions {
             fallback: is_true(self.fallback),
             starting: is_true(self.starting),
             user: is_true(self.user),
             follow: is_true(self.follow),
             gone: is_true(self.gone),
-            has_no_torrent: matches!(progress, [Some("0"), Some("0"), Some("null")]),
         }
     }
 
@@ -153,8 +148,6 @@ impl<'de> Visitor<'de> for FieldsVisitor {
                 Name::Event => &mut fields.event,
                 Name::Left => &mut fields.left,
                 Name::Numwant => &mut fields.numwant,
-                Name::Uploaded => &mut fields.uploaded,
-                Name::Downloaded => &mut fields.downloaded,
                 Name::Fallback => &mut fields.fallback,
                 Name::Starting => &mut fields.starting,
                 Name::User => &mut fields.user,
@@ -187,8 +180,6 @@ enum Name {
     Event,
     Left,
     Numwant,
-    Uploaded,
-    Downloaded,
     Fallback,
     Starting,
     User,
@@ -228,8 +219,6 @@ impl Visitor<'_> for Key {
             "event" => Name::Event,
             "left" => Name::Left,
             "numwant" | "num_want" => Name::Numwant,
-            "uploaded" => Name::Uploaded,
-            "downloaded" => Name::Downloaded,
             "fallback" => Name::Fallback,
             "starting" => Name::Starting,
             "user" => Name::User,

@@ -1,10 +1,7 @@
 //! Codes that tell a program why a tracker has refused it.
 //!
 //! A failure message has its code in the field `code`, and an HTTP response with status 401 in the
-//! header [`HEADER`]. Trackers up to 0.1.5 send neither, so a refusal without a code is recognised
-//! by its text. Peers up to 0.1.5 know only the texts, which must therefore never change.
-
-use super::server::PEER_ID_IN_USE;
+//! header [`HEADER`]. The text that comes with it is only for people.
 
 /// The HTTP header that says why an access token was refused.
 pub const HEADER: &str = "easypeers-refusal";
@@ -39,24 +36,19 @@ pub enum RefusalCode {
 }
 
 impl RefusalCode {
-    /// Decodes a failure message by its `code`, or by its text `reason` if it has no code.
-    pub(super) fn of_failure(code: Option<&str>, reason: &str) -> Option<Self> {
-        match (code, reason) {
-            (Some("peer_id_in_use"), _) | (None, PEER_ID_IN_USE) => Some(Self::PeerIdInUse),
-            (Some("token"), _) | (None, TOKEN_FOR_ANOTHER_ROOM) => Some(Self::TokenForAnotherRoom),
+    /// Decodes the field `code` of a failure message.
+    pub(super) fn of_failure(code: &str) -> Option<Self> {
+        match code {
+            "peer_id_in_use" => Some(Self::PeerIdInUse),
+            "token" => Some(Self::TokenForAnotherRoom),
             _ => None,
         }
     }
 
     /// Decodes an HTTP response. `header` is the value of [`HEADER`].
     #[must_use]
-    pub fn of_response(status: u16, header: Option<&str>, body: &[u8]) -> Option<Self> {
-        let is_removed = match header {
-            _ if status != 401 => false,
-            Some(code) => code == REMOVED_CODE,
-            None => str::from_utf8(body).is_ok_and(|text| text.contains("has been removed")),
-        };
-        is_removed.then_some(Self::UserRemoved)
+    pub fn of_response(status: u16, header: Option<&str>) -> Option<Self> {
+        (status == 401 && header == Some(REMOVED_CODE)).then_some(Self::UserRemoved)
     }
 
     /// Decodes the code of a WebSocket's Close frame.

@@ -13,8 +13,7 @@ use super::Action;
 use crate::json::{self, Json};
 use crate::{InfoHash, OfferId, PeerId};
 
-/// The failure reason for a peer id that another connection is using. It lets a client discover
-/// that two of its URLs lead to the same tracker.
+/// The failure reason for a peer id that another connection is using.
 pub const PEER_ID_IN_USE: &str = "peer_id is in use by another connection";
 
 /// A message to a client.

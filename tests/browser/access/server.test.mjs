@@ -181,7 +181,7 @@ test('`remove` rejects unless the tracker confirms it', async t => {
   await Promise.all([
     [says(200, '<!doctype html>'), 'no_removals', /status 200.*option "tracker"/],
     [says(200, 'null'), 'no_removals', /status 200/],
-    [says(404, 'not found'), 'no_removals', /upgrade the tracker/],
+    [says(404, 'not found'), 'no_removals', /let a proxy forward/],
     [says(301, '', { location: '/login' }), 'no_removals', /status 301/],
     [says(502, '{"accepted":true}'), 'unavailable', /call remove again/],
     [says(507, '{"code":"too_many_removals","message":"wait"}'), 'too_many_removals', /wait/],

@@ -380,7 +380,7 @@ const CAUSES = {
 /** The codes whose causes need a browser, Yjs or a misbehaving peer, by the file that has them. */
 const ELSEWHERE = {
   'tests/browser/documents/keep.test.mjs': ['wrong_secret', 'document_full', 'store_full', 'bad_record'],
-  'tests/browser/documents/documents.test.mjs': ['deleted', 'old_store', 'diverged'],
+  'tests/browser/documents/documents.test.mjs': ['deleted', 'diverged'],
   'tests/browser/rooms/catching-up.test.mjs': ['listener_failed'],
   'tests/browser/media/files.test.mjs': ['rejected', 'cancelled', 'bad_name', 'disk_full', 'io'],
   'tests/browser/media/media.test.mjs': ['ended', 'network'],

@@ -2,9 +2,7 @@
 // native and run in this process.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { rm, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:http'
 import path from 'node:path'
 import { after, afterEach, before, describe, test } from 'node:test'
 import * as Y from 'yjs'
@@ -167,15 +165,6 @@ describe('the store', () => {
     await assert.rejects(board.erase(), { code: 'deleted' })
     await assert.rejects(join(topic, APART).state('board', { keep: true }).on('error', () => {}).loaded, { code: 'deleted' })
     await (await loaded(open(hex20(), { keep: true, trackers: store.ws, iceServers: [] }))).erase()
-  })
-
-  test('a tracker that does not know how to erase says so', { timeout }, async () => {
-    const older = createServer((_, response) => response.writeHead(400).end('{"code":"bad_request","message":"malformed"}'))
-    await once(older.listen(0, '127.0.0.1'), 'listening')
-    endings.push(() => older.close())
-    const provider = offstage(hex20(), `ws://127.0.0.1:${older.address().port}`)
-    await assert.rejects(provider.erase(), { code: 'old_store', message: /Upgrade/ })
-    assert.equal(provider.connected, true)
   })
 
   test('after compact, neither the log nor the records that it replaced have deleted text', { timeout }, async () => {

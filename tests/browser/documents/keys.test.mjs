@@ -3,9 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
-import { createServer } from 'node:http'
 import path from 'node:path'
-import { buffer } from 'node:stream/consumers'
 import { after, afterEach, before, test } from 'node:test'
 import jsQR from 'jsqr'
 import * as Y from 'yjs'
@@ -175,27 +173,6 @@ test('a key that cannot work has a code', { skip, timeout }, () => {
   }
   const plain = join(hex20())
   assert.deepEqual([plain.viewKey, plain.canWrite], [null, true])
-})
-
-test('a store of an earlier release is named, and gets everything once it is upgraded', { skip, timeout }, async () => {
-  let isOld = true
-  const server = createServer(async (request, response) => {
-    const body = await buffer(request)
-    const refusal = { code: 'bad_request', message: `this is version ${body[3]} of the store's protocol, and only version 1 is known` }
-    if (isOld && body[3] !== 1) return response.writeHead(400).end(JSON.stringify(refusal))
-    const answer = await fetch(new URL(request.url, lab.ws.replace('ws', 'http')), { method: 'POST', body })
-    response.writeHead(answer.status).end(Buffer.from(await answer.arrayBuffer()))
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  endings.push(() => server.close().closeAllConnections())
-  const keep = `ws://127.0.0.1:${server.address().port}`
-  const peer = join(hex20(), Easypeers.newKey())
-  const [state, provider] = [peer.state('board', { keep }).on('error', () => {}), open(peer, { keep })]
-  state.set('round', 1)
-  type(provider, 'words')
-  for (const { loaded } of [state, provider]) await assert.rejects(loaded, { code: 'old_store', message: /Upgrade the tracker/ })
-  isOld = false
-  await until('both are saved', () => state.saved && provider.saved, LONG)
 })
 
 test('the manual: two links', { skip, timeout }, async () => {

@@ -1,9 +1,6 @@
 //! The other protocols across nodes, over a real Redis.
 
-use std::time::Duration;
-
-use e2e::{Client, until};
-use easypeers_proto::cluster::NodeStatus;
+use e2e::Client;
 use serde_json::json;
 
 use super::{close, holder, login, next, offer, open, ping, publish, subscriber};
@@ -122,32 +119,4 @@ async fn clients_that_joined_while_redis_was_away_meet_when_it_returns() {
     hears(two, "signal").await;
     ann.send(offer("bob", 1)).await;
     assert_eq!(next(bob).await["src"], "ann");
-}
-
-/// A node of version 0.1.0 would count each such frame as a fault.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_of_the_first_release_gets_no_signals_and_has_no_vote() {
-    needs::program!("redis-server");
-    let redis = Redis::start(&[]);
-    let status = NodeStatus {
-        heartbeat: Duration::from_secs(86_400).as_millis() as u64,
-        started_s: 0,
-        peers: 0,
-    };
-    redis.ask(&["SADD", "ep:nodes", "00000000000000ff"]);
-    redis.ask(&[&b"SET"[..], b"ep:node:00000000000000ff", &status.encode()]);
-    let (a, b) = (redis.node(&[]), redis.node(&[]));
-    for node in [&a, &b] {
-        metric_becomes(node, "cluster_nodes", 3.0).await;
-    }
-    let mut listener = subscriber(b.address(), &["room"]).await;
-    let mut publisher = open(a.address(), "/y-webrtc").await;
-    publisher.send(publish("room", "hello")).await;
-    hears(&mut listener, "hello").await;
-    holder(a.address(), "ann").await;
-    let sent = "cluster_frames_sent_total{kind=\"signal\"}";
-    until("they are sent", || async { a.metric(sent).await >= 3.0 }).await;
-    // Nothing listens in its name, so a frame for it would have been lost.
-    let lost = "cluster_signals_dropped_total{reason=\"node_gone\"}";
-    assert_eq!(a.metric(lost).await, 0.0);
 }

@@ -2,7 +2,7 @@
 //! sender's network, so that `--nearby` works across the cluster.
 //!
 //! Without `--nearby`, they are an ordinary [`Frame`] of offers. Otherwise that frame follows a
-//! header, which only nodes with [`READS_PLACES`] understand:
+//! header:
 //!
 //! ```text
 //! placed = version(1) kind(1) close(1) network(8) provider(8) frame
@@ -19,10 +19,6 @@ use easypeers_proto::cluster::{Body, Frame, FrameError, MAX_FRAME, NodeId, Offer
 
 use crate::core::reach::Reach;
 use crate::settings::nearby::{Network, Place};
-
-/// The bit with which a node says in its heartbeat that it understands the header, like
-/// [`READS_SIGNALS`](super::signal::READS_SIGNALS). Nodes up to 0.1.7 lack it.
-pub(crate) const READS_PLACES: u64 = 1 << 62;
 
 const KIND_PREFER: u8 = 48;
 const KIND_ONLY: u8 = 49;

@@ -2,9 +2,8 @@
 //! y-webrtc, Trystero, PeerJS, the store and the cluster itself.
 //!
 //! Signals use the same bus and the same ten bytes of header as the frames of
-//! [`easypeers_proto::cluster`]. They are sent only to nodes whose heartbeat has the bit
-//! [`READS_SIGNALS`]. The numbers in brackets are sizes in bytes, and the last column is the
-//! `kind`.
+//! [`easypeers_proto::cluster`]. The numbers in brackets are sizes in bytes, and the last column is
+//! the `kind`.
 //!
 //! ```text
 //! frame   = version(1) kind(1) node(8) body
@@ -32,10 +31,6 @@ use easypeers_proto::{InfoHash, PeerId};
 
 use crate::core::name::Name;
 use crate::core::topics::Dialect;
-
-/// The bit with which a node says, in its status, that it understands signals. Version 0.1.0 has a
-/// counter in that field and only checks whether it changes, so the bit does not disturb it.
-pub(crate) const READS_SIGNALS: u64 = 1 << 63;
 
 /// The content of a signal. It goes to all nodes unless it is a reply or a `Message`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -268,10 +268,6 @@ mod tests {
             *self == '0'
         }
 
-        fn keeps_peer(&self) -> bool {
-            false
-        }
-
         fn site(&self) -> Site {
             Site::Single(0)
         }

@@ -36,10 +36,6 @@ pub(crate) trait Handle: Clone + PartialEq {
     /// Whether the connection has ended, so that another one may take over its peer ids.
     fn has_ended(&self) -> bool;
 
-    /// Whether the connection's peer stays in the swarm for as long as the connection is open, even
-    /// without announces.
-    fn keeps_peer(&self) -> bool;
-
     /// The site that the connection comes from.
     fn site(&self) -> Site;
 

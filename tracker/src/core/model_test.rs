@@ -39,7 +39,6 @@ fn site(connection: usize) -> Site {
 struct Connection {
     number: usize,
     ended: Rc<Cell<bool>>,
-    keeps: Rc<Cell<bool>>,
 }
 
 impl PartialEq for Connection {
@@ -51,10 +50,6 @@ impl PartialEq for Connection {
 impl Handle for Connection {
     fn has_ended(&self) -> bool {
         self.ended.get()
-    }
-
-    fn keeps_peer(&self) -> bool {
-        self.keeps.get()
     }
 
     fn site(&self) -> Site {
@@ -81,8 +76,6 @@ enum Step {
         which: Index,
         other: Option<usize>,
     },
-    /// Whether the connection keeps its peers without announces from now on.
-    Keep(usize, bool),
     /// The connection ends. Its peers stay until somebody removes or replaces them.
     End(usize),
     Expire {
@@ -121,7 +114,6 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (by.clone(), peer).prop_map(|(by, peer)| Step::Stop { by, peer }),
         8 => (any::<Index>(), prop::option::weighted(0.1, by.clone()))
             .prop_map(|(which, other)| Step::Answer { which, other }),
-        2 => (by.clone(), any::<bool>()).prop_map(|(by, keeps)| Step::Keep(by, keeps)),
         1 => by.prop_map(Step::End),
         1 => (0..100_000_u64).prop_map(|announce_ms| Step::Expire { announce_ms }),
         2 => (0..ANSWER_TIMEOUT_MS).prop_map(Step::Wait),
@@ -151,7 +143,6 @@ struct Model {
     /// Who founded each swarm that there is.
     founders: BTreeMap<u8, Site>,
     ended: [bool; CONNECTIONS],
-    keeps: [bool; CONNECTIONS],
     /// Who may answer what, since when, and to which connection.
     offers: Vec<(usize, Offer, u64, usize)>,
     /// All that were ever made.
@@ -226,10 +217,7 @@ impl Model {
 
     fn expire(&mut self, oldest_ms: u64) -> usize {
         let before = self.peers.len();
-        let (ended, keeps) = (self.ended, self.keeps);
-        self.peers.retain(|_, peer| {
-            peer.announced_ms >= oldest_ms || (keeps[peer.owner] && !ended[peer.owner])
-        });
+        self.peers.retain(|_, peer| peer.announced_ms >= oldest_ms);
         self.forget_empty_swarms();
         before - self.peers.len()
     }
@@ -267,7 +255,6 @@ impl Real {
         let connection = |number| Connection {
             number,
             ended: Rc::default(),
-            keeps: Rc::default(),
         };
         Self {
             swarms: Swarms::new(MAX_SWARMS),
@@ -404,10 +391,6 @@ fn run(steps: Vec<Step>, seed: u64) {
                 assert_eq!(taken.map(|by| by as usize), model.answer(by, offer, now_ms));
                 let waits = model.offers.iter().any(|&(receiver, ..)| receiver == by);
                 assert_eq!(real.solicited[by].is_empty(), !waits);
-            }
-            Step::Keep(by, keeps) => {
-                real.connections[by].keeps.set(keeps);
-                model.keeps[by] = keeps;
             }
             Step::End(by) => {
                 real.connections[by].ended.set(true);

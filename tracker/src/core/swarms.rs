@@ -325,8 +325,8 @@ impl<H: Handle> Swarms<H> {
             .collect()
     }
 
-    /// Removes the peers that have not announced since `oldest_announce_ms`, unless their
-    /// connection [keeps them](Handle::keeps_peer), and then removes empty swarms.
+    /// Removes the peers that have not announced since `oldest_announce_ms`, and then removes
+    /// empty swarms.
     ///
     /// If the tracker is nearly full, it also evicts single-peer swarms of the largest
     /// [`Founders`]. It calls `visit` with the size of each remaining swarm, under a lock.
@@ -352,8 +352,7 @@ impl<H: Handle> Swarms<H> {
                 expired.evicted += 1;
             }
             let (complete, incomplete) = swarm.expire(|peer| {
-                let is_kept = || peer.connection.keeps_peer() && !peer.connection.has_ended();
-                let is_stale = peer.announced_ms < oldest_announce_ms && !is_kept();
+                let is_stale = peer.announced_ms < oldest_announce_ms;
                 if is_stale {
                     expired.peers.push(peer.connection.clone());
                 }
@@ -532,10 +531,6 @@ mod tests {
             self.1.get()
         }
 
-        fn keeps_peer(&self) -> bool {
-            self.0 == 9
-        }
-
         fn site(&self) -> Site {
             Site::Single(u64::from(self.0))
         }
@@ -627,7 +622,11 @@ mod tests {
             ..request(1, &old)
         };
         swarms.announce(&seeder, &mut rng, &mut chosen);
-        swarms.announce(&request(2, &young), &mut rng, &mut chosen);
+        let fresh = Request {
+            now_ms: 100,
+            ..request(2, &young)
+        };
+        swarms.announce(&fresh, &mut rng, &mut chosen);
         let other = |number| Request {
             info_hash: InfoHash::new([number; 20]),
             now_ms: 100,

@@ -58,9 +58,8 @@ pub struct Connection {
     claimed_us: AtomicU64,
     /// The [`ClosedBy`] that another task asked for, or [`NO_REQUEST`].
     close_request: AtomicU8,
-    /// Whether the connection's peer stays in the swarm without announces. See
-    /// [`Handle::keeps_peer`].
-    keeps_peer: AtomicBool,
+    /// Whether the client has ever announced with the extension `gone`, which only Easypeers has.
+    is_easypeers: AtomicBool,
     /// Whether the client has asked to be notified of peers whose connections are lost. Only such a
     /// client is reported to others when its own connection is lost.
     hears_of_gone: AtomicBool,
@@ -121,10 +120,6 @@ impl Handle for Arc<Connection> {
         Connection::has_ended(self)
     }
 
-    fn keeps_peer(&self) -> bool {
-        self.keeps_peer.load(Ordering::Relaxed)
-    }
-
     fn site(&self) -> Site {
         self.source().into()
     }
@@ -156,7 +151,7 @@ impl Connection {
             unfinished_ms: AtomicU64::new(NO_UNFINISHED_MESSAGE),
             claimed_us: AtomicU64::new(0),
             close_request: AtomicU8::new(NO_REQUEST),
-            keeps_peer: AtomicBool::new(false),
+            is_easypeers: AtomicBool::new(false),
             hears_of_gone: AtomicBool::new(false),
             needs_peer_check: AtomicBool::new(false),
             introductions: OnceLock::new(),
@@ -269,10 +264,12 @@ impl Connection {
         }
     }
 
-    /// Sets whether the connection's peer stays in the swarm without announces. See
-    /// [`Handle::keeps_peer`].
-    pub(super) fn set_keeps_peer(&self, keeps: bool) {
-        self.keeps_peer.store(keeps, Ordering::Relaxed);
+    pub(super) fn is_easypeers(&self) -> bool {
+        self.is_easypeers.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn mark_as_easypeers(&self) {
+        self.is_easypeers.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn hears_of_gone(&self) -> bool {

@@ -201,12 +201,12 @@ impl TrackerState {
             self.counts_changed(key);
         }
         if let Some(node) = self.node().filter(|node| node.is_up())
-            && connection.keeps_peer()
+            && connection.is_easypeers()
             && left.complete + left.incomplete == 0
         {
-            // The last peer here has left, and `keeps_peer` indicates that it was an Easypeers
-            // client. Requesting a read of the swarm also publishes our empty counts at once.
-            // Otherwise a newcomer at another node would wait for a peer that is gone.
+            // The last peer here has left. Requesting a read of the swarm also publishes our empty
+            // counts at once. Otherwise a newcomer at another node would wait for a peer that is
+            // gone.
             node.wanted.add(key, None);
         }
         Ok(left)

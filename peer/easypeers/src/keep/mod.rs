@@ -345,9 +345,9 @@ impl Kept {
     /// ```
     ///
     /// # Errors
-    /// `read_only` with a view key, `deleted` if it was erased before, `old_store` if the tracker
-    /// is too old, and the store's other refusals. After `unreachable`, the state may or may not be
-    /// erased. A failed erasure is not tried again.
+    /// `read_only` with a view key, `deleted` if it was erased before, and the store's other
+    /// refusals. After `unreachable`, the state may or may not be erased. A failed erasure is not
+    /// tried again.
     pub async fn erase(&self) -> Result<(), KeepError> {
         let handle = self.handle();
         if (handle.states.lock().key.as_ref()).is_some_and(|key| !key.can_write()) {
@@ -377,10 +377,7 @@ impl Kept {
         let Err(mut trouble) = result else {
             return Ok(());
         };
-        if trouble.code == "bad_request" || trouble.code == "old_store" {
-            let words = "it is of an earlier release, which cannot erase. Upgrade the tracker";
-            trouble = Trouble::new("old_store", words);
-        } else if trouble.code == "unreachable" {
+        if trouble.code == "unreachable" {
             let words = "it does not answer, so the document may not be erased. Try again later";
             trouble = Trouble::new("unreachable", words);
         }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use easypeers_core::peer::keep::Trouble;
-use easypeers_proto::store::{PATH, SIGNED_MAGIC, is_append};
+use easypeers_proto::store::{PATH, is_append};
 use easypeers_proto::tracker::refusal::RefusalCode;
 
 use super::repeat::Repeater;
@@ -133,8 +133,6 @@ impl Store {
         has_progress: Arc<AtomicBool>,
     ) -> Result<Vec<u8>, Trouble> {
         let path = url.path_of(PATH.trim_start_matches('/'));
-        // In a room with an edit key, requests are signed, which older trackers do not understand.
-        let has_key = body.starts_with(&SIGNED_MAGIC);
         let mut post =
             pin!((self.connector).post(url, &path, body, outlives_page, Arc::clone(&has_progress)));
         let answer = loop {
@@ -156,12 +154,8 @@ impl Store {
             refusal["message"].as_str(),
             status,
         ) {
-            (Some("bad_request"), ..) if has_key => (
-                "old_store",
-                "it is of an earlier release, which cannot check keys. Upgrade the tracker",
-            ),
             (Some(code), Some(message), _) => (code, message),
-            // A proxy, another program or an older tracker has answered.
+            // A proxy or another program has answered.
             (.., 413) => (
                 "document_full",
                 "a proxy refuses so large a request. Raise its limit",
@@ -169,7 +163,7 @@ impl Store {
             (.., 408 | 429 | 500..) => return Err(Trouble::unreachable()),
             _ => (
                 "no_store",
-                "what answers there is no Easypeers tracker, or one from before 0.1.2. Set \"trackers\" to the URL of a \
+                "what answers there is no Easypeers tracker. Set \"trackers\" to the URL of a \
                  tracker with --store, and let a proxy forward /easypeers/store",
             ),
         };

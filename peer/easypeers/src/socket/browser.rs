@@ -224,7 +224,7 @@ async fn request(
     }
     unfinished.0.take();
     let (status, code) = (response.status(), header(&response, refusal::HEADER));
-    let code = RefusalCode::of_response(status, code.as_deref(), &body);
+    let code = RefusalCode::of_response(status, code.as_deref());
     Some((status, body, code))
 }
 

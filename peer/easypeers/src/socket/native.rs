@@ -166,11 +166,7 @@ impl Connector {
                 // 204 counts as success too. An Easypeers tracker sends it for `ice.json` when it
                 // names no STUN or TURN servers.
                 StatusCode::OK | StatusCode::NO_CONTENT => Ok(body.await.ok()?.to_bytes().into()),
-                StatusCode::UNAUTHORIZED => {
-                    let body = body.await.unwrap_or_default().to_bytes();
-                    Err((401, refusal_code(status, &head.headers, &body)))
-                }
-                _ => Err((status.as_u16(), None)),
+                _ => Err((status.as_u16(), refusal_code(status, &head.headers))),
             })
         };
         rt::timeout(GET_TIMEOUT, Box::pin(fetch)).await?
@@ -201,7 +197,7 @@ impl Connector {
         });
         let body = Limited::new(body, MAX_LOG).collect();
         let body = body.await.ok()?.to_bytes();
-        let code = refusal_code(head.status, &head.headers, &body);
+        let code = refusal_code(head.status, &head.headers);
         Some((head.status.as_u16(), body.into(), code))
     }
 }
@@ -370,17 +366,17 @@ fn refused(url: &TrackerUrl, response: &Response) -> Ended {
             .unwrap_or_else(|| format!("HTTP error: {status}{}", cure(status)).into()),
     };
     Ended {
-        code: refusal_code(status, response.headers(), body),
+        code: refusal_code(status, response.headers()),
         retry_after: Duration::from_secs(seconds.unwrap_or_default()),
         ..ended
     }
 }
 
-fn refusal_code(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Option<RefusalCode> {
+fn refusal_code(status: StatusCode, headers: &HeaderMap) -> Option<RefusalCode> {
     let header = headers
         .get(refusal::HEADER)
         .and_then(|header| header.to_str().ok());
-    RefusalCode::of_response(status.as_u16(), header, body)
+    RefusalCode::of_response(status.as_u16(), header)
 }
 
 /// Advice for the user after an upgrade has failed with this status.

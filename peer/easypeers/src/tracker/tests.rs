@@ -611,11 +611,11 @@ async fn the_reply_to_stopped_is_not_taken_for_a_count() {
 }
 
 #[tokio::test]
-async fn a_removal_is_recognised_by_its_code_or_by_the_words_of_a_released_tracker() {
+async fn a_removal_is_recognised_by_its_code() {
     let removed = Some(RefusalCode::UserRemoved);
     for (rest, expected) in [
         ("Easypeers-Refusal: removed\r\n\r\nno", removed),
-        ("\r\nthe user has been removed", removed),
+        ("\r\nthe user has been removed", None),
         ("Easypeers-Refusal: bad_token\r\n\r\nhas been removed", None),
     ] {
         let server = Server::bind().await;

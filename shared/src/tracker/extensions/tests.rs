@@ -10,7 +10,6 @@ const ALL_ASKED: AnnounceExtensions = AnnounceExtensions {
     user: true,
     follow: true,
     gone: true,
-    has_no_torrent: false,
 };
 
 const ALL_ANSWERED: ResponseExtensions = ResponseExtensions {
@@ -62,7 +61,6 @@ fn spaces_escapes_and_the_order_of_keys_do_not_matter() {
     assert_eq!(asked(fields), ALL_ASKED);
     let fields = r#" "starting": 5000 , "anonymous": true, "fallback" : "1f1f1f1f1f1f1f1f" "#;
     assert_eq!(answered(fields), ALL_ANSWERED);
-    assert!(asked(r#""left": null, "downloaded": 0, "uploaded": 0"#).has_no_torrent);
 
     let notice = r#"{ "documents": "1f1f1f1f1f1f1f1f", "action": "changed" }"#;
     let notice = TrackerMessage::decode(notice);
@@ -80,8 +78,6 @@ fn strings_nested_objects_and_wrong_types_are_no_extensions() {
         r#""follow":"true","starting":"5","fallback":1,"user":[true],"anonymous":{}"#,
         r#""follow":null,"starting":-1,"fallback":"1f","user":false,"anonymous":false"#,
         r#""follow":true,"follow":false,"starting":5,"starting":null"#,
-        r#""uploaded":0,"downloaded":0"#,
-        r#""uploaded":0,"downloaded":1,"left":null"#,
     ] {
         assert_eq!(asked(fields), AnnounceExtensions::default(), "{fields}");
         assert_eq!(answered(fields), ResponseExtensions::default(), "{fields}");
@@ -98,7 +94,7 @@ fn strings_nested_objects_and_wrong_types_are_no_extensions() {
 }
 
 #[test]
-fn released_programs_get_the_bytes_that_they_search_for() {
+fn each_field_is_written_as_the_specification_shows() {
     let mut announce = r#"{"a":0}"#.to_owned();
     AnnounceExtensions::default().append_to(&mut announce);
     ALL_ASKED.append_to(&mut announce);
@@ -123,35 +119,24 @@ fn released_programs_get_the_bytes_that_they_search_for() {
 }
 
 #[test]
-fn the_text_of_a_failure_counts_only_without_a_code() {
-    for (name, text, expected) in [
-        (
-            "peer_id_in_use",
-            "peer_id is in use by another connection",
-            RefusalCode::PeerIdInUse,
-        ),
-        (
-            "token",
-            "your access token is not for this infohash",
-            RefusalCode::TokenForAnotherRoom,
-        ),
+fn a_failure_is_recognised_by_its_code_alone() {
+    for (name, expected) in [
+        (r#""peer_id_in_use""#, Some(RefusalCode::PeerIdInUse)),
+        (r#""token""#, Some(RefusalCode::TokenForAnotherRoom)),
+        (r#""denied""#, None),
+        ("7", None),
     ] {
-        let reworded = format!(r#""code": "{name}", "failure reason": "no""#);
-        assert_eq!(code(&reworded), Some(expected));
-        let released = format!(r#""failure reason":"{text}""#);
-        assert_eq!(code(&released), Some(expected));
-        assert_eq!(code(&format!(r#"{released},"code":7"#)), Some(expected));
-        assert_eq!(code(&format!(r#"{released},"code":"denied""#)), None);
+        let text = refusal::TOKEN_FOR_ANOTHER_ROOM;
+        let fields = format!(r#""code": {name}, "failure reason": "{text}""#);
+        assert_eq!(code(&fields), expected);
     }
 }
 
 #[test]
-fn the_text_of_an_http_refusal_counts_only_without_a_code() {
+fn an_http_refusal_is_recognised_by_its_status_and_its_header() {
     let (decode, removed) = (RefusalCode::of_response, Some(RefusalCode::UserRemoved));
-    let text = refusal::USER_REMOVED.as_bytes();
-    assert_eq!(decode(401, Some("removed"), b"no"), removed);
-    assert_eq!(decode(401, None, text), removed);
-    assert_eq!(decode(401, None, b"no"), None);
-    assert_eq!(decode(401, Some("bad_token"), text), None);
-    assert_eq!(decode(403, None, text), None);
+    assert_eq!(decode(401, Some("removed")), removed);
+    assert_eq!(decode(401, None), None);
+    assert_eq!(decode(401, Some("bad_token")), None);
+    assert_eq!(decode(403, Some("removed")), None);
 }

@@ -448,14 +448,9 @@ impl Node {
                     sent.insert(key, sender, now_ms);
                 }
             }
-            // A node of an older version cannot read the sender's network, so it gets plain offers.
-            let reach = match placed.reach {
-                Reach::Prefer(_) if !lock(&self.nodes).reads_places(part.node) => Reach::Anywhere,
-                reach => reach,
-            };
             let batch = PlacedOffers {
                 offers: batch,
-                reach,
+                reach: placed.reach,
                 close,
             };
             match batch.encode(self.id) {

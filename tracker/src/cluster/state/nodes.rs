@@ -9,8 +9,6 @@ use std::collections::{HashMap, HashSet};
 use easypeers_proto::cluster::{NodeId, NodeStatus};
 
 use crate::cluster::model::MAX_NODES;
-use crate::cluster::placed::READS_PLACES;
-use crate::cluster::signal::READS_SIGNALS;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
@@ -27,10 +25,7 @@ enum State {
 #[derive(Debug, Default)]
 pub(crate) struct Nodes {
     /// The state of each node, and the field `heartbeat` of its last status. A node increases that
-    /// number with each status, and its top bits say which kinds of frames the node understands.
-    ///
-    /// Two values are placeholders until the next status is read: `mark_absent` and `leave` store
-    /// `u64::MAX`, and `welcome` stores a made-up heartbeat with only the bit `READS_SIGNALS`.
+    /// number with each status. It is `u64::MAX` until a status has been read.
     ///
     /// Dead nodes stay in the map, so that an unchanged status does not revive them. When the map
     /// exceeds four times `MAX_NODES`, `look` drops all nodes that are no longer listed.
@@ -110,23 +105,9 @@ impl Nodes {
     pub(crate) fn welcome(&mut self, node: NodeId) -> bool {
         let is_new = matches!(self.known.get(&node), None | Some((State::Dead, _)));
         if is_new && self.known.len() < 4 * MAX_NODES {
-            self.known.insert(node, (State::Alive, READS_SIGNALS));
+            self.known.insert(node, (State::Alive, u64::MAX));
         }
         is_new
-    }
-
-    /// Whether a node understands offers that name the network and provider of their sender.
-    pub(crate) fn reads_places(&self, node: NodeId) -> bool {
-        matches!(self.known.get(&node), Some((State::Alive, beat)) if beat & READS_PLACES != 0)
-    }
-
-    /// The nodes that are alive and understand *signals*, the frames other than WebTorrent offers
-    /// and answers.
-    pub(crate) fn listeners(&self) -> impl Iterator<Item = NodeId> {
-        let listens =
-            |&(state, beat): &(State, u64)| state == State::Alive && beat & READS_SIGNALS != 0;
-        let known = self.known.iter();
-        known.filter_map(move |(node, known)| listens(known).then_some(*node))
     }
 
     pub(crate) fn alive(&self) -> impl Iterator<Item = NodeId> {
@@ -174,12 +155,11 @@ mod tests {
     }
 
     #[test]
-    fn signals_go_only_to_nodes_that_read_them() {
+    fn a_node_that_has_just_connected_is_alive_before_it_is_listed() {
         let mut nodes = Nodes::default();
-        nodes.look(&listed(&[(1, 5), (2, 5 | READS_SIGNALS)]));
-        assert_eq!(nodes.listeners().collect::<Vec<_>>(), [NodeId::new(2)]);
+        nodes.look(&listed(&[(2, 5)]));
         assert!(nodes.welcome(NodeId::new(3)) && !nodes.welcome(NodeId::new(2)));
-        assert_eq!(nodes.listeners().count(), 2);
+        assert_eq!(nodes.alive().count(), 2);
     }
 
     #[test]

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use super::{Node, lock};
 use crate::cluster::signal::Signal;
 
-/// How long the other nodes have to reply. Nodes before 0.1.8 never do.
+/// How long the other nodes have to reply.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The roll calls that wait for replies, by their numbers. Each belongs to a running read of the

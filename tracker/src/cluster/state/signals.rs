@@ -11,9 +11,9 @@ use crate::cluster::state::{Node, lock};
 use crate::telemetry::metrics::{ClusterSignalDropped, Kind};
 
 impl Node {
-    /// The other nodes that are alive and understand signals, which the oldest version does not.
+    /// The other nodes that are alive.
     pub(crate) fn listeners(&self) -> Vec<NodeId> {
-        lock(&self.nodes).listeners().collect()
+        lock(&self.nodes).alive().collect()
     }
 
     pub(crate) fn signal_all(&self, signal: Signal<'_>) {

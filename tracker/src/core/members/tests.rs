@@ -12,10 +12,6 @@ impl Handle for usize {
         false
     }
 
-    fn keeps_peer(&self) -> bool {
-        false
-    }
-
     fn site(&self) -> Site {
         match self.checked_sub(CAMPUS) {
             None => Site::Single(*self as u64),

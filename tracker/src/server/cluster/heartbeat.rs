@@ -14,12 +14,14 @@ use easypeers_proto::cluster::{Body, Frame, NodeStatus};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::cluster::model::{Relay, RelayError};
-use crate::cluster::placed::READS_PLACES;
-use crate::cluster::signal::{READS_SIGNALS, Signal};
+use crate::cluster::signal::Signal;
 use crate::cluster::state::nodes::Nodes;
 use crate::cluster::state::{Node, lock};
 use crate::session::state::TrackerState;
 use crate::telemetry::metrics::{FrameDropped, Kind, Operation};
+
+/// The format of a status has the two highest bits of `heartbeat` set.
+const HEARTBEAT_MARK: u64 = 0b11 << 62;
 
 /// How often a node renews its status and reads those of the other nodes, and how long a status is
 /// valid.
@@ -114,9 +116,8 @@ impl Heartbeats {
         self.count += 1;
         let status = NodeStatus {
             // Other nodes watch this value for changes. It is the time instead of `count`, so that
-            // it also differs from the values sent on earlier connections. The two flags say which
-            // kinds of frames this version understands.
-            heartbeat: self.state.clock.now_ms() | READS_SIGNALS | READS_PLACES,
+            // it also differs from the values sent on earlier connections.
+            heartbeat: self.state.clock.now_ms() | HEARTBEAT_MARK,
             started_s: self.started_s,
             peers: (totals.complete + totals.incomplete) as u64,
         };

@@ -47,7 +47,6 @@ impl Task {
                     user: event == Event::Started && self.signed_url.pass().is_some(),
                     follow: self.follows,
                     gone: has_no_link || event == Event::Started,
-                    ..AnnounceExtensions::default()
                 };
                 let mut offers = &offers[..];
                 loop {

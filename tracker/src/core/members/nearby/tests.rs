@@ -41,10 +41,6 @@ impl Handle for Viewer {
         false
     }
 
-    fn keeps_peer(&self) -> bool {
-        false
-    }
-
     fn site(&self) -> Site {
         Site::Single(self.office)
     }

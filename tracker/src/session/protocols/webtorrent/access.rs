@@ -7,10 +7,9 @@ use easypeers_proto::tracker::refusal::TOKEN_FOR_ANOTHER_ROOM;
 
 use super::Session;
 use super::reply::Target;
-use crate::core::members::Handle as _;
 use crate::session::connection::Connection;
 use crate::settings::access::Verdict;
-use crate::telemetry::metrics::{ClosedBy, Refused};
+use crate::telemetry::metrics::Refused;
 
 impl Session {
     /// Whether the client's access token is for this swarm. If it is not, the client gets a
@@ -33,12 +32,9 @@ impl Session {
         let unserved = peers.filter(|(info_hash, _)| access.verdict(info_hash) != Verdict::Served);
         for (info_hash, peer_id) in unserved {
             let _ = self.state.leave(info_hash, peer_id, connection);
-            // `keeps_peer` indicates an Easypeers client, whose connection has no other swarm.
-            // `is_served` is called here to send it the failure. Released versions of Easypeers
-            // report a refusal only for a connection's first announce, so we close the connection
-            // to make the client reconnect.
-            if connection.keeps_peer() && !self.is_served(connection, *info_hash) {
-                connection.request_close(ClosedBy::Protocol);
+            // An Easypeers client shows the refusal to its user, so it gets the failure at once.
+            if connection.is_easypeers() {
+                self.is_served(connection, *info_hash);
             }
         }
     }

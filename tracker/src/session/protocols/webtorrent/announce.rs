@@ -332,14 +332,10 @@ impl Session {
                 let after = self.client.peer_count();
                 if joined {
                     connection.count_peers(before, after);
-                    // Easypeers 0.1.0 announces only as often as its option `timeout` says, so its
-                    // peer must not expire. It has one socket for each swarm, and closes that
-                    // socket when it leaves.
-                    let may_be_easypeers = extensions.has_no_torrent && announce.numwant.is_some();
-                    connection.set_keeps_peer(after == 1 && may_be_easypeers);
                 }
                 if extensions.gone {
                     connection.set_hears_of_gone(true);
+                    connection.mark_as_easypeers();
                 }
                 if changed {
                     self.state.counts_changed(connection.key(info_hash));
