@@ -167,7 +167,7 @@ async fn hup_reads_both_lists_and_a_bad_entry_keeps_the_old_ones() {
 }
 
 #[test]
-fn a_malformed_entry_names_its_source_and_a_replaced_list_gets_a_warning() {
+fn a_malformed_entry_names_its_source_and_a_replaced_list_is_refused() {
     let (status, _, errors) = run(command(&["--deny-address", "192.0.2.1,10.1.2.3/8"]));
     let expected =
         r#"--deny-address: "10.1.2.3/8" is not the start of its network; did you mean 10.0.0.0/8"#;
@@ -196,7 +196,10 @@ fn a_malformed_entry_names_its_source_and_a_replaced_list_gets_a_warning() {
     check.env("EASYPEERS_CONFIG", config);
     let (status, _, errors) = run(check);
     let expected = "--deny-address replaces the list in the config file";
-    assert!(status.success() && errors.contains(expected), "{errors}");
+    assert!(
+        status.code() == Some(2) && errors.contains(expected),
+        "{errors}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -319,6 +322,9 @@ fn an_origin_with_stray_punctuation_gets_a_correction() {
             "https://a.example;",
         ]));
         let expected = "matches no website; did you mean https://a.example?";
-        assert!(status.success() && errors.contains(expected), "{errors}");
+        assert!(
+            status.code() == Some(2) && errors.contains(expected),
+            "{errors}"
+        );
     }
 }

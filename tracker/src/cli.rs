@@ -164,7 +164,7 @@ fn command() -> clap::Command {
 pub struct Parsed {
     /// What to do.
     pub invocation: Invocation,
-    /// A warning for each setting that has no effect, or a different effect than people expect.
+    /// A warning for each mistake in the settings that is no error.
     pub warnings: Vec<String>,
     /// The raw settings, by which a reload finds out what has changed.
     pub written: Written,
@@ -277,12 +277,14 @@ pub fn read(
         settings.set_port(*port)?;
     }
     settings.drop_covered_addresses();
-    let mut warnings = unused::of_subcommand(&command, name, matches);
+    unused::check_subcommand(&command, name, matches)?;
+    let mut warnings = Vec::new();
     if let Subcommands::Serve | Subcommands::CheckConfig = subcommand {
         settings.check()?;
-        warnings.extend(unused::of_settings(
-            &command, matches, &sources, &settings, home,
-        ));
+        warnings.clone_from(&sources.warnings);
+        for mistake in unused::of_settings(&command, matches, &sources, &settings, home) {
+            warnings.push(mistake.tolerate()?);
+        }
         warnings.extend(unused::of_setup(environment, &settings));
         warnings.extend(container::missing_volumes(environment, &settings));
         if let Some(address) = &settings.cluster_url {

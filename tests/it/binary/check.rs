@@ -93,7 +93,7 @@ fn a_check_and_a_start_warn_of_the_same_things() {
         (turn, "name a folder for their secret"),
         (&format!("{turn} --state-dir=damaged"), "it is damaged"),
         (domain, "on port 443"),
-        ("--turn-ports=1-2", "has no effect"),
+        ("EASYPEERS_TURN_PORTS=1-2", "has no effect"),
         ("PORT=1", "is set but unused"),
         ("EASYPEERS_MAX_OFERS=5", "is not a setting"),
         (

@@ -129,7 +129,10 @@ fn settings_without_effect_are_warned_of_at_a_check_a_start_and_a_reload() {
     let files = TempDir::new();
     let config = files.write("tracker.toml", "turn-ports = \"1-2\"\n");
     let flags = ["--listen=127.0.0.1:0", "--config", config.to_str().unwrap()];
-    let text = format!("{}:1: turn-ports has no effect without --turn", flags[2]);
+    let text = format!(
+        "{}:1: turn-ports has no effect without --turn; add that, or remove this setting",
+        flags[2]
+    );
     let (status, _, stderr) = run(command(&[&flags[..], &["check-config"]].concat()));
     assert_eq!(
         (status.code(), stderr),

@@ -12,7 +12,9 @@ use crate::binary::process::{Tracker, command, run};
 
 /// What a command prints that must fail.
 pub(super) fn refusal(arguments: &[&str]) -> String {
-    let (status, _, stderr) = run(command(&[arguments, &["--listen", "127.0.0.1:0"]].concat()));
+    let mut tracker = command(arguments);
+    tracker.env("EASYPEERS_LISTEN", "127.0.0.1:0");
+    let (status, _, stderr) = run(tracker);
     assert_eq!(status.code(), Some(1), "{arguments:?}: {stderr}");
     stderr
 }

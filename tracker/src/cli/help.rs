@@ -104,8 +104,8 @@ pub(super) fn matters(subcommand: &str, id: &str) -> bool {
     }
 }
 
-/// Hides the settings that a subcommand does not use from its help. The subcommand still accepts
-/// them.
+/// Hides the settings that a subcommand does not use from its help. They are still parsed, so
+/// that the error can say that they have no effect.
 pub(super) fn of_subcommands(command: Command) -> Command {
     let settings: Vec<Arg> = command.get_arguments().cloned().collect();
     command.mut_subcommands(|subcommand| {

@@ -239,7 +239,7 @@ impl Sources {
         }
     }
 
-    /// Names a setting for a warning, in the way that the user has set it: by its flag, its
+    /// Names a setting for a message, in the way that the user has set it: by its flag, its
     /// variable, or its key with file and line.
     pub(super) fn name(&self, long: &str) -> String {
         match self.given.get(long) {
@@ -282,6 +282,12 @@ impl Sources {
         self.given
             .get(long)
             .is_some_and(|given| given.values.is_empty())
+    }
+
+    /// Whether this setting comes from the config file.
+    pub(super) fn is_from_file(&self, long: &str) -> bool {
+        let given = self.given.get(long);
+        given.is_some_and(|given| matches!(given.source, Source::File(_)))
     }
 
     /// Whether this setting comes from its variable.

@@ -474,6 +474,14 @@ fn the_variable_for_caddy_orders_no_certificate() {
     assert!(!settings.is_tls());
 }
 
+fn refusal(line: &str, variables: &[(&str, &str)]) -> String {
+    let arguments: Vec<_> = line.split_whitespace().collect();
+    match with(&arguments, variables) {
+        Err(CliError::Value(text)) => text,
+        other => panic!("{line}: {other:?}"),
+    }
+}
+
 fn warnings(arguments: &str, variables: &[(&str, &str)]) -> Vec<String> {
     let environment: Vec<_> = variables
         .iter()
@@ -582,8 +590,8 @@ fn a_setting_says_what_it_lacks() {
         for subcommand in ["", "check-config"] {
             let line = format!("{subcommand} {setting} {with}");
             assert_eq!(
-                warnings(&line, &[]),
-                [format!("{flag} has no effect without {lacks}")]
+                refusal(&line, &[]),
+                format!("{flag} has no effect without {lacks}; add that, or remove this setting")
             );
             assert_eq!(warnings(&format!("{line} {cure}"), &[]), none, "{line}");
         }
@@ -594,7 +602,7 @@ fn a_setting_says_what_it_lacks() {
     ];
     assert_eq!(
         warnings("", &variables),
-        ["EASYPEERS_TURN_PORTS has no effect without --turn"]
+        ["EASYPEERS_TURN_PORTS has no effect without --turn; add that, or remove this setting"]
     );
     let example = File::new("defaults", &help::example_config());
     let line = format!("--config {} --protocols trystero", example.path());
@@ -602,7 +610,7 @@ fn a_setting_says_what_it_lacks() {
 }
 
 #[test]
-fn a_subcommand_names_the_flags_that_it_ignores() {
+fn a_subcommand_refuses_the_flags_that_it_would_ignore() {
     for (line, expected) in [
         (
             "example-config --turn",
@@ -622,8 +630,8 @@ fn a_subcommand_names_the_flags_that_it_ignores() {
         ),
     ] {
         assert_eq!(
-            warnings(line, &[("EASYPEERS_TURN_PORTS", "1-2")]),
-            [expected]
+            refusal(line, &[("EASYPEERS_TURN_PORTS", "1-2")]),
+            format!("{expected}; remove it")
         );
     }
 }
@@ -672,7 +680,29 @@ fn values_that_do_not_mean_what_they_seem_to_are_named() {
             "{text}: {seen:?}"
         );
     }
-    assert!(warnings("--tls-self-signed check-config", &[])[0].contains("takes a path"));
+}
+
+#[test]
+fn a_mistaken_value_is_refused_in_a_flag_and_in_a_variable() {
+    let file = File::new("replaced", "deny-address = '192.0.2.1'");
+    let config = ("EASYPEERS_CONFIG", file.path());
+    for (long, value, expected) in [
+        ("tls-self-signed", "check-config", "takes a path"),
+        ("store", "true", "takes a path"),
+        ("store", "$HOME/documents.db", "only a shell expands"),
+        ("allow-origin", "https://a.example,*", "has *"),
+        ("deny-origin", "https://a.example;", "matches no website"),
+        ("deny-address", "192.0.2.2", "replaces the list"),
+    ] {
+        let variable = format!("EASYPEERS_{}", long.replace('-', "_").to_uppercase());
+        let by_flag = refusal(&format!("--{long} {value}"), &[config]);
+        let by_variable = refusal("", &[config, (&variable, value)]);
+        assert!(by_flag.contains(expected), "{by_flag}");
+        assert_eq!(
+            by_variable,
+            by_flag.replace(&format!("--{long}"), &variable)
+        );
+    }
 }
 
 #[test]
@@ -695,13 +725,7 @@ fn lists_are_read_as_people_type_them() {
         settings(with(&[], &[("EASYPEERS_PROTOCOLS", "PeerJS, y-webrtc")])).protocols,
         expected
     );
-    let around = [
-        "--deny-file",
-        "serve",
-        "--protocols=peerjs",
-        "serve",
-        "--protocols=y-webrtc",
-    ];
+    let around = ["--protocols=peerjs", "serve", "--protocols=y-webrtc"];
     assert_eq!(settings(parsed(&around)).protocols, expected);
 }
 
@@ -739,8 +763,6 @@ fn the_help_of_a_subcommand_shows_what_matters_to_it() {
     );
     assert!(options("check-config").contains(&"max-offers".to_owned()));
     assert_eq!(options("man"), [""; 0]);
-    // The others are taken all the same.
-    parsed(&["man", "--max-offers", "5"]).unwrap();
 }
 
 #[test]

@@ -1,10 +1,11 @@
-//! Warns of settings that are valid, but have no effect or a different effect than people expect.
+//! Finds settings that are valid, but have no effect or a different effect than people expect.
+//!
+//! Such a [`Mistake`] is an error in a flag or a variable. It is only a warning in the config file,
+//! because every stored file must open. A variable without effect is only a warning too, because
+//! several services may share one environment.
 //!
 //! This file also decides which settings a reload (SIGHUP) can change, so that a change of any
 //! other setting causes a warning. `long` is always the name of a flag without its leading dashes.
-//!
-//! None of the warnings is an error, because the command lines and config files of earlier releases
-//! must keep working.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, ValueEnum as _};
 
+use super::CliError;
 use super::help::matters;
 use super::sources::{Environment, Sources, variable};
 use crate::settings::{Nearby, Origin, Protocol, Settings};
@@ -39,6 +41,23 @@ const RELOADABLE_SETTINGS: [&str; 20] = [
     "turn-ttl",
     "log-level",
 ];
+
+/// A setting that does not do what its user has meant.
+pub(super) struct Mistake {
+    /// Names the setting as the user has written it, and says what is wrong.
+    pub(super) text: String,
+    pub(super) is_error: bool,
+}
+
+impl Mistake {
+    /// The text of a warning, or else the error.
+    pub(super) fn tolerate(self) -> Result<String, CliError> {
+        match self.is_error {
+            true => Err(CliError::Value(self.text)),
+            false => Ok(self.text),
+        }
+    }
+}
 
 /// If the setting `long` has no effect without another setting, and that one is missing, returns
 /// its name.
@@ -86,24 +105,30 @@ fn lacks(long: &str, settings: &Settings) -> Option<String> {
     (!is_there).then(|| need.to_owned())
 }
 
-/// Warnings for the flags that `subcommand` ignores. Variables and the file are meant for all
+/// Refuses a flag that `subcommand` would ignore. Variables and the file are meant for all
 /// subcommands.
-pub(super) fn of_subcommand(
+pub(super) fn check_subcommand(
     command: &Command,
     subcommand: &str,
     matches: &ArgMatches,
-) -> Vec<String> {
+) -> Result<(), CliError> {
     let is_ignored = |argument: &&Arg| {
         let id = argument.get_id().as_str();
         !matters(subcommand, id) && matches.value_source(id) == Some(ValueSource::CommandLine)
     };
-    let ignored = command.get_arguments().filter(is_ignored);
-    let warning = |long| format!("--{long} has no effect on tracker {subcommand}");
-    ignored.filter_map(Arg::get_long).map(warning).collect()
+    match command
+        .get_arguments()
+        .filter(is_ignored)
+        .find_map(Arg::get_long)
+    {
+        Some(long) => Err(CliError::Value(format!(
+            "--{long} has no effect on tracker {subcommand}; remove it"
+        ))),
+        None => Ok(()),
+    }
 }
 
-/// Warnings for a tracker that serves with these settings, at most one for each, after those about
-/// the config file's entries.
+/// The mistakes in the settings of a tracker that serves, at most one for each setting.
 ///
 /// They cover empty lists, settings that need another one, `*` among other origins, deny lists that
 /// replace the file's, mistyped origins, and odd paths.
@@ -113,8 +138,8 @@ pub(super) fn of_settings(
     sources: &Sources,
     settings: &Settings,
     home: Option<&Path>,
-) -> Vec<String> {
-    let warning = |argument: &Arg| {
+) -> Vec<Mistake> {
+    let mistake = |argument: &Arg| {
         let long = argument.get_long()?;
         let values = sources.values(argument, matches);
         // Do not warn of values that the user has not chosen. The example config file spells out
@@ -122,9 +147,13 @@ pub(super) fn of_settings(
         let is_default = values == argument.get_default_values()
             || values == ["false"] && !argument.get_action().takes_values();
         let is_meant = !(is_default || long == "state-dir" && sources.is_variable(long));
+        let mut is_error = !sources.is_from_file(long);
         let reason = match lacks(long, settings) {
             _ if sources.is_empty_list(long) => empty_list(long, settings)?.to_owned(),
-            Some(need) if is_meant => format!("has no effect without {need}"),
+            Some(need) if is_meant => {
+                is_error &= !sources.is_variable(long);
+                format!("has no effect without {need}; add that, or remove this setting")
+            }
             _ if long == "allow-origin"
                 && values.len() > 1
                 && values
@@ -142,10 +171,10 @@ pub(super) fn of_settings(
             _ if long == "deny-origin" => mistyped_origin(&settings.deny_origin)?,
             _ => odd_path(command, argument, values.first()?, home)?,
         };
-        Some(format!("{} {reason}", sources.name(long)))
+        let text = format!("{} {reason}", sources.name(long));
+        Some(Mistake { text, is_error })
     };
-    let warnings = command.get_arguments().filter_map(warning);
-    sources.warnings.iter().cloned().chain(warnings).collect()
+    command.get_arguments().filter_map(mistake).collect()
 }
 
 /// Warns if `EASYPEERS_DOMAIN` is set without TLS or a trusted proxy. The operator then probably
@@ -189,7 +218,7 @@ fn empty_list(long: &str, settings: &Settings) -> Option<&'static str> {
     }
 }
 
-/// The warning for a path that was probably meant as something else, such as `true` or an
+/// What is wrong with a path that was probably meant as something else, such as `true` or an
 /// unexpanded `$HOME`. The tracker might create a file with that name.
 fn odd_path(
     command: &Command,
@@ -212,19 +241,18 @@ fn odd_path(
     easypeers_cli::home::expand(&mut path, home);
     if path.starts_with("~") && Path::new("~").exists() {
         return Some(format!(
-            "is {value:?}, and a folder named ~ is here, so that is used; move its files to the home folder and remove it, or \
-             write the whole path"
+            "is {value:?}, and a folder named ~ is here, which hides the home folder; write ./~ for \
+             that folder, or write the whole path"
         ));
     }
     let is_unexpanded = word.starts_with('$')
         || (word.starts_with('~') && word.contains('/') && path == Path::new(value));
-    is_unexpanded.then(|| {
-        let value = match argument.get_id().as_str() {
-            "token_key" | "turn_secret_file" | "tls_key" => {
-                easypeers_cli::file::nameable(value.as_ref()).as_os_str()
-            }
-            _ => value,
-        };
+    // Such a value may be the secret itself. Reading it as a file fails with advice on that.
+    let may_be_secret = matches!(
+        argument.get_id().as_str(),
+        "token_key" | "turn_secret_file" | "tls_key"
+    );
+    (is_unexpanded && !may_be_secret).then(|| {
         format!("is {value:?}, and only a shell expands ~ and variables; write the whole path")
     })
 }
