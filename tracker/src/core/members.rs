@@ -50,6 +50,23 @@ pub(crate) trait Handle: Clone + PartialEq {
 /// announce with ten offers reaches most peers anyway.
 const MAX_SMALL_SWARM: usize = 16;
 
+/// The peer whose offers need receivers.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Sender {
+    pub(crate) peer_id: PeerId,
+    /// `None` if the site is unknown or must not affect the draw.
+    pub(crate) site: Option<Site>,
+}
+
+impl From<PeerId> for Sender {
+    fn from(peer_id: PeerId) -> Self {
+        Self {
+            peer_id,
+            site: None,
+        }
+    }
+}
+
 /// A peer and the connection it belongs to.
 #[derive(Debug, Clone)]
 pub(crate) struct Peer<C> {
@@ -356,13 +373,13 @@ impl<C: Handle> Swarm<C> {
         self.weights().among(among) as usize - usize::from(is_among)
     }
 
-    /// Appends up to `count` distinct random peers other than `except` to `chosen`, in random
+    /// Appends up to `count` distinct random peers other than `sender` to `chosen`, in random
     /// order. In a small swarm, all peers are equally likely. In a big one, they are drawn by site.
     /// With `leechers_first`, seeders are chosen only when the leechers run out. The time taken
     /// depends on `count`, and not on the swarm's size.
     pub(crate) fn choose(
         &self,
-        except: &PeerId,
+        sender: Sender,
         leechers_first: bool,
         count: usize,
         rng: &mut impl Rng,
@@ -370,7 +387,7 @@ impl<C: Handle> Swarm<C> {
     ) {
         let end = chosen.len() + count.min(MAX_RECEIVERS);
         for &among in Among::in_order(leechers_first) {
-            self.choose_among(except, among, end - chosen.len(), rng, chosen);
+            self.choose_among(sender, among, end - chosen.len(), rng, chosen);
         }
     }
 
@@ -378,12 +395,13 @@ impl<C: Handle> Swarm<C> {
     /// one draws indices uniformly.
     fn choose_among(
         &self,
-        except: &PeerId,
+        sender: Sender,
         among: Among,
         count: usize,
         rng: &mut impl Rng,
         chosen: &mut Vec<(PeerId, C)>,
     ) {
+        let except = &sender.peer_id;
         let (group, own_place) = (self.places(among), self.place(except, among));
         let others = group.len() - usize::from(own_place.is_some());
         let count = count.min(others);
@@ -395,11 +413,14 @@ impl<C: Handle> Swarm<C> {
             let is_new = |chosen: &[(PeerId, C)], peer_id: &PeerId| {
                 peer_id != except && chosen.iter().all(|(known, _)| known != peer_id)
             };
+            let crowd = sender
+                .site
+                .and_then(|site| index.by_site.crowd(site, among));
             for _ in 0..MAX_DRAWS_PER_RECEIVER * count {
                 if chosen.len() == start + count {
                     return;
                 }
-                if let Some(peer_id) = index.by_site.draw(among, rng)
+                if let Some(peer_id) = index.by_site.draw(among, crowd, rng)
                     && is_new(chosen, &peer_id)
                     && let Some(owner) = self.owner(&peer_id)
                 {

@@ -56,6 +56,8 @@ pub(crate) mod removals;
 pub(crate) mod role;
 pub(crate) mod site;
 pub(crate) mod solicited;
+#[cfg(test)]
+mod spread_test;
 pub(crate) mod swarms;
 pub(crate) mod topics;
 pub(crate) mod waiting;

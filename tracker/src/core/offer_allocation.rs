@@ -181,14 +181,14 @@ mod tests {
             let elsewhere = others.map(|node| NODES[node]);
             let total = elsewhere.iter().map(|&count| u64::from(count)).sum();
             let allocation = OfferAllocation::draw(here, total, 5, &mut rng);
-            swarms[home].choose(&me, false, allocation.local(), &mut rng, &mut chosen);
+            swarms[home].choose(me.into(), false, allocation.local(), &mut rng, &mut chosen);
             let mut draw = WeightedDraw::new(elsewhere);
             let mut batches = [0; 4];
             for _ in allocation.local()..allocation.used() {
                 batches[others[draw.draw(&mut rng).unwrap()]] += 1;
             }
             for (swarm, count) in swarms.iter().zip(batches) {
-                swarm.choose(&me, false, count, &mut rng, &mut chosen);
+                swarm.choose(me.into(), false, count, &mut rng, &mut chosen);
             }
             assert_eq!(chosen.len(), 5);
             picks += chosen.len();

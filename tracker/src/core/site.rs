@@ -1,8 +1,13 @@
 //! Groups connections into *sites*, and indexes the peers of a big swarm by site.
 //!
-//! A site is an IPv4 address or an IPv6 /48. The receiver of an offer is chosen by drawing a site
-//! first, so that a client with many peer ids cannot attract most offers. A site's chance grows
-//! with its peers, but only up to `MAX_SITE_WEIGHT` of them.
+//! The receiver of an offer is chosen by drawing a site first, so that a client with many peer ids
+//! cannot attract most offers. A site's chance grows with its peers, but only up to
+//! `MAX_SITE_WEIGHT` of them.
+//!
+//! By itself, that would flood the small sites with the offers of a large one: 300 viewers in an
+//! office would send three sevenths of their offers to three viewers at home. So a large site keeps
+//! the offers that a smaller one cannot take, like a rejected step of the Metropolis-Hastings
+//! algorithm. They never go to a third site, so a client gains nothing by its many ids.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -44,6 +49,9 @@ impl From<Source> for Site {
 /// many clients behind one IP address, and should get more offers than a single client.
 const MAX_SITE_WEIGHT: usize = 4;
 
+/// How many times its even share of a large site's offers a peer may get.
+const MAX_OVERLOAD: f32 = 2.0;
+
 /// The peers of one site, of which there is at least one. Most sites have exactly one. An IPv6 site
 /// can have thousands, so they are kept in a set with fast removal.
 #[derive(Debug)]
@@ -57,6 +65,18 @@ impl Peers {
         match self {
             Self::One(_) => 1,
             Self::Many(peers) => peers.len(),
+        }
+    }
+
+    /// How many peers share each unit of the site's weight.
+    fn density(&self) -> f32 {
+        self.len() as f32 / self.len().min(MAX_SITE_WEIGHT) as f32
+    }
+
+    fn draw(&self, rng: &mut impl Rng) -> Option<PeerId> {
+        match self {
+            Self::One(peer_id) => Some(*peer_id),
+            Self::Many(peers) => self.get(rng.random_range(0..peers.len())),
         }
     }
 
@@ -88,12 +108,34 @@ impl Peers {
     }
 }
 
+/// The site of a sender, if it is so large that its offers could flood smaller sites.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Crowd<'a> {
+    peers: &'a Peers,
+    /// A site of a lower [density](Peers::density) than this takes only a part of the offers for
+    /// which it is drawn. It is more than 1.
+    min_density: f32,
+}
+
+impl Crowd<'_> {
+    /// How many offers the crowd must keep for each one that it may send to sites of a single peer.
+    pub(super) fn surplus(self) -> f32 {
+        self.min_density - 1.0
+    }
+
+    pub(super) fn draw(self, rng: &mut impl Rng) -> Option<PeerId> {
+        self.peers.draw(rng)
+    }
+}
+
 /// The peers of a swarm by site, for each [`Role`].
 #[derive(Debug, Default)]
 pub(super) struct PeersBySite {
     sites: [IndexMap<Site, Peers>; 2],
     /// The sum of the sites' weights, for each role.
     counted: [usize; 2],
+    /// The number of peers, for each role.
+    total: [usize; 2],
 }
 
 impl PeersBySite {
@@ -107,6 +149,7 @@ impl PeersBySite {
             }
             Entry::Vacant(place) => place.insert(Peers::One(peer_id)),
         };
+        self.total[role as usize] += 1;
         self.counted[role as usize] += usize::from(peers.len() <= MAX_SITE_WEIGHT);
     }
 
@@ -115,6 +158,7 @@ impl PeersBySite {
         let Some(peers) = sites.get_mut(&site) else {
             return;
         };
+        self.total[role as usize] -= 1;
         self.counted[role as usize] -= usize::from(peers.len() <= MAX_SITE_WEIGHT);
         match peers.len() {
             1 => _ = sites.swap_remove(&site),
@@ -134,9 +178,34 @@ impl PeersBySite {
         sites.flat_map(|peers| (0..peers.len()).filter_map(|place| peers.get(place)))
     }
 
-    /// Draws a site by its weight, and then one of its peers. This is rejection sampling, which
-    /// takes four attempts on average if each site has one peer, and fewer otherwise.
-    pub(super) fn draw(&self, among: Among, rng: &mut impl Rng) -> Option<PeerId> {
+    /// The peers of a sender's site in a group, if they are a [`Crowd`].
+    ///
+    /// Few peers are no crowd, and neither are many among so many other sites that each gets
+    /// little.
+    pub(super) fn crowd(&self, site: Site, among: Among) -> Option<Crowd<'_>> {
+        let roles = || Role::BOTH.into_iter().filter(|role| among.includes(*role));
+        let sum = |counts: [usize; 2]| roles().map(|role| counts[role as usize]).sum::<usize>();
+        let mean_density = sum(self.total) as f32 / sum(self.counted).max(1) as f32;
+        if mean_density <= MAX_OVERLOAD {
+            return None;
+        }
+        let own = roles().filter_map(|role| self.sites[role as usize].get(&site));
+        let peers = own.max_by_key(|peers| peers.len())?;
+        let min_density = peers.density().min(mean_density) / MAX_OVERLOAD;
+        (min_density > 1.0).then_some(Crowd { peers, min_density })
+    }
+
+    /// Draws a site by its weight, and then one of its peers. If the sender is in a `crowd`, one of
+    /// the crowd may take that peer's place.
+    ///
+    /// This is rejection sampling, which takes four attempts on average if each site has one peer,
+    /// and fewer otherwise.
+    pub(super) fn draw(
+        &self,
+        among: Among,
+        crowd: Option<Crowd<'_>>,
+        rng: &mut impl Rng,
+    ) -> Option<PeerId> {
         let [complete, incomplete] = &self.sites;
         let first = incomplete.len();
         let sites = among.places(first, complete.len());
@@ -150,7 +219,12 @@ impl PeersBySite {
                 Some(place) => complete.get_index(place),
             }?;
             if rng.random_range(0..MAX_SITE_WEIGHT) < peers.len() {
-                return peers.get(rng.random_range(0..peers.len()));
+                let keeps =
+                    |crowd: &Crowd<'_>| rng.random::<f32>() * crowd.min_density > peers.density();
+                return crowd
+                    .filter(keeps)
+                    .map_or(peers, |crowd| crowd.peers)
+                    .draw(rng);
             }
         }
     }
@@ -171,7 +245,7 @@ mod tests {
         for (left, peer_id) in (0..ids.len()).rev().zip(&ids) {
             assert_eq!(by_site.counted(role), MAX_SITE_WEIGHT.min(left + 1));
             by_site.remove(role, site, peer_id);
-            let drawn = by_site.draw(Among::Leechers, &mut rand::rng());
+            let drawn = by_site.draw(Among::Leechers, None, &mut rand::rng());
             assert_eq!(drawn.is_some(), left > 0);
             assert!(drawn.is_none_or(|drawn| ids[ids.len() - left..].contains(&drawn)));
         }

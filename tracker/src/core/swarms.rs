@@ -24,7 +24,7 @@ use easypeers_proto::{InfoHash, PeerId};
 use rand::Rng;
 
 use super::founders::{Founders, Full};
-use super::members::{Change, DrawWeights, Handle, Swarm};
+use super::members::{Change, DrawWeights, Handle, Sender, Swarm};
 use super::offer_allocation::OfferAllocation;
 use super::reach::Reach;
 use super::role::{Among, Presence, Role};
@@ -389,7 +389,7 @@ impl<H: Handle> Swarms<H> {
         chosen: &mut Vec<(PeerId, H)>,
     ) {
         if let Some(swarm) = self.map.get(info_hash) {
-            swarm.choose(except, leechers_first, count, rng, chosen);
+            swarm.choose((*except).into(), leechers_first, count, rng, chosen);
         }
     }
 
@@ -404,7 +404,7 @@ impl<H: Handle> Swarms<H> {
         let Some(swarm) = self.map.get(key) else {
             return;
         };
-        let (sender, leechers_first) = (&arrival.sender, arrival.leechers_first);
+        let (sender, leechers_first) = (arrival.sender.into(), arrival.leechers_first);
         for network in arrival.reach.preferred() {
             swarm.choose_close(network, sender, leechers_first, arrival.close, rng, chosen);
         }
@@ -471,17 +471,27 @@ fn choose_receivers<H: Handle>(
     rng: &mut impl Rng,
     chosen: &mut Vec<(PeerId, H)>,
 ) -> Option<OfferAllocation> {
-    let (sender, reach) = (&request.peer_id, request.connection.reach());
+    let (peer_id, site) = (request.peer_id, Some(request.connection.site()));
+    let (sender, reach) = (Sender { peer_id, site }, request.connection.reach());
     let leechers_first = request.presence.role() == Role::Complete;
     let [network, provider] = reach.preferred();
     let close = reach.close_offers(request.receivers);
     swarm.choose_close(network, sender, leechers_first, close, rng, chosen);
     let allocation = request.elsewhere.map(|elsewhere| {
+        let among = Among::in_order(leechers_first)[0];
+        swarm.choose_in_crowd(
+            sender,
+            among,
+            elsewhere.among(among),
+            request.receivers,
+            rng,
+            chosen,
+        );
         let mut allocation = OfferAllocation::with_local(chosen.len());
-        // The peers of the sender's network that were just chosen all belong to the first group.
+        // The peers that were just chosen all belong to the first group.
         let mut neighbors = chosen.len();
         for &among in Among::in_order(leechers_first) {
-            let here = swarm.eligible(sender, among).saturating_sub(neighbors);
+            let here = swarm.eligible(&peer_id, among).saturating_sub(neighbors);
             let mut there = elsewhere.among(among);
             // If this node has some peers of the sender's network but too few, other nodes probably
             // have more.

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use easypeers_proto::PeerId;
 use rand::{Rng, RngExt};
 
-use super::{Handle, MAX_DRAWS_PER_RECEIVER, MAX_SMALL_SWARM, Swarm};
+use super::{Handle, MAX_DRAWS_PER_RECEIVER, MAX_SMALL_SWARM, Sender, Swarm};
 use crate::core::role::{Among, Role};
 use crate::core::site::{PeersBySite, Site};
 use crate::settings::nearby::Network;
@@ -75,13 +75,13 @@ impl PeersByNetwork {
 
 impl<C: Handle> Swarm<C> {
     /// Adds random peers of a network or provider to `chosen`, until `chosen` has `total` peers. It
-    /// skips `except`, the sender, and does nothing if `network` is `None`.
+    /// skips `sender`, and does nothing if `network` is `None`.
     ///
     /// With `leechers_first` it adds no seeders, because distant leechers need the offers more.
     pub(crate) fn choose_close(
         &self,
         network: Option<Network>,
-        except: &PeerId,
+        sender: Sender,
         leechers_first: bool,
         total: usize,
         rng: &mut impl Rng,
@@ -93,7 +93,7 @@ impl<C: Handle> Swarm<C> {
         let among = Among::in_order(leechers_first)[0];
         let mut draw = Draw {
             swarm: self,
-            except,
+            sender,
             total,
             chosen,
         };
@@ -113,22 +113,62 @@ impl<C: Handle> Swarm<C> {
         }
     }
 
+    /// In a cluster, adds those receivers to `chosen` that must be of the sender's own site,
+    /// because it is a [crowd](crate::core::site::Crowd). The other nodes do not know the sender's
+    /// site, so they could not spare their small sites.
+    ///
+    /// `total` is the number of offers, and `there` is the weight of the other nodes in this group.
+    pub(crate) fn choose_in_crowd(
+        &self,
+        sender: Sender,
+        among: Among,
+        there: u64,
+        total: usize,
+        rng: &mut impl Rng,
+        chosen: &mut Vec<(PeerId, C)>,
+    ) {
+        let index = self.index.as_ref().filter(|_| there > 0);
+        let Some(crowd) =
+            (index.zip(sender.site)).and_then(|(index, site)| index.by_site.crowd(site, among))
+        else {
+            return;
+        };
+        // This node's weight grows by what the crowd keeps, so little is kept if the other nodes
+        // have many sites.
+        let here = self.weights().among(among) as f32;
+        let kept = here * crowd.surplus();
+        let chance = kept / (kept + here + there as f32);
+        let mut draw = Draw {
+            swarm: self,
+            sender,
+            total,
+            chosen,
+        };
+        for _ in 0..draw.missing() {
+            if rng.random::<f32>() < chance
+                && let Some(peer_id) = crowd.draw(rng)
+            {
+                draw.add(peer_id);
+            }
+        }
+    }
+
     /// Like [`choose`](Self::choose), but `chosen` may already contain peers of this swarm. It adds
     /// different peers until there are `total`.
     pub(crate) fn choose_rest(
         &self,
-        except: &PeerId,
+        sender: Sender,
         leechers_first: bool,
         total: usize,
         rng: &mut impl Rng,
         chosen: &mut Vec<(PeerId, C)>,
     ) {
         if chosen.is_empty() || self.index.is_some() {
-            return self.choose(except, leechers_first, total - chosen.len(), rng, chosen);
+            return self.choose(sender, leechers_first, total - chosen.len(), rng, chosen);
         }
         let mut draw = Draw {
             swarm: self,
-            except,
+            sender,
             total,
             chosen,
         };
@@ -139,10 +179,10 @@ impl<C: Handle> Swarm<C> {
     }
 }
 
-/// Fills `chosen` up to `total` with distinct peers other than `except`.
+/// Fills `chosen` up to `total` with distinct peers other than `sender`.
 struct Draw<'a, C> {
     swarm: &'a Swarm<C>,
-    except: &'a PeerId,
+    sender: Sender,
     total: usize,
     chosen: &'a mut Vec<(PeerId, C)>,
 }
@@ -153,7 +193,7 @@ impl<C: Handle> Draw<'_, C> {
     }
 
     fn add(&mut self, peer_id: PeerId) {
-        if peer_id != *self.except
+        if peer_id != self.sender.peer_id
             && self.chosen.iter().all(|(known, _)| *known != peer_id)
             && let Some(owner) = self.swarm.owner(&peer_id)
         {
@@ -169,8 +209,9 @@ impl<C: Handle> Draw<'_, C> {
     }
 
     fn among_many(&mut self, peers: &PeersBySite, among: Among, rng: &mut impl Rng) {
-        let draws =
-            (0..MAX_DRAWS_PER_RECEIVER * self.missing()).map_while(|_| peers.draw(among, rng));
+        let crowd = self.sender.site.and_then(|site| peers.crowd(site, among));
+        let draws = (0..MAX_DRAWS_PER_RECEIVER * self.missing())
+            .map_while(|_| peers.draw(among, crowd, rng));
         // If the random draws keep finding the same peers, the network has few peers, so take the
         // rest in order.
         let mut candidates = draws.chain(peers.peers(among));

@@ -49,7 +49,7 @@ fn swarm(leechers: usize, seeders: usize) -> Swarm<usize> {
 
 fn choose(swarm: &Swarm<usize>, me: usize, only: bool, n: usize, rng: &mut StdRng) -> Vec<usize> {
     let mut chosen = Vec::new();
-    swarm.choose(&id(me), only, n, rng, &mut chosen);
+    swarm.choose(id(me).into(), only, n, rng, &mut chosen);
     chosen
         .into_iter()
         .map(|(_, connection)| connection)
