@@ -3,8 +3,9 @@
 //!
 //! Each line has a name and its ranges, as in `library 192.0.2.0/24 2001:db8::/48`.
 //!
-//! The name may come first or last, and lines with the same name add up. Where ranges of two groups
-//! overlap, the smaller range wins, as in a routing table.
+//! That is the only form. A line with further columns is refused, because a guess at their meaning
+//! would put clients into the wrong networks unnoticed. Lines with the same name add up. Where
+//! ranges of two groups overlap, the smaller range wins, as in a routing table.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -38,31 +39,13 @@ impl Groups {
 
     fn parse(text: &Text) -> io::Result<Self> {
         let mut groups = Self::default();
-        // The error for the first line without a range. It is reported only if the file has no
-        // range at all.
-        let mut title = None;
         for line in text.entries() {
             let line = line?;
-            let (name, ranges) = entry(line.text).map_err(|reason| line.error(&reason))?;
-            let no_range = || line.error(&format!("has no address range; {EXAMPLE}"));
-            match (name.is_empty(), ranges.is_empty()) {
-                // Spreadsheets save empty rows, and a title or the names of columns at the top.
-                (true, true) => {}
-                (false, true) if groups.ranges.is_empty() => {
-                    title = title.or_else(|| Some(no_range()))
-                }
-                (false, true) => return Err(no_range()),
-                (true, false) => return Err(line.error(&format!("has no name; {EXAMPLE}"))),
-                (false, false) => {
-                    let added = groups.add(&name, ranges, line.number);
-                    added.map_err(|reason| line.error(&reason))?;
-                }
-            }
+            let added =
+                entry(line.text).and_then(|(name, ranges)| groups.add(&name, ranges, line.number));
+            added.map_err(|reason| line.error(&reason))?;
         }
-        match title {
-            Some(error) if groups.ranges.is_empty() => Err(error),
-            _ => Ok(groups),
-        }
+        Ok(groups)
     }
 
     fn add(&mut self, name: &str, ranges: Vec<IpNet>, line: usize) -> Result<(), String> {
@@ -89,31 +72,74 @@ impl Groups {
     }
 }
 
-/// Parses the name and the ranges on a line. Words after both are a note, such as a further column
-/// of a spreadsheet. The error continues a sentence that begins like "line 3".
+/// Parses the name and the ranges on a line. Both are empty for a spreadsheet's empty row. The
+/// error continues a sentence that begins like "line 3".
 fn entry(line: &str) -> Result<(String, Vec<IpNet>), String> {
-    let (mut name, mut ranges) = (Vec::new(), Vec::new());
-    let (mut name_is_complete, mut note) = (false, None);
-    for word in words(line) {
+    let words = words(line);
+    let start = words.iter().position(|word| resembles_address(word));
+    let (name, written) = words.split_at(start.unwrap_or(words.len()));
+    match (name, written) {
+        ([], [_, ..]) => return Err(format!("does not begin with a name; {EXAMPLE}")),
+        ([_, ..], []) => {
+            return Err(format!(
+                "has no address range; put # before a title or a note, or {EXAMPLE}"
+            ));
+        }
+        _ if has_columns(line, name.len()) => {
+            return Err(format!("has several columns before its ranges; {EXAMPLE}"));
+        }
+        _ => {}
+    }
+    let mut ranges = Vec::new();
+    for word in written {
+        let read = match resembles_address(word) {
+            true => range(word),
+            false => Err(not_a_range(word, ranges.last())),
+        };
         let quoted = || word.chars().take(MAX_QUOTED_CHARS).collect::<String>();
-        match (resembles_address(&word), &note) {
-            (true, None) => {
-                let cure = |cure| format!("has {:?}, which {cure}", quoted());
-                ranges.extend(range(&word).map_err(cure)?);
-                name_is_complete = !name.is_empty();
-            }
-            (true, Some(note)) => {
-                return Err(format!(
-                    "has {note:?} between two ranges; put each group on a line of its own, and # \
-                     before a note"
-                ));
-            }
-            (false, None) if name_is_complete => note = Some(quoted()),
-            (false, None) => name.push(word.trim_end_matches(':').to_owned()),
-            (false, Some(_)) => {}
+        ranges.extend(read.map_err(|reason| format!("has {:?}, which {reason}", quoted()))?);
+    }
+    for pair in written.windows(2) {
+        if let (Ok(first), Ok(last)) = (pair[0].parse::<IpAddr>(), pair[1].parse::<IpAddr>())
+            && first.is_ipv4() == last.is_ipv4()
+        {
+            return Err(format!(
+                "has {first} beside {last}, which may or may not be a range; write {first}-{last}, \
+                 or {} {} for only these two",
+                IpNet::from(first),
+                IpNet::from(last)
+            ));
         }
     }
+    let name: Vec<_> = name.iter().map(|word| word.trim_end_matches(':')).collect();
     Ok((name.join(" "), ranges))
+}
+
+/// Whether the first `count` words of a line are in different columns of a table. A comma before a
+/// space is only punctuation.
+fn has_columns(line: &str, count: usize) -> bool {
+    let line = line.replace(", ", " ");
+    let mut columns = line
+        .split([',', ';', '|', '\t'])
+        .map(|column| words(column).len());
+    columns
+        .find(|length| *length > 0)
+        .is_some_and(|length| length < count)
+}
+
+/// Why a word that is no address cannot follow the range `previous`.
+fn not_a_range(word: &str, previous: Option<&IpNet>) -> String {
+    let single = previous.filter(|range| range.prefix_len() == range.max_prefix_len());
+    let length = word.trim_start_matches('/');
+    match single.map(IpNet::addr) {
+        Some(address) if length.is_empty() || length.parse::<u8>().is_ok() => {
+            let length = if length.is_empty() { "LENGTH" } else { length };
+            format!("stands apart from its address; write {address}/{length} without spaces")
+        }
+        _ => "is not an address range; write one name and its ranges on each line, FIRST-LAST \
+              for a span of addresses, and # before a note"
+            .to_owned(),
+    }
 }
 
 /// The words of a line without its comment. `FIRST - LAST` is one word.
@@ -194,9 +220,10 @@ mod tests {
             "High School 192.0.2.0/24 2001:db8::/48",
             "high school: 192.0.2.0/24, 2001:DB8::/48 # since May",
             "High School = 192.0.2.0/24 2001:db8::/48 #2 of 3",
-            "192.0.2.0/24\tHigh School\r\n2001:db8::/48\tHIGH  SCHOOL\r\n",
-            "\u{feff}Schools\nname;range\n;\n\"High School\";\"192.0.2.0/24; 2001:db8::/48\";",
-            "High School,192.0.2.0/24,checked in May\nHigh School,2001:db8::/48,new",
+            "High School\t192.0.2.0/24\r\nHIGH  SCHOOL\t2001:db8::/48\r\n",
+            "\u{feff}# name;range\n;\n\"High School\";\"192.0.2.0/24; 2001:db8::/48\";",
+            "High School,192.0.2.0/24,,\nHigh School,2001:db8::/48",
+            "High School 192.0.2.0/32 192.0.2.255/32 2001:db8::1",
             "High School 192.0.2.0 - 192.0.2.255 2001:db8::-2001:db8::ffff",
             "High School ::ffff:192.0.2.0/120 2001:db8::1 #198.51.100.0/24",
         ] {
@@ -213,7 +240,7 @@ mod tests {
 
     #[test]
     fn the_smallest_range_wins_and_a_number_is_part_of_a_name() {
-        let groups = parse("School #1 10.1.0.0/16\nSchool #2 10.0.0.0/8").unwrap();
+        let groups = parse("School #1 10.1.0.0/16\nSchool, #2 10.0.0.0/8").unwrap();
         let named = |name: &str| Some(Network::named("group ", name.as_bytes()));
         assert_eq!(group(&groups, "10.1.2.3"), named("school #1"));
         assert_eq!(group(&groups, "10.2.2.3"), named("school #2"));
@@ -228,12 +255,23 @@ mod tests {
             ("b 192.0.2.0 255.255.255.0", "is a netmask"),
             ("b 192.0.2.9-192.0.2.1", "is not a range"),
             ("b 192.0.2.1-9", "is not a range"),
-            (
-                "b 192.0.2.0/24 c 198.51.100.0/24",
-                "\"c\" between two ranges",
-            ),
+            ("b 192.0.2.0/24 c 198.51.100.0/24", "\"c\", which is not"),
+            ("b,192.0.2.0/24,checked in May", "# before a note"),
+            ("b 192.0.2.0 / 24", "write 192.0.2.0/LENGTH"),
+            ("b 192.0.2.0 /24", "write 192.0.2.0/24"),
+            ("b 192.0.2.0/ 24", "is not an IP address"),
+            ("b,192.0.2.0,24", "write 192.0.2.0/24"),
+            ("b\t2001:db8::\t48", "write 2001:db8::/48"),
+            ("b,24,192.0.2.0", "several columns"),
+            ("7;b;192.0.2.0/24", "several columns"),
+            ("b,192.0.2.0,192.0.2.255", "write 192.0.2.0-192.0.2.255"),
+            ("b 2001:db8:: 2001:db8::ff", "write 2001:db8::-2001:db8::ff"),
+            ("b 192.0.2.0 0.0.0.255", "may or may not be a range"),
+            ("b 192.0.2.0 to 192.0.2.255", "FIRST-LAST"),
+            ("b 192.0.2.0 0xffffff00", "is not an address range"),
+            ("192.0.2.0/24 b", "does not begin with a name"),
             ("b 10.0.0.0/8", "which line 1 gives another name"),
-            ("192.0.2.0/24", "has no name"),
+            ("192.0.2.0/24", "does not begin with a name"),
             ("b", "has no address range"),
         ] {
             let error = parse(&format!("a 10.0.0.0/8\n{line}")).unwrap_err();
