@@ -341,3 +341,19 @@ async fn a_client_that_keeps_a_pace_of_refused_messages_is_closed() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_client_behind_nat64_counts_as_its_ipv4_address() {
+    let server = behind_proxy(|settings| {
+        settings.max_connections_per_address = 1;
+        settings.deny_address = vec!["198.51.100.0/24".parse().unwrap()];
+    })
+    .await;
+    let mut clients = Vec::new();
+    for host in 1..=20 {
+        let client = from(&server, &format!("64:ff9b::192.0.2.{host}")).await;
+        clients.push(client.expect("a WebSocket"));
+    }
+    assert!(from(&server, "192.0.2.1").await.is_err());
+    assert!(from(&server, "64:ff9b::198.51.100.1").await.is_err());
+}

@@ -8,7 +8,7 @@
 //! One IPv6 user has many addresses, so a whole /64 counts as one address. Its /48 is charged too,
 //! and has eight times the limits. For example, `2001:db8:1:2::9` is charged to `2001:db8:1:2::/64`
 //! and to `2001:db8:1::/48`, and is refused if either is at its limit. An IPv4-mapped address
-//! counts as IPv4.
+//! counts as IPv4, and so does one of NAT64.
 //!
 //! Loopback has no limits, because all clients behind a reverse proxy on this machine would share
 //! them.
@@ -29,6 +29,7 @@ use easypeers_proto::rate::{Rate, TokenBucket};
 
 use super::allowance::MessageRate;
 use crate::settings::Settings;
+use crate::settings::nat64;
 use crate::settings::networks::Networks;
 
 /// The burst of upgrades, fallback links and HTTP requests, in seconds of their rates.
@@ -86,7 +87,7 @@ impl Source {
     }
 
     fn of_ipv6_site(address: IpAddr) -> Option<Self> {
-        let IpAddr::V6(address) = address.to_canonical() else {
+        let IpAddr::V6(address) = nat64::unwrap(address) else {
             return None;
         };
         let [a, b, c, ..] = address.segments();
@@ -106,7 +107,7 @@ impl Source {
     }
 
     fn of_address(address: IpAddr) -> Self {
-        Self::Address(match address.to_canonical() {
+        Self::Address(match nat64::unwrap(address) {
             v4 @ IpAddr::V4(_) => v4,
             IpAddr::V6(v6) => {
                 let network = v6.to_bits() & !u128::from(u64::MAX);

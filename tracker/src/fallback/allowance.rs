@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use easypeers_proto::tracker::fallback::Limit;
 
+use crate::settings::nat64;
 use crate::settings::{FallbackBudget, Settings};
 
 /// The budget of a tracker that has neither `--fallback-budget` nor `--turn`.
@@ -128,7 +129,7 @@ impl QuotaAddress {
 
 impl From<IpAddr> for QuotaAddress {
     fn from(address: IpAddr) -> Self {
-        Self(match address.to_canonical() {
+        Self(match nat64::unwrap(address) {
             address if address.is_loopback() => None,
             IpAddr::V6(address) => Some(Ipv6Addr::from_bits(address.to_bits() >> 80 << 80).into()),
             address => Some(address),

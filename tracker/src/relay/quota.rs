@@ -12,6 +12,7 @@ use std::time::Duration;
 use easypeers_proto::rate::{Rate, TokenBucket};
 
 use crate::settings::RelaySettings;
+use crate::settings::nat64;
 use crate::telemetry::metrics::{TurnDropped, TurnRefused};
 
 /// The rate of responses to one unauthenticated UDP address, which may be spoofed for a reflection
@@ -85,7 +86,7 @@ pub(super) struct Quota {
 /// The key under which an address is counted: the IPv4 address, or the start of the IPv6 /48. It is
 /// `None` for loopback.
 fn site(address: IpAddr) -> Option<IpAddr> {
-    match address.to_canonical() {
+    match nat64::unwrap(address) {
         address if address.is_loopback() => None,
         IpAddr::V6(address) => Some(Ipv6Addr::from_bits(address.to_bits() >> 80 << 80).into()),
         address => Some(address),

@@ -349,7 +349,7 @@ impl<N: Network> Switch<N> {
         client: &Client,
         bytes: &[u8],
     ) -> Result<(), TurnDropped> {
-        if self.denied.contains(client.remote.ip()) {
+        if self.denied.contains_client(client.remote.ip()) {
             return Err(TurnDropped::Denied);
         }
         let request = Message::from_bytes(bytes).map_err(|_| TurnDropped::Malformed)?;

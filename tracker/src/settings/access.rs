@@ -117,7 +117,7 @@ impl Access {
     /// not browsers.
     pub(crate) fn denial(&self, address: IpAddr, origin: &str) -> Option<Denial> {
         let origins = &self.denied_origins;
-        if self.denied_addresses.contains(address) {
+        if self.denied_addresses.contains_client(address) {
             Some(Denial::Address)
         } else if !origin.is_empty() && (origins.contains(origin) || origins.contains("*")) {
             Some(Denial::Origin)

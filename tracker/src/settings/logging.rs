@@ -5,6 +5,8 @@ use std::net::IpAddr;
 
 use clap::ValueEnum;
 
+use crate::settings::nat64;
+
 /// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
@@ -56,7 +58,7 @@ pub enum LogAddresses {
 impl LogAddresses {
     /// Formats a client's IP address for the log, and hides as much of it as the setting says.
     pub(crate) fn show(self, address: IpAddr) -> String {
-        match (self, address.to_canonical()) {
+        match (self, nat64::unwrap(address)) {
             (Self::Full, address) => address.to_string(),
             (Self::Prefix, IpAddr::V4(address)) => {
                 let [a, b, c, _] = address.octets();

@@ -14,6 +14,7 @@ pub(crate) mod kept_secret;
 pub(crate) mod keygen;
 mod listen;
 mod logging;
+pub(crate) mod nat64;
 pub(crate) mod nearby;
 pub(crate) mod networks;
 mod origin;

@@ -17,6 +17,7 @@ use sha2::{Digest as _, Sha256};
 
 use self::groups::Groups;
 use self::providers::Providers;
+use crate::settings::nat64;
 
 /// How the tracker treats peers of the same network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -131,8 +132,11 @@ impl Places {
     /// With [`Nearby::Only`], the client's provider counts as its network, unless its address is in
     /// a group of `--nearby-networks`.
     pub(crate) fn locate(&self, address: IpAddr, mode: Nearby) -> Place {
-        let address = address.to_canonical();
-        let group = self.groups.as_ref().and_then(|groups| groups.of(address));
+        let (seen, address) = (address.to_canonical(), nat64::unwrap(address));
+        let group = self
+            .groups
+            .as_ref()
+            .and_then(|groups| groups.of(address).or_else(|| groups.of(seen)));
         let provider = (self.providers.as_ref())
             .and_then(|providers| providers.of(address))
             .map(|number| Network::named("provider ", &number.to_be_bytes()));
@@ -170,6 +174,7 @@ mod tests {
     #[test]
     fn a_network_is_an_ipv4_address_or_an_ipv6_64() {
         assert_eq!(network("192.0.2.1"), network("::ffff:192.0.2.1"));
+        assert_eq!(network("192.0.2.1"), network("64:ff9b::192.0.2.1"));
         assert_ne!(network("192.0.2.1"), network("192.0.2.2"));
         assert_eq!(network("2001:db8:1:2::1"), network("2001:db8:1:2:f::9"));
         assert_ne!(network("2001:db8:1:2::1"), network("2001:db8:1:3::1"));

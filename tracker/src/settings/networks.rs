@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use ipnet::IpNet;
 
+use crate::settings::nat64;
+
 /// A set of IP addresses. An IPv4-mapped address such as `::ffff:192.0.2.7` counts as its IPv4
 /// address.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +32,11 @@ impl Networks {
         let before = (self.networks).partition_point(|network| network.network() <= address);
         let last = self.networks[..before].last();
         last.is_some_and(|network| network.contains(&address))
+    }
+
+    /// Whether the set has a client's address, or the IPv4 address that NAT64 has embedded in it.
+    pub(crate) fn contains_client(&self, address: IpAddr) -> bool {
+        self.contains(address) || self.contains(nat64::unwrap(address))
     }
 }
 

@@ -14,6 +14,8 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 use dashmap::DashMap;
 use ipnet::IpNet;
 
+use crate::settings::nat64;
+
 /// How long an entry without connections is kept.
 const IDLE_RETENTION_MS: u64 = 3_600_000;
 
@@ -224,7 +226,7 @@ impl Usage {
 
 /// What counts as one client: an IPv4 address, or an IPv6 /64.
 pub(super) fn client_network(address: IpAddr) -> IpNet {
-    match address.to_canonical() {
+    match nat64::unwrap(address) {
         address @ IpAddr::V6(_) if !address.is_loopback() => IpNet::new_assert(address, 64).trunc(),
         address => address.into(),
     }
