@@ -36,6 +36,31 @@ async fn a_proxy_that_is_not_trusted_is_named_once() {
 }
 
 #[tokio::test]
+async fn a_trusted_proxy_that_hides_its_clients_is_named_once_with_the_cure() {
+    let tracker = Tracker::start(&["--trusted-proxy=127.0.0.1"]);
+    let cases = [
+        (
+            "X-Forwarded-For: 192.0.2.1, 10.0.0.7",
+            "10.0.0.7 seems to be a second proxy",
+            "add it to --trusted-proxy",
+        ),
+        (
+            "X-Real-IP: 192.0.2.1",
+            "such as X-Real-IP",
+            "in X-Forwarded-For",
+        ),
+    ];
+    for (header, ..) in cases.iter().chain(&cases) {
+        ask_for_servers(&tracker, &format!("Host: localhost\r\n{header}")).await;
+    }
+    let log = log(tracker);
+    for (_, sign, cure) in cases {
+        let lines: Vec<_> = log.lines().filter(|line| line.contains(sign)).collect();
+        assert!(matches!(lines[..], [line] if line.contains(cure)), "{log}");
+    }
+}
+
+#[tokio::test]
 async fn a_forwarder_that_hides_clients_is_named() {
     for (host, count) in [("peers.example.org", 1), ("localhost:3000", 0)] {
         let tracker = Tracker::start(&RELAY);

@@ -3,8 +3,8 @@
 //! These mistakes cannot be seen in the settings, only in the requests that arrive. Each one is
 //! logged once for the life of the process, so clients cannot fill the log.
 //!
-//! The mistakes are a reverse proxy that is missing from `--trusted-proxy`, a port forwarder that
-//! hides the addresses of clients, and a closed UDP port of `--turn`.
+//! The mistakes are a reverse proxy or a port forwarder that hides the addresses of clients, and a
+//! closed UDP port of `--turn`.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,27 +18,55 @@ use crate::telemetry::metrics::RelayMetrics;
 /// How long clients have to send their first STUN request. They normally do so within a second.
 const FIRST_STUN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Called for a request with `X-Forwarded-For` from `peer`, which is not a trusted proxy.
-pub(super) fn on_untrusted_proxy(peer: IpAddr) {
-    // Private and public senders have separate warnings. Anybody on the internet can send the
-    // header, and must not use up the one warning about a real proxy.
-    static PRIVATE: Once = Once::new();
-    static PUBLIC: Once = Once::new();
-    let effect = "the tracker ignores that header, so all clients of a proxy count as one address";
-    match is_private(peer) {
-        true => PRIVATE.call_once(|| {
-            tracing::warn!(
-                "{peer} sends X-Forwarded-For but is not a --trusted-proxy; {effect}. If it is \
-                 your reverse proxy, add it to --trusted-proxy (EASYPEERS_TRUSTED_PROXY)"
-            );
-        }),
-        false => PUBLIC.call_once(|| {
-            tracing::warn!(
-                "a public IP address sends X-Forwarded-For but is not a --trusted-proxy; {effect}. \
-                 If you use a CDN, add its networks to --trusted-proxy (EASYPEERS_TRUSTED_PROXY)"
-            );
-        }),
-    }
+/// A sign that the address which counts as a request's client is that of a proxy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ProxyFault {
+    /// It has sent `X-Forwarded-For`, but is not trusted.
+    Untrusted,
+    /// A trusted proxy has got the request from it, and the request names an earlier sender.
+    SecondProxy,
+    /// It names the client in another header than `X-Forwarded-For`.
+    OtherHeader,
+    /// It is trusted, and has passed on a browser's request without naming the client.
+    NoHeader,
+    /// It is trusted, and its entry in `X-Forwarded-For` is no address.
+    Unreadable,
+}
+
+/// Called for a request that counts as one from `proxy`, because of `fault`.
+pub(super) fn on_proxy_fault(fault: ProxyFault, proxy: IpAddr) {
+    // Private and public senders have separate warnings. Anybody on the internet can send these
+    // headers, and must not use up the one warning about a real proxy.
+    static WARNINGS: [[Once; 2]; 5] = [const { [const { Once::new() }; 2] }; 5];
+    let is_private = is_private(proxy);
+    WARNINGS[fault as usize][usize::from(is_private)].call_once(|| {
+        // A public address may be that of a client, which `--log-addresses` protects.
+        let (proxy, trust) = match is_private {
+            true => (proxy.to_string(), "If it is your reverse proxy, add it"),
+            false => ("a public IP address".to_owned(), "If you use a CDN, add its networks"),
+        };
+        let trust = format!("{trust} to --trusted-proxy (EASYPEERS_TRUSTED_PROXY)");
+        let send = "Let the proxy send the client's IP address in X-Forwarded-For";
+        let (sign, cure) = match fault {
+            ProxyFault::Untrusted => ("sends X-Forwarded-For but is not a --trusted-proxy", trust),
+            ProxyFault::SecondProxy => (
+                "seems to be a second proxy in front of your --trusted-proxy",
+                format!("{trust}, and let the inner proxy append to X-Forwarded-For"),
+            ),
+            ProxyFault::OtherHeader => (
+                "names its clients in a header that the tracker ignores, such as X-Real-IP",
+                format!("{send}, and list the proxy in --trusted-proxy"),
+            ),
+            ProxyFault::NoHeader => (
+                "is a --trusted-proxy but sends no X-Forwarded-For",
+                format!("{send}, or use --proxy-protocol"),
+            ),
+            ProxyFault::Unreadable => ("sends an X-Forwarded-For that is no IP address", send.to_owned()),
+        };
+        tracing::warn!(
+            "{proxy} {sign}, so all its clients count as one address, for limits and for --nearby. {cure}"
+        );
+    });
 }
 
 /// Called when `client` has fetched `/ice.json` with the `Host` header `site`, and was told to use
