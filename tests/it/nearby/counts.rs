@@ -84,3 +84,15 @@ async fn tokens_lists_and_origins_apply_as_to_a_scrape() {
         assert_eq!(ask(&server, &query, header).await.0, status, "{query}");
     }
 }
+
+#[tokio::test]
+async fn the_hash_of_a_video_player_needs_no_conversion() {
+    let server = TestServer::start().await;
+    let video = easypeers_proto::InfoHash::new(*b"a+b/0123456789ABCDEF");
+    let mut viewer = server.client().await;
+    viewer.announce(&Announce::new(video, peer(1))).await;
+    for text in ["a+b/0123456789ABCDEF", "a%2Bb%2F0123456789ABCDEF"] {
+        let answer = ask(&server, &format!("info_hash={text}"), "").await;
+        assert_eq!(answer, counts(0, 1, 0), "{text}");
+    }
+}

@@ -12,6 +12,7 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use easypeers_proto::InfoHash;
+use percent_encoding::percent_decode_str;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -84,7 +85,15 @@ fn wanted(query: &str) -> Result<InfoHash, String> {
     let mut values = (query.split('&')).filter_map(|pair| pair.strip_prefix("info_hash="));
     match (values.next(), values.next()) {
         (Some(text), None) => {
-            (text.parse()).map_err(|_| format!("info_hash={text:.60} is not 40 hexadecimal digits"))
+            // Some clients, such as p2p-media-loader, use a text of 20 characters as their
+            // infohash.
+            let text = percent_decode_str(text).decode_utf8_lossy();
+            let info_hash = text.parse().or_else(|_| InfoHash::from_binary(&text));
+            info_hash.map_err(|_| {
+                format!(
+                    "info_hash={text:.60} is not 40 hexadecimal digits, nor a text of 20 characters"
+                )
+            })
         }
         (Some(_), Some(_)) => Err("info_hash is repeated; ask for one torrent at a time".into()),
         (None, _) => {
