@@ -17,6 +17,14 @@ thread_local! {
 #[derive(Debug)]
 pub(crate) struct Choices;
 
+impl Choices {
+    /// Lends the generator to `draw`, which saves looking it up for each number. `draw` must not
+    /// use `Choices` itself.
+    pub(crate) fn with<T>(draw: impl FnOnce(&mut StdRng) -> T) -> T {
+        GENERATOR.with_borrow_mut(draw)
+    }
+}
+
 /// Makes the choices of all trackers on the calling thread repeatable. It is for our simulations.
 #[doc(hidden)]
 pub fn seed_choices(seed: u64) {

@@ -391,8 +391,8 @@ impl<C: Handle> Swarm<C> {
         }
     }
 
-    /// Appends up to `count` random receivers of one group. A big swarm draws by site, and a small
-    /// one draws indices uniformly.
+    /// Appends up to `count` random receivers of one group. A big swarm draws by site. A small one,
+    /// or one in which that would make no difference, draws indices uniformly.
     fn choose_among(
         &self,
         sender: Sender,
@@ -409,7 +409,10 @@ impl<C: Handle> Swarm<C> {
             return;
         }
         let start = chosen.len();
-        if let Some(index) = &self.index {
+        // The uniform draw is several times cheaper, but cannot avoid peers that are already
+        // chosen.
+        let is_needed = |index: &&Index| start > 0 || !index.by_site.is_even();
+        if let Some(index) = self.index.as_deref().filter(is_needed) {
             let is_new = |chosen: &[(PeerId, C)], peer_id: &PeerId| {
                 peer_id != except && chosen.iter().all(|(known, _)| known != peer_id)
             };

@@ -171,6 +171,11 @@ impl PeersBySite {
         self.counted[role as usize]
     }
 
+    /// Whether no site has more peers than its weight, so that all peers are equally likely.
+    pub(super) fn is_even(&self) -> bool {
+        self.counted == self.total
+    }
+
     /// The peers of a group, site by site.
     pub(super) fn peers(&self, among: Among) -> impl Iterator<Item = PeerId> {
         let roles = (Role::BOTH.into_iter()).filter(move |role| among.includes(*role));

@@ -476,7 +476,9 @@ fn choose_receivers<H: Handle>(
     let leechers_first = request.presence.role() == Role::Complete;
     let [network, provider] = reach.preferred();
     let close = reach.close_offers(request.receivers);
-    swarm.choose_close(network, sender, leechers_first, close, rng, chosen);
+    if close > 0 {
+        swarm.choose_close(network, sender, leechers_first, close, rng, chosen);
+    }
     let allocation = request.elsewhere.map(|elsewhere| {
         let among = Among::in_order(leechers_first)[0];
         swarm.choose_in_crowd(
@@ -504,9 +506,11 @@ fn choose_receivers<H: Handle>(
         }
         allocation
     });
-    let stays = |place: &usize| allocation.is_none_or(|allocation| allocation.is_local(*place));
-    let close = (0..close).filter(stays).count();
-    swarm.choose_close(provider, sender, leechers_first, close, rng, chosen);
+    if provider.is_some() {
+        let stays = |place: &usize| allocation.is_none_or(|allocation| allocation.is_local(*place));
+        let close = (0..close).filter(stays).count();
+        swarm.choose_close(provider, sender, leechers_first, close, rng, chosen);
+    }
     let receivers = allocation.map_or(request.receivers, |allocation| allocation.local());
     if receivers > chosen.len() {
         swarm.choose_rest(sender, leechers_first, receivers, rng, chosen);

@@ -300,7 +300,7 @@ impl Session {
             connection,
             ..
         } = *request;
-        let mut outcome = (self.state.swarms).announce(request, &mut Choices, chosen);
+        let mut outcome = Choices::with(|rng| self.state.swarms.announce(request, rng, chosen));
         if let Outcome::Owned(owner) = &outcome {
             if !self.is_dead(connection, owner, (info_hash, peer_id), text, claim) {
                 return None;
@@ -408,7 +408,9 @@ impl Session {
                 Pushed::Full => full += 1,
                 Pushed::Gone => gone += 1,
                 Pushed::Written | Pushed::Started | Pushed::Queued => {
-                    connection.count_closeness(reach);
+                    if reach != Reach::Anywhere {
+                        connection.count_closeness(reach);
+                    }
                     relayed += 1;
                     bytes += size as u64;
                 }
