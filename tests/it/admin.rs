@@ -246,23 +246,29 @@ async fn a_client_that_only_downloads_is_listed_and_a_health_check_is_not() {
 }
 
 #[tokio::test]
-async fn other_host_names_are_refused_once_the_operator_has_listed_one() {
-    for (listed, other) in [(vec![], 200), (vec!["admin.example".to_owned()], 403)] {
+async fn host_names_are_refused_unless_the_operator_has_listed_them() {
+    for (listed, own, monitored) in [
+        (vec![], 403, 200),
+        (vec!["admin.example".to_owned()], 200, 403),
+    ] {
         let server = TestServer::with(|settings| {
             with_admin(settings);
             settings.admin_host = listed;
+            settings.private_metrics = true;
         })
         .await;
         for (host, status) in [
             ("localhost:9000", 200),
             ("127.0.0.1", 200),
             ("[::1]:3010", 200),
-            ("Admin.example.:443", 200),
-            ("other.example:3010", other),
-            ("localhost.other.example", other),
+            ("Admin.example.:443", own),
+            ("other.example:3010", 403),
+            ("localhost.other.example", 403),
         ] {
             let head = format!("GET /addresses HTTP/1.1\r\nHost: {host}");
             assert_eq!(server.request_admin(&head).await.status, status, "{host}");
         }
+        let head = "GET /metrics HTTP/1.1\r\nHost: tracker:3010";
+        assert_eq!(server.request_admin(head).await.status, monitored);
     }
 }

@@ -87,8 +87,9 @@ pub struct Settings {
 
     /// Host name by which --admin-listen may be reached
     ///
-    /// Other names are then refused, so that no website can read the lists by DNS rebinding. IP
-    /// addresses and localhost always work. Repeatable. Default: any name
+    /// Other names are refused, so that no website can read the lists by DNS rebinding. IP
+    /// addresses and localhost always work. Repeatable. Without it, only /metrics and /healthz
+    /// answer to any name
     #[arg(long, env = "EASYPEERS_ADMIN_HOST", value_name = "NAME", value_delimiter = ',',
           value_parser = domain::tls_name, global = true)]
     pub admin_host: Vec<String>,

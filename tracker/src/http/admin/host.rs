@@ -1,11 +1,10 @@
 //! Implements `--admin-host`, which checks the `Host` header of requests to the admin address.
 //!
 //! A website can point its own name at 127.0.0.1, and then read the admin address through the
-//! operator's browser (DNS rebinding). Such a request looks like a legitimate one through a proxy
-//! or a tunnel, so names are refused only if the operator has listed the allowed ones.
+//! operator's browser (DNS rebinding). So a name is refused unless the operator has listed it.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::http::uri::Authority;
@@ -15,29 +14,24 @@ use axum::response::{IntoResponse as _, Response};
 
 use crate::session::state::TrackerState;
 
-/// Responds with 403 if the host is unknown. Without `--admin-host`, it serves the request, and
-/// warns the operator once.
+/// Routes that monitoring asks for by a service's name, and that show only totals. Without
+/// `--admin-host`, they answer to any name.
+const MONITORED_PATHS: [&str; 2] = ["/healthz", "/metrics"];
+
+/// Responds with 403 if the host is unknown.
 pub(super) async fn check(
     State(state): State<Arc<TrackerState>>,
     request: Request,
     next: Next,
 ) -> Response {
-    static WARNING: Once = Once::new();
     let listed = &state.settings.admin_host;
+    let is_open = listed.is_empty() && MONITORED_PATHS.contains(&request.uri().path());
     if let Some(host) = request.headers().get(header::HOST)
+        && !is_open
         && !is_known(host.as_bytes(), listed)
     {
-        if !listed.is_empty() {
-            let text = format!("the host {host:?} is not in --admin-host; add its name there\n");
-            return (StatusCode::FORBIDDEN, text).into_response();
-        }
-        WARNING.call_once(|| {
-            tracing::warn!(
-                ?host,
-                "the admin address answers to any host name, so a website could read it through your \
-                 browser; list your own names, or only localhost, in --admin-host"
-            );
-        });
+        let text = format!("the host {host:?} is not in --admin-host; add its name there\n");
+        return (StatusCode::FORBIDDEN, text).into_response();
     }
     next.run(request).await
 }
