@@ -40,6 +40,7 @@ fn folder() -> TempDir {
     files.write("damaged/turn-secret-1", "cut");
     files.write("list", "# nothing yet\n");
     files.write("bad", "xyz\n");
+    files.write("store.toml", "store = 'new.db'\n");
     files.write(
         "keys",
         format!("{0}\na note of more than {0}\n", "k".repeat(32)),
@@ -87,7 +88,7 @@ fn a_check_and_a_start_warn_of_the_same_things() {
         ("--tls-cert=expired.pem --tls-key=key.pem", "has expired"),
         ("--store=old.db --store-expire=1h", "past their time"),
         (
-            "--store=new.db --cluster-url=unix:///nowhere/redis.sock",
+            "--config=store.toml --cluster-url=unix:///nowhere/redis.sock",
             "missing at the other nodes",
         ),
         (turn, "name a folder for their secret"),

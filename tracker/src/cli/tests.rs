@@ -705,6 +705,22 @@ fn a_mistaken_value_is_refused_in_a_flag_and_in_a_variable() {
     }
 }
 
+#[cfg(feature = "redis")]
+#[test]
+fn a_cluster_refuses_a_store_in_a_file_unless_the_config_file_names_it() {
+    let cluster = "--cluster-url redis://127.0.0.1:1";
+    let error = refusal(cluster, &[("EASYPEERS_STORE", "documents.db")]);
+    assert!(
+        error.starts_with("EASYPEERS_STORE is a file, but"),
+        "{error}"
+    );
+    let file = File::new("unshared", "store = 'documents.db'");
+    assert_eq!(
+        warnings(cluster, &[("EASYPEERS_CONFIG", file.path())]),
+        [""; 0]
+    );
+}
+
 #[test]
 fn lists_are_read_as_people_type_them() {
     let expected = [Protocol::PeerJs, Protocol::YWebrtc];

@@ -16,7 +16,7 @@ use clap::{Arg, ArgMatches, Command, ValueEnum as _};
 use super::CliError;
 use super::help::matters;
 use super::sources::{Environment, Sources, variable};
-use crate::settings::{Nearby, Origin, Protocol, Settings};
+use crate::settings::{Nearby, Origin, Protocol, Settings, StoreAddress};
 
 /// The settings that SIGHUP can change in a running tracker.
 const RELOADABLE_SETTINGS: [&str; 20] = [
@@ -131,7 +131,7 @@ pub(super) fn check_subcommand(
 /// The mistakes in the settings of a tracker that serves, at most one for each setting.
 ///
 /// They cover empty lists, settings that need another one, `*` among other origins, deny lists that
-/// replace the file's, mistyped origins, and odd paths.
+/// replace the file's, a store that a cluster cannot share, mistyped origins, and odd paths.
 pub(super) fn of_settings(
     command: &Command,
     matches: &ArgMatches,
@@ -167,6 +167,12 @@ pub(super) fn of_settings(
                 "replaces the list in the config file, which has no effect; keep all entries in one place"
                     .to_owned()
             }
+            // The library logs the warning for the config file, as it does for an embedded tracker.
+            _ if long == "store" && is_error && is_store_unshared(settings) => {
+                "is a file, but this tracker is one node of a cluster, so its documents would be missing at the other \
+                 nodes; give all nodes the same Redis URL"
+                    .to_owned()
+            }
             _ if long == "allow-origin" => mistyped_origin(&settings.allow_origin)?,
             _ if long == "deny-origin" => mistyped_origin(&settings.deny_origin)?,
             _ => odd_path(command, argument, values.first()?, home)?,
@@ -188,6 +194,10 @@ pub(super) fn of_setup(environment: &Environment, settings: &Settings) -> Vec<St
          EASYPEERS_ACME_DOMAIN, and behind a proxy set EASYPEERS_TRUSTED_PROXY",
     );
     idle_domain.into_iter().map(str::to_owned).collect()
+}
+
+fn is_store_unshared(settings: &Settings) -> bool {
+    matches!(settings.store.store, Some(StoreAddress::File(_))) && settings.cluster_url.is_some()
 }
 
 /// Names the first origin that no browser would send.
