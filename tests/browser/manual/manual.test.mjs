@@ -195,7 +195,7 @@ async function startWithKeys (t, cwd) {
 }
 
 /** These need other tools. interop/video.test.mjs and the tests in tests/packages and tests/install run them. */
-const RUN_ELSEWHERE = ['Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js', 'app/pass/route.js', 'watch.html']
+const RUN_ELSEWHERE = ['Counter.jsx', 'Counter.test.jsx', 'jest.config.mjs', 'app/question/route.js', 'app/pass/route.js', 'watch.html', 'stream.html']
 const programsOf = page => blocks(page).filter(({ file, language }) => file && language !== 'rust' && !RUN_ELSEWHERE.includes(file))
 const transcriptsOf = page => blocks(page).filter(({ language, code }) => language === 'console' && code.startsWith('$ node ')).map(({ code }) => code)
 
