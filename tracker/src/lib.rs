@@ -14,6 +14,21 @@
 //! 5. The message is encoded once, and goes through the receiver's send queue to its socket.
 //!
 //! docs/internals/architecture.md explains the design.
+//!
+//! # Terms
+//!
+//! - A *swarm* is the set of peers that have announced one infohash: a room or a torrent.
+//! - An *announce* adds a peer to a swarm or keeps it there, and may carry WebRTC offers. The peers
+//!   that get them are *receivers*.
+//! - A *link* is a connection between two peers. A *fallback link* runs through the tracker over
+//!   WebSockets, where WebRTC fails.
+//! - A *site* is an IPv4 address or an IPv6 /48. Resources are shared among sites, because
+//!   connections and peer ids cost an attacker nothing.
+//! - A connection's *outbox* holds the frames that its socket cannot take yet.
+//! - The *sweep* is the task that visits all connections and swarms regularly, to ping clients and
+//!   enforce timeouts.
+//! - A *node* is one tracker process of a cluster. The *engine* is the server that all nodes share,
+//!   usually Redis.
 
 mod choices;
 pub mod cli;

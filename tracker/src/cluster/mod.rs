@@ -1,9 +1,7 @@
 //! Lets several tracker processes act as one tracker, so that peers meet whichever process they
-//! reach. docs/internals/cluster.md explains the design. The code uses these terms:
+//! reach. docs/internals/cluster.md explains the design. The code uses these further terms:
 //!
-//! - A *node* is one tracker process.
-//! - The *engine* is the server that all nodes share, usually Redis. [`model::Relay`] is a
-//!   connection to it.
+//! - A [`model::Relay`] is a connection to the engine.
 //! - The *directory* is in the engine. It has an *entry* for each swarm and node, with the numbers
 //!   of seeders and leechers.
 //! - A *view* is a node's cached copy of the other nodes' entries for one swarm.

@@ -1,7 +1,6 @@
 //! The interface between a node and the engine, so that no other code depends on Redis.
 //!
-//! A *node* is one tracker process of a cluster, and the *engine* is the server that all nodes
-//! share. It provides:
+//! The engine provides:
 //!
 //! - the *directory*, with an *entry* for each swarm and node that counts its seeders and leechers,
 //! - the list of nodes,

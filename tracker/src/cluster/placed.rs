@@ -12,8 +12,8 @@
 //! [signals](super::signal). The numbers in brackets are sizes in bytes. `close` is how many of the
 //! first offers are for peers close to the sender. A provider of 0 is unknown.
 //!
-//! A *node* is one tracker process of a cluster. The sender's *place* is its network and its
-//! internet provider, by which the receiving node finds peers close to the sender.
+//! The sender's *place* is its network and its internet provider, by which the receiving node finds
+//! peers close to the sender.
 
 use easypeers_proto::cluster::{Body, Frame, FrameError, MAX_FRAME, NodeId, Offers, VERSION};
 

@@ -22,8 +22,7 @@
 //! evicted =                         30
 //! ```
 //!
-//! A *node* is one tracker process of a cluster. The *bus* is the publish-subscribe service of the
-//! *engine*, which is the Redis that all nodes share.
+//! The *bus* is the publish-subscribe service of the engine.
 
 use easypeers_proto::cluster::{FrameError, MAX_FRAME, NodeId, VERSION};
 use easypeers_proto::tracker::hints::Prefix;

@@ -13,9 +13,6 @@
 //! Loopback has no limits, because all clients behind a reverse proxy on this machine would share
 //! them.
 //!
-//! A *site* is an IPv4 address or an IPv6 /48. A *fallback link* connects two peers through the
-//! tracker over WebSockets, where WebRTC fails.
-//!
 //! Sites also have a limit on their peers in swarms. A `--trusted-proxy` has no limit on its HTTP
 //! sockets.
 

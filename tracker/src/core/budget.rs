@@ -2,8 +2,7 @@
 //!
 //! It covers partly received messages, frames that are queued for slow clients, and announces that
 //! wait for a contested peer id. Each connection records its buffered bytes in an account. The last
-//! quarter of the budget is reserved for connections that buffer little, and whose *site* (IPv4
-//! address or IPv6 /48) does too.
+//! quarter of the budget is reserved for connections that buffer little, and whose site does too.
 //!
 //! Invariant: the amount used is the sum of what each [`Account`] holds above [`UNBUDGETED_BYTES`].
 

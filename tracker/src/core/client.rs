@@ -5,7 +5,7 @@
 //! that holder, and gives the id to the newcomer unless the holder answers in time.
 //!
 //! This file also decides which of a connection's peer ids in one swarm receive WebRTC offers, and
-//! which may answer them. A *swarm* is the set of peers with one infohash.
+//! which may answer them.
 
 use std::ops::Range;
 

@@ -2,9 +2,8 @@
 //! connection holds.
 //!
 //! A connection *claims* an id. It gets the id if the id is free, if the holder's connection has
-//! ended, or if it presents the same PeerJS token as the holder. In a cluster, the other nodes
-//! (tracker processes) vote on the claim first. Ids and tokens are stored as hashes, of the type
-//! `Name`.
+//! ended, or if it presents the same PeerJS token as the holder. In a cluster, the other nodes vote
+//! on the claim first. Ids and tokens are stored as hashes, of the type `Name`.
 //!
 //! Invariant: a holder gets messages directly only after it has taken all queued ones, so the
 //! messages of one sender keep their order.

@@ -1,8 +1,8 @@
-//! Keeps a few clients from filling the tracker with swarms. A *swarm* is the set of peers with one
-//! infohash, and any client can create one by announcing a new infohash.
+//! Keeps a few clients from filling the tracker with swarms. Any client can create a swarm by
+//! announcing a new infohash.
 //!
-//! Clients are grouped into *sites*: IPv4 addresses and IPv6 /48 networks. For as long as a swarm
-//! exists, it counts against its *founder*, the site that announced it first.
+//! Clients are grouped into sites. For as long as a swarm exists, it counts against its *founder*,
+//! the site that announced it first.
 //!
 //! One site may found a sixteenth of `--max-swarms`. The last tenth of that maximum is a *reserve*
 //! for sites that have founded few swarms. While any of the reserve is in use, the tracker is

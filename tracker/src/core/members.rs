@@ -12,9 +12,9 @@
 //! can be drawn. Its other ids are *spare*: they are counted and can make offers, and their socket
 //! gets offers through its receivers.
 //!
-//! A swarm also reports a weight, by which a cluster shares out offers among its *nodes* (tracker
-//! processes). The submodules adjust the draw: `nearby` prefers close peers, and `visitors`
-//! includes a long-lived one.
+//! A swarm also reports a weight, by which a cluster shares out offers among its nodes. The
+//! submodules adjust the draw: `nearby` prefers close peers, and `visitors` includes a long-lived
+//! one.
 
 mod nearby;
 mod visitors;

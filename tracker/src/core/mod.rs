@@ -8,18 +8,13 @@
 //!
 //! # Terms
 //!
-//! - A *swarm* is the set of peers that have announced one infohash. A *peer* is one peer id in one
-//!   swarm. It is a *seeder* if it has the whole torrent, and otherwise a *leecher* ([`role`]).
-//! - An *announce* adds or refreshes a peer, and may carry offers. The peers that get them are
-//!   *receivers*.
+//! - A *peer* is one peer id in one swarm. It is a *seeder* if it has the whole torrent, and
+//!   otherwise a *leecher* ([`role`]).
 //! - A *connection* is one WebSocket, and may own many peers ([`client`]). Swarms refer to it by a
 //!   [`members::Handle`].
-//! - A *site* is an IPv4 address or an IPv6 /48. Resources are shared among sites, because
-//!   connections and peer ids cost an attacker nothing ([`site`], [`address_limits`]).
 //! - A swarm's *founder* is the site that announced it first ([`founders`]).
 //! - A connection's *reach* says which peers are close to it, and under which *key* its swarms are
 //!   kept ([`reach`]).
-//! - A *node* is one tracker process of a cluster.
 //!
 //! # Example: Alice announces with one offer, and Bob answers
 //!

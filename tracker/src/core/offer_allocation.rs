@@ -1,5 +1,5 @@
 //! Splits the WebRTC offers of an announce between peers on this node and peers on the other nodes
-//! (tracker processes) of a cluster.
+//! of a cluster.
 //!
 //! Each peer should be as likely to receive an offer as if all peers were on one node. Drawing a
 //! node, weighted by its number of peers, and then a peer on that node achieves this, as long as

@@ -1,4 +1,4 @@
-//! A connection's *outbox*: the queue of WebSocket frames that its socket has not accepted yet.
+//! A connection's outbox: the queue of WebSocket frames that its socket has not accepted yet.
 //!
 //! The task that makes a frame also writes it. Only what the socket does not take waits here, and
 //! the connection's own task writes it when the socket is ready again. While bytes wait, new frames

@@ -7,8 +7,8 @@
 //! Times are milliseconds since 1970.
 //!
 //! The table is in memory, so it can miss removals: those from before a restart, those that Redis
-//! has lost, and those made while this node (tracker process) cannot reach its cluster. It
-//! therefore also says which tokens are too old to be trusted.
+//! has lost, and those made while this node cannot reach its cluster. It therefore also says which
+//! tokens are too old to be trusted.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,5 +1,4 @@
-//! All swarms of this process, in a sharded map from infohash to [`Swarm`]. A *swarm* is the set of
-//! peers with one infohash.
+//! All swarms of this process, in a sharded map from infohash to [`Swarm`].
 //!
 //! This module adds, removes and expires peers, limits the number of swarms, and chooses who gets
 //! the WebRTC offers of an announce. A shard's lock is never held while anything is written to a
@@ -9,9 +8,7 @@
 //! from its infohash. Methods with a connection argument take the infohash, and all other methods
 //! take the key, even where the parameter is called `info_hash`.
 //!
-//! A *receiver* is a peer that is chosen to get an offer. A *site* is an IPv4 address or an IPv6
-//! /48, and a swarm's *founder* is the site that announced it first. A *node* is one tracker
-//! process of a cluster.
+//! A swarm's *founder* is the site that announced it first.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

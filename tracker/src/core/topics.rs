@@ -2,8 +2,7 @@
 //! it has a subscriber.
 //!
 //! A subscriber's first message to a topic can be kept as its *greeting*. y-webrtc announces itself
-//! only once, so a node (tracker process) that was cut off from its cluster needs the greetings
-//! that it missed.
+//! only once, so a node that was cut off from its cluster needs the greetings that it missed.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

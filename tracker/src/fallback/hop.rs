@@ -1,8 +1,7 @@
-//! Proxies a WebSocket of the fallback to the node (tracker process) of the cluster that relays its
-//! link, called the *owner* (see `nodes`).
+//! Proxies a WebSocket of the fallback to the node of the cluster that relays its link, called the
+//! *owner* (see `nodes`).
 //!
-//! A fallback *link* connects two peers through the tracker when WebRTC fails. Its two WebSockets
-//! have the same *name*, and must end up on the same node.
+//! A link's two WebSockets have the same *name*, and must end up on the same node.
 //!
 //! This node has already authenticated the client. It opens a WebSocket to the owner's ordinary
 //! port, sends the client's IP address in a signed header, and then copies frames in both

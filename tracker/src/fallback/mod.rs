@@ -1,14 +1,13 @@
-//! The WebSocket fallback, which carries connections (*links*) between peers that cannot use
-//! WebRTC.
+//! The WebSocket fallback, which carries links between peers that cannot use WebRTC.
 //!
 //! Both ends of a link open a WebSocket with the same *name*, and the tracker splices the two
 //! sockets together. Their messages, called *records*, are end-to-end encrypted, so the tracker
 //! forwards them without looking inside. These sockets have quotas and tasks of their own, and
 //! never count against the limits of signalling.
 //!
-//! `http::link` admits a socket. In a cluster, `hop` passes it on to the node (tracker process)
-//! that owns its name. There `splice` pairs it and forwards its records, at the pace that `quota`
-//! and `allowance` allow. docs/spec/protocol.md describes the wire format.
+//! `http::link` admits a socket. In a cluster, `hop` passes it on to the node that owns its name.
+//! There `splice` pairs it and forwards its records, at the pace that `quota` and `allowance`
+//! allow. docs/spec/protocol.md describes the wire format.
 
 mod allowance;
 mod hop;

@@ -1,11 +1,11 @@
-//! Decides which node (tracker process) of a cluster relays a link of the WebSocket fallback.
+//! Decides which node of a cluster relays a link of the WebSocket fallback.
 //!
 //! The two ends of a link may connect to different nodes. So each link's [`Name`] has one *owner*,
 //! to which the other nodes forward their sockets.
 //!
-//! Each node publishes an entry in the cluster's shared store (the *engine*, normally Redis). The
-//! entry is one line of text with a random key in hex, `ws` or `wss`, and the node's address. Other
-//! nodes use the key to prove to that node that they belong to the cluster.
+//! Each node publishes an entry in the engine. The entry is one line of text with a random key in
+//! hex, `ws` or `wss`, and the node's address. Other nodes use the key to prove to that node that
+//! they belong to the cluster.
 //!
 //! Owners are chosen by rendezvous hashing, so a node that joins or leaves moves only its own share
 //! of the names. The last known list of nodes stays in use while the engine is unreachable.

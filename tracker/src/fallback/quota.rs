@@ -1,7 +1,7 @@
 //! The quotas of the WebSocket fallback: how many sockets may be open, and how fast each may send.
 //! It does no I/O and reads no clock.
 //!
-//! The fallback forwards the traffic of peers that WebRTC cannot connect, and each of its *links*
+//! The fallback forwards the traffic of peers that WebRTC cannot connect, and each of its links
 //! joins two sockets.
 //!
 //! The [`Allowance`] gives each IP address some *room*, which is the number of bytes that it may

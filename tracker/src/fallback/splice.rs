@@ -1,5 +1,4 @@
-//! Joins two WebSockets into a fallback *link*, which connects two peers through the tracker when
-//! WebRTC fails.
+//! Joins two WebSockets into a fallback link.
 //!
 //! Both peers open a socket with the same name. This module pairs the two, and forwards their
 //! encrypted messages (*records*) in both directions.

@@ -1,9 +1,9 @@
-//! Checks a request for a WebSocket that is to be one end of a *fallback link*, and hands the
-//! socket to the module `fallback`.
+//! Checks a request for a WebSocket that is to be one end of a fallback link, and hands the socket
+//! to the module `fallback`.
 //!
 //! A fallback link connects two peers through the tracker when WebRTC fails. In a cluster, a node
-//! (tracker process) may forward its client's socket to another node. Such a request is a *hop*,
-//! and carries a *voucher*, which proves that it comes from a node.
+//! may forward its client's socket to another node. Such a request is a *hop*, and carries a
+//! *voucher*, which proves that it comes from a node.
 //!
 //! Both peers open a WebSocket with the same infohash and link name in the query, and are paired by
 //! those.

@@ -2,10 +2,6 @@
 //! it to close, or check when the client was last heard. Only the connection's own task, its
 //! *owner*, reads from the socket.
 //!
-//! Frames that the socket cannot take yet wait in the connection's *outbox*. The *sweep* is the
-//! background task that pings clients and enforces timeouts. A *site* is an IPv4 address or an IPv6
-//! /48, whose connections share some limits.
-//!
 //! The connection also charges its buffers to the memory *budget* that all connections share
 //! (`--max-buffered`), and remembers which relayed WebRTC offers the client may answer. Its *peers*
 //! are the peer ids that the client has announced in swarms.

@@ -6,9 +6,8 @@
 //! `poll_read` because it clears the socket's readiness after a short read, so a message costs one
 //! system call. `try_read` would need two.
 //!
-//! The *outbox* queues the frames that the socket could not take at once. The task also carries out
-//! other tasks' requests to close the connection, and charges partly received messages to the
-//! memory limit (`--max-buffered`).
+//! The task also carries out other tasks' requests to close the connection, and charges partly
+//! received messages to the memory limit (`--max-buffered`).
 
 use std::cell::RefCell;
 use std::future::poll_fn;

@@ -8,8 +8,7 @@
 //! paced, so that the followers of a large swarm do not all hit the store at once.
 //!
 //! The *store* is the tracker's database of applications' encrypted documents (`--store`). A
-//! document is identified by a `Prefix`, the first bytes of its name. A *node* is one tracker
-//! process of a cluster.
+//! document is identified by a `Prefix`, the first bytes of its name.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -5,14 +5,9 @@
 //! - A [`driver`] task reads the socket and decodes WebSocket frames. We call this task the
 //!   connection's *owner*.
 //! - A *session* from [`protocols`] handles the messages, for example WebTorrent announces.
-//! - A shared [`connection`] lets other tasks send to the client. Frames that the socket cannot
-//!   take yet wait in the connection's *outbox*.
+//! - A shared [`connection`] lets other tasks send to the client.
 //!
-//! All sessions share one [`state`]. A background task, the *sweep*, visits the connections
-//! regularly to ping them and to enforce timeouts.
-//!
-//! In a cluster, each tracker process is a *node*, and the nodes communicate through an *engine*,
-//! which is Redis in production. [`crate::core`] defines the other terms, such as swarm and site.
+//! All sessions share one [`state`].
 
 pub(crate) mod connection;
 pub(crate) mod distinct_peers;

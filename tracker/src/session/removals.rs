@@ -7,7 +7,7 @@
 //!
 //! A new removal is added to a table, and only wakes the connections' tasks. Each task reads the
 //! table as fast as its own socket drains, so neither a full table nor a burst of removals can
-//! overflow a connection's send queue, its *outbox*.
+//! overflow a connection's send queue, its outbox.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};

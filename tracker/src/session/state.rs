@@ -1,9 +1,8 @@
 //! The state that all sessions share: swarms, topics, PeerJS ids, open connections, limits, access
 //! lists, settings, metrics and the clock.
 //!
-//! A *session* handles the messages of one WebSocket connection. A *node* is one tracker process of
-//! a cluster. A swarm's *key* is its infohash, except with `--nearby only`, where each network has
-//! a separate swarm and key.
+//! A *session* handles the messages of one WebSocket connection. A swarm's *key* is its infohash,
+//! except with `--nearby only`, where each network has a separate swarm and key.
 //!
 //! Its methods also choose the announce interval, watch the CPU load, render the metrics, and
 //! decide whether a new socket is served.

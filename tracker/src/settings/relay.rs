@@ -1,7 +1,6 @@
 //! Settings of the built-in STUN and TURN server, and the parsers of their values.
 //!
-//! An *allocation* is the relay address that a TURN server reserves for one client, and a *link* is
-//! a connection between two peers.
+//! An *allocation* is the relay address that a TURN server reserves for one client.
 
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;

@@ -1,5 +1,5 @@
 //! Limits each site's use of the document store: the bytes that it may add in a day, and the memory
-//! for its requests in flight. A *site* is an IPv4 address or an IPv6 /48.
+//! for its requests in flight.
 //!
 //! The usage is kept only in memory, so no IP address is ever stored. A restart resets it, and each
 //! node of a cluster counts separately.

@@ -3,8 +3,6 @@
 //! Every label has a fixed set of values, which this module defines, and every series starts at
 //! zero. No label contains an infohash, a peer id or an IP address. Each server has its own
 //! registry, because tests run several servers in one process.
-//!
-//! A *sweep* is the tracker's periodic pass over all connections and swarms.
 
 mod cluster;
 mod fallback;

@@ -1,10 +1,9 @@
 //! An in-memory stand-in for Redis, so that tests can run a cluster of trackers in one process.
 //!
-//! It implements the *engine*, the server that all nodes of a cluster share. Trackers with the same
-//! URL `memory://NAME` share one engine. It never fails, and entries of swarms never expire.
+//! It implements the engine. Trackers with the same URL `memory://NAME` share one engine. It never
+//! fails, and entries of swarms never expire.
 //!
-//! A *node* is one tracker process. `cluster::model` documents the traits that are implemented
-//! here.
+//! `cluster::model` documents the traits that are implemented here.
 
 use std::collections::HashMap;
 use std::fmt;

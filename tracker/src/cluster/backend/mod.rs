@@ -1,5 +1,5 @@
-//! The implementations of the *engine*, the server that all nodes (tracker processes) of a cluster
-//! share. The scheme of `--cluster-url` selects Redis or an in-memory engine.
+//! The implementations of the engine. The scheme of `--cluster-url` selects Redis or an in-memory
+//! engine.
 //!
 //! This file also has the check of the engine that `tracker check-config` runs.
 

@@ -16,12 +16,10 @@
 //! A node has two connections, one for commands and one for its subscription. So the replies to
 //! commands never wait behind incoming frames.
 //!
-//! A *node* is one tracker process of a cluster, and the *engine* is the server that all nodes
-//! share. A *frame* is a message from one node to another, published on the receiver's channel.
+//! A *frame* is a message from one node to another, published on the receiver's channel.
 //!
-//! A *swarm* is the set of peers with one infohash. A *fallback link* joins two peers through the
-//! trackers where WebRTC fails. A *removal* revokes a user's tokens. Values that are malformed or
-//! too large are skipped and counted as *foreign*, because another program may have written them.
+//! A *removal* revokes a user's tokens. Values that are malformed or too large are skipped and
+//! counted as *foreign*, because another program may have written them.
 
 pub(crate) mod endpoint;
 mod info;

@@ -1,8 +1,8 @@
 //! Tracks which swarms' counts this node must write to Redis: those that have changed ([`Dirty`]),
 //! and those that would soon expire there ([`Written`]).
 //!
-//! A *node* is one tracker process of a cluster. It has an *entry* in Redis for each of its swarms,
-//! with the numbers of seeders and leechers. The *flusher* is the task that writes these entries.
+//! A node has an *entry* in Redis for each of its swarms, with the numbers of seeders and leechers.
+//! The *flusher* is the task that writes these entries.
 
 use std::collections::{HashMap, VecDeque};
 

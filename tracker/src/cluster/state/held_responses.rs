@@ -2,10 +2,9 @@
 //! Redis.
 //!
 //! If they were sent at once, they could report a room as empty although it has members on other
-//! nodes (tracker processes).
+//! nodes.
 //!
-//! An *announce* is the message with which a client joins a swarm or stays in it. The caller takes
-//! a response out when its swarm has been read, or when it has waited too long.
+//! The caller takes a response out when its swarm has been read, or when it has waited too long.
 
 use std::collections::HashMap;
 

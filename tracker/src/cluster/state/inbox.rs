@@ -5,8 +5,7 @@
 //! handled, because Redis disconnects slow subscribers.
 //!
 //! When the queue is full, the oldest WebRTC offers and signals (the messages of other protocols)
-//! are dropped. Answers, pings and notices of leaving are kept, and are taken out first. A *node*
-//! is one tracker process.
+//! are dropped. Answers, pings and notices of leaving are kept, and are taken out first.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

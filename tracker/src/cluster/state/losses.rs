@@ -1,9 +1,9 @@
 //! Detects that the cluster's counts of peers are incomplete because Redis refuses commands or has
 //! evicted keys. Such a Redis still answers, so an occupied room would look empty.
 //!
-//! Each node (tracker process) writes an *entry* for each of its swarms to the *directory* in
-//! Redis, in a task called the *flusher*. When entries may be missing, the counts are *in doubt*,
-//! and responses to announces say so for a few seconds.
+//! Each node writes an *entry* for each of its swarms to the *directory* in Redis, in a task called
+//! the *flusher*. When entries may be missing, the counts are *in doubt*, and responses to
+//! announces say so for a few seconds.
 //!
 //! One node's missing entries mislead all the other nodes, so every node also watches Redis's own
 //! counters. A Redis that is out of memory refuses the writes of all its clients, so any such

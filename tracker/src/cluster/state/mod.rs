@@ -1,13 +1,12 @@
-//! The state of one *node*, which is one tracker process of a cluster: what it knows about the
-//! other nodes, and what waits to be sent to them.
+//! The state of one node: what it knows about the other nodes, and what waits to be sent to them.
 //!
 //! `Node` also routes WebRTC offers and answers. It draws a node for each offer that leaves this
 //! one, and remembers where the answer must go.
 //!
-//! The nodes share an *engine*, usually Redis. Its *directory* has an *entry* for each swarm and
-//! node, with the numbers of peers. A *view* is this node's cached copy of the other nodes' entries
-//! for one swarm. The *flusher* is the task that writes this node's entries. The [parent
-//! module](super) defines the remaining terms.
+//! The nodes share an engine. Its *directory* has an *entry* for each swarm and node, with the
+//! numbers of peers. A *view* is this node's cached copy of the other nodes' entries for one swarm.
+//! The *flusher* is the task that writes this node's entries. The [parent module](super) defines
+//! the remaining terms.
 //!
 //! The code that handles announces reads this state and fills its queues, without waiting. The
 //! tasks in `server::cluster` empty the queues, and talk to the engine.

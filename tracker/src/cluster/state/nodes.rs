@@ -1,8 +1,8 @@
-//! Tracks which other nodes (tracker processes) of the cluster are alive, so that offers go only to
-//! live nodes. It does no I/O.
+//! Tracks which other nodes of the cluster are alive, so that offers go only to live nodes. It does
+//! no I/O.
 //!
-//! The main source is the list of nodes in the *engine*, the Redis that they share. A dead node is
-//! noticed sooner when a message (*frame*) that is published to it finds no subscriber.
+//! The main source is the list of nodes in the engine. A dead node is noticed sooner when a message
+//! (*frame*) that is published to it finds no subscriber.
 
 use std::collections::{HashMap, HashSet};
 

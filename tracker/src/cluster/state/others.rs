@@ -1,9 +1,8 @@
 //! Tells the code that handles an announce how many peers its swarm has on other nodes, and whether
 //! that information is recent enough to act on.
 //!
-//! A *node* is one tracker process of a cluster. Nodes publish their counts in a *directory* in the
-//! *engine*, which is the Redis that they share. A *view* is this node's cached copy of the other
-//! nodes' counts for one swarm.
+//! Nodes publish their counts in a *directory* in the engine. A *view* is this node's cached copy
+//! of the other nodes' counts for one swarm.
 
 use std::sync::Arc;
 

@@ -1,11 +1,10 @@
 //! The queue of messages (*frames*) that this node sends to the other nodes of its cluster.
 //!
-//! Announces add to the queue without waiting, and a task publishes the frames through the
-//! *engine*, which is the Redis that the nodes share. Metrics count the offers, answers and other
-//! signals that are dropped.
+//! Announces add to the queue without waiting, and a task publishes the frames through the engine.
+//! Metrics count the offers, answers and other signals that are dropped.
 //!
 //! When the queue is full, the oldest offers and signals are dropped. Other frames, such as
-//! answers, are kept, and are sent first. A *node* is one tracker process.
+//! answers, are kept, and are sent first.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

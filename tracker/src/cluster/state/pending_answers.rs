@@ -1,5 +1,5 @@
-//! Remembers WebRTC offers that have crossed between the nodes (tracker processes) of a cluster,
-//! until they are answered or time out.
+//! Remembers WebRTC offers that have crossed between the nodes of a cluster, until they are
+//! answered or time out.
 //!
 //! The offering node uses this table to find the connection that gets an answer. The answering node
 //! uses it to find the node to which the answer goes.

@@ -1,11 +1,11 @@
 //! Finds out whether a swarm is really empty on the other nodes of the cluster, at times when Redis
 //! is evicting keys.
 //!
-//! Each node (tracker process) writes an *entry* to Redis for each of its swarms, with the numbers
-//! of peers. Redis counts evictions for the whole server, and does not say whose keys they were. So
-//! a node that finds no entries of other nodes for some swarms asks those nodes directly, which is
-//! a *roll call*. Each node replies with the swarms that it has written an entry for. The caller
-//! reads these swarms again, and if an entry is still missing, Redis has evicted it.
+//! Each node writes an *entry* to Redis for each of its swarms, with the numbers of peers. Redis
+//! counts evictions for the whole server, and does not say whose keys they were. So a node that
+//! finds no entries of other nodes for some swarms asks those nodes directly, which is a *roll
+//! call*. Each node replies with the swarms that it has written an entry for. The caller reads
+//! these swarms again, and if an entry is still missing, Redis has evicted it.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;

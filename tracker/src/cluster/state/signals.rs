@@ -1,6 +1,5 @@
-//! Sends [`Signal`]s, the messages between the nodes (tracker processes) of a cluster other than
-//! WebTorrent offers and answers. While Redis is unreachable, they are dropped and counted in a
-//! metric.
+//! Sends [`Signal`]s, the messages between the nodes of a cluster other than WebTorrent offers and
+//! answers. While Redis is unreachable, they are dropped and counted in a metric.
 
 use std::sync::Arc;
 

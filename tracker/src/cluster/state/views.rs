@@ -1,5 +1,5 @@
-//! The cache of *views*. A view says how many peers of a swarm each other node (tracker process) of
-//! the cluster had when this node last read the counts from Redis.
+//! The cache of *views*. A view says how many peers of a swarm each other node of the cluster had
+//! when this node last read the counts from Redis.
 
 use std::sync::Arc;
 

@@ -4,8 +4,7 @@
 //! Announces and scrapes fill the queue, and a task empties it. A swarm is in the queue only once,
 //! however many clients ask for it. The cached result of a read is called a *view*.
 //!
-//! A *node* is one tracker process, and a *swarm* is the set of peers with one infohash. Swarms for
-//! which a client waits are read first, from a separate queue.
+//! Swarms for which a client waits are read first, from a separate queue.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -2,8 +2,8 @@
 //! internet provider. This implements `--nearby prefer`.
 //!
 //! A small swarm is scanned. A big one has an index by network, so the time does not depend on its
-//! size. In a network with many peers, we first draw a *site* (an IPv4 address or an IPv6 /48) and
-//! then one of its peers, so that a client with many peers cannot attract most offers.
+//! size. In a network with many peers, we first draw a site and then one of its peers, so that a
+//! client with many peers cannot attract most offers.
 
 use std::collections::HashMap;
 

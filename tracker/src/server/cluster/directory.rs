@@ -1,10 +1,10 @@
-//! Writes and reads the *directory*, through which the nodes (tracker processes) of a cluster learn
-//! about each other's peers.
+//! Writes and reads the *directory*, through which the nodes of a cluster learn about each other's
+//! peers.
 //!
-//! The directory is in the *engine*, usually Redis. It has an *entry* for each swarm and node, with
-//! the numbers of seeders and leechers. One task, the *flusher*, writes this node's entries when
-//! they have changed (are *dirty*). Another task reads the other nodes' entries when an announce or
-//! a scrape needs them, and caches the result as the swarm's *view*.
+//! The directory is in the engine. It has an *entry* for each swarm and node, with the numbers of
+//! seeders and leechers. One task, the *flusher*, writes this node's entries when they have changed
+//! (are *dirty*). Another task reads the other nodes' entries when an announce or a scrape needs
+//! them, and caches the result as the swarm's *view*.
 //!
 //! A `Relay` is this node's connection to the engine. Announce responses and WebRTC offers that
 //! need a view are held back, and are sent from here once it has been read. If Redis evicts keys,

@@ -1,8 +1,8 @@
-//! The heartbeat of a *node*, which is one tracker process of a cluster.
+//! The heartbeat of a node.
 //!
-//! With each heartbeat, the node renews its status in the *engine* (the Redis that all nodes
-//! share), and reads the statuses of the other nodes. It also publishes a ping to itself, to check
-//! that messages (*frames*) still reach it through the engine.
+//! With each heartbeat, the node renews its status in the engine, and reads the statuses of the
+//! other nodes. It also publishes a ping to itself, to check that messages (*frames*) still reach
+//! it through the engine.
 //!
 //! A `Relay` is this node's connection to the engine.
 

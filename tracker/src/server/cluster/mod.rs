@@ -1,8 +1,8 @@
-//! Runs a tracker as a *node* of a cluster.
+//! Runs a tracker as a node of a cluster.
 //!
-//! The node connects to the *engine*, which is the Redis that all nodes share, and runs the tasks
-//! in the submodules for as long as that connection lasts. When it fails, the node reconnects with
-//! exponential backoff, and meanwhile serves its own clients alone.
+//! The node connects to the engine, and runs the tasks in the submodules for as long as that
+//! connection lasts. When it fails, the node reconnects with exponential backoff, and meanwhile
+//! serves its own clients alone.
 //!
 //! If only this node has lost the engine, and the load balancer already avoids it, the node *hands
 //! over*: once per outage, it closes its clients' connections so that they move to other nodes.

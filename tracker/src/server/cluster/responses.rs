@@ -1,5 +1,5 @@
 //! Sends the responses to announces that were held back until the cluster's Redis had said how many
-//! peers the swarm has on other nodes (tracker processes).
+//! peers the swarm has on other nodes.
 //!
 //! An *announce* is a peer's request to join or stay in a swarm, and its response has the swarm's
 //! size. If Redis is too slow, the response is sent with cached counts, and is marked as possibly

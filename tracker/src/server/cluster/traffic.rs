@@ -1,4 +1,4 @@
-//! Sends and receives *frames*, the messages between the nodes (tracker processes) of a cluster.
+//! Sends and receives *frames*, the messages between the nodes of a cluster.
 //!
 //! Frames travel through Redis's publish-subscribe channels. Most of them carry WebRTC offers and
 //! answers between peers that are connected to different nodes.

@@ -17,9 +17,9 @@
 //!   token here, and all clients share one namespace of ids. Otherwise each key has its own
 //!   namespace.
 //!
-//! In a cluster, the other nodes (tracker processes) vote on each claim, so that two nodes do not
-//! grant the same id. The module `exchange` finds the receiver of a message, or queues the message
-//! until the receiver appears.
+//! In a cluster, the other nodes vote on each claim, so that two nodes do not grant the same id.
+//! The module `exchange` finds the receiver of a message, or queues the message until the receiver
+//! appears.
 
 pub(crate) mod exchange;
 

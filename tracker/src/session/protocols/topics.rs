@@ -6,7 +6,7 @@
 //! for example while Redis is unreachable.
 //!
 //! A subscription counts against the same limits as a WebTorrent peer in a swarm. A client that
-//! exceeds a limit is disconnected. A *node* is one tracker process of a cluster.
+//! exceeds a limit is disconnected.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;

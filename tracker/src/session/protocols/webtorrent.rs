@@ -2,8 +2,7 @@
 //! swarm, with WebRTC offers. The tracker relays each offer to another peer, and relays that peer's
 //! answer back. A *scrape* asks for the sizes of swarms.
 //!
-//! A *swarm* is the set of peers with one infohash, and one connection may have many peers. In a
-//! cluster, a swarm spans several *nodes* (tracker processes).
+//! One connection may have many peers. In a cluster, a swarm spans several nodes.
 //!
 //! This file applies the rate limit, dispatches messages, and handles answers, scrapes and peers
 //! that leave or expire. The submodules handle announces and the rest.

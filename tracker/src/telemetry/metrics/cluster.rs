@@ -1,8 +1,8 @@
 //! The metrics of a tracker as a node of a cluster. A tracker without a cluster exports them at
 //! zero.
 //!
-//! The *engine* is the Redis that the nodes share. Its *directory* holds each swarm's counts, and
-//! its *bus* carries *frames*, the messages between nodes.
+//! Its *directory* holds each swarm's counts, and its *bus* carries *frames*, the messages between
+//! nodes.
 
 use easypeers_proto::cluster::{FrameError, FrameKind};
 use prometheus::{Histogram, IntCounter, IntGauge};

@@ -1,5 +1,5 @@
-//! The metrics of the WebSocket fallback, which carries connections (*links*) between peers that
-//! cannot use WebRTC. A tracker that has switched it off exports them at zero.
+//! The metrics of the WebSocket fallback, which carries links between peers that cannot use WebRTC.
+//! A tracker that has switched it off exports them at zero.
 
 use easypeers_proto::tracker::fallback::Limit;
 use prometheus::{IntCounter, IntGauge};

@@ -2,8 +2,8 @@
 //! sends only rarely. The module `removals` checks the commands for streams.
 //!
 //! The keys have the forms of real ones, so that an ACL treats them alike, but they belong to a
-//! node (tracker process) and a swarm that do not exist. No key is created unless Redis has shown
-//! that it lets us remove keys.
+//! node and a swarm that do not exist. No key is created unless Redis has shown that it lets us
+//! remove keys.
 
 use easypeers_proto::InfoHash;
 use easypeers_proto::cluster::NodeId;

@@ -6,8 +6,7 @@
 //! found in time, each sender gets one EXPIRE message.
 //!
 //! This file also handles the signals with which nodes vote on a client's *claim* to an id, and
-//! derives the namespace of ids from a PeerJS key. A *node* is one tracker process of a cluster,
-//! and a *signal* is a message between nodes.
+//! derives the namespace of ids from a PeerJS key. A *signal* is a message between nodes.
 
 use std::collections::HashSet;
 use std::sync::Arc;

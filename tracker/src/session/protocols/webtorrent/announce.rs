@@ -1,9 +1,8 @@
 //! Handles an announce: adds or refreshes its peer, responds with the swarm's counts, and relays
 //! its offers.
 //!
-//! An *announce* is the message with which a WebTorrent client joins a swarm or stays in it. Each
-//! WebRTC offer in the announce goes to a different peer, its *receiver*. In a cluster, receivers
-//! may be connected to other *nodes* (tracker processes).
+//! Each WebRTC offer in the announce goes to a different peer, its *receiver*. In a cluster,
+//! receivers may be connected to other nodes.
 //!
 //! An announce is refused if the client's token, the access lists or a limit on peers or swarms
 //! forbids it. It waits if another connection holds its peer id. Offers beyond the limits on offers

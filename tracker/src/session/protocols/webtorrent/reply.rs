@@ -2,7 +2,6 @@
 //! known client libraries handle it without crashing.
 //!
 //! This file also sends relayed answers, and computes the hash that matches an answer to its offer.
-//! In a cluster, a *node* is one tracker process.
 
 use std::borrow::Cow;
 use std::sync::Arc;
