@@ -1,6 +1,7 @@
 // The peer as pages and programs see it: events, overloads, and what happens to a peer when its page is left, comes
 // back or goes online. The mesh itself is behind `Peer`: WebAssembly in a page, native code in Node.
 import { abortable } from './abort.js'
+import { checkProtection } from './audience.js'
 import { Backlog } from './backlog.js'
 import { openChannel } from './channel.js'
 import { bytesOf, callable, hex, kindOf, object, shown, text, warnOfUnknown, whole } from './checks.js'
@@ -124,10 +125,10 @@ function rateOf (rate) {
 }
 
 function read (options, defaultTracker) {
-  if (options === null) throw invalid('options must be an object, not null')
-  if (typeof options.pass === 'function') throw invalid('the option "pass" needs await Easypeers.login(topic, options) in place of the constructor')
-  if (typeof options !== 'object') warnOnce("the second argument is ignored, because it is no object. Options look like { trackers: 'wss://...' }.")
-  else warnOfUnknown(options, OPTIONS)
+  // The error shows no value, because a password may have been passed in place of the options.
+  if (kindOf(options) !== 'Object') throw invalid(`options must be an object, not ${options === null ? null : `a value of type ${kindOf(options)}`}`)
+  if ('pass' in options) throw invalid('the option "pass" needs await Easypeers.login(topic, options) in place of the constructor')
+  checkProtection(options, OPTIONS, !!options[PASS])
   const { tracker, maxPeers, timeout, history, identifier, address, password, iceServers, relayOnly, acceptBridged, compat } = options
   if (tracker !== undefined && options.trackers !== undefined) warnOnce('"tracker" is ignored, because "trackers" is given too.')
   for (const name of ['relayOnly', 'quic', 'acceptBridged', 'compat', 'canHost']) {
@@ -488,6 +489,7 @@ export function define (Peer, defaultTracker) {
 
     get identifier () { return this.#set.identifier ?? this.#peer.call('identifier') }
     set identifier (identifier) {
+      if (this.#pass) throw invalid('a pass is for one room, so "identifier" cannot be set. Close this peer, and log in to the other room.')
       const [checked, moving] = [hex('identifier', identifier), this.#peer.call('setIdentifier', identifier)]
       this.#change('identifier', checked, moving)
       this.#moved = moving.catch(closed)

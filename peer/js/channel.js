@@ -2,13 +2,14 @@
 // independently of other channels. It is a plain object without private fields, so it still works
 // when a framework such as Vue wraps it in a Proxy.
 import { abortable, throwIfAborted } from './abort.js'
-import { hex, object, text, warnOfUnknown } from './checks.js'
+import { receiversOf } from './audience.js'
+import { hex, object, text } from './checks.js'
 import { failure } from './errors.js'
 import { Listeners } from './listeners.js'
 import { decode, encode, jsonOf } from './values.js'
 import { warnOnce } from './warnings.js'
 
-/** @typedef {{ to?: string | string[], target?: string | string[] | null, latest?: string | boolean, meta?: unknown, signal?: AbortSignal }} SendOptions */
+/** @typedef {{ to?: string | string[], target?: string | string[], latest?: string | boolean, meta?: unknown, signal?: AbortSignal }} SendOptions */
 /** @typedef {{ from: string, meta?: string, direct: boolean, canWrite?: false, user?: object, late?: true, error?: { code: string, message: string } }} Head */
 
 /**
@@ -49,13 +50,8 @@ export function openChannel (name, outbox, backlog) {
 
     /** @param {unknown} value @param {SendOptions} options */
     async send (value, options = {}) {
-      warnOfUnknown(object('options', options), ['to', 'target', 'latest', 'meta', 'signal'])
-      // Trystero, a similar library, has `target` in place of `to`, and uses `null` for everybody.
-      // If we ignored `target`, code that was ported from Trystero would broadcast private values.
-      const { to = options.target ?? undefined, signal } = options
-      if (to === undefined && 'to' in options) {
-        warnOnce(`"to" is undefined, so a value on the channel "${name}" goes to everybody. Pass an address, or leave "to" out.`)
-      }
+      const to = receiversOf(object('options', options), ['to', 'target', 'latest', 'meta', 'signal'])
+      const { signal } = options
       const { format, data } = encode(value)
       const head = { name, format, latest: keyOf(options.latest), meta: options.meta === undefined ? undefined : jsonOf('meta', options.meta) }
       /** @type {import('./outbox.js').Sender} */

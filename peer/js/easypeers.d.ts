@@ -189,10 +189,10 @@ export interface Signal {
 type PlatformSignal = typeof globalThis extends { AbortSignal: { prototype: infer S } } ? S : Signal
 
 export interface ChannelSendOptions {
-  /** The peer address of one receiver, or a list of them. By default the value goes to everybody. */
+  /** The peer address of one receiver, or a list of them. Leave it out to send to everybody. `undefined` is refused with `invalid_argument`. */
   to?: string | string[]
   /** Trystero's name for `to`. */
-  target?: string | string[] | null
+  target?: string | string[]
   /**
    * Marks a value of which only the newest matters, such as a cursor position. Older values with the same key may be skipped. A value of
    * up to 1 KB travels to neighbours without retransmission, and has no order relative to other messages. The last value of a key still
@@ -600,7 +600,7 @@ export interface Options {
   identity?: Uint8Array
   /** The peer address, 40 hex digits. Only with `compat` may it differ from the one that `identity` gives. */
   address?: string
-  /** Only peers that use the same password can connect. Cannot be combined with `compat`. */
+  /** Only peers that use the same password can connect. Cannot be combined with `compat`. `undefined` and `''` throw `invalid_argument`. */
   password?: string
   /**
    * An edit key from `Easypeers.newKey()`, or a view key from `peer.viewKey`. It takes the place of `password`. `null` throws
@@ -677,8 +677,9 @@ export interface LoginOptions extends Omit<Options, 'key' | 'password' | 'token'
 /** A peer in one room. It runs until you call `close()` or its tab is closed. In Node it keeps the process running. */
 export class Easypeers {
   /**
-   * Joins a room. The constructor returns at once, and the peer connects in the background. An unknown option prints a warning, and so
-   * does a topic or password that is not in Unicode's normal form NFC.
+   * Joins a room. The constructor returns at once, and the peer connects in the background. It throws if `password`, `key`, `allow` or
+   * `identifier` is named but `undefined`, or looks misspelt. Another unknown option prints a warning, and so does a topic or password that
+   * is not in Unicode's normal form NFC.
    * @param topic The name of the room. Peers with the same topic and tracker find each other.
    * @param options The tracker, a password, a name and more.
    * @throws `invalid_argument`, `bad_key`, `too_long` or `foreign_address` for an option that cannot work, and `unsupported` or
@@ -978,7 +979,7 @@ export class Easypeers {
 
   /** This peer's address, 40 hex digits. */
   address: string
-  /** The infohash under which trackers know the room, 40 hex digits. Setting it moves this peer to another room. */
+  /** The infohash under which trackers know the room, 40 hex digits. Setting it moves this peer to another room, or throws `invalid_argument` if the peer has logged in. */
   identifier: string
   /** The 32 secret bytes behind the address. Anyone who has them can pose as this peer. */
   identity: Uint8Array

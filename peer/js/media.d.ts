@@ -8,10 +8,10 @@ export interface MediaOptions {
 export interface StreamOptions<Meta = Json> {
   /** JSON that arrives with the stream, 4 KiB at most. */
   meta?: Meta
-  /** The peer address of one receiver, or a list of them. By default the stream goes to everybody, including those who join later. */
+  /** The peer address of one receiver, or a list of them. Leave it out to reach everybody, including those who join later. `undefined` is refused. */
   to?: string | string[]
   /** Trystero's name for `to`. */
-  target?: string | string[] | null
+  target?: string | string[]
 }
 
 export interface StreamContext<Meta = Json> {

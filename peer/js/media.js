@@ -142,9 +142,14 @@ function checkedMeta (meta) {
 /** @param {string} name @param {unknown} value */
 function checkedOptions (name, value) {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(`${name} takes options, such as { to: address }`)
-  // Trystero, a similar library, has `target` in place of `to`, and uses `null` for everybody. If
-  // we ignored `target`, code that was ported from Trystero would show everybody a private stream.
-  const { meta, target, to = target ?? undefined } = /** @type {any} */ (value)
+  // Trystero, a similar library, has `target` in place of `to`.
+  const { meta, target, to = target } = /** @type {any} */ (value)
+  // Without a receiver the call concerns everybody, which must not be the result of a missing value or a misspelt option.
+  const other = Object.keys(value).find(key => key !== 'meta')
+  if (to === undefined && other !== undefined) {
+    const fault = other === 'to' || other === 'target' ? `the option "${other}" is undefined` : `there is no option "${other}"`
+    throw invalid(`${name}: ${fault}. Name the receivers in "to", or leave it out for everybody.`)
+  }
   /** @type {string[] | undefined} */
   const addresses = to === undefined ? undefined : [to].flat()
   if (addresses?.some(one => typeof one !== 'string' || !/^[0-9a-f]{40}$/i.test(one))) throw invalid('"to" must be addresses of 40 hex digits')
@@ -524,7 +529,8 @@ export class Media {
   #isClosed = false
 
   /** @param {Peer} peer @param {{ relayOnly?: boolean }} [options] */
-  constructor (peer, { relayOnly = peer?.relayOnly } = {}) {
+  constructor (peer, { relayOnly = peer?.relayOnly, ...unknown } = {}) {
+    for (const name in unknown) throw invalid(`Media has no option "${name}". Its only option is "relayOnly".`)
     if (typeof peer?.channel !== 'function') throw invalid('Media needs a peer: new Media(new Easypeers(topic))')
     if (typeof RTCPeerConnection !== 'function') throw failure('unsupported', 'easypeers/media needs a browser with WebRTC')
     const channel = peer.channel(CHANNEL_NAME)

@@ -262,7 +262,7 @@ function withLatestFunctions ({ onLoginError, ...options }, latest) {
   const newToken = () => latest.current.token
   return {
     ...options,
-    allow: allow && (address => (latest.current.allow ?? allow)(address)),
+    ...typeof allow === 'function' && { allow: address => (latest.current.allow ?? allow)(address) },
     ...typeof pass === 'function' && { pass: peer => (latest.current.pass ?? pass)(peer) },
     ...typeof token === 'function' && { token: (...args) => /** @type {typeof token} */ (typeof newToken() === 'function' ? newToken() : token)(...args) }
   }

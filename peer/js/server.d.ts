@@ -27,7 +27,7 @@ export interface PassOptions {
 export interface RemoveOptions {
   /** The `id` of the user, as in the user's passes. */
   userId: string
-  /** The name of the room. Without it, the user is removed from every room, and all logged-in clients can see the id. */
+  /** The name of the room. Without it, the user is removed from every room, and all logged-in clients can see the id. `undefined` is refused. */
   topic?: string
 }
 

@@ -213,6 +213,9 @@ export class Issuer {
    */
   async remove (options) {
     const { topic, userId } = checkOptions(options, ['topic', 'userId'])
+    if ('topic' in options && topic === undefined) {
+      throw invalid('the option "topic" is undefined, so nobody was removed. Name the room, or pass only userId to remove the user from every room.')
+    }
     if (topic !== undefined) checkText('topic', topic)
     checkId('userId', userId)
     // Refuse an id that is too long to be in any pass.

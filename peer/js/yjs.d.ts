@@ -12,7 +12,7 @@ export interface ProviderOptions extends Omit<Options, 'password'> {
   keep?: boolean | string | URL
   /** With `false`, the provider waits for `connect()`, as Lexical expects. Default: `true`. */
   connect?: boolean
-  /** Only peers that use the same password can connect. */
+  /** Only peers that use the same password can connect. `null` means none, as in y-webrtc. `undefined` and `''` throw `invalid_argument`. */
   password?: string | null
   /** y-webrtc's name for `trackers`. */
   signaling?: string[]

@@ -63,15 +63,15 @@ function continueClock (doc, awareness) {
  * The options of a peer, with those of y-webrtc translated.
  * @param {Omit<Options, 'awareness' | 'channel' | 'keep' | 'connect'>} options
  */
-function peerOptions ({ signaling, maxConns, peerOpts, password, ...rest }) {
+function peerOptions ({ signaling, maxConns, peerOpts, ...rest }) {
   delete rest.filterBcConns
+  if (rest.password === null) delete rest.password
   return {
     trackers: rest.tracker ? undefined : signaling?.map(url => url.replace(/y-webrtc\/?(?=\?|$)/, '')),
     maxPeers: maxConns && Math.min(Math.max(maxConns, 2), 64),
     iceServers: peerOpts?.config?.iceServers,
     relayOnly: peerOpts?.config?.iceTransportPolicy === 'relay',
-    password: password || undefined,
-    ...rest
+    .../** @type {import('easypeers').Options} */ (rest)
   }
 }
 
@@ -171,6 +171,8 @@ export class EasypeersProvider {
     }
     if (typeof doc?.clientID !== 'number') throw invalid('the second argument of EasypeersProvider must be a Y.Doc')
     if (typeof topicOrPeer !== 'string' && Object.keys(options).length > 0) {
+      const secret = Object.entries(options).find(([name, value]) => /pass|key|^allow$/i.test(name) && value !== null)?.[0]
+      if (secret) throw invalid(`"${secret}" cannot protect a document on a peer that exists already. Pass it to new Easypeers instead.`)
       documentsOf(topicOrPeer).warnOnce(`EasypeersProvider ignores ${Object.keys(options).join(', ')}, because it was given a peer. Pass options to new Easypeers.`)
     }
     this.#source = topicOrPeer

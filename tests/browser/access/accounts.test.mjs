@@ -307,6 +307,10 @@ test('a login that gets no usable pass names the cure and no secret', async () =
     await assert.rejects(room.login('ann', options), ({ code, message }) => code === 'invalid_argument' && !message.includes('edit1-'))
   }
   assert.throws(() => new Easypeers(room.topic, { pass () {} }), /Easypeers\.login/)
+  const peer = await room.login('ann')
+  const { identifier } = peer
+  assert.throws(() => { peer.identifier = hex20() }, { code: 'invalid_argument', message: /a pass is for one room/ })
+  assert.equal(peer.identifier, identifier)
 })
 
 async function startCluster () {

@@ -121,6 +121,7 @@ test('wrong arguments are named', async () => {
 test('a wrong name for the topic does not remove the user from every room', async t => {
   const { tracker, posts } = await listen(t)
   t.mock.method(console, 'warn', () => {})
+  await fails(() => issuerWith({ tracker }).remove({ topic: undefined, userId: '7' }), 'invalid_argument', /"topic" is undefined, so nobody/)
   await fails(() => issuerWith({ tracker }).remove({ room: 'team', userId: '7' }), 'invalid_argument', /no option "room".*"topic"/)
   for (const name of ['Topic', 'topics', 'topic_name', 'topc', 'tpoic', 'roomId', 'chatroom', 'channel', 'swarm', 'infoHash', 'identifier']) {
     await fails(() => issuerWith({ tracker }).remove({ reason: 'spam', [name]: 'team', userId: '7' }), 'invalid_argument', new RegExp(`no option "${name}"`))

@@ -87,13 +87,3 @@ test('beyond the limit the oldest are dropped, and a warning and `lagged` say so
   assert.deepEqual([lost, values], [4, sent.slice(4)])
   assert.match(warnings.join('\n'), /^easypeers: more than 4096 direct messages or 32 MiB wait for their first listener[^\n]*$/)
 })
-
-test('`to: undefined` goes to everybody, and warns once', { timeout }, async t => {
-  const { one, two, warnings } = await pair(t)
-  const values = []
-  two.channel('secret').on('message', value => values.push(value))
-  for (const options of [{}, { to: undefined }, { to: undefined }]) await one.channel('secret').send(warnings.length, options)
-  await until('all arrive', () => values.length === 3)
-  assert.deepEqual([values, warnings.length], [[0, 0, 1], 1])
-  assert.match(warnings[0], /"to" is undefined, so a value on the channel "secret" goes to everybody/)
-})

@@ -74,7 +74,7 @@ function Status ({ topic, trackers, password }) {
 }
 
 function Likes ({ topic, trackers, keep, password }) {
-  const peer = app.peer = usePeer(topic, { trackers, password, token: () => app.token })
+  const peer = app.peer = usePeer(topic, { trackers, ...password && { password }, token: () => app.token })
   const [likes, set, { loaded, saved, error }] = useSharedState(peer, 'likes', 0, { keep })
   app.set = set
   return <p>{[likes, loaded, saved, error?.code].join()}</p>

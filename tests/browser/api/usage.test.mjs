@@ -76,7 +76,7 @@ for (const kind in kinds) {
       const { peer, other } = await pair(kind)
       const warnings = await peer.page.evaluate(async ([trackers, to, stranger]) => {
         for (let round = 0; round < 2; round++) {
-          await visit('caf\u00e9', { trackers, pasword: 'secret', colour: 'red' })
+          await visit('caf\u00e9', { trackers, maxPears: 4, colour: 'red' })
           await visit('cafe\u0301', { trackers })
           await visit('caf\u00e9', { trackers, password: 'se\u0301cret' })
           easypeers.on('mesage', () => {}).on('error', () => {})
@@ -88,7 +88,7 @@ for (const kind in kinds) {
         return globalThis.warnings
       }, [lab.ws, other.address, hex20()])
       const expected = [
-        /no option "pasword"\. Did you mean "password"\?$/, /no option "colour"\. There are: trackers, /,
+        /no option "maxPears"\. Did you mean "maxPeers"\?$/, /no option "colour"\. There are: trackers, /,
         /the topic is not in .*NFC/, /the password is not in .*NFC/, /no event "mesage"\. Did you mean "message"\?$/, /^no member yet$/,
         /sends the address to everybody/, /"latest" is for broadcasts/
       ]

@@ -200,7 +200,7 @@ test('a wrong password is refused, and changes nothing', { timeout }, async () =
   const author = await synced(open(topic, { password: 'right' }))
   type(author, 'mine')
   await author.destroy()
-  for (const password of ['wrong', undefined]) {
+  for (const password of ['wrong', null]) {
     const stranger = open(topic, { password })
     type(stranger, 'theirs')
     assert.match((await fails(stranger, 'wrong_secret')).message, /password/)

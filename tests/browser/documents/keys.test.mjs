@@ -34,7 +34,7 @@ if (!skip) {
 }
 
 function join (topic, key, options) {
-  const peer = new Easypeers(topic, { trackers: lab.ws, iceServers: [], key, ...options })
+  const peer = new Easypeers(topic, { trackers: lab.ws, iceServers: [], ...key !== undefined && { key }, ...options })
   endings.push(() => peer.close())
   return peer
 }

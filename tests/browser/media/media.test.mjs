@@ -46,6 +46,12 @@ for (let round = 1; round <= joins; round++) {
 test('a latecomer, `to`, removing, replacing, a lost connection, and a Media that is made again', { skip, timeout }, async () => {
   const topic = hex20()
   await meet([ann, fox], topic, direct)
+  const refusals = await ann.run(async () => {
+    const stream = await call.film(false)
+    return Promise.all([{ to: undefined }, { to: null }, { target: null }, { receiver: 'Fox' }]
+      .map(async options => call.media.addStream(stream, options)).map(added => added.catch(({ code }) => code)))
+  })
+  assert.deepEqual(refusals, Array(4).fill('invalid_argument'))
   await ann.run(async to => call.media.addStream(call.secret = await call.film(false), { to, meta: { name: 'secret' } }), fox.address)
   await ann.run(async () => {
     const [old] = call.camera.getVideoTracks()
@@ -164,7 +170,7 @@ test("a stream is removed for one member, and Trystero's `target` keeps a stream
     call.media.addStream(await call.film(false), { target: fox, meta: { name: 'secret' } })
     call.media.removeStream(call.camera, { to: bob })
     await call.peer.channel('chat').send('secret', { target: fox })
-    await call.peer.channel('chat').send('public', { target: null })
+    await call.peer.channel('chat').send('public')
   }, [bob.address, fox.address])
   await Promise.all([bob.sees('Fox'), fox.sees('Ann', 'Bob', 'secret')])
   for (const one of [bob, fox]) await until('the last value', () => one.run(() => call.values.includes('public')))

@@ -108,7 +108,7 @@ export function maxPeers () {
 
 /** @param {import('easypeers').Options} options */
 function start (options) {
-  const peer = new Easypeers(tab.topic, { tracker, maxPeers: maxPeers(), key, password: tab.password || undefined, ...options })
+  const peer = new Easypeers(tab.topic, { tracker, maxPeers: maxPeers(), ...key !== undefined && { key }, ...tab.password && { password: tab.password }, ...options })
   peer.on('connect', refresh).on('disconnect', refresh)
   if (isPaused) peer.pauseTrackers()
   refresh()

@@ -39,7 +39,7 @@ export class Site {
       const [issuer, key] = [new Issuer({ ...site.keys.issuers[0], tracker: site.tracker.ws }), await Issuer.newKey()]
       site.pass = request => issuer.pass({ ...request, key, user: { id: request.address }, canWrite: true })
     }
-    site.options = { trackers: site.tracker.ws, iceServers: [], password }
+    site.options = { trackers: site.tracker.ws, iceServers: [], ...password && { password } }
     return site
   }
 
