@@ -185,12 +185,16 @@ export function define (Peer, defaultTracker) {
     #options
     #seed
     #peer
-    #backlog = new Backlog(arrival => this.#deliver(arrival), lost => this.#listeners.emit(this, 'lagged', lost))
+    #backlog = new Backlog(
+      name => !!(name === undefined ? this.#listeners : this.#channels.get(name)?.listeners)?.has('message'),
+      arrival => this.#deliver(arrival),
+      lost => this.#listeners.emit(this, 'lagged', lost))
+
     #listeners = new Listeners(EVENTS, name => name === 'message' && this.#backlog.open())
-    #documents = new Documents(() => this.#peer, () => this.#listeners.emit(this, 'saved', { saved: true }))
+    #requests = new Requests(() => this.#peer)
+    #documents = new Documents(() => this.#peer, () => this.#listeners.emit(this, 'saved', { saved: true }), this.#backlog, this.#requests)
     #channels = new Map()
     #states = new Map()
-    #requests = new Requests(() => this.#peer)
     #files
     #heard = new Heard()
     #isBatchRepeated = false

@@ -1,8 +1,8 @@
-// Buffers the messages and channel values that arrive before the application has added a listener
-// for them. Broadcasts expire after a while. Direct messages do not, because their senders have
-// already been told that they were delivered.
-// They are dropped only if their queue overflows. A *channel* is a named stream of values, and
-// plain messages belong to none.
+// Buffers the messages and channel values that arrive while the application has no listener for
+// them. Broadcasts expire after a while, and the next listener is told how many it has missed.
+// Direct messages are dropped only if their queue overflows, because their senders have already been
+// told that they were delivered. A *channel* is a named stream of values, and plain messages belong
+// to none.
 import { warnOnce } from './warnings.js'
 
 /** A peer has one queue for direct messages and one for broadcasts. A queue that exceeds these limits drops its oldest entries. */
@@ -11,6 +11,9 @@ const MAX_QUEUED_BYTES = 2 ** 25
 
 /** How long a broadcast is buffered. A listener that is added much later wants only what happens from then on. */
 const BROADCAST_TTL_MS = 10_000
+
+/** Other members choose the names of channels, so missed broadcasts are counted for at most this many. */
+const MAX_COUNTED_CHANNELS = 256
 
 /** @typedef {{ name?: string, direct?: boolean, data?: Uint8Array, message?: string }} Arrival `name` is the channel, if there is one. */
 /**
@@ -60,34 +63,37 @@ export class Backlog {
   #directs = new Queue()
   #broadcasts = new Queue()
   #count = 0
-  /** The channels whose backlog has been delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
-  #opened = new Set()
-  /** The channels that have just got a listener, and whose backlog is yet to be delivered. @type {Set<string | undefined>} */
+  /** The channels that have just got a listener, and whose backlog is yet to be delivered. `undefined` stands for plain messages. @type {Set<string | undefined>} */
   #opening = new Set()
+  /** The number of dropped broadcasts of each channel. @type {Map<string | undefined, number>} */
+  #missed = new Map()
+  /** @type {Set<string | undefined>} */
+  #unbuffered = new Set()
+  #hasListener
   #deliver
   #onLost
 
   /**
-   * `onLost` gets the number of direct messages that an overflow has dropped.
-   * @param {(arrival: any) => void} deliver @param {(count: number) => void} onLost
+   * `onLost` gets the number of direct messages that an overflow has dropped, or of broadcasts that a new listener has missed.
+   * @param {(name?: string) => boolean} hasListener @param {(arrival: any) => void} deliver @param {(count: number) => void} onLost
    */
-  constructor (deliver, onLost) {
+  constructor (hasListener, deliver, onLost) {
+    this.#hasListener = hasListener
     this.#deliver = deliver
     this.#onLost = onLost
   }
 
-  /** Delivers a message, or buffers it if its channel has never had a listener. @param {Arrival} arrival */
+  /** Delivers a message, or buffers it if its channel has no listener. @param {Arrival} arrival */
   take (arrival) {
     this.#flush(arrival.name)
-    if (this.#opened.has(arrival.name)) return this.#deliver(arrival)
-    if (isComparison(arrival)) return
-    const time = performance.now()
+    if (this.#hasListener(arrival.name)) return this.#deliver(arrival)
+    if (this.#unbuffered.has(arrival.name) || isComparison(arrival)) return
     const queue = arrival.direct ? this.#directs : this.#broadcasts
-    queue.add({ arrival, number: this.#count++, time, bytes: (arrival.data ?? arrival.message)?.length ?? 0 })
-    this.#broadcasts.trim(time - BROADCAST_TTL_MS)
+    queue.add({ arrival, number: this.#count++, time: performance.now(), bytes: (arrival.data ?? arrival.message)?.length ?? 0 })
+    this.#expire()
     const lost = this.#directs.trim(0)
     if (lost.length === 0) return
-    warnOnce(`more than ${MAX_QUEUED_MESSAGES} direct messages or 32 MiB wait for their first listener, so the oldest are dropped. ` +
+    warnOnce(`more than ${MAX_QUEUED_MESSAGES} direct messages or 32 MiB wait for a listener, so the oldest are dropped. ` +
       'Listen for "message" on the peer and on each channel that members send to.')
     this.#onLost(lost.length)
   }
@@ -98,20 +104,46 @@ export class Backlog {
    * @param {string} [name]
    */
   open (name) {
-    if (this.#opened.has(name)) return
     this.#opening.add(name)
     queueMicrotask(() => this.#flush(name))
   }
 
-  /** Delivers the backlog of a channel, if that channel has just got its first listener. @param {string} [name] */
-  #flush (name) {
-    if (!this.#opening.delete(name)) return
-    this.#opened.add(name)
-    this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS)
+  /** Drops a channel's backlog and keeps none from now on, for a protocol that makes up for what it has missed. @param {string} name */
+  skip (name) {
+    this.#unbuffered.add(name)
+    this.#missed.delete(name)
+    for (const entry of this.#waitingFor(name)) this.#remove(entry)
+  }
+
+  #expire () {
+    for (const { arrival: { name } } of this.#broadcasts.trim(performance.now() - BROADCAST_TTL_MS)) {
+      const missed = this.#missed.get(name) ?? 0
+      if (missed > 0 || this.#missed.size < MAX_COUNTED_CHANNELS) this.#missed.set(name, missed + 1)
+    }
+  }
+
+  /** @param {string} [name] */
+  #waitingFor (name) {
     const waiting = [...this.#directs.entries, ...this.#broadcasts.entries].filter(({ arrival }) => arrival.name === name)
-    for (const entry of waiting.sort((one, other) => one.number - other.number)) {
-      this.#directs.delete(entry)
-      this.#broadcasts.delete(entry)
+    return waiting.sort((one, other) => one.number - other.number)
+  }
+
+  /** @param {Entry} entry */
+  #remove (entry) {
+    this.#directs.delete(entry)
+    this.#broadcasts.delete(entry)
+  }
+
+  /** Delivers the backlog of a channel that has just got a listener, for as long as it has one. @param {string} [name] */
+  #flush (name) {
+    if (!this.#opening.delete(name) || !this.#hasListener(name)) return
+    this.#expire()
+    const missed = this.#missed.get(name)
+    this.#missed.delete(name)
+    if (missed) this.#onLost(missed)
+    for (const entry of this.#waitingFor(name)) {
+      if (!this.#hasListener(name)) return
+      this.#remove(entry)
       this.#deliver(entry.arrival)
     }
   }

@@ -23,7 +23,7 @@ function keyOf (latest) {
 }
 
 /**
- * Returns the channel object for the application, and the function that delivers incoming values to its listeners.
+ * Returns the channel object for the application, its listeners, and the function that delivers incoming values to them.
  * @param {string} name
  * @param {import('./outbox.js').Outbox} outbox
  * @param {import('./backlog.js').Backlog} backlog
@@ -84,5 +84,5 @@ export function openChannel (name, outbox, backlog) {
       warnOnce(`a member sent a value that cannot be read on the channel "${name}". Its event "error" has the details.`)
     }
   }
-  return { channel, deliver }
+  return { channel, listeners, deliver }
 }

@@ -56,8 +56,15 @@ export class Documents {
   #onSaved
   warnOnce = warnOnce
 
-  /** @param {() => import('./batch.js').Peer} peer @param {() => void} onSaved */
-  constructor (peer, onSaved) {
+  /**
+   * @param {() => import('./batch.js').Peer} peer
+   * @param {() => void} onSaved
+   * @param {import('./backlog.js').Backlog} backlog
+   * @param {import('./requests.js').Requests} requests
+   */
+  constructor (peer, onSaved, backlog, requests) {
+    this.skipBacklog = (/** @type {string} */ channel) => backlog.skip(channel)
+    this.hasHandler = (/** @type {string} */ name) => requests.has(name)
     this.#peer = peer
     this.#onSaved = onSaved
   }

@@ -655,7 +655,7 @@ export interface Events {
    * recovered. Without a listener, the error is a console warning and is never thrown.
    */
   error: EasypeersError
-  /** At least this many messages or events were lost, because the application or a neighbour was too slow. After an absence of five minutes it is 1, since the number is unknown. */
+  /** At least this many messages or events were lost, because the application or a neighbour was too slow, or a listener was added too late for broadcasts. After an absence of five minutes it is 1, since the number is unknown. */
   lagged: number
 }
 

@@ -40,6 +40,9 @@ export class Listeners {
     this.#retain(name, other => !!callback && other.callback !== callback)
   }
 
+  /** @param {string} name */
+  has (name) { return !!this.#lists.get(name)?.length }
+
   clear () { this.#lists.clear() }
 
   /**

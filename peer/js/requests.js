@@ -66,6 +66,9 @@ export class Requests {
     for (const id of this.#running.keys()) this.cancel(id)
   }
 
+  /** @param {string} name */
+  has (name) { return this.#handlers.has(name) }
+
   /**
    * Registers a handler. Returns a function that removes it, unless another has replaced it.
    * @param {string} name @param {Handler} handler

@@ -37,6 +37,7 @@ import { Roles } from './yjs-roles.js'
  * @property {() => boolean} hasStore whether there is no store, or no reason to wait for it any longer
  * @property {() => boolean} awaitsStore whether a store has neither answered nor failed yet
  * @property {() => boolean} isKept
+ * @property {(channel: string) => void} skipBacklog
  * @property {() => boolean} hasStrayEdits whether a viewer has edited its own copy
  * @property {() => void} progress `isCurrent` or `isSynced` may have changed
  * @property {(added: string[], removed: string[]) => void} peers
@@ -142,8 +143,8 @@ export class Session {
   #pollTimer
   /** Whether there have been local edits, or edits that were handed over, since the document last matched another member's. */
   #hasEdits
-  /** False during the delivery of messages that arrived before the document was opened. They are outdated, and the greetings replace them. */
-  #isListening = false
+  /** False until the code that opened the document has had its turn to add listeners. */
+  #hasStarted = false
   /** @type {(() => unknown)[]} */
   #cleanups = []
   #broadcast = new Throttle(EDIT_INTERVAL_MS, () => this.#sendEdits())
@@ -169,6 +170,8 @@ export class Session {
     this.#edits = peer.channel(`${name} edits`)
     this.#presence = peer.channel(`${name} awareness`)
     this.#states = peer.channel(`${name} state`)
+    // Messages that arrive while the document is closed are outdated when it opens, and the greetings replace them.
+    for (const channel of [this.#edits, this.#presence, this.#states]) report.skipBacklog(channel.name)
 
     // Answer a fetch with the update that the requester's state vector lacks.
     this.#cleanups.push(peer.handle(name, async (/** @type {Uint8Array} */ vector, { from, canWrite }) => {
@@ -200,9 +203,8 @@ export class Session {
     const interval = setInterval(() => this.#roles.canWrite && this.#editors.size > 0 && this.#compareNow(true), ROUTINE_COMPARE_INTERVAL_MS)
     this.#cleanups.push(() => clearInterval(interval))
 
-    // This runs after the backlog has been delivered to the listeners above.
     queueMicrotask(() => {
-      this.#isListening = true
+      this.#hasStarted = true
       this.look()
     })
 
@@ -311,7 +313,7 @@ export class Session {
   #receive (channel, listener) {
     this.#listen(channel, 'message', (value, context) => {
       try {
-        if (this.#isListening) listener(value, context)
+        listener(value, context)
       } catch (cause) {
         this.#report.error(new Error(`cannot read what ${context.from} sent for the document "${this.#name}"`, { cause }), false)
       }
@@ -491,7 +493,7 @@ export class Session {
 
   /** Starts over if the peer has begun to resynchronise, and takes the next step of a newcomer's initial sync. */
   look () {
-    if (!this.#isOpen || !this.#isListening) return
+    if (!this.#isOpen || !this.#hasStarted) return
     const { round, isIn, earlier } = this.#report.standing()
     if (round !== this.#round) {
       [this.#round, this.#isCurrent, this.#initialSync] = [round, false, new InitialSync()]

@@ -263,6 +263,7 @@ export class EasypeersProvider {
         hasStore: () => this.#kept?.isCurrent ?? true,
         awaitsStore: () => !!this.#kept && !this.#kept.isRead && !this.#hasStoreFailed,
         isKept: () => !!this.#kept,
+        skipBacklog: documents.skipBacklog,
         hasStrayEdits: () => this.#hasStrayEdits,
         progress: () => this.#showProgress(documents),
         thrown: error => this.#onThrown(error),

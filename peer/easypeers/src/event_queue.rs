@@ -209,17 +209,19 @@ impl EventSender {
         }))
     }
 
-    /// Queues an event in every stream that wants it, and offers messages to the backlog.
+    /// Queues an event in every stream that wants it, or a message that none wants in the backlog.
     pub(crate) fn send(&self, event: Event) {
         let streams = lock(&self.0.all);
+        let mut is_taken = false;
         for stream in streams
             .iter()
             .filter(|stream| stream.wanted.includes(&event))
         {
             lock(&stream.queue).push(event.clone());
             stream.changed.notify_one();
+            is_taken = true;
         }
-        if matches!(event, Event::Message(_) | Event::Channel(_)) {
+        if !is_taken && matches!(event, Event::Message(_) | Event::Channel(_)) {
             lock(&self.0.backlog).keep(&self.0.clock, event);
         }
     }
@@ -384,6 +386,23 @@ mod tests {
         assert_eq!(weak.subscribe().recv().await, None);
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_stream_that_replaces_another_gets_direct_messages_and_counts_old_broadcasts() {
+        let events = EventSender::new();
+        let (weak, data) = (events.downgrade(), Arc::from([1]));
+        drop(weak.subscribe());
+        events.send(message(0, &data, false));
+        events.send(message(1, &data, true));
+        tokio::time::advance(Duration::from_secs(12)).await;
+        events.send(message(2, &data, false));
+        let mut late = weak.subscribe();
+        drop(events);
+        assert_eq!(late.recv().await, Some(Event::Lagged(1)));
+        assert_eq!(late.recv().await, Some(message(1, &data, true)));
+        assert_eq!(late.recv().await, Some(message(2, &data, false)));
+        assert_eq!(late.recv().await, None);
+    }
+
     #[tokio::test]
     async fn direct_messages_wait_for_the_first_stream_and_those_beyond_the_limit_are_counted() {
         let events = EventSender::new();
@@ -417,6 +436,7 @@ mod tests {
         }
         let [mut first, mut second] = [(); 2].map(|()| events.downgrade().subscribe());
         drop(events);
+        assert_eq!(first.recv().await, Some(Event::Lagged(1)));
         for at in [0, 2, 3, 4] {
             assert_eq!(first.recv().await.as_ref(), Some(&sent[at]));
         }

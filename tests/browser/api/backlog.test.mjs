@@ -1,5 +1,6 @@
-// What arrives before its first listener, with native peers in this process.
+// What arrives while it has no listener, with native peers in this process.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { after, before, test } from 'node:test'
@@ -45,17 +46,24 @@ test('values and messages wait for their first listener, in order', { timeout },
   await until('the last one arrives', () => second.length === 3)
   assert.deepEqual([first, second, plain], [[1, 3, 4].map(value => [value, one.address]), [1, 3, 4], ['plain']])
 
-  // A program that has stopped listening does not want them.
+  // The sender is told `delivered` while a component is unmounted, too.
   two.channel('a').off('message')
   await one.channel('a').send(5, { to })
   await settled()
   two.channel('a').on('message', value => second.push(value))
   await one.channel('a').send(6, { to })
-  await until('the next one arrives', () => second.length > 3)
-  assert.deepEqual(second, [1, 3, 4, 6])
+  await until('the next one arrives', () => second.includes(6))
+  assert.deepEqual(second, [1, 3, 4, 5, 6])
 })
 
-test('a broadcast waits for ten seconds', { timeout }, async t => {
+test('a listener for one value leaves the others waiting', { timeout }, async t => {
+  const { one, two, to, settled } = await pair(t)
+  for (const value of [1, 2, 3]) await one.channel('a').send(value, { to })
+  await settled()
+  for (const value of [1, 2, 3]) assert.equal((await once(two.channel('a'), 'message'))[0], value)
+})
+
+test('a broadcast waits for ten seconds, and a later listener gets `lagged`', { timeout }, async t => {
   const { one, two } = await pair(t)
   let now = 0
   t.mock.method(performance, 'now', () => now)
@@ -69,9 +77,11 @@ test('a broadcast waits for ten seconds', { timeout }, async t => {
     now += 6000
   }
   const values = []
+  two.on('lagged', count => values.push(count))
+  two.channel('quiet').on('message', assert.fail)
   two.channel('a').on('message', value => values.push(value))
   await until('what waited is delivered', () => values.length > 0)
-  assert.deepEqual(values, ['new'])
+  assert.deepEqual(values, [1, 'new'])
 })
 
 test('beyond the limit the oldest are dropped, and a warning and `lagged` say so', { timeout }, async t => {
@@ -85,5 +95,5 @@ test('beyond the limit the oldest are dropped, and a warning and `lagged` say so
   two.channel('a').on('message', value => values.push(value))
   await until('what waited is delivered', () => values.length > 0)
   assert.deepEqual([lost, values], [4, sent.slice(4)])
-  assert.match(warnings.join('\n'), /^easypeers: more than 4096 direct messages or 32 MiB wait for their first listener[^\n]*$/)
+  assert.match(warnings.join('\n'), /^easypeers: more than 4096 direct messages or 32 MiB wait for a listener[^\n]*$/)
 })

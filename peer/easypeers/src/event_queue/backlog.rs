@@ -1,6 +1,6 @@
-//! Buffers messages that arrive before the application has opened an event stream for them, so that
-//! a stream which opens a moment late misses nothing. `peer/js/backlog.js` does the same for
-//! JavaScript's listeners.
+//! Buffers messages that arrive while the application has no event stream for them, so that a
+//! stream which opens a moment late misses nothing. A stream that opens too late is told how many
+//! it has missed. `peer/js/backlog.js` does the same for JavaScript's listeners.
 //!
 //! A direct message stays until the buffer overflows, because its sender has already been told that
 //! it was delivered. A broadcast stays for at most [`BROADCAST_WAIT`]. The buffer applies no
@@ -63,20 +63,15 @@ pub(super) struct Backlog {
     directs: Waiting,
     broadcasts: Waiting,
     count: u64,
-    /// The filters of all streams that were ever opened. A message that matches one is not
-    /// buffered, because only the first stream of each kind gets the backlog.
-    opened: Vec<Wanted>,
-    /// The number of dropped direct messages for each filter. The first stream with that filter
-    /// reports them as lost.
+    /// The number of dropped messages for each filter. The next stream with that filter reports
+    /// them as lost.
     lost: Vec<(Wanted, u64)>,
+    has_warned: bool,
 }
 
 impl Backlog {
-    /// Buffers a message, unless a stream that wants it has ever been opened.
+    /// Buffers a message that no stream has taken.
     pub(super) fn keep(&mut self, clock: &Clock, event: Event) {
-        if self.opened.iter().any(|wanted| wanted.includes(&event)) {
-            return;
-        }
         self.count += 1;
         let (number, arrived) = (self.count, clock.now());
         self.waiting_for(&event).push(Entry {
@@ -95,23 +90,22 @@ impl Backlog {
     }
 
     fn trim(&mut self, now: Duration) {
-        while (self
-            .broadcasts
-            .pop_excess(now.saturating_sub(BROADCAST_WAIT)))
-        .is_some()
-        {}
+        let since = now.saturating_sub(BROADCAST_WAIT);
+        while let Some(oldest) = self.broadcasts.pop_excess(since) {
+            self.count_loss(oldest);
+        }
         while let Some(oldest) = self.directs.pop_excess(Duration::ZERO) {
+            if !std::mem::replace(&mut self.has_warned, true) {
+                tracing::warn!(
+                    "too many direct messages wait for a stream, so the oldest are dropped"
+                );
+            }
             self.count_loss(oldest);
         }
     }
 
-    /// Counts a dropped direct message, for the stream that would have received it.
+    /// Counts a dropped message, for the stream that would have received it.
     fn count_loss(&mut self, event: Event) {
-        if self.lost.is_empty() {
-            tracing::warn!(
-                "too many direct messages wait for their first stream, so the oldest are dropped"
-            );
-        }
         let (wanted, count) = match event {
             Event::Channel(batch) => (Wanted::Channel(batch.name), batch.messages.len() as u64),
             _ => (Wanted::Plain, 1),
@@ -124,18 +118,16 @@ impl Backlog {
     }
 
     /// Moves the buffered messages that match `wanted` into a new stream's queue, in their order of
-    /// arrival. Does nothing if a stream with this filter was opened before.
+    /// arrival.
     pub(super) fn hand_over(&mut self, now: Duration, wanted: &Wanted, queue: &mut Queue) {
-        if self.opened.contains(wanted) {
-            return;
-        }
-        self.opened.push(wanted.clone());
         self.trim(now);
-        for (_, lost) in
-            (self.lost.iter_mut()).filter(|(kind, _)| kind == wanted || *wanted == Wanted::All)
-        {
-            queue.lost += std::mem::take(lost);
-        }
+        self.lost.retain(|(kind, lost)| {
+            let is_reported = kind == wanted || *wanted == Wanted::All;
+            if is_reported {
+                queue.lost += lost;
+            }
+            !is_reported
+        });
         let mut lanes =
             [&mut self.directs, &mut self.broadcasts].map(|lane| std::mem::take(lane).entries);
         let first = |lane: &VecDeque<Entry>| lane.front().map_or(u64::MAX, |entry| entry.number);
