@@ -1,31 +1,126 @@
-// Warns about subdocuments that are in use without a provider. Yjs leaves their content out of the parent's updates, so it is
-// neither sent nor saved.
+// Gives each subdocument of a Yjs document a provider, because Yjs leaves their content out of the parent's updates.
+//
+// As Yjs intends, a subdocument gets one only when it is *loaded*: it was created here, has `autoLoad`, or the application has called
+// `load()`. Editing it loads it too. A subdocument that the application gives a provider of its own is left to that one.
+import { isEmpty } from './yjs-session.js'
 
-/** How long an application may take to give a subdocument a provider of its own. */
-const PROVIDER_GRACE_PERIOD_MS = 1000
+/** @typedef {import('yjs').Doc} Doc */
+/** @typedef {import('./yjs.js').EasypeersProvider} Provider */
 
-const ADVICE = 'a Yjs subdocument has no provider, so its content is neither sent nor saved. ' +
-  'Give each one its own: new EasypeersProvider(provider.peer, subdoc, { channel: subdoc.guid }), with "keep" if the parent has it.'
+/** The documents for which the application has created a provider. @type {WeakSet<Doc>} */
+const claimed = new WeakSet()
 
-/**
- * Watches the subdocuments of a document. Returns the function that checks for the last time and stops watching.
- * @param {import('yjs').Doc} doc
- * @param {(subdoc: import('yjs').Doc) => boolean} hasProvider
- * @param {(message: string) => void} warn
- */
-export function watchSubdocs (doc, hasProvider, warn) {
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let timer
-  function check () {
-    clearTimeout(timer)
-    timer = undefined
-    if ([...doc.subdocs].some(subdoc => subdoc.shouldLoad && !hasProvider(subdoc))) warn(ADVICE)
+/** The `Subdocs` that has given a document its provider. @type {WeakMap<Doc, Subdocs>} */
+const owners = new WeakMap()
+
+/** Notes that a document gets a provider from the application, and ends the one that it has from its parent. @param {Doc} doc */
+export function claim (doc) {
+  claimed.add(doc)
+  owners.get(doc)?.release(doc)
+}
+
+export class Subdocs {
+  /** @type {Map<Doc, Provider>} */
+  #providers = new Map()
+  /** The results of released providers that are still saving. @type {Set<Promise<boolean>>} */
+  #closing = new Set()
+  #isScheduled = false
+  #isDestroyed = false
+  #parent
+  #create
+  #onChange
+
+  /**
+   * @param {Provider} parent
+   * @param {(subdoc: Doc) => Provider} create
+   * @param {() => void} onChange `isSaved` may have changed
+   */
+  constructor (parent, create, onChange) {
+    this.#parent = parent
+    this.#create = create
+    this.#onChange = onChange
+    parent.doc.on('subdocs', this.#onSubdocs)
+    this.#onSubdocs({ added: parent.doc.subdocs, removed: new Set() })
   }
-  const checkSoon = () => { timer ??= setTimeout(check, PROVIDER_GRACE_PERIOD_MS) }
-  doc.on('subdocs', checkSoon)
-  if (doc.subdocs.size > 0) checkSoon()
-  return () => {
-    doc.off('subdocs', checkSoon)
-    if (timer) check()
+
+  get providers () { return [...this.#providers.values()] }
+
+  get isSaved () {
+    return this.#closing.size === 0 && this.providers.every(({ saved }) => saved) && ![...this.#parent.doc.subdocs].some(this.#lacksProvider)
+  }
+
+  /** @param {Doc} subdoc */
+  #lacksProvider = subdoc => subdoc.shouldLoad && !claimed.has(subdoc) && !this.#providers.has(subdoc) && (this.#parent.connected || !isEmpty(subdoc))
+
+  /** @param {{ added: Set<Doc>, removed: Set<Doc> }} changes */
+  #onSubdocs = ({ added, removed }) => {
+    for (const subdoc of added) subdoc.on('update', this.#onEdit)
+    for (const subdoc of removed) {
+      // `subdoc.destroy()` replaces it by an unloaded one with the same guid, and its last edits still count.
+      if ([...added].some(({ guid }) => guid === subdoc.guid) && !isEmpty(subdoc)) this.#provide(subdoc)
+      subdoc.off('update', this.#onEdit)
+      this.release(subdoc)
+    }
+    this.#updateSoon()
+  }
+
+  /** @type {(update: Uint8Array, origin: unknown, subdoc: Doc) => void} */
+  #onEdit = (_update, _origin, subdoc) => {
+    if (!claimed.has(subdoc)) subdoc.load()
+    if (this.#lacksProvider(subdoc)) this.#updateSoon()
+    this.#onChange()
+  }
+
+  /** The application gets a turn first, because its own provider for a subdocument may be in another room. */
+  #updateSoon () {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    queueMicrotask(() => {
+      this.#isScheduled = false
+      this.update()
+    })
+  }
+
+  /** Creates the providers that are missing. */
+  update () {
+    if (!this.#isDestroyed) for (const subdoc of this.#parent.doc.subdocs) this.#provide(subdoc)
+  }
+
+  /** @param {Doc} subdoc */
+  #provide (subdoc) {
+    if (!this.#lacksProvider(subdoc)) return
+    this.#providers.set(subdoc, this.#create(subdoc))
+    // Every new provider claims its document.
+    claimed.delete(subdoc)
+    owners.set(subdoc, this)
+    this.#onChange()
+  }
+
+  /** Ends the provider of a subdocument. @param {Doc} subdoc */
+  release (subdoc) {
+    const closing = this.#providers.get(subdoc)?.destroy()
+    if (!closing) return
+    this.#providers.delete(subdoc)
+    owners.delete(subdoc)
+    this.#closing.add(closing)
+    closing.finally(() => {
+      this.#closing.delete(closing)
+      this.#onChange()
+    })
+  }
+
+  /** Resolves to whether the edits of all subdocuments are safe. */
+  async disconnect () {
+    this.update()
+    const results = await Promise.all([...this.#closing, ...this.providers.map(provider => provider.disconnect())])
+    return results.every(Boolean)
+  }
+
+  destroy () {
+    this.#isDestroyed = true
+    this.#parent.doc.off('subdocs', this.#onSubdocs)
+    for (const subdoc of this.#parent.doc.subdocs) subdoc.off('update', this.#onEdit)
+    // They stay listed, so that `isSaved` still tells whether their last edits were saved.
+    for (const provider of this.providers) provider.destroy()
   }
 }

@@ -89,11 +89,11 @@ export class EasypeersProvider {
    * When the store accepts after a refusal, this property holds a new promise.
    */
   readonly loaded: Promise<void>
-  /** With `keep`: whether every local change is on the tracker's disk. */
+  /** With `keep`: whether every local change is on the tracker's disk, including those of subdocuments. */
   readonly saved: boolean
 
   /**
-   * Deletes the document from the tracker's store for good. Members that have it open and later visitors get the error `deleted`, and their
+   * Deletes the document and its subdocuments from the tracker's store for good. Members that have it open and later visitors get the error `deleted`, and their
    * providers disconnect. The name cannot be kept again in this topic. Copies on devices and in backups remain.
    * @throws Rejects with `invalid_argument` without `keep`, `read_only` with a view key, `deleted` if it was erased before,
    * `closed` while disconnected, and `unreachable` if the tracker does not answer. A failed call is not tried again.

@@ -16,7 +16,7 @@ import { snapshot } from 'yjs'
 import { HEALTH, createHealth } from './health.js'
 import { YjsLog } from './yjs-log.js'
 import { Session, isEmpty } from './yjs-session.js'
-import { watchSubdocs } from './yjs-subdocs.js'
+import { Subdocs, claim } from './yjs-subdocs.js'
 
 /** @typedef {import('easypeers/yjs').ProviderOptions} Options */
 /** @typedef {import('easypeers/yjs').ProviderEvents} Events */
@@ -143,6 +143,7 @@ export class EasypeersProvider {
   /** Reconnects when a new pass has changed the peer's role, because the whole session depends on that role. */
   #onPeerState = () => {
     if (!this.peer?.viewKey || this.peer.canWrite === !this.#warnViewer) return
+    for (const child of this.#subdocs.providers) child.#onPeerState()
     if (!this.peer.canWrite && this.#kept?.isSettled === false && !this.peer.saved) {
       this.#hasStrayEdits = true
       this.#lastEdits = { snapshot: snapshot(this.doc), isSettled: false }
@@ -153,7 +154,9 @@ export class EasypeersProvider {
     this.connect()
   }
 
-  #unwatchSubdocs = ignore
+  #subdocs
+  /** For a subdocument, the provider that has created this one. @type {EasypeersProvider | undefined} */
+  #parent
   /** Whether a request to the store has failed since `connect`. */
   #hasStoreFailed = false
   #wasCurrent = false
@@ -175,6 +178,7 @@ export class EasypeersProvider {
       if (secret) throw invalid(`"${secret}" cannot protect a document on a peer that exists already. Pass it to new Easypeers instead.`)
       documentsOf(topicOrPeer).warnOnce(`EasypeersProvider ignores ${Object.keys(options).join(', ')}, because it was given a peer. Pass options to new Easypeers.`)
     }
+    claim(doc)
     this.#source = topicOrPeer
     this.#options = peerOptions(options)
     this.#channel = channel
@@ -184,6 +188,7 @@ export class EasypeersProvider {
     this.doc = doc
     this.awareness = awareness ?? new Awareness(doc)
     continueClock(doc, this.awareness)
+    this.#subdocs = new Subdocs(this, subdoc => this.#createChild(subdoc), () => this.#onSubdocChange())
     this.destroy = this.destroy.bind(this)
     doc.on('destroy', this.destroy)
     doc.on('update', this.#onUpdate)
@@ -229,11 +234,56 @@ export class EasypeersProvider {
     this.#loaded = undefined
   }
 
-  get saved () { return !this.#hasStrayEdits && (this.#kept?.isSaved ?? false) }
+  get saved () { return !this.#hasStrayEdits && (this.#kept?.isSaved ?? false) && this.#subdocs.isSaved }
 
-  async erase () { await this.#stored('erase').kept.erase() }
+  async erase () {
+    const { kept } = this.#stored('erase')
+    // Subdocuments go first, because nobody could find them afterwards. One that was just opened may have some of its own.
+    if (this.#parent) await kept.loaded()
+    for (const subdoc of this.doc.subdocs) subdoc.load()
+    this.#subdocs.update()
+    for (const child of this.#subdocs.providers) await child.erase().catch(error => { if (error.code !== 'deleted') throw error })
+    await kept.erase()
+  }
 
-  async compact () { await this.#stored('compact').log.compact() }
+  async compact () {
+    const { log } = this.#stored('compact')
+    this.#subdocs.update()
+    await Promise.all([log, ...this.#subdocs.providers].map(one => one.compact()))
+  }
+
+  /**
+   * Creates the provider of a subdocument. Its name in the room and in the store is the subdocument's guid.
+   * @param {import('yjs').Doc} subdoc
+   */
+  #createChild (subdoc) {
+    const child = new EasypeersProvider(this.#source, subdoc, { channel: subdoc.guid, keep: this.#keep, connect: false })
+    child.#parent = this
+    child.on('saved', () => this.#onSubdocChange())
+    this.#connectChild(child)
+    return child
+  }
+
+  /** @param {EasypeersProvider} child */
+  #connectChild (child) {
+    if (!this.peer || child.connected) return
+    const documents = documentsOf(this.peer)
+    child.#source = this.peer
+    try {
+      // Any writer can choose a guid, and must not replace a handler of the application with it.
+      if (documents.hasHandler(child.#channel)) throw invalid('another document or a request handler has that name')
+      child.connect()
+    } catch (/** @type {any} */ cause) {
+      const error = failure(cause.code, `the subdocument "${child.#channel}" is neither sent nor saved: ${cause.message}`)
+      if (!this.#emit('error', error)) documents.warnOnce(error.message)
+    }
+  }
+
+  #onSubdocChange () {
+    const { saved } = this
+    this.#health.progress(saved)
+    if (saved && this.connected) this.#emit('saved', { saved })
+  }
 
   /** Throws unless this provider may change the store's copy. @param {string} method */
   #stored (method) {
@@ -278,12 +328,15 @@ export class EasypeersProvider {
     this.peer = peer
     peer.on('state', this.#onPeerState)
     this.#release = release
-    this.#unwatchSubdocs = watchSubdocs(this.doc, subdoc => lastAwareness.has(subdoc), documents.warnOnce)
     this.#hasOfflineEdits = false
     this.#refusal = undefined
     this.#health.set(null)
+    for (const child of this.#subdocs.providers) this.#connectChild(child)
     // The event waits until the constructor has returned, so that the caller can add its listeners first.
-    queueMicrotask(() => { if (this.connected) this.#emit('status', { connected: true, status: 'connected' }) })
+    queueMicrotask(() => {
+      this.#subdocs.update()
+      if (this.connected) this.#emit('status', { connected: true, status: 'connected' })
+    })
   }
 
   /**
@@ -361,7 +414,10 @@ export class EasypeersProvider {
     const synced = kept ? isRead() : session.isSynced
     // The store may lack the room's latest edits. It suffices for `loaded` only if this peer has
     // been unable to connect to other members.
+    const wasLoaded = this.#isLoaded
     this.#isLoaded ||= kept ? synced && (current || documents.standing().isStranded) : synced || current
+    // Yjs resolves `subdoc.whenLoaded` at this event.
+    if (this.#parent && this.#isLoaded && !wasLoaded) this.doc.emit('load', [this.doc])
     if (this.#refusal?.code === 'too_long' && !session.isTooLong) this.#refusal = undefined
     if (this.#health.error?.code === 'too_long' && !session.isTooLong) this.#health.error = null
     this.#settleLoaded()
@@ -382,11 +438,11 @@ export class EasypeersProvider {
    */
   disconnect () {
     const { peer } = this
-    if (!this.#session) return this.#closed.then(isSafe => isSafe && !this.#hasOfflineEdits)
-    const handedOver = Promise.all([this.#session.close(peer === this.#source, !this.#kept?.isDeleted), this.#stopKeeping()])
-      .then(([isWithMember, isSaved]) => !this.#hasStrayEdits && (isSaved ?? isWithMember))
+    const subdocs = this.#subdocs.disconnect()
+    if (!this.#session) return Promise.all([this.#closed, subdocs]).then(results => results.every(Boolean) && !this.#hasOfflineEdits)
+    const handedOver = Promise.all([this.#session.close(peer === this.#source, !this.#kept?.isDeleted), this.#stopKeeping(), subdocs])
+      .then(([isWithMember, isSaved, areSubdocsSafe]) => !this.#hasStrayEdits && areSubdocsSafe && (isSaved ?? isWithMember))
     this.#release(handedOver)
-    this.#unwatchSubdocs()
     peer?.off('state', this.#onPeerState)
     this.#session = this.peer = null
     const closed = this.#closed = peer === this.#source ? handedOver : handedOver.finally(() => peer?.close())
@@ -399,6 +455,7 @@ export class EasypeersProvider {
   destroy () {
     this.doc.off('destroy', this.destroy)
     const closed = this.disconnect()
+    this.#subdocs.destroy()
     this.#log?.forget()
     this.doc.off('update', this.#onUpdate)
     this.doc.off('afterAllTransactions', this.#afterTransactions)
@@ -434,8 +491,12 @@ export class EasypeersProvider {
     this.#listeners.set(name, [...this.#listeners.get(name) ?? [], { listener, once }])
   }
 
-  /** Returns whether there was a listener. @template {keyof Events} Name @param {Name} name @param {Events[Name]} value */
+  /**
+   * Returns whether there was a listener. The errors of a subdocument go to its parent's listeners.
+   * @template {keyof Events} Name @param {Name} name @param {Events[Name]} value @returns {boolean}
+   */
   #emit (name, value) {
+    if (name === 'error' && this.#parent) return this.#parent.#onChildError(/** @type {Error} */ (value))
     const all = this.#listeners.get(name) ?? []
     this.#listeners.set(name, all.filter(({ once }) => !once))
     for (const { listener } of all) {
@@ -446,6 +507,14 @@ export class EasypeersProvider {
       }
     }
     return all.length > 0
+  }
+
+  /** @param {Error & { code?: string }} error */
+  #onChildError (error) {
+    // Applications take this code to mean that the whole document is gone. If it is, the parent reports that itself.
+    if (error.code === 'deleted') return true
+    this.#health.set(error)
+    return this.#emit('error', error)
   }
 
   /** Reports an error that a listener or an observer of the application has thrown. @param {unknown} cause */

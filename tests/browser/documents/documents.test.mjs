@@ -200,6 +200,96 @@ describe('the store', () => {
   })
 })
 
+describe('subdocuments', () => {
+  afterEach(endAll)
+
+  const pages = ({ doc }) => doc.getMap('pages')
+  const addPage = (parent, words, options) => {
+    const page = { doc: pages(parent).set('first', new Y.Doc(options)) }
+    type(page, words)
+    return page
+  }
+  const loadPage = async parent => {
+    const doc = await until('the parent has the page', () => pages(parent).get('first'), LONG)
+    doc.load()
+    await doc.whenLoaded
+    return { doc }
+  }
+
+  test('they are kept with their parent, also nested ones and those that are closed at once', { timeout }, async () => {
+    for (const end of [author => author.destroy(), author => (author.doc.destroy(), author.destroy())]) {
+      const topic = hex20()
+      const author = await loaded(open(topic, { keep: true, trackers: store.ws, iceServers: [] }))
+      const page = addPage(author, 'outer')
+      await saved(author)
+      type(page, '!')
+      assert.equal(author.saved, false)
+      addPage(page, 'inner')
+      assert.equal(await end(author), true)
+      const outer = await loadPage(offstage(topic, store.ws))
+      assert.deepEqual([outer, await loadPage(outer)].map(text).map(String), ['outer!', 'inner'])
+    }
+  })
+
+  test('members edit one together, also before loading it and while disconnected', { timeout }, async () => {
+    const topic = hex20()
+    const [anna, ben] = [await loaded(open(join(topic), {})), await loaded(open(join(topic), {}))]
+    const page = addPage(anna, 'a', { autoLoad: false })
+    const copy = { doc: await until('Ben has the page', () => pages(ben).get('first'), LONG) }
+    type(copy, 'a')
+    await Promise.all([has(page, 'aa'), has(copy, 'aa')])
+    await ben.disconnect()
+    type(copy, 'b')
+    assert.equal(await ben.disconnect(), false)
+    ben.connect()
+    await has(page, 'aab')
+    assert.deepEqual([anna.codes, ben.codes], [[], []])
+  })
+
+  test('one that was kept with a provider of its own opens, and such a provider takes over', { timeout }, async () => {
+    const topic = hex20()
+    const author = await loaded(open(join(topic)))
+    const { doc } = addPage(author, 'mine')
+    const own = open(author.peer, { channel: doc.guid, keep: true }, doc)
+    assert.deepEqual(await Promise.all([own.destroy(), author.destroy()]), [true, true])
+    const reader = await loaded(offstage(topic, store.ws))
+    const page = await loadPage(reader)
+    assert.equal(String(text(page)), 'mine')
+    const late = open(reader.peer, { channel: doc.guid, keep: store.ws }, page.doc)
+    type(late, ' too')
+    assert.equal(await late.destroy(), true)
+    await has(await loadPage(offstage(topic, store.ws)), 'mine too')
+  })
+
+  test('one whose provider is in another room stays out of this room', { timeout }, async () => {
+    const topic = hex20()
+    const author = await loaded(open(join(topic)))
+    const secret = open(join(hex20()), { keep: true }, addPage(author, 'secret').doc)
+    assert.deepEqual(await Promise.all([secret.destroy(), author.destroy()]), [true, true])
+    assert.equal(String(text(await loadPage(offstage(topic, store.ws)))), '')
+  })
+
+  test('one that cannot be saved is reported, and its guid replaces no handler', { timeout }, async () => {
+    const author = await loaded(open(join(hex20())))
+    author.peer.handle('buzz', () => 'mine')
+    addPage(author, 'lost', { guid: 'buzz' })
+    await fails(author, 'invalid_argument')
+    assert.equal(await author.peer.request('host', 'buzz'), 'mine')
+    assert.deepEqual([author.saved, await author.destroy()], [false, false])
+  })
+
+  test('they are erased with their parent, also those that are not loaded', { timeout }, async () => {
+    const topic = hex20()
+    const author = await loaded(open(join(topic)))
+    const inner = addPage(addPage(author, 'outer'), 'inner')
+    assert.equal(await author.destroy(), true)
+    const eraser = await loaded(offstage(topic, store.ws))
+    await eraser.erase()
+    assert.deepEqual(eraser.codes, ['deleted'])
+    await assert.rejects(open(join(topic), { channel: inner.doc.guid, keep: true }).loaded, { code: 'deleted' })
+  })
+})
+
 describe('the provider', () => {
   afterEach(endAll)
 
@@ -241,19 +331,6 @@ describe('the provider', () => {
     await first.destroy()
     open(peer, {}, doc).awareness.setLocalStateField('cursor', 'again')
     await until('the new state is seen', () => cursor() === 'again', LONG)
-  })
-
-  test('a subdocument without a provider gets one warning, and one with a provider none', { timeout }, async t => {
-    const warn = t.mock.method(console, 'warn', () => {})
-    const warnings = () => warn.mock.calls.filter(({ arguments: [words] }) => /subdocument.*channel: subdoc\.guid/.test(words)).length
-    const peer = join(hex20())
-    for (const [channel, hasProvider, count] of [['careful', true, 0], ['careless', false, 1], ['again', false, 1]]) {
-      const [parent, subdoc] = [open(peer, { channel }), new Y.Doc()]
-      parent.doc.getMap('pages').set('first', subdoc)
-      if (hasProvider) open(peer, { channel: subdoc.guid }, subdoc)
-      await parent.destroy()
-      assert.equal(warnings(), count, channel)
-    }
   })
 
   test('a document above 16 MiB fails once, and arrives when it has shrunk', { timeout }, async () => {
