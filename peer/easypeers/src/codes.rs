@@ -15,6 +15,7 @@ impl SendError {
             Self::TooFast => "too_fast",
             Self::NotForV1 => "not_for_v1",
             Self::ForeignAddress(_) => "foreign_address",
+            Self::BoundToRoom => "invalid_argument",
             Self::Busy => "busy",
             Self::NotReceived(_) => "not_received",
             Self::StoreRefused(_) => "store_refused",

@@ -69,6 +69,7 @@ pub struct Easypeers {
     shared: Shared,
     keeping: Arc<Keeping>,
     closing: Arc<Closing>,
+    has_pass: bool,
 }
 
 impl Easypeers {
@@ -177,6 +178,7 @@ impl Easypeers {
         states.lock().key = key::read(&options)?;
         let shared = Shared::new(state, options.allow.clone(), files, states);
         let keeping = Arc::new(Keeping::new(topic, &options));
+        let has_pass = matches!(&options.token, Some(token) if token.pass.is_some());
         let weak = events.downgrade();
         let starting = driver::spawn(topic.to_owned(), options, receiver, events, shared.clone());
         #[cfg(not(target_family = "wasm"))]
@@ -189,13 +191,14 @@ impl Easypeers {
             shared,
             keeping,
             closing: Arc::default(),
+            has_pass,
         })
     }
 
     /// Returns a new, independent stream of the events from now on.
     ///
-    /// The first stream also gets the direct messages that arrived before it was opened, and the
-    /// broadcasts of the last 10 s.
+    /// It also gets the direct messages that arrived while no stream was open, and such broadcasts
+    /// of the last 10 s. Older broadcasts are counted in [`Event::Lagged`](crate::Event::Lagged).
     #[must_use]
     pub fn events(&self) -> Events {
         Events::new(self.events.subscribe())
@@ -371,8 +374,12 @@ impl Easypeers {
     /// 5 s to arrive.
     ///
     /// # Errors
+    /// [`SendError::BoundToRoom`] if the peer has [logged in](Builder::login), and
     /// [`SendError::Closed`].
     pub async fn set_identifier(&self, identifier: InfoHash) -> Result<(), SendError> {
+        if self.has_pass {
+            return Err(SendError::BoundToRoom);
+        }
         self.move_to(identifier).await
     }
 

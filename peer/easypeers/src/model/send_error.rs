@@ -32,6 +32,9 @@ pub enum SendError {
     /// (the option `compat`).
     #[error("the address {0} does not belong to this peer's keys")]
     ForeignAddress(PeerId),
+    /// The peer has logged in with a pass, which is valid for one room only.
+    #[error("a pass is for one room; close this peer, and log in to the other room")]
+    BoundToRoom,
     /// Too many messages or commands are waiting already: more than 64 MiB, for broadcasts.
     #[error("too many messages are waiting to be sent")]
     Busy,

@@ -95,6 +95,18 @@ async fn a_room_pauses_when_the_backend_is_down_for_longer_than_a_pass_lasts() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_peer_with_a_pass_refuses_to_move_to_another_room() {
+    let tracker = RealTracker::start(Backend::configure);
+    let room = Room::new(&tracker, "team", Udp::Works).with_accounts(true);
+    let people = room.fill(2, Duration::ZERO).await;
+    let elsewhere = crate::InfoHash::of_topic("another team");
+    let error = people[0].peer.set_identifier(elsewhere).await.unwrap_err();
+    assert_eq!(error.code(), "invalid_argument");
+    sleep(seconds(10)).await;
+    room.assert_whole(&people);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_login_fails_with_the_reason() {
     let fails = |_, _| async { Err::<String, _>("status 403") };
     let builder = Easypeers::topic("team").tracker("ws://127.0.0.1:9");
