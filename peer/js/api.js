@@ -39,7 +39,10 @@ function listen () {
   listening = true
   leaveLast()
   // These come before it, when the page has added all its listeners.
-  addEventListener('beforeunload', leaveLast)
+  addEventListener('beforeunload', () => {
+    leaveLast()
+    living.forEach(life => life.prepareToLeave())
+  })
   addEventListener('pageshow', event => { if (event.persisted) living.forEach(life => life.comeBack()) })
   addEventListener('online', () => living.forEach(life => life.retry()))
   const resume = () => living.forEach(life => life.resume())
@@ -222,6 +225,8 @@ export function define (Peer, defaultTracker) {
 
     #left = false
     #life = {
+      // IndexedDB needs a moment, which a page may not have after `pagehide`.
+      prepareToLeave: () => this.#documents.writeJournals(),
       leave: () => {
         this.#left = true
         this.#documents.hurry(true)

@@ -12,7 +12,9 @@
 
 /**
  * The Rust peer, in a browser or in Node. A call returns its result, or a promise of it.
- * @typedef {{ call (name: string, argument?: unknown, body?: string | Uint8Array): any }} Peer
+ * @typedef {object} Peer
+ * @property {(name: string, argument?: unknown, body?: string | Uint8Array) => any} call
+ * @property {(documents: import('./documents.js').Documents, isUnsaved: boolean) => void} [noteUnsaved] only in Node, which saves when it exits
  */
 
 /**

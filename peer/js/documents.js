@@ -79,7 +79,10 @@ export class Documents {
    * @param {unknown} key
    * @param {Unsaved} unsaved
    */
-  waitFor (key, unsaved) { this.#unsaved.set(key, unsaved) }
+  waitFor (key, unsaved) {
+    this.#unsaved.set(key, unsaved)
+    this.#peer().noteUnsaved?.(this, true)
+  }
 
   /**
    * Records a change to a Yjs document that this peer cannot save now. By default, it counts as unsaved until the document is connected.
@@ -99,6 +102,7 @@ export class Documents {
       if (!isSettled) return
       this.#unsaved.delete(key)
     }
+    this.#peer().noteUnsaved?.(this, false)
     this.#onSaved()
   }
 
@@ -134,6 +138,7 @@ export class Documents {
     /** @type {KeptDocument} */
     const kept = new KeptDocument(this.#peer, kind, name, url, owner, {
       onChanged: () => this.waitFor(key, kept),
+      onJournalRead: () => this.checkSaved(),
       onClosed: () => {
         this.#kept.delete(kept.number)
         this.checkSaved()
@@ -167,6 +172,9 @@ export class Documents {
    * @param {boolean} isLeaving
    */
   hurry (isLeaving) { for (const kept of this.#kept.values()) kept.hurry(isLeaving) }
+
+  /** Writes the unsaved changes to IndexedDB at once, because the tab may be about to close. */
+  writeJournals () { for (const kept of this.#kept.values()) kept.writeJournal() }
 
   /**
    * Moves the kept documents from the old peer to the new one, when a tab has returned from the

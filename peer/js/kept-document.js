@@ -4,21 +4,27 @@
 // requests for the content of a Yjs document.
 //
 // Its *owner* is the shared state or the Yjs provider that the document belongs to. The class also
-// erases the stored copy, and reports on closing whether the last changes were saved.
+// erases the stored copy, and reports on closing whether the last changes were saved. In a browser,
+// changes that are not saved soon also go into a *journal* (journal.js), from which the next visit
+// takes them once it has loaded the document.
 import { kindOf, shown } from './checks.js'
 import { failure, invalid } from './errors.js'
+import { Journal } from './journal.js'
+import { withUser } from './login.js'
 
 /** @typedef {import('./batch.js').Peer} Peer */
 /**
  * @typedef {object} Owner
  * @property {() => void} onProgress the document may be loaded or saved now
  * @property {(error: Error & { code?: string }, isLoss?: boolean) => void} onError `isLoss` is false for an erasure that this peer requested
+ * @property {(content: Uint8Array) => void} restore merges changes from the journal
  * @property {(question: string, data: Uint8Array) => Uint8Array | undefined} [answer] only for Yjs
+ * @property {() => Uint8Array | undefined} [unsaved] only for Yjs: the changes for the journal
  */
 
 /**
  * The callbacks with which a kept document informs the registry in documents.js.
- * @typedef {{ onChanged: () => void, onClosed: () => void }} Registry
+ * @typedef {{ onChanged: () => void, onJournalRead: () => void, onClosed: () => void }} Registry
  */
 
 /** @typedef {{ isLoaded: boolean, isSaved: boolean, isRead: boolean, isCurrent: boolean }} Status */
@@ -30,6 +36,14 @@ import { failure, invalid } from './errors.js'
  */
 const REMOTE_CHANGE_REPORT_INTERVAL_MS = 1000
 
+/** How long a change waits for the journal. The store usually has it by then, unless the store is failing. */
+const JOURNAL_DELAY_MS = 2000
+const JOURNAL_DELAY_AFTER_FAILURE_MS = 200
+
+/** After these errors, the changes must not be saved by a later visit either. */
+const REFUSALS = ['read_only', 'wrong_secret']
+
+const JOURNAL_NOTE = 'They are saved when this user next opens the document in this browser'
 const LOST_NOTE = 'The document is closed, so they are lost unless another member or a local copy has them'
 const RETRY_NOTE = 'Changes are saved when it is back, if the document is still open then'
 
@@ -71,6 +85,16 @@ export class KeptDocument {
   #isDeleted = false
   /** The last call of `erase`. @type {Promise<unknown> | undefined} */
   #erasing
+  /** @type {Journal | undefined} */
+  #journal
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #journalTimer
+  /** Whether there are changes that neither the journal nor the store has. */
+  #isJournalBehind = false
+  /** The code of the store's last error, until it has loaded or saved something. @type {string | undefined} */
+  #errorCode
+  /** The room that the document belongs to. */
+  #identifier
 
   /**
    * @param {() => Peer} peer
@@ -88,13 +112,19 @@ export class KeptDocument {
     this.#url = url
     this.#owner = owner
     this.#call(kind)
+    this.#identifier = peer().call('identifier')
+    // Node saves when it exits.
+    if (peer().noteUnsaved) return
+    const user = withUser(peer().call('me')).user?.id ?? ''
+    this.#journal = new Journal(async (verb, body) => this.#call(verb, body), user, () => this.#onJournalRead())
   }
 
   /**
    * Calls Rust. `Verb` in binding/keep.rs explains the operations.
-   * @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close' | 'awaitClose'} verb
+   * @param {'yjs' | 'state' | 'status' | 'noticed' | 'changed' | 'check' | 'hurry' | 'rescue' | 'compact' | 'erase' | 'loaded' | 'close' | 'awaitClose' | 'name' | 'seal' | 'unseal'} verb
+   * @param {Uint8Array} [body]
    */
-  #call (verb) { return this.#peer().call('keep', [verb, this.#name, this.#url, this.number]) }
+  #call (verb, body) { return this.#peer().call('keep', [verb, this.#name, this.#url, this.number], body) }
 
   /** Moves the document to the new peer of a tab that has returned from the back-forward cache. @param {Peer} old */
   takeOver (old) {
@@ -107,8 +137,14 @@ export class KeptDocument {
 
   get kind () { return this.#kind }
 
-  /** @returns {Status} */
-  get #status () { return this.#closed ? this.#finalStatus : this.#call('status') }
+  /** A document is not loaded until it also has the changes from the journal. @returns {Status} */
+  get #status () {
+    if (this.#closed) return this.#finalStatus
+    const status = this.#call('status')
+    const isWaiting = this.#journal?.isReading || (status.isLoaded && this.#journal?.found.length)
+    return isWaiting ? { isLoaded: false, isSaved: false, isRead: false, isCurrent: false } : status
+  }
+
   get isLoaded () { return this.#status.isLoaded }
   get isSaved () { return !this.#isDeleted && this.#status.isSaved }
   /** Nothing is left to save: the changes are in the store, or the document has been erased. */
@@ -129,6 +165,48 @@ export class KeptDocument {
   async loaded () {
     const error = this.#closed ? !this.isLoaded && failure('closed', 'the peer is closed') : errorOf(await this.#call('loaded'))
     if (error) throw error
+    if (!this.#journal) return
+    await this.#journal.read
+    this.#restore()
+  }
+
+  /** Takes the changes of earlier visits from the journal, once the store has shown that the document exists and the password is right. */
+  #restore () {
+    const [journal, peer] = [this.#journal, this.#peer()]
+    if (!journal?.found.length || this.#closed || this.#isDeleted || !this.#call('status').isLoaded) return
+    const { canWrite, user } = peer.call('me')
+    // With a view key, or in another room, the changes wait for a visit that can save them.
+    if ((!canWrite && !user) || peer.call('identifier') !== this.#identifier) return void (journal.found = [])
+    const contents = journal.take()
+    if (!canWrite) {
+      journal.clear()
+      return this.#owner.onError(failure('read_only', `this user can no longer write, so the changes to "${this.#name}" from an earlier visit are dropped`))
+    }
+    try {
+      for (const content of contents) this.#owner.restore(content)
+    } catch (cause) {
+      this.#owner.onError(failure('bad_record', `the changes to "${this.#name}" from an earlier visit cannot be read`, { cause }))
+    }
+    this.#call('changed')
+    this.changed()
+  }
+
+  #onJournalRead () {
+    this.#restore()
+    if (!this.#closed) this.#owner.onProgress()
+    this.#registry.onJournalRead()
+  }
+
+  /** Writes the unsaved changes to the journal now. */
+  writeJournal () {
+    clearTimeout(this.#journalTimer)
+    this.#journalTimer = undefined
+    if (!this.#journal || this.#closed || this.#isDeleted) return
+    const peer = this.#peer()
+    if (this.isSaved || !peer.call('me').canWrite || REFUSALS.includes(this.#errorCode ?? '')) this.#journal.clear()
+    // What a removed user writes must not be saved if that user is admitted again.
+    else if (this.#isJournalBehind && peer.call('status').code !== 'removed') this.#journal.write(this.#owner.unsaved?.())
+    this.#isJournalBehind = false
   }
 
   /** Reports a local change. The pending call keeps a Node process running until Rust has tried to save the change. */
@@ -136,7 +214,10 @@ export class KeptDocument {
     if (this.#closed) [this.#finalStatus.isSaved, this.#isChangedSinceClose] = [false, true]
     if (this.#isDeleted) return
     this.#registry.onChanged()
-    if (this.#closed || this.#isLocalChangeReported) return
+    if (this.#closed) return
+    this.#isJournalBehind = true
+    if (this.#journal) this.#journalTimer ??= setTimeout(() => this.writeJournal(), this.#errorCode ? JOURNAL_DELAY_AFTER_FAILURE_MS : JOURNAL_DELAY_MS)
+    if (this.#isLocalChangeReported) return
     this.#isLocalChangeReported = true
     if (this.#kind === 'yjs') return void this.#call('changed')
     // A state's data is in Rust, which already knows of the write and will not ask for it.
@@ -179,6 +260,7 @@ export class KeptDocument {
   #onDeleted (error) {
     if (this.#isDeleted) return
     this.#isDeleted = true
+    this.#journal?.erase()
     this.#owner.onError(error, !this.#erasing)
   }
 
@@ -190,11 +272,15 @@ export class KeptDocument {
    */
   hurry (isLeaving) {
     if (!this.#closed && (isLeaving || !this.isSaved)) this.#call(isLeaving ? 'rescue' : 'hurry')
+    if (isLeaving) this.writeJournal()
   }
 
   /** Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes. */
   close () {
     if (this.#closed) return this.#closed
+    this.writeJournal()
+    // Closing the peer reaches Rust only after some promises, and a Node process may exit before that.
+    if (this.#kind === 'state' && !this.#journal) this.hurry(false)
     this.#finalStatus = this.#status
     const wasSaved = this.#finalStatus.isSaved
     // If we are erasing the document, the tracker's notification of that may close it before the
@@ -206,9 +292,12 @@ export class KeptDocument {
       const wasDeleted = this.#isDeleted
       this.#isDeleted ||= error?.[0] === 'deleted'
       this.#finalStatus.isSaved = !error && (this.#kind === 'state' || !this.#isChangedSinceClose)
+      if (this.#isDeleted) this.#journal?.erase()
+      else if (!error || REFUSALS.includes(error[0])) this.#journal?.clear()
       this.#registry.onClosed()
+      const note = this.#journal?.hasEntries ? JOURNAL_NOTE : LOST_NOTE
       if (wasDeleted) return false
-      if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${LOST_NOTE}`))
+      if (error) this.#owner.onError(failure(error[0], `the last changes to "${this.#name}" are not saved: ${error[1]}. ${note}`))
       else if (!wasSaved || this.#isChangedSinceClose) this.#owner.onProgress()
       return !error
     })
@@ -220,6 +309,11 @@ export class KeptDocument {
    */
   take ({ error, id, question, data }) {
     if (error?.[0] === 'deleted' && !this.#closed) return this.#onDeleted(failure(...error))
+    if (!question) {
+      if (error?.[0] !== 'bad_record') this.#errorCode = error?.[0]
+      this.#restore()
+      if (this.#journal && (error || this.isSaved)) this.writeJournal()
+    }
     if (error?.[0] === 'unreachable') error[1] += `. ${RETRY_NOTE}`
     // Once the document is closed, `close` reports the outcome of the remaining attempts.
     if (error) return this.#closed && error[0] !== 'bad_record' ? undefined : this.#owner.onError(failure(...error))

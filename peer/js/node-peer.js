@@ -1,15 +1,19 @@
 // Adapts the `Peer` class of the native addon (peer/node), or another class with its interface, to
 // what api.js uses. Rust delivers events and the results of calls in batches of *entries*. The
-// adapter turns those into events and promises, keeps the process running, and finishes sending
-// messages when the process exits.
+// adapter turns those into events and promises, keeps the process running, and saves documents
+// and finishes sending messages when the process exits.
 import { pack, toJson, unpack } from './batch.js'
 import { failure } from './errors.js'
+import { noteUnsaved, saveNow } from './node-last-save.js'
 import { counted, warn } from './warnings.js'
 
 /** The longest delay that a timer accepts, in milliseconds. The numbers of calls also wrap around at this value. */
 const MAX_INT32 = 2 ** 31 - 1
 
-/** @typedef {{ resolve (value: unknown): void, reject (error: Error): void, isSending: boolean }} Call */
+/** @typedef {{ resolve (value: unknown): void, reject (error: Error): void, isSending: boolean, isSaving: boolean }} Call */
+
+/** The operations on a kept document that end with an attempt to save it. */
+const SAVING_VERBS = ['changed', 'check', 'hurry', 'compact', 'close']
 
 /**
  * Returns the adapted class. Test runners that imitate a browser replace the global timers and
@@ -25,6 +29,7 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
 
   /** An exiting process waits for no promise, so this blocks while all peers finish their messages in parallel and leave. */
   function exit () {
+    saveNow()
     for (const peer of running) peer.startExit()
     for (const peer of running) peer.finishExit()
   }
@@ -50,6 +55,9 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
     #hasEnded = false
     /** @type {(() => void)[]} */
     #endWaiters = []
+    /** @type {import('./documents.js').Documents | undefined} */
+    #documents
+    #onBatch
 
     /**
      * @param {string} topic
@@ -60,7 +68,7 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
      * @param {() => number} waiting counts the accepted messages that are still waiting in the outbox
      */
     constructor (topic, options, seed, listener, allow, waiting) {
-      super(topic, toJson(options), seed, (/** @type {string} */ heads, /** @type {Uint8Array[]} */ bodies) => {
+      const onBatch = (/** @type {string} */ heads, /** @type {Uint8Array[]} */ bodies) => {
         for (const entry of unpack(heads, bodies, utf8)) {
           // Answer at once instead of queueing the entry, because the Rust peer blocks until it has
           // the result of `allow`.
@@ -72,7 +80,9 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
           // Each entry gets its own turn of the event loop, so that code which awaits one entry can add a listener for the next.
           setImmediate(this.#dispatch)
         }
-      }, allow !== undefined)
+      }
+      super(topic, toJson(options), seed, onBatch, allow !== undefined)
+      this.#onBatch = onBatch
       this.#listener = listener
       this.#waiting = waiting
       if (running.size === 0) process.on('exit', exit)
@@ -95,6 +105,7 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
       if (this.#hasEnded && this.#calls.size === 0) {
         clearInterval(this.#timer)
         running.delete(this)
+        noteUnsaved(this, false, setImmediate)
         if (running.size === 0) process.off('exit', exit)
         for (const resolve of this.#endWaiters.splice(0)) resolve()
       } else if (this.#isReferenced || this.#calls.size > 0 || this.#endWaiters.length > 0) this.#timer.ref()
@@ -116,8 +127,9 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
       // A string is the result of a synchronous call. A boolean means that the result comes later,
       // and says whether the call sends a message.
       if (typeof result === 'string') return JSON.parse(result)
+      const isSaving = name === 'keep' && SAVING_VERBS.includes(/** @type {string[]} */ (argument)[0])
       return new Promise((resolve, reject) => {
-        this.#calls.set(number, { resolve, reject, isSending: result })
+        this.#calls.set(number, { resolve, reject, isSending: result, isSaving })
         this.#updateKeepAlive()
       })
     }
@@ -142,6 +154,31 @@ export function nodePeer (Peer, { setInterval, clearInterval, setImmediate }, { 
         this.#endWaiters.push(() => resolve(undefined))
         this.#updateKeepAlive()
       })
+    }
+
+    /** @param {import('./documents.js').Documents} documents @param {boolean} isUnsaved */
+    noteUnsaved (documents, isUnsaved) {
+      this.#documents = documents
+      noteUnsaved(this, isUnsaved && running.has(this), setImmediate)
+    }
+
+    startSaving () { this.#documents?.hurry(false) }
+
+    /** Answers Rust's questions to the documents without the event loop, and returns how far saving has got. */
+    pollSaving () {
+      this.poll(this.#onBatch)
+      const entries = this.#entries.slice(this.#next)
+      for (const entry of entries.filter(([name, value]) => name === 'keep' && value.question)) {
+        // It becomes the result of no call, so that it is not answered twice.
+        entry[0] = 'ok'
+        this.#listener('keep', entry[1])
+      }
+      if (this.#documents?.isSaved) return 'saved'
+      // A document that is closing learns its result from a promise, so we have to read that result here.
+      const calls = [...this.#calls].filter(([, { isSaving }]) => isSaving)
+      const results = calls.map(([number]) => entries.find(entry => entry[3] === number))
+      if (results.includes(undefined)) return 'saving'
+      return results.length > 0 && results.every(result => result?.[1] === null) ? 'saved' : 'failed'
     }
 
     /** Waits for what `startExit` began, and warns about messages that may be lost. */

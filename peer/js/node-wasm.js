@@ -96,6 +96,11 @@ export class Peer {
 
   static newKey () { return callWorker(['newKey']) }
 
+  /** Delivers the waiting events of all peers, without the event loop. */
+  poll () {
+    for (let batch; (batch = receiveMessageOnPort(events.port1));) deliver(batch.message)
+  }
+
   /** Makes the worker send the last messages and say goodbye, because the process is exiting. */
   startExit () {
     if (!Atomics.load(cells, HAS_ENDED)) callWorker(['startExit', this.#id])
@@ -107,7 +112,7 @@ export class Peer {
    */
   finishExit () {
     const isFlushed = !Atomics.load(cells, HAS_ENDED) && callWorker(['finishExit', this.#id])
-    for (let batch; (batch = receiveMessageOnPort(events.port1));) deliver(batch.message)
+    this.poll()
     return { isFlushed, heads: '[]' }
   }
 }

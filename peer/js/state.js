@@ -174,6 +174,10 @@ export function openState (name, peer, onOpen) {
   function keep (documents, option) {
     if (kept) return
     kept = documents.keep('state', name, option, {
+      restore (writes) {
+        call('merge', '', 0, writes)
+        emitChanges()
+      },
       onProgress () {
         health.progress(!!kept?.isSaved)
         if (kept?.isSaved) listeners.emit(state, 'saved', { saved: true })

@@ -95,6 +95,9 @@ class TestPeer extends nodePeer(Addon, timers, /** @type {any} */ ({ TextDecoder
     return name === 'close' ? result.finally(() => { this.isOpen = false }) : result
   }
 
+  /** A test network's store ends with the process, so there is nothing to save then. */
+  noteUnsaved () {}
+
   /** Makes the peer leave because its network is closing, and waits for its last events. */
   async end () {
     this.isAbandoned = true

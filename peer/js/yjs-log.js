@@ -100,6 +100,12 @@ export class YjsLog {
     return hasGained
   }
 
+  /** Returns an update with everything that the log is not known to have. */
+  lacking () { return Y.encodeStateAsUpdate(this.#doc, Y.encodeStateVector(this.#clocks)) }
+
+  /** Applies the edits that an earlier visit could not save. They are sent and saved like local ones. @param {Uint8Array} update */
+  restore (update) { applying(this.#doc, this, this.#onObserverError, () => Y.applyUpdate(this.#doc, update, this)) }
+
   /** Whether the log has all that the document had at this snapshot. @param {Y.Snapshot} snapshot */
   has ({ sv, ds }) {
     return [...sv].every(([client, clock]) => clock <= (this.#clocks.get(client) ?? 0)) &&
@@ -163,7 +169,7 @@ export class YjsLog {
     } finally {
       this.#isMerging = false
     }
-    if (hadGap || (isWhole && !wasEmpty)) this.#updates.push(Y.encodeStateAsUpdate(doc, Y.encodeStateVector(this.#clocks)))
+    if (hadGap || (isWhole && !wasEmpty)) this.#updates.push(this.lacking())
     return taken
   }
 
@@ -218,7 +224,7 @@ export class YjsLog {
    */
   #withoutDeletedContent (update) {
     const [doc, clocks] = [this.#doc, Y.encodeStateVector(this.#doc)]
-    const whole = Y.encodeStateAsUpdate(doc, Y.encodeStateVector(this.#clocks))
+    const whole = this.lacking()
     if (doc.store.pendingStructs ?? doc.store.pendingDs) return whole
     // Combine the items of `whole` with the deletions of `update`. An encoded update consists of
     // its items and then its deletions, and an empty list of items takes one byte. We avoid the

@@ -392,7 +392,8 @@ export class EasypeersProvider {
       return result
     }
     this.#hasStoreFailed = false
-    const kept = documents.keep('yjs', this.#channel, this.#keep, { onProgress, onError: onFailure, answer })
+    const kept = documents.keep('yjs', this.#channel, this.#keep, { onProgress, onError: onFailure, answer, unsaved: () => log?.lacking(), restore: update => log?.restore(update) })
+    /** @type {YjsLog | undefined} */
     const log = kept && new YjsLog(this.doc, this, kept, error => this.#onThrown(error), !this.#warnViewer)
     this.#log?.forget()
     this.#kept = kept

@@ -15,8 +15,8 @@ use std::time::Duration;
 use easypeers::binding::{self, Binding, Entry, Failure, Outcome};
 use easypeers::{Allow, SendError};
 use futures_util::FutureExt;
-use napi::Error;
 use napi::bindgen_prelude::{Either, Function, Uint8Array};
+use napi::{Env, Error};
 use napi_derive::napi;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
@@ -161,6 +161,15 @@ impl Peer {
     #[must_use]
     pub fn new_key() -> String {
         easypeers::Easypeers::new_key()
+    }
+
+    /// Passes the entries that Node's thread has not received yet to `listener`. An exiting process
+    /// has no event loop, and polls with this while it saves.
+    #[napi]
+    pub fn poll(&self, env: Env, listener: Function<'_, ListenerArguments, ()>) -> Result<()> {
+        let batch = self.mailbox.upgrade().map(|mailbox| mailbox.take());
+        let arguments = mailbox::arguments(&env, batch.unwrap_or_default());
+        listener.call(arguments.map_err(broken)?).map_err(broken)
     }
 
     /// Starts to deliver the pending messages and to say goodbye, because the process is exiting.

@@ -15,7 +15,7 @@ use napi::bindgen_prelude::{Buffer, BufferSlice, FnArgs, Function};
 use napi::threadsafe_function::{
     ThreadsafeCallContext, ThreadsafeFunction, ThreadsafeFunctionCallMode,
 };
-use napi::{Result, Status};
+use napi::{Env, Result, Status};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The most bytes of messages that wait for Node's thread. It equals the size of the largest
@@ -52,11 +52,7 @@ impl Mailbox {
             .build_threadsafe_function()
             .weak::<true>()
             .build_callback(move |call: ThreadsafeCallContext<()>| {
-                let (heads, bodies) = take(&taken).finish();
-                let bodies = bodies.iter().map(|body| {
-                    BufferSlice::copy_from(&call.env, body.as_bytes())?.into_buffer(&call.env)
-                });
-                Ok((heads, bodies.collect::<Result<_>>()?).into())
+                arguments(&call.env, take(&taken))
             })?;
         Ok(Self { waiting, wake })
     }
@@ -105,6 +101,15 @@ impl Mailbox {
         }
         self.add(0, Entry::end(), None);
     }
+}
+
+/// Copies a batch into values of JavaScript.
+pub(crate) fn arguments(env: &Env, batch: Batch) -> Result<ListenerArguments> {
+    let (heads, bodies) = batch.finish();
+    let bodies = bodies
+        .iter()
+        .map(|body| BufferSlice::copy_from(env, body.as_bytes())?.into_buffer(env));
+    Ok((heads, bodies.collect::<Result<_>>()?).into())
 }
 
 fn take(waiting: &Waiting) -> Batch {

@@ -1,6 +1,6 @@
 // Yjs documents and states that a tracker keeps, with native peers in this process. keep-page.test.mjs has them in pages.
 import assert from 'node:assert/strict'
-import { execFile, execFileSync } from 'node:child_process'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { cp, readFile, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
@@ -8,7 +8,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import * as Y from 'yjs'
 import { hex20, install, startTracker, trackerProgram, until } from '../harness.mjs'
-import { project } from '../project.mjs'
+import { project, withoutAddon } from '../project.mjs'
 import { ask, recordsOf, startProxy, startStore } from '../store.mjs'
 
 const LONG = 90_000
@@ -274,6 +274,57 @@ test('a Node process that runs out of work saves first', { timeout }, async () =
   const board = stateOf(topic)
   await board.loaded
   assert.deepEqual(board.toJSON(), { last: 1 })
+})
+
+/** Writes to a state and a document in a process of its own, and then runs `ending`. */
+function writeAndEnd (cwd, topic, ending, trackers = store.ws) {
+  return spawnSync(process.execPath, ['--input-type=module', '-e', `
+    import { Easypeers } from 'easypeers'
+    import { EasypeersProvider } from 'easypeers/yjs'
+    import { Doc } from 'yjs'
+    const peer = new Easypeers('${topic}', { trackers: '${trackers}', iceServers: [] }).on('error', () => {})
+    const [board, provider] = [peer.state('board', { keep: true }), new EasypeersProvider(peer, new Doc(), { keep: true })]
+    for (const kept of [board, provider]) kept.on('error', () => {})
+    board.set('last', 1)
+    provider.doc.getText('text').insert(0, 'last')
+    ${ending}`], { cwd, encoding: 'utf8', timeout: LONG, killSignal: 'SIGKILL' })
+}
+
+const ENDINGS = [
+  ['process.exit(3)', 3],
+  ['peer.close(); process.exit(3)', 3],
+  ["setTimeout(() => process.kill(process.pid, 'SIGTERM'), 50)", 'SIGTERM'],
+  ["await board.loaded; board.set('last', 0); board.set('last', 1); process.kill(process.pid, 'SIGINT')", 'SIGINT'],
+  ["process.once('SIGTERM', () => setTimeout(() => process.exit(4))); process.kill(process.pid, 'SIGTERM')", 4]
+]
+
+for (const kind of ['with', 'without']) {
+  test(`a Node process ${kind} the addon saves when it exits or gets a signal, and ends as it would have`, { timeout }, async () => {
+    const cwd = kind === 'with' ? folder : await withoutAddon(folder, 'bare')
+    for (const [ending, expected] of ENDINGS) {
+      const topic = hex20()
+      const { status, signal, stderr } = writeAndEnd(cwd, topic, ending)
+      assert.deepEqual([status ?? signal, stderr], [expected, ''], ending)
+      const board = stateOf(topic, { trackers: 'ws://127.0.0.1:9', keep: store.ws })
+      await until('the state is read', () => board.saved)
+      assert.deepEqual([board.toJSON(), await stored(topic)], [{ last: 1 }, 'last'], ending)
+    }
+    const { status, stderr } = writeAndEnd(cwd, hex20(), 'process.exit(3)', 'ws://127.0.0.1:9')
+    assert.equal(status, 3)
+    assert.match(stderr, /the last changes to a kept document could not be saved/)
+  })
+}
+
+test('signals are handled only while something is unsaved', { timeout }, async () => {
+  const handlers = () => process.listenerCount('SIGTERM')
+  await until('earlier tests have left no handler', () => handlers() === 0)
+  const board = stateOf(hex20())
+  await board.loaded
+  assert.equal(handlers(), 0)
+  board.set('last', 1)
+  assert.equal(handlers(), 1)
+  await until('the handler is gone', () => handlers() === 0)
+  assert.equal(board.saved, true)
 })
 
 /** A state on a peer of its own, with its `peer` and its `errors`. */

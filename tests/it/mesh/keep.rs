@@ -116,3 +116,43 @@ async fn members_that_cannot_link_follow_the_store_until_one_erases_the_state() 
     assert!(matches!(refusal, Err(SendError::StoreRefused(error)) if error.code() == "deleted"));
     assert_eq!(visitor.to_json(), json!({}));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_main_that_returns_saves_its_writes() {
+    let files = TempDir::new();
+    let file = files.path("documents.db");
+    let server =
+        TestServer::with(|settings| settings.store.store = Some(file.to_str().unwrap().into()))
+            .await;
+    let builder = Easypeers::topic("game").options(|given| *given = options(&server));
+    let for_programs = builder.clone();
+    let programs = tokio::task::spawn_blocking(move || {
+        for name in ["one thread", "many threads", "in a task", "left"] {
+            let mut runtime = match name {
+                "one thread" => tokio::runtime::Builder::new_current_thread(),
+                _ => tokio::runtime::Builder::new_multi_thread(),
+            };
+            runtime.enable_all().build().unwrap().block_on(async {
+                let peer = for_programs.clone().join().await.unwrap();
+                let scores = peer.state("scores").unwrap();
+                scores.keep().unwrap().loaded().await.unwrap();
+                scores.set(name, &1).unwrap();
+                if name == "left" {
+                    peer.leave().await;
+                } else if name == "in a task" {
+                    tokio::spawn(async move {
+                        let _peer = peer;
+                        std::future::pending::<()>().await;
+                    });
+                }
+            });
+        }
+    });
+    programs.await.unwrap();
+    let reader = builder.join().await.unwrap();
+    let scores = reader.state("scores").unwrap();
+    scores.keep().unwrap().loaded().await.unwrap();
+    let saved = json!({"one thread": 1, "many threads": 1, "in a task": 1});
+    assert_eq!(scores.to_json(), saved);
+    reader.close().await;
+}

@@ -357,6 +357,13 @@ impl Documents {
         self.keepers.iter_mut().find(|keeper| keeper.id == id)
     }
 
+    /// The content of the record that this keeper of a shared state would append now.
+    #[must_use]
+    pub fn unsaved_writes(&self, id: u64) -> Option<Vec<u8>> {
+        let keeper = self.keepers.iter().find(|keeper| keeper.id == id)?;
+        keeper.unsaved_writes(&self.tables)
+    }
+
     fn keeper_of(&self, state: &str) -> Option<&Keeper> {
         self.keepers.iter().find(|keeper| keeper.keeps_state(state))
     }

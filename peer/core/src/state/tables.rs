@@ -142,7 +142,7 @@ impl Table {
 pub struct Tables {
     /// Whether the tracker's store has supplied writes that were missing here, and that the
     /// neighbours may lack too.
-    pub(crate) has_news_from_store: bool,
+    pub has_news_from_store: bool,
     tables: Vec<Table>,
     version: u64,
     /// The version of the last own write to any state.

@@ -5,6 +5,7 @@
 //! (persistent), and saves them when the peer closes or is dropped.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use easypeers_proto::crypto::kept::Kind;
@@ -19,6 +20,8 @@ pub(super) struct Keeping {
     keys: Arc<Keys>,
     /// The states that are kept, by their names.
     pub(super) states: Mutex<Vec<(Arc<str>, Kept)>>,
+    /// The peer has left without saving, as the application asked.
+    is_stopped: AtomicBool,
 }
 
 impl Keeping {
@@ -26,6 +29,7 @@ impl Keeping {
         Self {
             keys: Arc::new(Keys::new(topic, options)),
             states: Mutex::default(),
+            is_stopped: AtomicBool::new(false),
         }
     }
 
@@ -39,6 +43,7 @@ impl Keeping {
     /// because a last request to save may be about to go out.
     pub(super) fn stop(&self) {
         if !cfg!(target_family = "wasm") {
+            self.is_stopped.store(true, Ordering::Relaxed);
             lock(&self.states).iter().for_each(|(_, kept)| kept.stop());
         }
     }
@@ -70,19 +75,29 @@ async fn save(name: &str, kept: &Kept, is_last: bool) {
     }
 }
 
-/// When the peer's last handle is dropped without `close`, this tries to save unsaved changes in
-/// the background. JavaScript does not need it, because it always closes its peers.
+/// Saves unsaved changes when the peer's last handle is dropped without `close`. A native program
+/// may be about to end, so it waits for that. JavaScript always closes its peers.
 #[cfg(not(all(target_family = "wasm", feature = "javascript")))]
 impl Drop for Keeping {
     fn drop(&mut self) {
-        for (name, kept) in std::mem::take(&mut *lock(&self.states)) {
-            if kept.outcome().is_none() && kept.has_unsaved_changes() {
-                tracing::warn!(
-                    state = &*name,
-                    "the peer was dropped with unsaved changes, which are lost if the program ends now; call close() first"
-                );
-                (kept.spawner()).spawn(async move { save(&name, &kept, true).await });
-            }
+        let mut states = std::mem::take(&mut *lock(&self.states));
+        states.retain(|(_, kept)| kept.outcome().is_none() && kept.has_unsaved_changes());
+        if states.is_empty() || *self.is_stopped.get_mut() {
+            return;
+        }
+        #[cfg(not(target_family = "wasm"))]
+        let is_saved = Kept::save_blocking(&states);
+        #[cfg(target_family = "wasm")]
+        let is_saved = false;
+        if !is_saved {
+            tracing::warn!(
+                "the peer was dropped with changes that could not be saved yet, which are lost if the program ends now; call close() first"
+            );
+        }
+        // This retries after a failure, and tells the remaining `Kept` handles the outcome.
+        for (name, kept) in states {
+            let spawner = kept.spawner();
+            spawner.spawn(async move { save(&name, &kept, true).await });
         }
     }
 }

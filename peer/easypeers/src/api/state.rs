@@ -259,7 +259,11 @@ impl SharedState {
     #[cfg(feature = "javascript")]
     pub(crate) fn merge(&self, writes: &[u8]) -> Result<(), AppError> {
         let wall_ms = self.peer.states().wall_ms();
-        let merged = (self.peer.states().lock().tables).merge(&self.name, writes, wall_ms);
+        let mut documents = self.peer.states().lock();
+        let merged = documents.tables.merge(&self.name, writes, wall_ms);
+        // The other members may lack these writes, as they may lack those from the store.
+        documents.tables.has_news_from_store = true;
+        drop(documents);
         self.peer.announce();
         merged.map(drop).map_err(AppError::bad_value)
     }

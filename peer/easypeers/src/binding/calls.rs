@@ -321,7 +321,7 @@ impl Binding {
                 Call::AcceptFile(how) => now(self.transfers.accept(&how)?),
                 Call::WatchFile(id, known) => later(self.transfers.clone().watch(id, known)),
                 Call::StopFile(id) => done(|| self.transfers.stop(id)),
-                Call::Keep(call) => self.documents.call(&peer, &self.requests, call)?,
+                Call::Keep(call) => self.documents.call(&peer, &self.requests, call, body)?,
                 Call::FinishHandlers if !peer.refuse_requests() => now(()),
                 Call::FinishHandlers => {
                     later(async move { Ok::<_, Failure>(peer.handlers_finished().await) })

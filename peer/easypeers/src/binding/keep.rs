@@ -8,15 +8,16 @@
 use std::sync::{Arc, Mutex};
 
 use easypeers_core::peer::keep::{Keeper, Question, Trouble};
-use easypeers_proto::crypto::kept::{Kind, bundle};
+use easypeers_proto::crypto::kept::{DocumentKeys, Kind, bundle};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::requests::Requests;
+use super::value::with_value;
 use super::{Entry, Failure, Outcome};
 use crate::keep::{Document, KeepError, Kept, Listener, lock};
 use crate::rt::Boxed;
-use crate::{Easypeers, Value};
+use crate::{Data, Easypeers, Value};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -43,6 +44,13 @@ pub(super) enum Verb {
     Close,
     /// Wait until the closing peer has saved this shared state.
     AwaitClose,
+    /// These three serve `peer/js/journal.js`, and resolve to bytes, which are empty on failure.
+    /// `Name` returns the document's name at the store.
+    Name,
+    /// Encrypts the body as a record. Without a body, it takes a shared state's unsaved writes.
+    Seal,
+    /// Decrypts a record.
+    Unseal,
 }
 
 /// The arguments of a call: the operation, the document's name, the URL of its tracker (empty for
@@ -63,6 +71,7 @@ impl Documents {
         peer: &Easypeers,
         requests: &Requests,
         call: KeepCall,
+        body: Option<Data>,
     ) -> Result<Outcome, Failure> {
         let (verb, name, url, number) = call;
         let mut open = lock(&self.0);
@@ -100,6 +109,20 @@ impl Documents {
                 kept.with(Keeper::noticed);
                 peer.states().notify();
                 return Ok(Outcome::Now(Json::Null));
+            }
+            Verb::Name | Verb::Seal | Verb::Unseal => {
+                let bytes =
+                    body.map_or_else(|| kept.unsaved_writes(), |body| body.as_bytes().into());
+                let nonce = peer.states().random();
+                let convert = move |keys: &DocumentKeys| match verb {
+                    Verb::Name => Some(keys.name.to_vec()),
+                    Verb::Seal => (!bytes.is_empty()).then(|| keys.seal(&bytes, nonce)),
+                    _ => keys.open(&bytes),
+                };
+                return Ok(Outcome::Later(Box::pin(async move {
+                    let result = kept.with_keys(convert).await.flatten().unwrap_or_default();
+                    Ok(with_value("ok", json!({}), Value::Bytes(result.into())))
+                })));
             }
             Verb::Changed => attempt(Keeper::changed),
             Verb::Check => attempt(|keeper| keeper.attempt(false)),

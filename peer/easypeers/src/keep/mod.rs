@@ -14,6 +14,8 @@
 //! topic, so persistence fails while the peer has moved to a room with another identifier
 //! (`is_home` is false).
 
+#[cfg(not(target_family = "wasm"))]
+mod last_save;
 mod repeat;
 mod store;
 mod task;
@@ -198,6 +200,8 @@ impl Handle {
         if let Some(keeper) = documents.keeper(self.id) {
             keeper.set_keys(InfoHash::of_topic(topic), keys);
         }
+        drop(documents);
+        self.states.notify();
     }
 
     fn store(&self) -> Store {
@@ -248,6 +252,15 @@ impl Kept {
     /// Starts the task, which first loads the log.
     pub(crate) fn start(setup: Setup, states: &Arc<States>) -> Result<Self, KeepError> {
         let url = setup.keys.tracker(setup.url.as_deref())?;
+        Self::start_in(&states.spawner, url, setup, states)
+    }
+
+    fn start_in(
+        spawner: &rt::Spawner,
+        url: TrackerUrl,
+        setup: Setup,
+        states: &Arc<States>,
+    ) -> Result<Self, KeepError> {
         let handle = Arc::new(Handle {
             states: Arc::clone(states),
             id: u64::from_ne_bytes(states.random()),
@@ -270,7 +283,7 @@ impl Kept {
         (setup.announce)();
         let kept = Self(Arc::new(Owner(Arc::clone(&handle))));
         let owner = Owner(Arc::clone(&handle));
-        states.spawner.spawn(async move {
+        spawner.spawn(async move {
             let _owner = owner;
             let (keys, kind, name) = (Arc::clone(&setup.keys), setup.kind, setup.name.clone());
             let keys = rt::computing(move || keys.of(kind, &name)).await;
@@ -397,6 +410,25 @@ impl Kept {
             let words = "other members keep making snapshots. Try again later";
             Err(kept.error(&Trouble::new("busy", words)))
         })
+    }
+
+    /// Runs `act` on the document's keys as soon as they have been derived. Returns `None` if the
+    /// keeper has stopped.
+    #[cfg(feature = "javascript")]
+    pub(crate) async fn with_keys<T>(&self, act: impl Fn(&DocumentKeys) -> T) -> Option<T> {
+        let Handle { states, id, .. } = self.handle();
+        let result = states.wait(|documents| match documents.keeper(*id) {
+            Some(keeper) => keeper.keys().map(&act).map(Some),
+            None => Some(None),
+        });
+        result.await
+    }
+
+    /// The writes to a shared state that its log is not known to have, as the content of a record.
+    #[cfg(feature = "javascript")]
+    pub(crate) fn unsaved_writes(&self) -> Vec<u8> {
+        let Handle { states, id, .. } = self.handle();
+        states.lock().unsaved_writes(*id).unwrap_or_default()
     }
 
     pub(crate) fn error(&self, trouble: &Trouble) -> KeepError {

@@ -345,6 +345,19 @@ impl Keeper {
         self.attempt(true);
     }
 
+    /// The document's keys, once the keeper has them.
+    #[must_use]
+    pub fn keys(&self) -> Option<&DocumentKeys> {
+        self.log.as_ref().map(|log| &log.keys)
+    }
+
+    /// The writes to a shared state that its log is not known to have.
+    pub(super) fn unsaved_writes(&self, tables: &Tables) -> Option<Vec<u8>> {
+        let state = self.state.as_ref()?;
+        let tables = state.home_tables.as_ref().unwrap_or(tables);
+        Some(tables.lacking_in(&self.name, &state.stored))
+    }
+
     /// The body of a request that erases the document, once the keeper has its keys.
     #[must_use]
     pub fn erase_request(&self) -> Option<Vec<u8>> {
