@@ -40,6 +40,8 @@ const REMOTE_CHANGE_REPORT_INTERVAL_MS = 1000
 const JOURNAL_DELAY_MS = 2000
 const JOURNAL_DELAY_AFTER_FAILURE_MS = 200
 
+const CLOSING_COMPACTION_TIMEOUT_MS = 10_000
+
 /** After these errors, the changes must not be saved by a later visit either. */
 const REFUSALS = ['read_only', 'wrong_secret']
 
@@ -275,8 +277,19 @@ export class KeptDocument {
     if (isLeaving) this.writeJournal()
   }
 
-  /** Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes. */
-  close () {
+  /** Compacts the stored copy, and resolves when that has ended or has taken too long. */
+  #compactBeforeClosing () {
+    return new Promise(resolve => {
+      const timer = setTimeout(resolve, CLOSING_COMPACTION_TIMEOUT_MS)
+      this.compact().catch(() => {}).then(() => resolve(clearTimeout(timer)))
+    })
+  }
+
+  /**
+   * Resolves to whether every local change is saved. A state closes only together with its peer, which also saves later writes.
+   * @param {boolean} compacts whether to compact a Yjs document first
+   */
+  close (compacts = false) {
     if (this.#closed) return this.#closed
     this.writeJournal()
     // Closing the peer reaches Rust only after some promises, and a Node process may exit before that.
@@ -287,7 +300,7 @@ export class KeptDocument {
     // answer to our request has arrived. So wait for that answer.
     const closing = this.#kind === 'state'
       ? Promise.all([this.#call('awaitClose'), this.#erasing]).then(([error]) => error)
-      : this.#erasing?.then(() => this.#call('close')) ?? this.#call('close')
+      : (this.#erasing ?? (compacts ? this.#compactBeforeClosing() : undefined))?.then(() => this.#call('close')) ?? this.#call('close')
     return this.#closed = closing.then((/** @type {[string, string] | undefined} */ error) => {
       const wasDeleted = this.#isDeleted
       this.#isDeleted ||= error?.[0] === 'deleted'

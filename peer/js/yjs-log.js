@@ -5,6 +5,7 @@
 // An edit depends on earlier edits, whose authors may crash before they save them. So each record contains everything that the log is not
 // known to have, including the edits of other members. That way, every saved edit can be applied.
 import * as Y from 'yjs'
+import { PurgeTimer, copyOf, hasDeletedContent } from './yjs-deleted.js'
 import { applying, merge } from './yjs-merge.js'
 
 /** @typedef {Map<number, { clock: number, len: number }[]>} Deletions The deleted ranges of each Yjs client. */
@@ -52,10 +53,16 @@ export class YjsLog {
   #sent = NOTHING
   /** Whether records from the log are being applied, whose updates need no saving. */
   #isMerging = false
+  /** Whether those records are the whole log. */
+  #isLoading = false
   #isClosed = false
   #hasGained = false
   /** The number of calls of `compact` that are in progress. */
   #compactions = 0
+  /** Removes deleted content from the log. Only a writer has one, and only if the document does not keep its history. @type {PurgeTimer | undefined} */
+  #purges
+  /** The source of snapshots after `close`, so that they contain no later edit. @type {Y.Doc | undefined} */
+  #final
   #kept
   #canWrite
   #onUpdate
@@ -74,7 +81,11 @@ export class YjsLog {
     this.#onObserverError = onObserverError
     this.#doc = doc
     this.#origin = origin
-    this.#onUpdate = (/** @type {Uint8Array} */ update, /** @type {unknown} */ from) => {
+    // A failure is reported as an error of the store, and closing or the next deletion tries again.
+    if (canWrite && doc.gc) this.#purges = new PurgeTimer(() => kept.compact().catch(() => {}))
+    /** @type {(update: Uint8Array, from: unknown, doc: unknown, transaction: Y.Transaction) => void} */
+    this.#onUpdate = (update, from, _doc, { deleteSet }) => {
+      if (deleteSet.clients.size > 0 && !this.#isLoading) this.#purges?.onDeletion(from !== origin)
       this.#hasGained ||= from === origin && this.#isMerging
       // Ignore what comes from the log itself, and the local edits of a read-only member.
       if (from === origin ? this.#isMerging : !canWrite) return
@@ -87,8 +98,15 @@ export class YjsLog {
     if (canWrite && doc.store.clients.size > 0) kept.changed()
   }
 
-  /** Stops saving. Later edits only make `saved` false. */
-  close () { this.#isClosed = true }
+  /** Saves the last changes, and resolves to whether that has worked. Later edits only make `saved` false. */
+  close () {
+    this.#isClosed = true
+    const needsPurge = !!this.#purges?.isOwed
+    this.#purges?.stop()
+    this.#purges = undefined
+    if (needsPurge) this.#final = copyOf(this.#doc)
+    return this.#kept.close(needsPurge)
+  }
 
   /** Stops listening to the document. */
   forget () { this.#doc.off('update', this.#onUpdate) }
@@ -130,7 +148,7 @@ export class YjsLog {
   answer (question, data) {
     if (question === 'load' || question === 'merge') return this.#merge(split(data), question === 'load')
     if (question === 'unsaved') return this.#unsaved(data[0] === 1)
-    if (question === 'snapshot') return Y.encodeStateAsUpdate(this.#garbageCollectedCopy())
+    if (question === 'snapshot') return Y.encodeStateAsUpdate(this.#final ?? this.#garbageCollectedCopy())
     if (this.#sent !== NOTHING) this.#markSaved([this.#sent])
     this.#sent = NOTHING
     return NOTHING
@@ -149,25 +167,44 @@ export class YjsLog {
     const taken = new Uint8Array(records.length)
     if (isWhole) [this.#clocks, this.#deletions, this.#updates, this.#sent] = [new Map(), new Map(), [], NOTHING]
     this.#isMerging = true
+    this.#isLoading = isWhole
+    let logHasDeletedContent = false
     try {
       applying(doc, this.#origin, this.#onObserverError, () => {
         for (const [at, record] of records.entries()) {
           try {
             Y.applyUpdate(doc, record, this.#origin)
+            if (this.#final) Y.applyUpdate(this.#final, record)
             taken[at] = 1
           } catch {
             // Rust reports the unreadable record, and leaves it in the log.
           }
         }
+        const readable = records.filter((_, at) => taken[at])
         // If the document was empty, it now has exactly what the log has. Its snapshot then tells
         // us the log's content, which saves decoding the records again.
-        if (!isWhole || !wasEmpty) return this.#markSaved(records.filter((_, at) => taken[at]))
-        const { sv, ds } = Y.snapshot(doc)
-        this.#clocks = sv
-        this.#deletions = ds.clients
+        if (isWhole && wasEmpty) {
+          const { sv, ds } = Y.snapshot(doc)
+          this.#clocks = sv
+          this.#deletions = ds.clients
+          // Yjs drops that content only when this transaction ends.
+          logHasDeletedContent = hasDeletedContent(doc)
+        } else if (isWhole) {
+          // The first record is usually a snapshot, and only later ones delete content that the log has.
+          this.#markSaved(readable.slice(0, 1))
+          const before = sizeOf(this.#deletions)
+          this.#markSaved(readable.slice(1))
+          logHasDeletedContent = sizeOf(this.#deletions) > before
+        } else {
+          this.#markSaved(readable)
+        }
       })
     } finally {
-      this.#isMerging = false
+      this.#isMerging = this.#isLoading = false
+    }
+    if (isWhole && this.#purges) {
+      const hasUnsavedDeletions = !this.has({ sv: new Map(), ds: Y.snapshot(doc).ds })
+      this.#purges.onLoad(logHasDeletedContent || hasUnsavedDeletions, records.reduce((sum, { length }) => sum + length, 0))
     }
     if (hadGap || (isWhole && !wasEmpty)) this.#updates.push(this.lacking())
     return taken
@@ -190,11 +227,7 @@ export class YjsLog {
   }
 
   /** Returns a garbage-collected copy of the document. An undo manager keeps deleted content in the document itself. */
-  #garbageCollectedCopy () {
-    const copy = new Y.Doc({ gc: this.#doc.gc || this.#compactions > 0 })
-    Y.applyUpdate(copy, Y.encodeStateAsUpdate(this.#doc))
-    return copy
-  }
+  #garbageCollectedCopy () { return copyOf(this.#doc, this.#doc.gc || this.#compactions > 0) }
 
   /**
    * Returns one update with everything that the log lacks, or no bytes if it lacks nothing.

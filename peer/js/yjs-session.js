@@ -17,6 +17,7 @@
 // *Presence* is the Yjs awareness state, such as a cursor.
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from 'y-protocols/awareness'
 import * as Y from 'yjs'
+import { updateFor } from './yjs-deleted.js'
 import { InitialSync } from './yjs-initial-sync.js'
 import { applying, merge } from './yjs-merge.js'
 import { Throttle } from './yjs-throttle.js'
@@ -178,7 +179,7 @@ export class Session {
       if (!this.#roles.canWrite) throw new Error('a viewer passes no document on')
       this.#initialSync?.met(from)
       if (this.#headStart) await this.#headStart
-      const update = Y.encodeStateAsUpdate(doc, vector)
+      const update = updateFor(doc, vector)
       if (canWrite) this.#known.set(from, { vector })
       return update
     }))
@@ -255,7 +256,7 @@ export class Session {
       if (at > 0 && !this.#isMember(to)) continue
       try {
         const vector = Y.encodeStateVector(doc)
-        const { result } = await this.#edits.send(Y.encodeStateAsUpdate(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() })
+        const { result } = await this.#edits.send(updateFor(doc, this.#known.get(to)?.vector), { to, meta: this.#roles.meta() })
         if (result !== 'delivered') throw new Error(`the receipt of ${to} is "${result}"`)
         // The receipt shows only that the other peer has received the message. An answer to this
         // request shows that the document was still open there.

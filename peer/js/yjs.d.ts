@@ -104,8 +104,8 @@ export class EasypeersProvider {
    */
   erase (): Promise<void>
   /**
-   * Saves the document and removes its deleted content from the tracker's store. Call it before you hand out a key, because a new member can
-   * otherwise read recently deleted text.
+   * Saves the document and removes its deleted content from the tracker's store now. The provider also does that by itself when editing
+   * pauses and when it disconnects, unless the document has `gc: false`.
    * @throws Rejects like `erase()`.
    * @example
    * ```js

@@ -428,10 +428,7 @@ export class EasypeersProvider {
   }
 
   /** Closes the stored document, and resolves to whether every change is saved. */
-  #stopKeeping () {
-    this.#log?.close()
-    return this.#kept?.close()
-  }
+  #stopKeeping () { return this.#log?.close() }
 
   /**
    * Stops syncing, and closes the peer if the provider has created it. Resolves to whether all

@@ -187,6 +187,49 @@ describe('the store', () => {
     assert.equal(writes[0].record.length, writes[1].record.length, 'the replaced records are the first of two equal snapshots')
   })
 
+  /** All that a viewer who keeps deleted content gets, as text. */
+  const seenBy = async viewer => Buffer.from(Y.encodeStateAsUpdate((await loaded(viewer)).doc)).toString()
+
+  /** A writer with an undo manager, who has saved a remark and deleted it. */
+  async function withDeletedRemark (doc) {
+    const [topic, key] = [hex20(), Easypeers.newKey()]
+    const writer = await loaded(open(join(topic, { key }), { keep: true }, doc))
+    const history = new Y.UndoManager(text(writer), { captureTimeout: 0 })
+    type(writer, 'Public. Remark.')
+    await saved(writer)
+    text(writer).delete(7, 8)
+    const viewing = { key: writer.peer.viewKey }
+    return { topic, key, writer, history, viewing, stored: () => seenBy(offstage(topic, store.ws, viewing, new Y.Doc({ gc: false }))) }
+  }
+
+  test('a new viewer finds no deleted text in the store once the document is closed', { timeout }, async () => {
+    const { writer, stored } = await withDeletedRemark()
+    const closing = writer.destroy()
+    // An editor may empty its document when it is torn down.
+    text(writer).delete(0, 7)
+    assert.equal(await closing, true)
+    assert.deepEqual((await stored()).match(/Public|Remark/g), ['Public'])
+  })
+
+  test('nor does it get deleted text from an open writer, whose undo still works', { timeout }, async () => {
+    const { topic, writer, history, viewing, stored } = await withDeletedRemark()
+    const viewer = open(join(topic, viewing), {}, new Y.Doc({ gc: false }))
+    await has(viewer, 'Public.')
+    assert.doesNotMatch(await seenBy(viewer), /Remark/)
+    await until('the store has lost it too', async () => !/Remark/.test(await stored()), LONG)
+    history.undo()
+    await has(viewer, 'Public. Remark.')
+    assert.deepEqual(writer.codes, [])
+  })
+
+  test('the next writer removes deleted text that its author has left in the store', { timeout }, async () => {
+    const { topic, key, writer, stored } = await withDeletedRemark(new Y.Doc({ gc: false }))
+    await writer.destroy()
+    assert.match(await stored(), /Remark/)
+    await (await loaded(offstage(topic, store.ws, { key }))).destroy()
+    assert.deepEqual((await stored()).match(/Public|Remark/g), ['Public'])
+  })
+
   test('what an undo manager retains does not fill the document', { timeout }, async () => {
     const server = await own(startStore('--store-max-document', '64KiB'))
     const author = await loaded(open(join(hex20(), { trackers: server.ws })))
