@@ -10,8 +10,8 @@ export type UseProviderOptions = Pick<ProviderOptions, 'keep' | 'connect'> & { d
  * @param peer The result of `usePeer`.
  * @param name The name of the document.
  * @param options `keep` and `connect`, as for the provider. `doc` is a document of your own, which you can show and edit before there is
- * a peer. The hook never destroys it. Pass a new document when the room or the name changes. Otherwise the old content is copied into the
- * new room or name.
+ * a peer. The hook never destroys it. Pass a new document when the room or the name changes.
+ * @throws `invalid_argument` if `doc` has been open in another room or under another name.
  * @example
  * ```js
  * const provider = useProvider(peer, 'notes', { keep: true })

@@ -32,6 +32,19 @@ const load = () => imported ??= import('easypeers/yjs').then(module => { Provide
  */
 const open = new WeakMap()
 
+/** The room and the name under which each of the application's own documents has been opened. @type {WeakMap<Doc, string>} */
+const places = new WeakMap()
+
+/** Throws if the document has been open elsewhere, because its content would be copied here. @param {Doc} doc @param {Easypeers} peer @param {string} name */
+function checkPlace (doc, peer, name) {
+  const place = JSON.stringify([peer.identifier, peer.viewKey, name])
+  if ((places.get(doc) ?? place) !== place) {
+    const message = `the option "doc" has the content of another room or name, which would be copied into "${name}". Pass a new Y.Doc when either changes`
+    throw Object.assign(new TypeError(message), { code: 'invalid_argument' })
+  }
+  places.set(doc, place)
+}
+
 /** @param {Map<string, Shared>} documents @param {string} name */
 function close (documents, name) {
   const shared = documents.get(name)
@@ -87,6 +100,7 @@ export function useProvider (peer, name = 'yjs', { doc, ...options } = {}) {
     if (!peer) return
     // Throwing in a state updater passes the error to the nearest error boundary.
     if (!Provider) return void load().then(() => setLoaded(true), error => setMade(() => { throw error }))
+    if (doc) checkPlace(doc, peer, name)
     const documents = open.get(peer) ?? new Map()
     open.set(peer, documents)
     const other = documents.get(name)

@@ -550,6 +550,20 @@ test("an application's own document takes edits without a peer, and outlives its
   assert.equal(await ann.page.evaluate(() => app.doc.isDestroyed), false)
 })
 
+test("an application's own document is not copied into the next room", { skip, timeout }, async () => {
+  const [first, second] = [hex20(), hex20()]
+  const ann = await open('Own', { topic: first })
+  await ann.page.evaluate(() => app.doc.getArray('lines').push(['Secret']))
+  await ann.shows('Secret,true')
+  await ann.render({ topic: second })
+  await ann.shows('invalid_argument')
+  await (await open('Outline', { topic: second, keep: true })).shows(',true,true,')
+})
+
+test('a password that is missing reaches the boundary, and opens no room', { skip, timeout }, async () => {
+  await (await open('Status', { topic: hex20() })).shows('invalid_argument')
+})
+
 test("the manual's recipe", { skip, timeout }, async () => {
   const recipe = snippet('docs/react.md', 'function Likes', lab)
   const url = await serveJsx(lab, folder, 'recipe', `${recipe}
