@@ -99,7 +99,7 @@ export class Journal {
     for (const [at, { format, record }] of entries.result.entries()) {
       // An entry of a later version, or one that was written under another password, is left alone.
       const content = format === FORMAT ? (await this.#call('unseal', record)).data : undefined
-      if (content?.length) this.found.push({ id: keys.result[at][2], content })
+      if (content?.length) this.found.push({ id: /** @type {string[]} */ (keys.result[at])[2], content })
     }
   }
 

@@ -5,12 +5,12 @@
 import { isEmpty } from './yjs-session.js'
 
 /** @typedef {import('yjs').Doc} Doc */
-/** @typedef {import('./yjs.js').EasypeersProvider} Provider */
+/** @typedef {Pick<import('easypeers/yjs').EasypeersProvider, 'doc' | 'connected' | 'saved' | 'disconnect' | 'destroy'>} Provider */
 
 /** The documents for which the application has created a provider. @type {WeakSet<Doc>} */
 const claimed = new WeakSet()
 
-/** The `Subdocs` that has given a document its provider. @type {WeakMap<Doc, Subdocs>} */
+/** The `Subdocs` that has given a document its provider. @type {WeakMap<Doc, Subdocs<any>>} */
 const owners = new WeakMap()
 
 /** Notes that a document gets a provider from the application, and ends the one that it has from its parent. @param {Doc} doc */
@@ -19,26 +19,32 @@ export function claim (doc) {
   owners.get(doc)?.release(doc)
 }
 
+/** @template {Provider} Child */
 export class Subdocs {
-  /** @type {Map<Doc, Provider>} */
+  /** @type {Map<Doc, Child>} */
   #providers = new Map()
   /** The results of released providers that are still saving. @type {Set<Promise<boolean>>} */
   #closing = new Set()
   #isScheduled = false
+  /** Covers the moment between a local edit and its provider's listener, in which the application's listeners may ask. */
+  #hasNewEdit = false
   #isDestroyed = false
   #parent
   #create
-  #onChange
+  #onEdited
+  #onReleased
 
   /**
    * @param {Provider} parent
-   * @param {(subdoc: Doc) => Provider} create
-   * @param {() => void} onChange `isSaved` may have changed
+   * @param {(subdoc: Doc) => Child} create
+   * @param {() => void} onEdited `isSaved` may have become false
+   * @param {() => void} onReleased `isSaved` may have become true
    */
-  constructor (parent, create, onChange) {
+  constructor (parent, create, onEdited, onReleased) {
     this.#parent = parent
     this.#create = create
-    this.#onChange = onChange
+    this.#onEdited = onEdited
+    this.#onReleased = onReleased
     parent.doc.on('subdocs', this.#onSubdocs)
     this.#onSubdocs({ added: parent.doc.subdocs, removed: new Set() })
   }
@@ -46,7 +52,8 @@ export class Subdocs {
   get providers () { return [...this.#providers.values()] }
 
   get isSaved () {
-    return this.#closing.size === 0 && this.providers.every(({ saved }) => saved) && ![...this.#parent.doc.subdocs].some(this.#lacksProvider)
+    if (this.#hasNewEdit || this.#closing.size > 0) return false
+    return this.providers.every(({ saved }) => saved) && ![...this.#parent.doc.subdocs].some(this.#lacksProvider)
   }
 
   /** @param {Doc} subdoc */
@@ -65,10 +72,12 @@ export class Subdocs {
   }
 
   /** @type {(update: Uint8Array, origin: unknown, subdoc: Doc) => void} */
-  #onEdit = (_update, _origin, subdoc) => {
-    if (!claimed.has(subdoc)) subdoc.load()
-    if (this.#lacksProvider(subdoc)) this.#updateSoon()
-    this.#onChange()
+  #onEdit = (_update, origin, subdoc) => {
+    if (claimed.has(subdoc) || (origin && origin === this.#providers.get(subdoc))) return
+    subdoc.load()
+    this.#hasNewEdit = true
+    this.#updateSoon()
+    this.#onEdited()
   }
 
   /** The application gets a turn first, because its own provider for a subdocument may be in another room. */
@@ -76,7 +85,7 @@ export class Subdocs {
     if (this.#isScheduled) return
     this.#isScheduled = true
     queueMicrotask(() => {
-      this.#isScheduled = false
+      this.#isScheduled = this.#hasNewEdit = false
       this.update()
     })
   }
@@ -93,7 +102,7 @@ export class Subdocs {
     // Every new provider claims its document.
     claimed.delete(subdoc)
     owners.set(subdoc, this)
-    this.#onChange()
+    this.#onEdited()
   }
 
   /** Ends the provider of a subdocument. @param {Doc} subdoc */
@@ -105,7 +114,7 @@ export class Subdocs {
     this.#closing.add(closing)
     closing.finally(() => {
       this.#closing.delete(closing)
-      this.#onChange()
+      this.#onReleased()
     })
   }
 

@@ -154,6 +154,7 @@ export class EasypeersProvider {
     this.connect()
   }
 
+  /** @type {Subdocs<EasypeersProvider>} */
   #subdocs
   /** For a subdocument, the provider that has created this one. @type {EasypeersProvider | undefined} */
   #parent
@@ -188,7 +189,7 @@ export class EasypeersProvider {
     this.doc = doc
     this.awareness = awareness ?? new Awareness(doc)
     continueClock(doc, this.awareness)
-    this.#subdocs = new Subdocs(this, subdoc => this.#createChild(subdoc), () => this.#onSubdocChange())
+    this.#subdocs = new Subdocs(this, subdoc => this.#createChild(subdoc), () => this.#health.progress(false), () => this.#onSubdocSaved())
     this.destroy = this.destroy.bind(this)
     doc.on('destroy', this.destroy)
     doc.on('update', this.#onUpdate)
@@ -259,7 +260,7 @@ export class EasypeersProvider {
   #createChild (subdoc) {
     const child = new EasypeersProvider(this.#source, subdoc, { channel: subdoc.guid, keep: this.#keep, connect: false })
     child.#parent = this
-    child.on('saved', () => this.#onSubdocChange())
+    child.on('saved', () => this.#onSubdocSaved())
     this.#connectChild(child)
     return child
   }
@@ -279,7 +280,7 @@ export class EasypeersProvider {
     }
   }
 
-  #onSubdocChange () {
+  #onSubdocSaved () {
     const { saved } = this
     this.#health.progress(saved)
     if (saved && this.connected) this.#emit('saved', { saved })

@@ -264,9 +264,12 @@ describe('subdocuments', () => {
       const topic = hex20()
       const author = await loaded(open(topic, { keep: true, trackers: store.ws, iceServers: [] }))
       const page = addPage(author, 'outer')
+      const seen = []
+      page.doc.on('update', () => seen.push(author.saved))
       await saved(author)
+      author.on('saved', () => seen.push('saved'))
       type(page, '!')
-      assert.equal(author.saved, false)
+      assert.deepEqual([author.saved, seen], [false, [false]])
       addPage(page, 'inner')
       assert.equal(await end(author), true)
       const outer = await loadPage(offstage(topic, store.ws))
