@@ -413,9 +413,7 @@ const documentsOf = peer => peer[Symbol.for('easypeers documents')]()
 const healthOf = state => state[Symbol.for('easypeers health')]
 
 /**
- * Whether updates can run. `current`, which says that the state is up to date with the room, is not
- * enough: it is also true if the tracker has refused to load the stored copy, and the state then
- * only looks empty.
+ * Whether updates can run.
  * @param {State} state
  */
 const isReady = state => state.current && healthOf(state).isLoaded()

@@ -324,9 +324,8 @@ impl SharedState {
     /// It is `false` while this peer resynchronises: after joining, after a sleep, and after a time
     /// without connections. Writes are accepted all the same.
     ///
-    /// If the store refuses permanently, for example because of a wrong password, the state still
-    /// becomes current. To tell a loaded state from a refused one, use
-    /// [`try_loaded`](Self::try_loaded).
+    /// It stays `false` if the store refuses to load the state, for example because of a wrong
+    /// password. [`try_loaded`](Self::try_loaded) then has the reason.
     #[must_use]
     pub fn is_current(&self) -> bool {
         (self.peer.states().lock()).is_current(&self.name, self.peer.states().wall_ms())

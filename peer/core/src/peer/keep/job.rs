@@ -72,6 +72,11 @@ impl Trouble {
         self.code == "deleted"
     }
 
+    /// Whether the error shows that there is no stored copy to wait for.
+    pub(super) fn has_no_copy(&self) -> bool {
+        self.is_deleted() || self.code == "no_store"
+    }
+
     /// Whether the error is transient, so that a plain retry may succeed.
     #[must_use]
     pub fn is_passing(&self) -> bool {

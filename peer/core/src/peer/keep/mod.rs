@@ -268,11 +268,14 @@ impl Keeper {
     /// Whether the document is up to date with the store, or the store permanently refuses to load
     /// it. While the store is unreachable, a loaded document counts as current if the peer has a
     /// link.
+    ///
+    /// A state that the store has never given to us only looks empty, so it is not current.
     #[must_use]
     pub fn is_current(&self, is_linked: bool) -> bool {
         match &self.progress.trouble {
             _ if self.is_awaited || self.lacks_store(is_linked) => false,
             Some(trouble) if trouble.is_passing() => self.is_loaded && is_linked,
+            Some(trouble) if self.state.is_some() => self.is_loaded || trouble.has_no_copy(),
             _ => true,
         }
     }

@@ -6,8 +6,8 @@ use std::future::ready;
 use tokio::time::sleep;
 
 use super::{Member, seconds, until};
-use crate::simulation::{Tracker, Udp};
-use crate::{AppError, Event, Kept, SharedState};
+use crate::simulation::{Line, Tracker, Udp};
+use crate::{AppError, Event, Kept, Options, SharedState};
 
 /// A member that raises the number whenever it is asked as the host.
 struct Player {
@@ -171,4 +171,19 @@ async fn a_value_that_is_sent_while_the_tracker_returns_arrives_or_fails() {
         }
         assert_eq!(are_sent, arrived);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_state_that_the_store_refuses_is_not_current() {
+    let tracker = tracker_with_100().await;
+    let mistyped = |options: &mut Options| options.password = Some("mistyped".into());
+    let member = Member::with(&tracker, Line::default(), Udp::Works, mistyped).await;
+    let game = member.peer.state("game").unwrap();
+    assert_eq!(
+        game.keep().unwrap().loaded().await.unwrap_err().code(),
+        "wrong_secret"
+    );
+    let chat = member.peer.state("chat").unwrap();
+    chat.until_current(true).await.unwrap();
+    assert!(!game.is_current());
 }
