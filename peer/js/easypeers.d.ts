@@ -302,7 +302,7 @@ export interface SharedState<T = Record<string, any>> {
    * previous one.
    * @param key The map key, of at most 255 bytes.
    * @param value Any JSON value.
-   * @throws `bad_value`, `too_long`, `read_only` or `closed`. Nothing is changed then.
+   * @throws `bad_value`, `too_long`, `read_only`, `removed` or `closed`. Nothing is changed then.
    * @example
    * ```js
    * peer.state('game').set('settings', { rounds: 5 })
@@ -316,8 +316,8 @@ export interface SharedState<T = Record<string, any>> {
    * @param key The map key, of at most 255 bytes.
    * @param change Called once, at once, with a copy of the value or `undefined`. If it returns the same JSON, or `undefined` for a
    * missing key, nothing is written.
-   * @throws What `change` throws. `bad_value` if it returns a promise, `undefined` for a key that has a value, or anything else that is not JSON. `too_long`, `read_only` or
-   * `closed`. Nothing is changed then.
+   * @throws What `change` throws. `bad_value` if it returns a promise, `undefined` for a key that has a value, or anything else that is not JSON. `too_long`, `read_only`,
+   * `removed` or `closed`. Nothing is changed then.
    * @example
    * ```js
    * const myLikes = peer.state('likes').update(peer.address, count => (count ?? 0) + 1)
@@ -337,7 +337,7 @@ export interface SharedState<T = Record<string, any>> {
   /**
    * Removes a key for all members.
    * @param key The map key.
-   * @throws `read_only` or `closed`.
+   * @throws `read_only`, `removed` or `closed`.
    * @example
    * ```js
    * peer.state('game').delete('settings')

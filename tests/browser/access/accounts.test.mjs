@@ -211,11 +211,15 @@ test('a later pass makes the same peer a viewer, whom the store refuses, and the
 
 test('what a former writer has not saved is not reported as saved, and is not published later', async () => {
   const room = await openRoom()
-  const bob = edit(await room.login('bob'))
+  let backend
+  const bob = edit(await room.login('bob', { pass: async request => { await backend; return room.pass('bob', request) } }))
   await bob.loaded()
+  // Bob writes while his peer still waits for the backend's answer.
+  backend = new Promise(resolve => bob.list.observe(resolve))
   await room.setRole('bob', 'none')
-  await until('it is removed', () => bob.peer.status().code === 'removed')
+  await until('its pass is void', () => bob.peer.status().reason === 'fetching a new pass')
   bob.write('too late')
+  await until('it is removed', () => bob.peer.status().code === 'removed')
   room.roles.bob = 'viewer'
   await until('it is told', () => bob.peer.errors.includes('read_only'))
   assert.deepEqual([bob.peer.saved, bob.peer.state('board').saved], [false, false])
@@ -231,6 +235,22 @@ test('what a former writer has not saved is not reported as saved, and is not pu
   bob.peer.state('board').set('two', true)
   await until('only its new write spreads', () => ann.read()[0].includes('two') && bob.peer.state('board').saved)
   assert.deepEqual([ann.read(), bob.peer.state('board').get('too late')], [[['one', 'two'], ['one']], undefined])
+})
+
+test('a removed user cannot write to a state, and finds it whole when admitted again', async () => {
+  const room = await openRoom()
+  const [ann, bob] = [await room.login('ann'), await room.login('bob')]
+  const [anns, bobs] = [ann.state('board'), bob.state('board')]
+  anns.set('note', 'milk')
+  await until('Bob has the note', () => bobs.get('note'))
+  await room.setRole('bob', 'none')
+  await until('he is removed', () => bob.status().code === 'removed')
+  for (const write of [() => bobs.delete('note'), () => bobs.set('note', ''), () => bobs.update('note', assert.fail)]) assert.throws(write, { code: 'removed' })
+  room.roles.bob = 'editor'
+  await meet(ann, bob)
+  bobs.set('back', true)
+  await until('Ann has his new write', () => anns.get('back'))
+  assert.equal(anns.get('note'), 'milk')
 })
 
 test('a removal ends the requests and transfers of its user', async () => {
@@ -357,7 +377,8 @@ test('a plain token in the URL of the tracker or the store does not keep a remov
   await Promise.all([meet(ann, bob.peer), bob.loaded()])
   await room.setRole('bob', 'none')
   await until('both know', () => ann.left.includes('bob') && bob.peer.errors.includes('removed'))
-  bob.write('defaced')
+  assert.throws(() => bob.write('defaced'), { code: 'removed' })
+  bob.list.push(['defaced'])
   await bob.peer.close()
   const reader = edit(ann)
   await reader.loaded()

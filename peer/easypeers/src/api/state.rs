@@ -98,8 +98,8 @@ impl SharedState {
     ///
     /// # Errors
     /// [`AppError::BadValue`] for bytes and for the key `__proto__`, [`AppError::TooLong`] for a
-    /// key above 255 bytes, [`AppError::StateFull`], [`AppError::ReadOnly`], and if the peer is
-    /// closed. Then nothing has changed.
+    /// key above 255 bytes, [`AppError::StateFull`], [`AppError::ReadOnly`],
+    /// [`AppError::Removed`], and if the peer is closed. Then nothing has changed.
     pub fn set<T: Payload>(&self, key: &str, value: &T) -> Result<(), AppError> {
         let (time, json) = (self.peer.states().time_of_write(), json_of(value)?);
         self.write(key, time, checked_json(&json)?, Documents::set)
@@ -174,6 +174,10 @@ impl SharedState {
     fn check_key(&self, key: &str) -> Result<(), AppError> {
         if !self.peer.can_write() {
             return Err(AppError::ReadOnly);
+        }
+        // The write would wait in this peer, and reach the room if the user is admitted again.
+        if self.peer.view(|view| view.status.code == "removed") {
+            return Err(AppError::Removed);
         }
         within("the key", key.len(), MAX_KEY)?;
         if key == RESERVED_KEY {

@@ -424,6 +424,9 @@ pub enum AppError {
     /// This peer has only a view key, so it cannot write.
     #[error("this peer has a view key, and only an edit key can write")]
     ReadOnly,
+    /// The application's backend has removed this user from the room, so it cannot write.
+    #[error("this user has been removed from the room, and cannot write")]
+    Removed,
 }
 
 impl AppError {
@@ -437,6 +440,7 @@ impl AppError {
             Self::NotHost => "not_host",
             Self::Alone => "alone",
             Self::ReadOnly => "read_only",
+            Self::Removed => "removed",
             Self::BadValue { .. } => "bad_value",
             Self::Lagged(_) => "lagged",
             Self::NoHandler(_) => "no_handler",
