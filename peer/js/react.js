@@ -412,6 +412,9 @@ const documentsOf = peer => peer[Symbol.for('easypeers documents')]()
 /** @param {any} state @returns {import('./health.js').Health} */
 const healthOf = state => state[Symbol.for('easypeers health')]
 
+/** `state.get`, but a later `set` does not count as a default. @param {any} state @param {string} key @returns {unknown} */
+const peek = (state, key) => state[Symbol.for('easypeers peek')](key)
+
 /**
  * Whether updates can run.
  * @param {State} state
@@ -480,8 +483,8 @@ function memoized (update) {
 function optimisticValue (peer, state, key) {
   const { updates, hasLoaded } = deferredOf(peer, state)
   const waiting = updates.get(key)
-  if (!waiting || !hasLoaded() || !peer.canWrite) return state.get(key)
-  let json = JSON.stringify(state.get(key))
+  if (!waiting || !hasLoaded() || !peer.canWrite) return peek(state, key)
+  let json = JSON.stringify(peek(state, key))
   const copy = () => json && JSON.parse(json)
   for (const update of waiting) {
     try {

@@ -14,6 +14,9 @@ import { warnOnce } from './warnings.js'
 /** @typedef {import('./batch.js').Peer} Peer */
 /** @typedef {[key: string, json: string | null, from: string]} Change */
 
+/** How many missing keys a state remembers while it loads. It has no more keys than this. */
+const MAX_MISSED_KEYS = 10_000
+
 /** @param {string | null} json */
 const parsed = json => json === null ? undefined : JSON.parse(json)
 
@@ -37,6 +40,8 @@ export function openState (name, peer, onOpen) {
    */
   let wasReadAsStale = false
   let hasWritten = false
+  /** The keys for which `get` has found no value while the state was loading. A `set` of such a key is a default. @type {Set<string>} */
+  const missed = new Set()
   /** @type {Promise<void> | undefined} */
   let loaded
   /** @type {import('./kept-document.js').KeptDocument | undefined} */
@@ -112,12 +117,35 @@ export function openState (name, peer, onOpen) {
     return value
   }
 
+  /** Whether the room or the store may have keys that this peer has never seen. */
+  function isLoading () {
+    const [current, isLoaded] = call('status')
+    return !current && !isLoaded
+  }
+
+  /** @param {string} key */
+  const peek = key => parsed(call('get', text('a key', key)))
+
+  /** @param {string} key */
+  function get (key) {
+    const value = peek(key)
+    if (value === undefined && missed.size < MAX_MISSED_KEYS && isLoading()) missed.add(key)
+    return value
+  }
+
+  /** @param {string} key @param {unknown} value */
+  function set (key, value) {
+    const json = jsonOf('the value', value)
+    if (!missed.has(key) || !isLoading()) return write('write', key, json)
+    // A default replaces only the value that its author has seen.
+    const seen = JSON.stringify(peek(key))
+    update(key, now => JSON.stringify(now) === seen ? JSON.parse(json) : now)
+  }
+
   const state = {
     name,
-    /** @param {string} key */
-    get: key => parsed(call('get', text('a key', key))),
-    /** @param {string} key @param {unknown} value */
-    set: (key, value) => write('write', key, jsonOf('the value', value)),
+    get,
+    set,
     update,
     /** @param {string} key */
     delete: key => write('write', key),
@@ -144,6 +172,8 @@ export function openState (name, peer, onOpen) {
   }
   Object.assign(state, { addListener: state.on, removeListener: state.off })
   Object.defineProperty(state, HEALTH, { get: () => health })
+  // The React hooks read every key in order to render it, which must not turn a user's `set` into a default.
+  Object.defineProperty(state, Symbol.for('easypeers peek'), { value: peek })
   // The promise is created only when it is read, because it would be an unhandled rejection if the peer were closed first.
   Object.defineProperty(state, 'loaded', { get: () => loaded ??= load() })
   Object.defineProperty(state, 'current', { get: isCurrent })

@@ -125,6 +125,22 @@ test('updates and defaults of a member that has not loaded yet lose against the 
   }
 })
 
+test('a set after a get that found nothing before the load is a default, and any other set wins', { timeout }, async () => {
+  const topic = hex20()
+  const room = join(topic).state('board')
+  await room.loaded
+  room.set('notes', ['milk'])
+  room.set('title', 'Old')
+  const board = join(topic).state('board')
+  for (const key of ['notes', 'tags']) if (!board.get(key)) board.set(key, [])
+  board.set('title', 'New')
+  await board.loaded
+  await until('the room has the writes', () => room.get('tags') && room.get('title') === 'New')
+  for (const state of [room, board]) assert.deepEqual(state.toJSON(), { notes: ['milk'], tags: [], title: 'New' })
+  board.set('notes', [])
+  await until('a set after the load wins', () => room.get('notes').length === 0)
+})
+
 test('a host that wakes does not run a request from before its sleep, and hears that it has lost the role', { timeout }, async () => {
   const topic = hex20()
   const host = fork(path.join(folder, 'host.mjs'), [topic, store.ws])

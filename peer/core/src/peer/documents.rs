@@ -146,6 +146,12 @@ impl Documents {
         (self.keeper_of(name)).map_or(self.standing.has_loaded, |keeper| keeper.has_loaded)
     }
 
+    /// Whether the room or the store may have keys of a state that this peer has never seen.
+    #[must_use]
+    pub fn is_loading(&self, name: &str, wall_ms: u64) -> bool {
+        !self.is_loaded(name) && !self.is_current(name, wall_ms)
+    }
+
     /// The permanent error with which the store refuses to load a persisted state, if any.
     #[must_use]
     pub fn refusal(&self, name: &str) -> Option<&Trouble> {

@@ -24,6 +24,10 @@ use crate::driver::{AppCommand, Command};
 use crate::keep::{KeepError, Kept, Listener, lock};
 use crate::model::{AppError, Payload, SendError, States, Value, checked_json, within};
 
+/// How many missing keys a peer remembers while its states load. A state has no more keys than
+/// this. A `set` of any further key is an ordinary write.
+const MAX_MISSED_KEYS: usize = 10_000;
+
 impl Easypeers {
     /// Opens the state with this name: a map that all members share, for scores, boards and
     /// settings.
@@ -89,6 +93,15 @@ impl SharedState {
     /// [`AppError::BadValue`] if it is not a `T`.
     pub fn get<T: Payload>(&self, key: &str) -> Result<Option<T>, AppError> {
         let text = self.peer.states().lock().tables.get(&self.name, key);
+        if text.is_none() && self.is_loading() {
+            let mut missed = lock(&self.peer.states().missed);
+            let place = (self.name.to_string(), key.to_owned());
+            if let Err(at) = missed.binary_search(&place)
+                && missed.len() < MAX_MISSED_KEYS
+            {
+                missed.insert(at, place);
+            }
+        }
         text.map(|json| T::from_value(Value::Json(json)))
             .transpose()
     }
@@ -96,13 +109,39 @@ impl SharedState {
     /// Sets a key. If several writes to one key are waiting to be sent, only the newest goes out.
     /// [`Easypeers::flush`] waits until the writes have been delivered.
     ///
+    /// If [`get`](Self::get) has found no value for the key, and the state is not
+    /// [loaded](Self::loaded) yet, the value is a default. It does not replace one that the room
+    /// turns out to have.
+    ///
     /// # Errors
     /// [`AppError::BadValue`] for bytes and for the key `__proto__`, [`AppError::TooLong`] for a
     /// key above 255 bytes, [`AppError::StateFull`], [`AppError::ReadOnly`],
     /// [`AppError::Removed`], and if the peer is closed. Then nothing has changed.
     pub fn set<T: Payload>(&self, key: &str, value: &T) -> Result<(), AppError> {
-        let (time, json) = (self.peer.states().time_of_write(), json_of(value)?);
-        self.write(key, time, checked_json(&json)?, Documents::set)
+        let json = json_of(value)?;
+        if self.is_loading() && self.was_missed(key) {
+            let (_, time) = self.read_for_update(key)?;
+            return self.write_after(key, time, &json);
+        }
+        self.overwrite(key, &json)
+    }
+
+    /// Sets a key to this JSON, whatever value it has.
+    pub(crate) fn overwrite(&self, key: &str, json: &str) -> Result<(), AppError> {
+        let time = self.peer.states().time_of_write();
+        self.write(key, time, checked_json(json)?, Documents::set)
+    }
+
+    fn was_missed(&self, key: &str) -> bool {
+        let place = (self.name.to_string(), key.to_owned());
+        lock(&self.peer.states().missed)
+            .binary_search(&place)
+            .is_ok()
+    }
+
+    fn is_loading(&self) -> bool {
+        let states = self.peer.states();
+        states.lock().is_loading(&self.name, states.wall_ms())
     }
 
     /// Computes a key's new value from its present one, writes it and returns it. Use it for

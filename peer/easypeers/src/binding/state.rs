@@ -51,7 +51,7 @@ pub(super) fn call(
     Ok(Outcome::Now(match verb {
         Verb::Get => replica().tables.get(&name, &key).as_deref().into(),
         Verb::Write => unless_closed(match body {
-            Some(Data::Text(text)) => state.set(&key, &Value::Json(text)).map(|()| true),
+            Some(Data::Text(text)) => state.overwrite(&key, &text).map(|()| true),
             _ => state.delete(&key).map(|()| true),
         })?,
         Verb::Read => {

@@ -22,6 +22,9 @@ pub(crate) struct States {
     /// Serialises calls of `SharedState::update`. It is held while the application computes the new
     /// value, because `documents` must not be locked during that time.
     pub(crate) updates: Mutex<()>,
+    /// The names and keys for which `SharedState::get` has found no value while their state was
+    /// loading, in sorted order. A `set` of such a key is a default.
+    pub(crate) missed: Mutex<Vec<(String, String)>>,
     pub(crate) spawner: Spawner,
     random: Mutex<Random>,
     changed: Notify,
@@ -39,6 +42,7 @@ impl States {
         Self {
             documents: SharedDocuments::new(home, swarm, |text| checked_json(text).is_ok()),
             updates: Mutex::default(),
+            missed: Mutex::default(),
             spawner,
             random: Mutex::new(Random::from_seed(rt::random())),
             changed: Notify::new(),

@@ -187,3 +187,32 @@ async fn a_state_that_the_store_refuses_is_not_current() {
     chat.until_current(true).await.unwrap();
     assert!(!game.is_current());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_default_from_before_the_load_replaces_nothing() {
+    for keeps in [false, true] {
+        let tracker = tracker_with_100().await;
+        // Either the store or a member has the number.
+        let holder = match keeps {
+            true => None,
+            false => Some(room::<1>(&tracker, Udp::Works, true).await),
+        };
+        let player = Player::join(&tracker, Udp::Works, keeps).await;
+        for key in ["number", "new"] {
+            assert_eq!(player.game.get::<u64>(key), Ok(None));
+            player.game.set(key, &1).unwrap();
+            player.game.set(key, &2).unwrap();
+        }
+        player.game.loaded().await.unwrap();
+        sleep(seconds(5)).await;
+        for player in holder.iter().flatten().chain([&player]) {
+            assert_eq!(
+                player.game.to_json(),
+                serde_json::json!({"number": 100, "new": 2})
+            );
+        }
+        player.game.set("number", &0).unwrap();
+        sleep(seconds(5)).await;
+        assert_eq!(player.number(), 0);
+    }
+}
