@@ -279,8 +279,8 @@ export interface StateChange<T = Record<string, any>> {
 export interface SharedState<T = Record<string, any>> {
   readonly name: string
   /**
-   * Resolves when this peer has received the room's existing values, and with `keep` also those that the tracker has stored. Await it
-   * before you write defaults. It rejects if the store refuses the document, or if the peer is closed first. When the store accepts after a
+   * Resolves when this peer has received the room's existing values, and with `keep` also those that the tracker has stored. It
+   * rejects if the store refuses the document, or if the peer is closed first. When the store accepts after a
    * refusal, this property holds a new promise.
    */
   readonly loaded: Promise<void>
@@ -299,7 +299,7 @@ export interface SharedState<T = Record<string, any>> {
   get<Key extends keyof T & string> (key: Key): T[Key] | undefined
   /**
    * Writes a value. This peer sees it at once, and the other members soon after. The last write wins, so use `update` if the value depends on the
-   * previous one.
+   * previous one. If `get` has found no value for the key and the state has not loaded yet, the value is a default, which gives way to the room's.
    * @param key The map key, of at most 255 bytes.
    * @param value Any JSON value.
    * @throws `bad_value`, `too_long`, `read_only`, `removed` or `closed`. Nothing is changed then.
@@ -310,17 +310,17 @@ export interface SharedState<T = Record<string, any>> {
    */
   set<Key extends keyof T & string> (key: Key, value: T[Key]): void
   /**
-   * Computes a key's new value from its present one, writes it and returns it. It is no transaction: of two members' updates from the same
-   * value, one is lost. Use it for defaults, and for values that one member writes at a time. Unlike `set`, it does not win merely because
-   * it was made later, so an old copy does not reset a value that has advanced further.
+   * Computes a key's new value from its present one, writes it and returns it. If another member's write has come first,
+   * `change` runs again on the new value. So each update counts exactly once, also after an outage, as long as this peer is running.
    * @param key The map key, of at most 255 bytes.
-   * @param change Called once, at once, with a copy of the value or `undefined`. If it returns the same JSON, or `undefined` for a
-   * missing key, nothing is written.
-   * @throws What `change` throws. `bad_value` if it returns a promise, `undefined` for a key that has a value, or anything else that is not JSON. `too_long`, `read_only`,
+   * @param change Called at once with a copy of the value or `undefined`, and perhaps again later, so it must have no side effects. If it
+   * returns the same JSON, or `undefined` for a missing key, nothing is written.
+   * @returns The result of the first run.
+   * @throws What `change` throws. `bad_value` if it writes to a state, or returns a promise, `undefined` for a key that has a value, or anything else that is not JSON. `too_long`, `read_only`,
    * `removed` or `closed`. Nothing is changed then.
    * @example
    * ```js
-   * const myLikes = peer.state('likes').update(peer.address, count => (count ?? 0) + 1)
+   * const likes = peer.state('post').update('likes', count => (count ?? 0) + 1)
    * ```
    */
   update<Key extends keyof T & string> (key: Key, change: (value: T[Key] | undefined) => T[Key]): T[Key]
@@ -383,8 +383,8 @@ export interface SharedState<T = Record<string, any>> {
   on (name: 'saved', callback: (event: { saved: true }) => void): this
   once (name: 'saved', callback: (event: { saved: true }) => void): this
   /**
-   * With `keep`, the event `error` says that the store has failed, and that the peer will try again. Without a listener it is a console
-   * warning.
+   * With `keep`, the event `error` says that the store has failed, and that the peer will try again. It also reports an update whose
+   * function has failed when it ran again. Without a listener it is a console warning.
    */
   on (name: 'error', callback: (error: Error & { code: string }) => void): this
   once (name: 'error', callback: (error: Error & { code: string }) => void): this

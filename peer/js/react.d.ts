@@ -96,8 +96,7 @@ export interface Persistence {
  * @param initial Shown while the key has no value. It is never written to the room.
  * @param options The state's `name` and `keep`, or just the name as a string.
  * @returns The value, a setter, and the state's `Persistence`. `set(value)` writes at once. `set(now => next)` waits until the state is
- * loaded and `current`, and then calls `state.update`, so it does not overwrite what this peer has not seen. During an outage, the hook
- * already shows the function's result. The function runs again if the value changes before it is written.
+ * loaded, and then calls `state.update`, so the function runs again if another member's write has come first.
  * @example
  * ```js
  * const [title, setTitle, { loaded, saved, error }] = useSharedState(peer, 'title', 'Untitled', { keep: true })
@@ -115,7 +114,7 @@ export interface SharedMap<T = Record<string, any>> extends Persistence {
   values: string extends keyof T ? T : Partial<T>
   /** Writes a value at once. */
   set: <Key extends keyof T & string>(key: Key, value: T[Key]) => void
-  /** Waits until the state is loaded and `current`, and then calls `state.update`. During an outage, `values` already shows the result. */
+  /** Waits until the state is loaded, and then calls `state.update`. */
   update: <Key extends keyof T & string>(key: Key, next: (now: T[Key] | undefined) => T[Key] | undefined) => void
   /** Removes a key at once. */
   delete: (key: keyof T & string) => void

@@ -394,10 +394,10 @@ export function useChannel (peer, name, onMessage) {
 /** @typedef {(now: any) => unknown} Update */
 /**
  * @typedef {object} Deferred
- * @property {Map<string, Update[]>} updates the updates that wait until the state is current, by map key
- * @property {Set<() => void>} listeners the hooks that show these updates
+ * @property {Map<string, Update[]>} updates the updates that wait until the state has loaded, by map key
+ * @property {Set<() => void>} listeners the hooks that show whether updates wait
  * @property {boolean} isSettled whether no update is waiting
- * @property {() => boolean} hasLoaded whether the state has been ready before, so that its values are worth showing
+ * @property {() => boolean} hasLoaded whether the state has been current with its stored copy, so that its values are worth showing
  */
 
 /**
@@ -416,14 +416,8 @@ const healthOf = state => state[Symbol.for('easypeers health')]
 const peek = (state, key) => state[Symbol.for('easypeers peek')](key)
 
 /**
- * Whether updates can run.
- * @param {State} state
- */
-const isReady = state => state.current && healthOf(state).isLoaded()
-
-/**
- * Returns the deferred updates of a state. On the first call, it arranges for them to run whenever
- * the state becomes ready.
+ * Returns the deferred updates of a state. On the first call, it arranges for them to run when
+ * the state has loaded.
  * @param {Easypeers} peer @param {State} state
  */
 function deferredOf (peer, state) {
@@ -432,15 +426,13 @@ function deferredOf (peer, state) {
   /** @type {Deferred['updates']} */
   const updates = new Map()
   let wasReady = false
-  const hasLoaded = () => (wasReady ||= isReady(state)) && healthOf(state).isLoaded()
+  const hasLoaded = () => (wasReady ||= state.current && healthOf(state).isLoaded()) && healthOf(state).isLoaded()
   /** @type {Deferred} */
   const made = { updates, listeners: new Set(), hasLoaded, get isSettled () { return updates.size === 0 } }
   deferred.set(state, made)
   const runUpdates = () => {
-    if (!hasLoaded() || made.isSettled || !isReady(state)) return
+    if (!hasLoaded() || made.isSettled) return
     for (const [key, waiting] of updates) {
-      // Remove each update from the queue before it runs, or a hook would apply it again on top of
-      // its own result.
       for (let update; (update = waiting.shift());) {
         try {
           state.update(key, update)
@@ -456,51 +448,6 @@ function deferredOf (peer, state) {
   state.on('current', runUpdates)
   healthOf(state).watchers.add(runUpdates)
   return made
-}
-
-/**
- * Caches the result of an update until its input changes. What the hook showed while the update waited, such as a random id, is then also
- * what is written.
- * @param {Update} update
- * @returns {Update}
- */
-function memoized (update) {
-  /** @type {{ json: string, result: unknown } | undefined} */
-  let last
-  return now => {
-    const json = JSON.stringify(now)
-    if (!last || last.json !== json) last = { json, result: update(now) }
-    return last.result
-  }
-}
-
-/**
- * The value of a key with its waiting updates applied, so that users see their own changes during an outage.
- * @param {Easypeers} peer
- * @param {State} state
- * @param {string} key
- */
-function optimisticValue (peer, state, key) {
-  const { updates, hasLoaded } = deferredOf(peer, state)
-  const waiting = updates.get(key)
-  if (!waiting || !hasLoaded() || !peer.canWrite) return peek(state, key)
-  let json = JSON.stringify(peek(state, key))
-  const copy = () => json && JSON.parse(json)
-  for (const update of waiting) {
-    try {
-      const result = update(copy())
-      if (!(result instanceof Promise)) json = JSON.stringify(result) ?? json
-    } catch {
-      // The error is reported if the update still fails when it is written.
-    }
-  }
-  return copy()
-}
-
-/** @param {Easypeers} peer @param {State} state */
-function optimisticValues (peer, state) {
-  const changed = [...deferredOf(peer, state).updates.keys()].map(key => [key, optimisticValue(peer, state, key)])
-  return { ...state.toJSON(), ...Object.fromEntries(changed.filter(([, value]) => value !== undefined)) }
 }
 
 /**
@@ -521,7 +468,7 @@ function listenToValues (peer, state, listener) {
 
 /**
  * Runs an update, or defers it until the state has loaded the data of the other members and the
- * tracker's stored copy. An update of an outdated value would be lost.
+ * tracker's stored copy. The function may rely on a value that is not there yet.
  * @param {Easypeers} peer
  * @param {State} state
  * @param {boolean} isKept
@@ -531,9 +478,9 @@ function listenToValues (peer, state, listener) {
 function updateWhenReady (peer, state, isKept, key, next) {
   const waiting = deferredOf(peer, state)
   const { updates } = waiting
-  if (updates.has(key)) updates.get(key)?.push(memoized(next))
-  else if (isReady(state)) state.update(key, next)
-  else updates.set(key, [memoized(next)])
+  if (updates.has(key)) updates.get(key)?.push(next)
+  else if (waiting.hasLoaded()) state.update(key, next)
+  else updates.set(key, [next])
   if (waiting.isSettled) return
   if (isKept) documentsOf(peer).waitFor(state, waiting)
   for (const listener of waiting.listeners) listener()
@@ -611,7 +558,7 @@ export function useSharedState (peer, key, initial, options = {}) {
   const value = useValue(() => {
     if (!peer || !state) return undefined
     return {
-      read: () => optimisticValue(peer, state, key),
+      read: () => peek(state, key),
       listen: changed => listenToValues(peer, state, change => { if (!change || change.key === key) changed() })
     }
   }, undefined, [state, key])
@@ -663,7 +610,7 @@ export function useSharedMap (peer, name = 'default', { keep } = {}) {
   }, 0, [state])
 
   const shown = useRef(NO_VALUES)
-  const values = useMemo(() => reuse(shown.current, peer && state ? optimisticValues(peer, state) : NO_VALUES), [state, changes])
+  const values = useMemo(() => reuse(shown.current, state?.toJSON() ?? NO_VALUES), [state, changes])
   useEffect(() => { shown.current = values }, [values])
   return useMemo(() => ({ values, ...writers, ...progress }), [values, writers, progress])
 }

@@ -8,6 +8,7 @@ import { callable, text } from './checks.js'
 import { failure, invalid } from './errors.js'
 import { HEALTH, createHealth } from './health.js'
 import { Listeners } from './listeners.js'
+import { createUpdates, refuseNesting } from './state-updates.js'
 import { jsonOf } from './values.js'
 import { warnOnce } from './warnings.js'
 
@@ -53,12 +54,21 @@ export function openState (name, peer, onOpen) {
   /**
    * Calls Rust about this state. `after` matters only to `changes`, which returns the new version
    * and then the changes since `after`.
-   * @param {'open' | 'get' | 'write' | 'read' | { update: string } | 'changes' | 'status' | 'loaded' | 'save' | 'merge'} verb @param {string} key @param {number} after @param {string | Uint8Array} [body]
+   * @param {'open' | 'get' | 'write' | 'read' | 'update' | 'due' | 'rerun' | 'changes' | 'status' | 'loaded' | 'save' | 'merge' | 'saveUpdates' | 'mergeUpdates'} verb
+   * @param {string} key @param {number} after @param {string | Uint8Array} [body]
    */
   const call = (verb, key = '', after = 0, body) => peer().call('state', [verb, name, key, after], body)
 
+  const updates = createUpdates(call, onWritten, error => listeners.emit(state, 'error', error) || warnOnce(error.message))
+
+  function onWritten () {
+    hasWritten = true
+    kept?.changed()
+  }
+
   /** Emits `change` for each new change. If a listener writes, that write is reported after the earlier changes. */
   function emitChanges () {
+    updates.rerun()
     const isReporting = unreported.length > 0
     const changes = call('changes', '', version)
     version = changes.shift()
@@ -83,37 +93,20 @@ export function openState (name, peer, onOpen) {
 
   /**
    * Sets a key, or deletes it if there is no JSON, and emits `change` at once.
-   * @param {'write' | { update: string }} verb @param {string} key @param {string} [json]
+   * @param {string} key @param {string} [json]
    */
-  function write (verb, key, json) {
-    if (!call(verb, text('a key', key), 0, json)) throw failure('closed', 'the peer is closed')
-    hasWritten = true
-    kept?.changed()
+  function write (key, json) {
+    refuseNesting()
+    if (!call('write', text('a key', key), 0, json)) throw failure('closed', 'the peer is closed')
+    onWritten()
     emitChanges()
   }
 
-  /**
-   * Replaces a key's value with the result of `change`. Nothing is written if the value stays the
-   * same.
-   * @param {string} key @param {(value: any) => any} change
-   */
+  /** @param {string} key @param {(value: any) => any} change */
   function update (key, change) {
     callable('the second argument of update', change)
-    const read = call('read', text('a key', key))
-    if (!read) throw failure('closed', 'the peer is closed')
-    const old = parsed(read[0])
-    // The function may change its argument in place.
-    const oldJson = JSON.stringify(old)
-    const value = change(old)
-    if (typeof value?.then === 'function') {
-      // The caller gets our error, so a later failure of the function must not end the process as well.
-      value.then(undefined, () => {})
-      throw failure('bad_value', 'the function of update has returned a promise. It must not be async: await what it needs first')
-    }
-    if (value === undefined && old === undefined) return undefined
-    if (value === undefined) throw failure('bad_value', 'the function of update has returned undefined. Return the new value, or call delete to remove the key')
-    const json = jsonOf('the value', value)
-    if (json !== oldJson) write({ update: read[1] }, key, json)
+    const value = updates.add(text('a key', key), change)
+    emitChanges()
     return value
   }
 
@@ -136,7 +129,7 @@ export function openState (name, peer, onOpen) {
   /** @param {string} key @param {unknown} value */
   function set (key, value) {
     const json = jsonOf('the value', value)
-    if (!missed.has(key) || !isLoading()) return write('write', key, json)
+    if (!missed.has(key) || !isLoading()) return write(key, json)
     // A default replaces only the value that its author has seen.
     const seen = JSON.stringify(peek(key))
     update(key, now => JSON.stringify(now) === seen ? JSON.parse(json) : now)
@@ -148,7 +141,7 @@ export function openState (name, peer, onOpen) {
     set,
     update,
     /** @param {string} key */
-    delete: key => write('write', key),
+    delete: key => write(key),
     async erase () {
       if (!kept) throw invalid('erase() works on the tracker\'s copy, so it needs the option "keep"')
       await kept.erase()
@@ -228,9 +221,10 @@ export function openState (name, peer, onOpen) {
   async function takeOver (old) {
     reload()
     version = 0
-    const { data } = await old.call('state', ['save', name, '', 0])
+    const [writes, own] = await Promise.all(['save', 'saveUpdates'].map(verb => old.call('state', [verb, name, '', 0])))
     call('open')
-    call('merge', '', 0, data)
+    call('merge', '', 0, writes.data)
+    call('mergeUpdates', '', 0, own.data)
   }
 
   call('open')

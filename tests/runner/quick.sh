@@ -43,7 +43,7 @@ browser_tests_of() { # FILE
     peer/js/*react*) echo api/hooks ;;
     peer/js/yjs*) printf '%s\n' documents/{yjs,documents} ;;
     peer/js/kept-document.js | peer/js/documents.js) printf '%s\n' documents/{keep,documents} ;;
-    peer/js/state.js) printf '%s\n' rooms/room documents/keep ;;
+    peer/js/state.js | peer/js/state-updates.js) printf '%s\n' rooms/room documents/keep documents/stale ;;
     peer/js/server*) echo access/server ;;
     peer/js/testing*) echo api/testing ;;
     peer/js/node*) echo node ;;

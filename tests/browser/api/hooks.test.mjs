@@ -408,7 +408,7 @@ async function openInOutage (t, kind, stateName, text, props) {
   return { ...ann, endOutage: () => { isDown = false } }
 }
 
-test('an update that waits for its state shows, and is not saved', { skip, timeout }, async t => {
+test('an update during an outage shows, and is not saved', { skip, timeout }, async t => {
   const ann = await openInOutage(t, 'List', 'default', 'Ann,true,true', { topic: hex20(), name: 'Ann' })
   assert.equal(await ann.page.evaluate(() => (app.set(list => [...list, 'Bob']), app.peer.saved)), false)
   await ann.shows('Ann+Bob,true,false')
@@ -418,7 +418,8 @@ test('an update that waits for its state shows, and is not saved', { skip, timeo
 })
 
 test('updates show during an outage, and run again only where the value has changed meanwhile', { skip, timeout }, async t => {
-  const ann = await openInOutage(t, 'Board', 'board', ',true,true', { topic: hex20() })
+  const topic = hex20()
+  const ann = await openInOutage(t, 'Board', 'board', ',true,true', { topic })
   await ann.page.evaluate(() => {
     app.calls = { a: 0, b: 0, c: 0 }
     for (const id of 'abc') app.board.set(id, { votes: 1 })
@@ -431,12 +432,15 @@ test('updates show during an outage, and run again only where the value has chan
     }
   })
   await ann.shows('a3+b2+c2,true,false')
-  // These bypass the hook, as the writes of other members do.
-  await ann.page.evaluate(() => {
-    app.state.set('b', { votes: 10 })
-    app.state.delete('c')
+  // Bob reaches only the store.
+  await ann.page.evaluate(() => app.peer.pauseTrackers())
+  const bob = await open('Board', { topic })
+  await bob.shows(',true,true')
+  await bob.page.evaluate(() => {
+    app.board.set('b', { votes: 10 })
+    app.board.delete('c')
   })
-  await ann.shows('a3+b11,true,false')
+  await bob.shows('b10,true,true')
   ann.endOutage()
   await ann.shows('a3+b11,true,true')
   assert.deepEqual(await ann.page.evaluate(() => [app.state.toJSON(), app.calls]), [{ a: { votes: 3 }, b: { votes: 11 } }, { a: 2, b: 2, c: 2 }])

@@ -63,7 +63,7 @@ function open (peer, options, doc = new Y.Doc()) {
 
 const increment = count => (count ?? 0) + 1
 
-test('update calls its function once, and writes the result unless it is the same', { timeout }, async () => {
+test('update calls its function at once, and writes the result unless it is the same', { timeout }, async () => {
   const game = join(hex20()).state('game')
   const [calls, changes] = [[], []]
   game.on('change', ({ key, value }) => changes.push([key, value]))
@@ -96,6 +96,8 @@ test('an update that fails changes nothing', { timeout }, async () => {
   for (const [change, code, message] of [
     [async () => { throw own }, 'bad_value', /promise/],
     [() => {}, 'bad_value', /undefined.*delete/],
+    [() => game.set('other', 1), 'bad_value', /must not write/],
+    [() => game.update('other', increment), 'bad_value', /must not write/],
     [() => NaN, 'bad_value', /NaN/],
     [() => 'x'.repeat(2 ** 21), 'too_long', /1\.1 MB/],
     [2, 'invalid_argument', /function/]
@@ -108,21 +110,61 @@ test('an update that fails changes nothing', { timeout }, async () => {
   assert.deepEqual(game.toJSON(), { round: 1 })
 })
 
-test('updates and defaults of a member that has not loaded yet lose against the store', { timeout }, async () => {
+test('updates of a member that has not loaded yet run again on the stored values, also if it closes at once', { timeout }, async () => {
   const topic = hex20()
   const first = join(topic)
   const saved = first.state('game', { keep: true })
   for (let count = 0; count < 100; count++) saved.update('count', increment)
   saved.set('title', 'Final')
+  saved.set('todo', { done: false })
   await first.close()
-  for (const hasWritten of [true, false]) {
+  for (const waits of [true, false]) {
     const peer = join(topic)
     const game = peer.state('game', { keep: true })
-    if (hasWritten) assert.deepEqual([game.update('count', increment), game.update('title', title => title ?? 'Untitled')], [1, 'Untitled'])
-    await game.loaded
-    assert.deepEqual(game.toJSON(), { count: 100, title: 'Final' })
+    game.update('count', increment)
+    game.update('title', title => title ?? 'Untitled')
+    game.update('todo', todo => todo && { done: true })
+    if (waits) await game.loaded.then(() => assert.deepEqual(game.toJSON(), { count: 101, title: 'Final', todo: { done: true } }))
     await peer.close()
+    assert.equal(game.saved, true)
   }
+  const game = join(topic).state('game', { keep: true })
+  await game.loaded
+  assert.deepEqual(game.toJSON(), { count: 102, title: 'Final', todo: { done: true } })
+})
+
+test('eight members that update one key at the same moments lose nothing', { timeout }, async () => {
+  const topic = hex20()
+  const peers = Array.from({ length: 8 }, () => join(topic))
+  const games = peers.map(peer => peer.state('game'))
+  await Promise.all(games.map(game => game.loaded))
+  for (let round = 0; round < 10; round++) {
+    for (const [at, game] of games.entries()) {
+      game.update('likes', increment)
+      game.update('list', (list = []) => [...list, 8 * round + at])
+    }
+    await new Promise(resolve => setImmediate(resolve))
+  }
+  await until('all agree', () => games.every(game => game.get('likes') >= 80 && game.get('list').length >= 80 && String(game.get('list')) === String(games[0].get('list'))))
+  assert.deepEqual(games.map(game => game.get('likes')), Array(8).fill(80))
+  assert.deepEqual(games[0].get('list').sort((a, b) => a - b), [...Array(80).keys()])
+})
+
+test('an update that fails when it runs again is skipped with an error, and later ones count', { timeout }, async () => {
+  const topic = hex20()
+  const room = join(topic).state('game')
+  await room.loaded
+  room.set('count', 5)
+  const game = join(topic).state('game')
+  const own = new Error('not on top of that')
+  game.update('count', count => {
+    if (count) throw own
+    return 100
+  })
+  game.update('count', increment)
+  const [error] = await once(game, 'error')
+  assert.deepEqual([error.code, error.cause], ['bad_value', own])
+  await until('both have the second update', () => room.get('count') === 6 && game.get('count') === 6)
 })
 
 test('a set after a get that found nothing before the load is a default, and any other set wins', { timeout }, async () => {

@@ -3,13 +3,14 @@
 
 #![no_main]
 
-use easypeers_proto::wire::state::{FORMAT, Write};
+use easypeers_proto::wire::state::Write;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     if let Ok(writes) = Write::decode_all(bytes) {
-        let mut again = vec![FORMAT];
-        writes.iter().for_each(|write| write.encode(&mut again));
-        assert_eq!(again, bytes);
+        let again = Write::encode_all(&writes);
+        // A list without lineages is written in the first format, whichever it came in.
+        assert!(again == bytes || again[0] < bytes[0]);
+        assert_eq!(Write::decode_all(&again), Ok(writes));
     }
 });

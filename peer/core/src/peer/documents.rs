@@ -169,25 +169,52 @@ impl Documents {
         Ok(())
     }
 
-    /// The JSON value of a map key, and the time of its last write, which is to be passed to
-    /// [`update`](Self::update).
-    #[must_use]
-    pub fn read(&self, name: &str, key: &str) -> (Option<Arc<str>>, u64) {
-        (self.tables.get(name, key), self.tables.time(name, key))
-    }
-
-    /// Makes a write that was computed from the value with this `time`. It loses against every
-    /// later write.
+    /// Ends the update that [`Tables::begin_update`] has begun. The `time` of the write is the wall
+    /// clock, and its value is empty if no function has changed anything. `is_new` says that a new
+    /// function has run. Returns the slot in which to keep that function, if it is needed again.
     ///
     /// # Errors
-    /// [`Full`] if the write would exceed a limit, in which case nothing changes.
-    pub fn update(&mut self, name: &str, write: Write<'_>) -> Result<(), Full> {
-        self.tables.update(name, write)?;
-        self.on_written(name);
-        Ok(())
+    /// [`Full`] if the write would exceed a limit.
+    pub fn finish_update(
+        &mut self,
+        name: &str,
+        write: Write<'_>,
+        is_new: bool,
+    ) -> Result<Option<usize>, Full> {
+        let (has_changed, is_current) =
+            (!write.value.is_empty(), self.is_current(name, write.time));
+        let slot = self.tables.finish_update(name, write, is_new, is_current)?;
+        if has_changed || slot.is_some() {
+            self.on_written(name);
+        }
+        Ok(slot)
     }
 
-    fn on_written(&mut self, name: &str) {
+    /// Confirms the updates that were made while their states were not current. Call it while the
+    /// states are up to date with the other members. Returns whether there were any.
+    pub(super) fn confirm_drafts(&mut self) -> bool {
+        let mut has_confirmed = false;
+        for name in self.tables.with_drafts() {
+            let keeper = self
+                .keepers
+                .iter_mut()
+                .find(|keeper| keeper.keeps_state(&name));
+            if keeper
+                .as_ref()
+                .is_none_or(|keeper| keeper.is_current(self.standing.is_linked))
+            {
+                let version = self.tables.version();
+                has_confirmed |= self.tables.confirm_drafts(&name);
+                // The values are the same as before, so a state that is saved stays saved.
+                if let Some(keeper) = keeper.filter(|_| self.tables.version() != version) {
+                    keeper.noticed();
+                }
+            }
+        }
+        has_confirmed
+    }
+
+    pub(super) fn on_written(&mut self, name: &str) {
         if let Some(keeper) = self
             .keepers
             .iter_mut()
@@ -204,6 +231,7 @@ impl Documents {
     /// home.
     pub fn move_to(&mut self, swarm: InfoHash) -> u64 {
         if std::mem::replace(&mut self.swarm, swarm) != swarm {
+            self.tables.forget_updates();
             let left = self.tables.clone();
             self.tables.clear();
             for keeper in &mut self.keepers {
@@ -304,6 +332,9 @@ impl Documents {
                 keeper.undo_refused_writes(&mut self.tables);
             }
         }
+        if !login.pass.can_write {
+            self.tables.forget_updates();
+        }
         self.key = Some(Arc::clone(&login.key));
         self.user = Some(login.pass.user.clone());
     }
@@ -386,7 +417,7 @@ impl Documents {
     pub fn poll_job(&mut self, id: u64, now: Now) -> Option<Job> {
         let keeper = self.keepers.iter_mut().find(|keeper| keeper.id == id)?;
         let was_loaded = keeper.is_loaded;
-        let job = keeper.poll_job(now, &mut self.tables);
+        let job = keeper.poll_job(now, &mut self.tables, self.is_closed);
         if keeper.is_loaded && !was_loaded && keeper.is_empty() {
             self.is_store_empty = true;
             self.standing.is_current = false;

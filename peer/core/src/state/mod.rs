@@ -2,7 +2,8 @@
 //!
 //! Each key is a last-writer-wins register (Shapiro, Preguiça, Baquero and Zawirski, 2011) with its
 //! own hybrid clock: a write is dated by the wall clock, but always later than the write that it
-//! replaces.
+//! replaces. A value also names the updates that it includes, so that their authors can run again
+//! those that it lacks.
 //!
 //! - [`Tables`] is the data. Merging is idempotent and commutative.
 //! - [`Exchange`] makes the tables of all members equal. It sends nothing while nothing changes.

@@ -4,19 +4,23 @@
 //! *version* is a local counter that increases with every change. A write with an empty value
 //! deletes its key, which is then remembered as a tombstone.
 //!
-//! Of two writes to a key, the one with the higher time wins, then the one with the higher author,
-//! then the one with the higher fingerprint. A write gets its time from the wall clock, but is
-//! always later than the write that it replaces. An *update* is dated one millisecond after the
-//! value from which it was computed, so it loses against every write that its author has missed.
+//! Of two writes to a key, the one with the higher time wins, then the one with the higher rank,
+//! author and fingerprint. A write gets its time from the wall clock, but is always later than the
+//! write that it replaces. An *update* keeps the time of the value from which it was computed, and
+//! raises the rank (see `updates`).
 //!
 //! Our own writes have tighter limits than those of other members. When a partitioned room
 //! reconnects, the states can therefore be merged even if both halves are full.
 
+mod updates;
+
 use std::sync::Arc;
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::state::{FORMAT, StateError, Write};
+use easypeers_proto::wire::state::{Lineage, Rank, StateError, Write};
 use sha1::{Digest, Sha1};
+
+use self::updates::{Author, Basis, Update};
 
 /// A map key that is not allowed, because assigning it to a JavaScript object would replace the
 /// object's prototype.
@@ -38,6 +42,9 @@ const LIMITS_FOR_REMOTE_WRITES: (usize, usize) = (1024, 15 << 20);
 
 /// What an entry weighs besides its key and value. This is more than its overhead in a message.
 const ENTRY_OVERHEAD_BYTES: usize = 48;
+
+/// What each contribution to a lineage weighs. The rest of a lineage weighs as much as two of them.
+const CONTRIBUTION_BYTES: usize = 32;
 
 /// How far a write's time may be ahead of the wall clock. The limit moves with the clock, so even a
 /// write at the limit can be replaced later.
@@ -66,10 +73,16 @@ pub struct Change {
 struct Entry {
     /// The key with its current value and author.
     now: Change,
-    /// The time of the write. It is 0 if the write was undone or belongs to a previous room. Such
-    /// an entry remains only so that the application sees the key as deleted.
+    /// The time of the last `set`, or 0 if only updates have made the value.
     time: u64,
+    lineage: Lineage,
+    /// It is 0 if the entry is [absent](Self::absent).
     fingerprint: u64,
+    /// Our own updates of this key, the oldest first.
+    updates: Vec<Update>,
+    /// What the application sees in place of `now`, until our updates that `now` lacks have run
+    /// again.
+    shown: Option<Change>,
     /// The version of the last change that is visible to the application, or 0.
     changed: u64,
     /// The version at which this peer made the write, or 0 if another member made it.
@@ -77,9 +90,41 @@ struct Entry {
 }
 
 impl Entry {
+    /// An entry that is not sent to anybody, and loses against every write. It holds our updates of
+    /// a missing key, or shows the application that a write was undone or belongs to another room.
+    fn absent(key: &str, author: PeerId) -> Self {
+        Self::new(Write::new(key, 0, author, ""), 0)
+    }
+
+    fn new(write: Write<'_>, fingerprint: u64) -> Self {
+        Self {
+            now: Change {
+                key: write.key.to_owned(),
+                value: (!write.value.is_empty()).then(|| write.value.into()),
+                author: write.author,
+            },
+            time: write.time,
+            lineage: write.lineage,
+            fingerprint,
+            updates: Vec::new(),
+            shown: None,
+            changed: 0,
+            written: 0,
+        }
+    }
+
     /// Of two writes to a key, the one with the higher result wins.
-    fn order(&self) -> (u64, PeerId, u64) {
-        (self.time, self.now.author, self.fingerprint)
+    fn order(&self) -> (u64, Rank, PeerId, u64) {
+        (
+            self.time,
+            self.lineage.rank,
+            self.now.author,
+            self.fingerprint,
+        )
+    }
+
+    fn visible(&self) -> &Change {
+        self.shown.as_ref().unwrap_or(&self.now)
     }
 
     fn write(&self) -> Write<'_> {
@@ -88,6 +133,7 @@ impl Entry {
             time: self.time,
             author: self.now.author,
             value: self.now.value.as_deref().unwrap_or(""),
+            lineage: self.lineage.clone(),
         }
     }
 
@@ -98,7 +144,14 @@ impl Entry {
     }
 
     fn weight(&self) -> usize {
-        (self.size().unwrap_or(self.now.key.len())).saturating_add(ENTRY_OVERHEAD_BYTES)
+        let lineage = match self.lineage.contributions.len() {
+            0 if self.lineage == Lineage::default() => 0,
+            count => count.saturating_add(2).saturating_mul(CONTRIBUTION_BYTES),
+        };
+        let texts = self.size().unwrap_or(self.now.key.len());
+        texts
+            .saturating_add(lineage)
+            .saturating_add(ENTRY_OVERHEAD_BYTES)
     }
 }
 
@@ -113,6 +166,7 @@ struct Table {
     /// The versions of the last change and of the last own write.
     changed: u64,
     written: u64,
+    author: Author,
 }
 
 impl Table {
@@ -124,16 +178,19 @@ impl Table {
         self.entries.get(self.find(key).ok()?)
     }
 
+    fn get_mut(&mut self, key: &str) -> Option<&mut Entry> {
+        let at = self.find(key).ok()?;
+        self.entries.get_mut(at)
+    }
+
     fn encode(&self, wanted: &dyn Fn(&Entry) -> bool) -> Vec<u8> {
-        let mut bytes = vec![FORMAT];
-        for entry in self
-            .entries
-            .iter()
-            .filter(|entry| entry.time > 0 && wanted(entry))
-        {
-            entry.write().encode(&mut bytes);
+        let mut writes = Vec::new();
+        for entry in &self.entries {
+            if entry.fingerprint != 0 && wanted(entry) {
+                writes.push(entry.write());
+            }
         }
-        bytes
+        Write::encode_all(&writes)
     }
 }
 
@@ -151,6 +208,8 @@ pub struct Tables {
     /// The bytes of all entries, including `ENTRY_OVERHEAD_BYTES` for each.
     weight: usize,
     is_json: fn(&str) -> bool,
+    /// What the update that is in progress has read.
+    basis: Option<Basis>,
 }
 
 impl Tables {
@@ -165,6 +224,7 @@ impl Tables {
             digest: 0,
             weight: 0,
             is_json,
+            basis: None,
         }
     }
 
@@ -189,6 +249,10 @@ impl Tables {
         self.digest
     }
 
+    fn position(&self, name: &str) -> Option<usize> {
+        self.tables.iter().position(|table| table.name == name)
+    }
+
     fn table(&self, name: &str) -> Option<&Table> {
         self.tables.iter().find(|table| table.name == name)
     }
@@ -196,13 +260,7 @@ impl Tables {
     /// The value of a key, as JSON.
     #[must_use]
     pub fn get(&self, name: &str, key: &str) -> Option<Arc<str>> {
-        self.table(name)?.get(key)?.now.value.clone()
-    }
-
-    /// The time of the last write to a key, or 0 if there is none.
-    pub(crate) fn time(&self, name: &str, key: &str) -> u64 {
-        let entry = self.table(name).and_then(|table| table.get(key));
-        entry.map_or(0, |entry| entry.time)
+        self.table(name)?.get(key)?.visible().value.clone()
     }
 
     /// The keys that have changed since the version `after`, in the order of their last changes. If
@@ -217,7 +275,7 @@ impl Tables {
         // smaller.
         let mut order = Vec::new();
         for (at, entry) in table.entries.iter().enumerate() {
-            if entry.changed > after && (after > 0 || entry.now.value.is_some()) {
+            if entry.changed > after && (after > 0 || entry.visible().value.is_some()) {
                 order.push(entry.changed << 20 | at as u64);
             }
         }
@@ -226,7 +284,7 @@ impl Tables {
         (order
             .iter()
             .filter_map(entry)
-            .map(|entry| entry.now.clone()))
+            .map(|entry| entry.visible().clone()))
         .collect()
     }
 
@@ -237,15 +295,11 @@ impl Tables {
     /// [`Full`] if the write would exceed a limit, in which case nothing changes. A write that
     /// makes a state smaller always fits.
     pub fn set(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
-        let earliest = self.time(name, write.key).saturating_add(1);
-        write.time = write.time.min(MAX_WRITE_TIME_AHEAD / 2).max(earliest);
-        self.put_own(name, write)
-    }
-
-    /// Makes a write of this peer, whose `time` is that of the value from which it was computed. It
-    /// has no effect if a later write has arrived since that value was read.
-    pub(crate) fn update(&mut self, name: &str, mut write: Write<'_>) -> Result<(), Full> {
-        write.time = write.time.saturating_add(1);
+        write.time = write.time.clamp(1, MAX_WRITE_TIME_AHEAD / 2);
+        if let Some(old) = self.table(name).and_then(|table| table.get(write.key)) {
+            write.time = write.time.max(old.time.saturating_add(1));
+            write.lineage = updates::overwritten(&old.lineage, write.time);
+        }
         self.put_own(name, write)
     }
 
@@ -277,7 +331,10 @@ impl Tables {
     pub fn merge(&mut self, name: &str, bytes: &[u8], wall_ms: u64) -> Result<usize, StateError> {
         let mut refused = 0usize;
         for write in Write::decode_all(bytes)? {
-            let is_valid = (1..=MAX_WRITE_TIME_AHEAD.saturating_add(wall_ms)).contains(&write.time)
+            let limit = MAX_WRITE_TIME_AHEAD.saturating_add(wall_ms);
+            let is_valid = write.time <= limit
+                && (write.time > 0 || write.lineage.rank != Rank::default())
+                && updates::is_within(&write.lineage, limit)
                 && write.key != RESERVED_KEY
                 && (write.value.is_empty() || (self.is_json)(write.value));
             let is_taken = is_valid && self.put(name, write, false).is_ok();
@@ -290,38 +347,54 @@ impl Tables {
     /// together. A write that loses is not an error.
     fn put(&mut self, name: &str, write: Write<'_>, is_own: bool) -> Result<(), Full> {
         let version = self.version.saturating_add(1);
-        let mut entry = Entry {
-            now: Change {
-                key: write.key.to_owned(),
-                value: (!write.value.is_empty()).then(|| write.value.into()),
-                author: write.author,
-            },
-            time: write.time,
-            fingerprint: fingerprint(name, write),
-            changed: version,
-            written: if is_own { version } else { 0 },
-        };
+        let (key, fingerprint) = (write.key, fingerprint(name, &write));
+        let mut entry = Entry::new(write, fingerprint);
+        let old = self.table(name).and_then(|table| table.get(key));
+        if old.is_some_and(|old| old.order() >= entry.order()) {
+            return Ok(());
+        }
+        let growth = entry.weight().saturating_sub(old.map_or(0, Entry::weight));
+        let at = self.make_room(name, growth, is_own)?;
+        let is_set = entry.lineage.rank == Rank::default();
+        let mut before = None;
+        if let Some(table) = self.tables.get_mut(at) {
+            let id = table.author.id;
+            if let Some(old) = table.get_mut(key) {
+                entry.changed = old.changed;
+                before = old.visible().value.clone();
+                if !(is_own && is_set) {
+                    entry.updates = std::mem::take(&mut old.updates);
+                }
+                entry.shown = (!entry.lacking(id).is_empty()).then(|| old.visible().clone());
+            }
+        }
+        // Setting the same value again is a change too.
+        if entry.visible().value != before || (is_set && before.is_some() && entry.shown.is_none())
+        {
+            entry.changed = version;
+        }
+        entry.written = if is_own { version } else { 0 };
+        self.version = version;
+        self.written = self.written.max(entry.written);
+        self.replace(at, key, Some(entry));
+        self.forget_oldest(at);
+        Ok(())
+    }
+
+    /// Returns the index of a state, which is created if necessary, unless the states cannot grow
+    /// by this weight.
+    fn make_room(&mut self, name: &str, growth: usize, is_own: bool) -> Result<usize, Full> {
         let (most_tables, most_weight) = if is_own {
             LIMITS_FOR_OWN_WRITES
         } else {
             LIMITS_FOR_REMOTE_WRITES
         };
-        let found = self.tables.iter().position(|table| table.name == name);
-        let old = found.and_then(|at| self.tables.get(at)?.get(write.key));
-        if old.is_some_and(|old| old.order() >= entry.order()) {
-            return Ok(());
-        }
-        let growth = entry.weight().saturating_sub(old.map_or(0, Entry::weight));
+        let (found, count) = (self.position(name), self.tables.len());
         if (growth > 0 && self.weight.saturating_add(growth) > most_weight)
-            || (found.is_none() && self.tables.len() >= most_tables)
+            || (found.is_none() && count >= most_tables)
         {
             return Err(Full("a topic has 256 states at most, with 7 MiB in all"));
         }
-        let stays_deleted = entry.size().is_none() && old.and_then(Entry::size).is_none();
-        if stays_deleted {
-            entry.changed = old.map_or(0, |old| old.changed);
-        }
-        let at = found.unwrap_or(self.tables.len());
         if found.is_none() {
             let name = name.to_owned();
             self.tables.push(Table {
@@ -329,11 +402,7 @@ impl Tables {
                 ..Table::default()
             });
         }
-        self.version = version;
-        self.written = self.written.max(entry.written);
-        self.replace(at, write.key, Some(entry));
-        self.forget_oldest(at);
-        Ok(())
+        Ok(found.unwrap_or(count))
     }
 
     /// Inserts, replaces or removes one entry, and updates the digest and the totals.
@@ -392,17 +461,17 @@ impl Tables {
         self.version = self.version.saturating_add(1);
         self.digest = 0;
         self.weight = 0;
+        self.basis = None;
         for table in &mut self.tables {
-            table.entries.retain(|entry| entry.now.value.is_some());
+            table
+                .entries
+                .retain(|entry| entry.visible().value.is_some());
             table.keys = 0;
             table.bytes = 0;
             table.changed = self.version;
             for entry in &mut table.entries {
-                entry.now.value = None;
-                entry.time = 0;
-                entry.fingerprint = 0;
+                *entry = Entry::absent(&entry.now.key, entry.now.author);
                 entry.changed = self.version;
-                entry.written = 0;
                 self.weight = self.weight.saturating_add(entry.weight());
             }
         }
@@ -413,7 +482,7 @@ impl Tables {
     #[must_use]
     pub fn encode(&self, name: &str, after: u64) -> Vec<u8> {
         let wanted = |entry: &Entry| after == 0 || entry.written > after;
-        (self.table(name)).map_or_else(|| vec![FORMAT], |table| table.encode(&wanted))
+        (self.table(name)).map_or_else(|| Write::encode_all(&[]), |table| table.encode(&wanted))
     }
 
     /// The writes to a state that `other` lacks, for [`merge`](Self::merge). Empty if there are
@@ -432,27 +501,15 @@ impl Tables {
     /// Undoes the writes to a state that `other` lacks.
     pub(crate) fn revert_to(&mut self, name: &str, other: &Self) {
         let lacking = self.lacking_in(name, other);
-        let at = self.tables.iter().position(|table| table.name == name);
+        let at = self.position(name);
         let (Some(at), Ok(writes)) = (at, Write::decode_all(&lacking)) else {
             return;
         };
         self.version = self.version.saturating_add(1);
         for Write { key, author, .. } in writes {
             let theirs = other.table(name).and_then(|table| table.get(key));
-            let entry = Entry {
-                now: theirs.map_or_else(
-                    || Change {
-                        key: key.to_owned(),
-                        value: None,
-                        author,
-                    },
-                    |entry| entry.now.clone(),
-                ),
-                time: theirs.map_or(0, |entry| entry.time),
-                fingerprint: theirs.map_or(0, |entry| entry.fingerprint),
-                changed: self.version,
-                written: 0,
-            };
+            let mut entry = theirs.map_or_else(|| Entry::absent(key, author), Entry::clone);
+            entry.changed = self.version;
             self.replace(at, key, Some(entry));
         }
     }
@@ -493,7 +550,7 @@ impl Tables {
 }
 
 /// The first 8 bytes of the SHA-1 over the length of the state's name, that name and the write.
-fn fingerprint(name: &str, write: Write<'_>) -> u64 {
+fn fingerprint(name: &str, write: &Write<'_>) -> u64 {
     let mut bytes = vec![name.len() as u8];
     bytes.extend_from_slice(name.as_bytes());
     write.encode(&mut bytes);

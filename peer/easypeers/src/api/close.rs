@@ -58,7 +58,11 @@ impl Task {
             if is_removed() {
                 Ok(())
             } else {
-                peer.flush().await
+                peer.flush().await?;
+                match peer.settle_updates().await {
+                    true => peer.flush().await,
+                    false => Ok(()),
+                }
             }
         };
         let (delivered, ()) = tokio::join!(deliver, peer.keeping.save(false));

@@ -11,7 +11,6 @@ use std::sync::{Arc, Mutex};
 use easypeers_proto::crypto::kept::Kind;
 
 use super::Easypeers;
-use crate::driver::{AppCommand, Command};
 use crate::keep::{Document, KeepError, Kept, Keys, Listener, Setup, lock};
 use crate::model::Options;
 
@@ -122,14 +121,6 @@ impl Easypeers {
         document: Option<Box<dyn Document>>,
         listener: Listener,
     ) -> Result<Kept, KeepError> {
-        // Use a weak sender, so that the document's task does not keep the peer running.
-        let (states, commands) = (Arc::clone(self.states()), self.commands.downgrade());
-        let announce = move || {
-            states.notify();
-            if let Some(commands) = commands.upgrade() {
-                let _ = commands.try_send(Command::App(AppCommand::LookAtStates));
-            }
-        };
         let setup = Setup {
             keys: Arc::clone(&self.keeping.keys),
             kind,
@@ -137,7 +128,7 @@ impl Easypeers {
             url,
             document,
             listener,
-            announce: Box::new(announce),
+            announce: Box::new(self.announcer()),
         };
         Kept::start(setup, self.states())
     }

@@ -4,15 +4,17 @@
 //! A state can also be *kept*, which means that a tracker stores it in its database (its *store*),
 //! so that it outlasts the room's last member.
 
-use std::cell::Cell;
+mod update;
+
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use easypeers_core::peer::Documents;
-use easypeers_core::state::{Change, Full, RESERVED_KEY};
+use easypeers_core::state::{Change, RESERVED_KEY};
 use easypeers_proto::PeerId;
 use easypeers_proto::crypto::kept::Kind;
 use easypeers_proto::wire::item::MAX_NAME;
@@ -23,6 +25,10 @@ use super::Easypeers;
 use crate::driver::{AppCommand, Command};
 use crate::keep::{KeepError, Kept, Listener, lock};
 use crate::model::{AppError, Payload, SendError, States, Value, checked_json, within};
+use crate::rt;
+
+/// How long a closing peer waits for the room's values, if its updates have not seen them yet.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How many missing keys a peer remembers while its states load. A state has no more keys than
 /// this. A `set` of any further key is an ordinary write.
@@ -73,6 +79,29 @@ impl Easypeers {
         }
     }
 
+    /// [`announce`](Self::announce) for a task, which must not keep the peer running.
+    pub(super) fn announcer(&self) -> impl Fn() + use<> {
+        let (states, commands) = (Arc::clone(self.states()), self.commands.downgrade());
+        move || {
+            states.notify();
+            if let Some(commands) = commands.upgrade() {
+                let _ = commands.try_send(Command::App(AppCommand::LookAtStates));
+            }
+        }
+    }
+
+    /// Lets a closing peer that has a link run its updates on the room's values. Returns whether it
+    /// had to wait for that.
+    pub(super) async fn settle_updates(&self) -> bool {
+        let is_settled = |documents: &Documents| {
+            let is_linked = documents.standing(self.states().wall_ms()).is_linked;
+            (!is_linked || !documents.tables.has_unsettled_updates()).then_some(())
+        };
+        let has_to_wait = is_settled(&self.states().lock()).is_none();
+        rt::timeout(SETTLE_TIMEOUT, self.states().until(is_settled)).await;
+        has_to_wait
+    }
+
     pub(crate) const fn states(&self) -> &Arc<States> {
         &self.shared.states
     }
@@ -120,16 +149,14 @@ impl SharedState {
     pub fn set<T: Payload>(&self, key: &str, value: &T) -> Result<(), AppError> {
         let json = json_of(value)?;
         if self.is_loading() && self.was_missed(key) {
-            let (_, time) = self.read_for_update(key)?;
-            return self.write_after(key, time, &json);
+            return self.set_default(key, json);
         }
         self.overwrite(key, &json)
     }
 
     /// Sets a key to this JSON, whatever value it has.
     pub(crate) fn overwrite(&self, key: &str, json: &str) -> Result<(), AppError> {
-        let time = self.peer.states().time_of_write();
-        self.write(key, time, checked_json(json)?, Documents::set)
+        self.write(key, checked_json(json)?)
     }
 
     fn was_missed(&self, key: &str) -> bool {
@@ -144,73 +171,17 @@ impl SharedState {
         states.lock().is_loading(&self.name, states.wall_ms())
     }
 
-    /// Computes a key's new value from its present one, writes it and returns it. Use it for
-    /// counters, for defaults, and wherever else a value depends on the previous one.
-    ///
-    /// If this peer has missed newer writes, for example during an outage, those writes win over
-    /// its update. With [`set`](Self::set) it would overwrite them. An update is not a transaction:
-    /// if two members update the same value concurrently, one update is lost.
-    ///
-    /// `change` is called exactly once, before this method returns. If its result equals the
-    /// present value, nothing is written. The updates of one peer run one after the other, even on
-    /// several threads, so `change` should be quick.
-    ///
-    /// ```no_run
-    /// # fn run(game: easypeers::SharedState) -> Result<(), easypeers::AppError> {
-    /// game.update("rounds", |rounds: Option<u32>| rounds.unwrap_or(5))?;
-    /// let round = game.update("round", |round: Option<u32>| round.unwrap_or(0) + 1)?;
-    /// println!("Round {round} begins");
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// The errors of [`set`](Self::set), and [`AppError::BadValue`] if the present value is not a
-    /// `T`. Then nothing has changed.
-    pub fn update<T: Payload>(
-        &self,
-        key: &str,
-        change: impl FnOnce(Option<T>) -> T,
-    ) -> Result<T, AppError> {
-        let _turn = UpdateTurn::wait(&self.peer.states().updates);
-        let (old, time) = self.read_for_update(key)?;
-        let value = old.clone().map(|json| T::from_value(Value::Json(json)));
-        let value = change(value.transpose()?);
-        let new = json_of(&value)?;
-        // Another member may have written the same value with its fields in another order.
-        let parsed = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
-        if !old.is_some_and(|old| parsed(&old).is_some_and(|old| Some(old) == parsed(&new))) {
-            self.write_after(key, time, &new)?;
-        }
-        Ok(value)
-    }
-
-    /// The first step of an update. Checks that this peer may write the key, and returns the JSON
-    /// of its value and that value's timestamp.
-    pub(crate) fn read_for_update(&self, key: &str) -> Result<(Option<Arc<str>>, u64), AppError> {
-        self.check_key(key)?;
-        let documents = self.peer.states().lock();
-        match documents.is_closed {
-            true => Err(SendError::Closed.into()),
-            false => Ok(documents.read(&self.name, key)),
-        }
-    }
-
-    /// The second step of an update. Writes the JSON that was computed from the value with the
-    /// timestamp `time`.
-    pub(crate) fn write_after(&self, key: &str, time: u64, json: &str) -> Result<(), AppError> {
-        self.write(key, time, checked_json(json)?, Documents::update)
-    }
-
     /// Deletes a key, even if its value has not reached this peer yet.
     ///
     /// # Errors
     /// The errors of [`set`](Self::set).
     pub fn delete(&self, key: &str) -> Result<(), AppError> {
-        self.write(key, self.peer.states().time_of_write(), "", Documents::set)
+        self.write(key, "")
     }
 
-    fn check_key(&self, key: &str) -> Result<(), AppError> {
+    /// Checks that this peer may write this key now.
+    pub(crate) fn check_key(&self, key: &str) -> Result<(), AppError> {
+        update::refuse_nesting()?;
         if !self.peer.can_write() {
             return Err(AppError::ReadOnly);
         }
@@ -227,27 +198,19 @@ impl SharedState {
         Ok(())
     }
 
-    /// Checks and applies a local write with the timestamp `time`, and wakes the driver to send it.
-    /// An empty `value` deletes the key. `put` is `Documents::set` or `Documents::update`.
-    fn write(
-        &self,
-        key: &str,
-        time: u64,
-        value: &str,
-        put: fn(&mut Documents, &str, Write<'_>) -> Result<(), Full>,
-    ) -> Result<(), AppError> {
+    /// Checks and applies a local write, and wakes the driver to send it. An empty `value` deletes
+    /// the key.
+    fn write(&self, key: &str, value: &str) -> Result<(), AppError> {
         self.check_key(key)?;
-        let write = Write {
-            key,
-            time,
-            author: self.peer.address(),
-            value,
-        };
+        let time = self.peer.states().time_of_write();
+        let write = Write::new(key, time, self.peer.address(), value);
         let mut replica = self.peer.states().lock();
         if replica.is_closed {
             return Err(SendError::Closed.into());
         }
-        put(&mut replica, &self.name, write).map_err(|full| AppError::StateFull(full.0))?;
+        replica
+            .set(&self.name, write)
+            .map_err(|full| AppError::StateFull(full.0))?;
         drop(replica);
         self.peer.announce();
         Ok(())
@@ -399,26 +362,6 @@ fn json_of<T: Payload>(value: &T) -> Result<Arc<str>, AppError> {
     match value.to_value()? {
         Value::Json(text) => Ok(text),
         _ => Err(AppError::bad_value("a state holds JSON, not bytes")),
-    }
-}
-
-thread_local! {
-    static IS_UPDATING: Cell<bool> = const { Cell::new(false) };
-}
-
-/// A lock guard that keeps other threads from updating a peer's states. An update that is nested in
-/// another one does not take the lock, because that would deadlock.
-struct UpdateTurn<'a>(Option<MutexGuard<'a, ()>>);
-
-impl<'a> UpdateTurn<'a> {
-    fn wait(updates: &'a Mutex<()>) -> Self {
-        Self((!IS_UPDATING.replace(true)).then(|| lock(updates)))
-    }
-}
-
-impl Drop for UpdateTurn<'_> {
-    fn drop(&mut self) {
-        IS_UPDATING.set(self.0.is_none());
     }
 }
 

@@ -4,11 +4,13 @@
 //! Values are passed as JSON text and never re-serialised in Rust, so JavaScript parses exactly
 //! what JavaScript wrote. A call's *body* is the payload that is passed beside its arguments.
 
+use easypeers_proto::wire::state::Write;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::value::with_value;
 use super::{Entry, Failure, Outcome, required};
+use crate::model::checked_json;
 use crate::{AppError, Data, Easypeers, SendError, Value};
 
 #[derive(Deserialize)]
@@ -18,11 +20,15 @@ pub(super) enum Verb {
     Get,
     /// The body is the value. Without one, the key is deleted.
     Write,
-    /// An update has two steps. `Read` returns a value and its timestamp, and `Update` writes the
-    /// new value that was computed from it. The timestamp is passed as text, because it may be too
-    /// large for a JavaScript number.
+    /// An update has two steps. `Read` returns the key, its value, and the slots of the functions
+    /// that have to run on it again. `Update` writes the result, which is its body unless nothing
+    /// has changed. It returns the slot for the new function, or `null`.
     Read,
-    Update(String),
+    Update,
+    /// The same two steps without a new function. `Due` chooses the key, and returns `false` if no
+    /// function has to run again.
+    Due,
+    Rerun,
     /// Returns the current version, followed by `[key, value, author]` for each change after the
     /// given version.
     Changes,
@@ -30,10 +36,13 @@ pub(super) enum Verb {
     /// peer's states have become up to date.
     Status,
     Loaded,
-    /// `Save` exports all writes of the state, and `Merge` imports them. A tab that returns from
-    /// the back-forward cache uses them to move the state to its new peer.
+    /// `Save` exports all writes of the state, and `Merge` imports them. The other two do that with
+    /// this peer's updates. A tab that returns from the back-forward cache uses them to move the
+    /// state to its new peer.
     Save,
     Merge,
+    SaveUpdates,
+    MergeUpdates,
 }
 
 /// The arguments of a call: the operation, the name of the state, a map key, and the version after
@@ -54,14 +63,28 @@ pub(super) fn call(
             Some(Data::Text(text)) => state.overwrite(&key, &text).map(|()| true),
             _ => state.delete(&key).map(|()| true),
         })?,
-        Verb::Read => {
-            let read = state.read_for_update(&key);
-            unless_closed(read.map(|(json, time)| json!([json.as_deref(), time.to_string()])))?
+        Verb::Read | Verb::Due => {
+            let key = match verb {
+                Verb::Read => state.check_key(&key).map(|()| Some(key))?,
+                _ => replica().tables.due_key(&name).map(str::to_owned),
+            };
+            let mut documents = replica();
+            let Some(key) = key.filter(|_| !documents.is_closed) else {
+                return Ok(Outcome::Now(false.into()));
+            };
+            let (json, slots) = documents.tables.begin_update(&name, &key);
+            let mut all = vec![Json::from(key), json.as_deref().into()];
+            all.extend(slots.into_iter().map(Json::from));
+            all.into()
         }
-        Verb::Update(time) => {
-            let (time, body) = (time.parse().map_err(Failure::argument)?, required(body)?);
-            let json = body.as_text().unwrap_or_default();
-            unless_closed(state.write_after(&key, time, json).map(|()| true))?
+        Verb::Update | Verb::Rerun => {
+            let json = body
+                .as_ref()
+                .and_then(Data::as_text)
+                .map(checked_json)
+                .transpose();
+            let is_new = matches!(verb, Verb::Update);
+            unless_closed(finish_update(peer, (&name, &key), json, is_new))?
         }
         Verb::Changes => {
             let tables = &replica().tables;
@@ -73,8 +96,19 @@ pub(super) fn call(
             all.into()
         }
         Verb::Merge => state.merge(required(body)?.as_bytes())?.into(),
-        Verb::Save => {
-            let all = Value::Bytes(replica().tables.encode(&name, 0).into());
+        Verb::MergeUpdates => {
+            replica()
+                .tables
+                .import_updates(&name, required(body)?.as_bytes());
+            peer.announce();
+            Json::Null
+        }
+        Verb::Save | Verb::SaveUpdates => {
+            let bytes = match verb {
+                Verb::Save => replica().tables.encode(&name, 0),
+                _ => replica().tables.export_updates(&name),
+            };
+            let all = Value::Bytes(bytes.into());
             let entry = with_value("ok", json!({}), all);
             return Ok(Outcome::Later(Box::pin(std::future::ready(Ok(entry)))));
         }
@@ -98,6 +132,30 @@ pub(super) fn call(
             Json::Null
         }
     }))
+}
+
+/// The second step of an update. If a rerun's JSON is invalid, its functions count as having
+/// changed nothing, or they would be due forever.
+fn finish_update(
+    peer: &Easypeers,
+    (name, key): (&str, &str),
+    json: Result<Option<&str>, AppError>,
+    is_new: bool,
+) -> Result<Option<usize>, AppError> {
+    let value = match &json {
+        Err(error) if is_new => return Err(error.clone()),
+        json => json.as_ref().map_or("", |json| json.unwrap_or("")),
+    };
+    let write = Write::new(key, peer.states().wall_ms(), peer.address(), value);
+    let mut documents = peer.states().lock();
+    if documents.is_closed {
+        return Err(SendError::Closed.into());
+    }
+    let slot = documents.finish_update(name, write, is_new);
+    drop(documents);
+    peer.announce();
+    json?;
+    slot.map_err(|full| AppError::StateFull(full.0))
 }
 
 /// Turns the error of a closed peer into the value `false`. These calls are synchronous, but

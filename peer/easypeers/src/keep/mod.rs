@@ -514,6 +514,8 @@ impl Kept {
             loop {
                 match self.attempt(|keeper| keeper.attempt(true)).await {
                     Err(_) if !is_unsaved(others) => return Ok(()),
+                    // Updates have to run again on what the attempt has loaded.
+                    Ok(()) if is_unsaved(0) => {}
                     Err((error, true))
                         if clock.now() < CLOSE_RETRY_PERIOD && error.code() != "pass_failed" => {}
                     result => return result.map_err(|(error, _)| error),

@@ -47,7 +47,7 @@ pub use send_error::SendError;
 pub(crate) use shared::{AppState, Handler, MAX_REQUEST_TIMEOUT, Shared};
 pub use shared::{MAX_REQUESTS, REQUEST_TIMEOUT};
 pub(crate) use signed_url::{Signed, SignedUrl};
-pub(crate) use states::States;
+pub(crate) use states::{States, UpdateFunction, UpdateFunctions};
 pub use token::Token;
 pub use tracker_url::{TrackerUrl, TrackerUrlError};
 pub use transport::{ParseTransportError, Transport};

@@ -4,24 +4,44 @@
 //! It also holds the correction of this device's clock, with which writes are timestamped, the
 //! peer's random generator, and the spawner for its tasks.
 
+use std::fmt;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use easypeers_core::peer::{Documents, SharedDocuments};
 use easypeers_core::random::Random;
-use easypeers_proto::InfoHash;
+use easypeers_proto::{InfoHash, PeerId};
 use rand::{Rng, SeedableRng};
 use tokio::sync::Notify;
 
-use super::app::checked_json;
+use super::app::{AppError, checked_json};
 use crate::rt::{self, Clock, Spawner};
+
+/// Computes the JSON of a key from its previous JSON.
+pub(crate) type UpdateFunction =
+    Box<dyn Fn(Option<Arc<str>>) -> Result<Option<Arc<str>>, AppError> + Send>;
+
+/// The functions of a peer's latest updates, which may have to run again.
+#[derive(Default)]
+pub(crate) struct UpdateFunctions {
+    /// The name of each state, and its functions by the slots that the core has given them.
+    pub(crate) states: Vec<(Arc<str>, Vec<UpdateFunction>)>,
+    /// The peer's address at its latest update.
+    pub(crate) author: Option<PeerId>,
+}
+
+impl fmt::Debug for UpdateFunctions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("UpdateFunctions")
+    }
+}
 
 #[derive(Debug)]
 pub(crate) struct States {
     pub(crate) documents: SharedDocuments,
-    /// Serialises calls of `SharedState::update`. It is held while the application computes the new
-    /// value, because `documents` must not be locked during that time.
-    pub(crate) updates: Mutex<()>,
+    /// The functions of `SharedState::update`. The lock is held while they run, because `documents`
+    /// must not be locked during that time, and only one update can be in progress.
+    pub(crate) updates: Mutex<UpdateFunctions>,
     /// The names and keys for which `SharedState::get` has found no value while their state was
     /// loading, in sorted order. A `set` of such a key is a default.
     pub(crate) missed: Mutex<Vec<(String, String)>>,

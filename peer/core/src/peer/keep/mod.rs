@@ -465,13 +465,29 @@ impl Keeper {
     }
 
     /// Returns the next job for the driver, whose result goes to [`on_job`](Self::on_job).
-    /// Questions to a shared state are answered here from `tables`.
-    pub(super) fn poll_job(&mut self, now: Now, tables: &mut Tables) -> Option<Job> {
+    /// Questions to a shared state are answered here from `tables`. `is_closed` says that the peer
+    /// has ended, and runs no update again.
+    pub(super) fn poll_job(
+        &mut self,
+        now: Now,
+        tables: &mut Tables,
+        is_closed: bool,
+    ) -> Option<Job> {
         self.log.as_ref()?;
         loop {
             self.begin(now.mono);
             match (self.job.take()?, &mut self.state) {
                 (Job::Ask(question), Some(state)) => {
+                    if matches!(question, Question::Unsaved { .. }) && !self.is_away {
+                        if !matches!(self.goal, Goal::Rescue(_)) {
+                            tables.prefer_drafts(&self.name, &state.stored);
+                        }
+                        // Our updates are not saved until they have run on the stored value.
+                        if !is_closed && tables.due_key(&self.name).is_some() {
+                            self.saving.own = self.progress.saved.own;
+                            self.is_due = true;
+                        }
+                    }
                     let answer = state.answer(question, &self.name, tables, now.wall_ms);
                     self.on_job(now.mono, Ok(answer));
                 }

@@ -96,6 +96,10 @@ impl Peer {
         ) {
             room.exchange.give_up();
         }
+        if is_ours && room.election.is_current() && documents.confirm_drafts() {
+            self.out.push_back(Output::Documents);
+        }
+        let tables = documents.tables_of(room.generation);
         room.has_writes = room.exchange.has_writes(tables);
         if now >= room.recent_writes.rotates_at {
             let old = room.recent_writes.next_after;

@@ -124,28 +124,25 @@ impl World {
     /// which the library refuses the writes of a read-only member.
     pub(crate) fn set(&mut self, at: usize, key: &str, value: &str) {
         let node = &mut self.nodes[at];
-        let write = Write {
-            key,
-            time: node.clocks(self.now).wall_ms,
-            author: node.me,
-            value,
-        };
+        let write = Write::new(key, node.clocks(self.now).wall_ms, node.me, value);
         node.documents.lock().set("board", write).unwrap();
         node.wake(self.now);
     }
 
-    /// Raises a counter by one with an update.
+    /// Raises a counter by one with an update that is never run again. It counts as confirmed, like
+    /// that of a host which does not know yet that it is cut off.
     pub(crate) fn raise(&mut self, at: usize, key: &str) {
         let node = &mut self.nodes[at];
         let mut documents = node.documents.lock();
-        let (old, time) = documents.read("board", key);
-        let write = Write {
-            key,
-            time,
-            author: node.me,
-            value: &(old.map_or(0u64, |text| text.parse().unwrap()) + 1).to_string(),
-        };
-        documents.update("board", write).unwrap();
+        let (old, _) = documents.tables.begin_update("board", key);
+        let value = (old.map_or(0u64, |text| text.parse().unwrap()) + 1).to_string();
+        let write = Write::new(key, node.clocks(self.now).wall_ms, node.me, &value);
+        documents
+            .tables
+            .finish_update("board", write, true, true)
+            .unwrap();
+        documents.tables.forget_updates();
+        documents.on_written("board");
         drop(documents);
         node.wake(self.now);
     }

@@ -1,6 +1,7 @@
 //! Hosts and states in a simulated room.
 
 mod tables;
+mod updates;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

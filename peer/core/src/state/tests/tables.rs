@@ -1,7 +1,7 @@
 //! The limits of states, and writes that are wrong.
 
 use easypeers_proto::PeerId;
-use easypeers_proto::wire::state::{FORMAT, Write};
+use easypeers_proto::wire::state::Write;
 
 use crate::state::Tables;
 use crate::state::tables::MAX_DELETED;
@@ -10,20 +10,8 @@ fn tables() -> Tables {
     Tables::new(|text| text != "broken")
 }
 
-const fn write<'a>(key: &'a str, time: u64, value: &'a str) -> Write<'a> {
-    let author = PeerId::new([1; 20]);
-    Write {
-        key,
-        time,
-        author,
-        value,
-    }
-}
-
-fn encode(writes: &[Write<'_>]) -> Vec<u8> {
-    let mut bytes = vec![FORMAT];
-    writes.iter().for_each(|write| write.encode(&mut bytes));
-    bytes
+fn write<'a>(key: &'a str, time: u64, value: &'a str) -> Write<'a> {
+    Write::new(key, time, PeerId::new([1; 20]), value)
 }
 
 #[test]
@@ -59,7 +47,7 @@ fn the_number_of_states_is_limited() {
 #[test]
 fn bad_writes_are_refused_and_the_latest_possible_one_can_be_replaced() {
     let (mut ours, mut theirs, wall_ms) = (tables(), tables(), 1000);
-    let writes = encode(&[
+    let writes = Write::encode_all(&[
         write("__proto__", 1, "1"),
         write("a", 1, "broken"),
         write("a", u64::MAX, "1"),
@@ -114,7 +102,7 @@ fn changes_come_in_order_and_another_swarm_gets_nothing() {
     assert_eq!(changes(&tables, 2), ["b2", "c"]);
     tables.clear();
     assert_eq!(changes(&tables, 6), ["a", "b"]);
-    assert_eq!((tables.digest(), tables.encode("s", 0)), (0, vec![FORMAT]));
+    assert_eq!((tables.digest(), tables.encode("s", 0)), (0, vec![1]));
 }
 
 #[test]
@@ -128,54 +116,4 @@ fn the_same_value_again_is_a_change_at_any_time() {
             assert_eq!(other.changes("s", version).len(), 1);
         }
     }
-}
-
-/// Raises the counter `n` by one, this many times.
-fn raise(tables: &mut Tables, times: usize) {
-    for _ in 0..times {
-        let count = tables.get("s", "n").map_or(0, |text| text.parse().unwrap());
-        let (time, value) = (tables.time("s", "n"), (count + 1u32).to_string());
-        tables.update("s", write("n", time, &value)).unwrap();
-    }
-}
-
-/// Merges two copies in both directions, and returns the value on which they agree.
-fn merged(mut one: Tables, mut other: Tables) -> Option<String> {
-    let writes = [&one, &other].map(|tables| tables.encode("s", 0));
-    assert_eq!(one.merge("s", &writes[1], 0), Ok(0));
-    assert_eq!(other.merge("s", &writes[0], 0), Ok(0));
-    assert_eq!(one.get("s", "n"), other.get("s", "n"));
-    one.get("s", "n").map(|value| value.to_string())
-}
-
-#[test]
-fn an_update_loses_against_whatever_its_author_has_missed() {
-    let mut room = tables();
-    room.set("s", write("n", 1000, "10")).unwrap();
-    let (mut stale, mut empty) = (room.clone(), tables());
-    raise(&mut stale, 2);
-    raise(&mut empty, 50);
-    assert_eq!(merged(room.clone(), empty).as_deref(), Some("10"));
-    assert_eq!(merged(room.clone(), stale.clone()).as_deref(), Some("12"));
-
-    let (mut longer, mut reset, mut deleted) = (room.clone(), room.clone(), room);
-    raise(&mut longer, 3);
-    reset.set("s", write("n", 2000, "0")).unwrap();
-    deleted.set("s", write("n", 2000, "")).unwrap();
-    assert_eq!(merged(longer, stale.clone()).as_deref(), Some("13"));
-    assert_eq!(merged(reset, stale.clone()).as_deref(), Some("0"));
-    assert_eq!(merged(deleted.clone(), stale), None);
-    let mut revived = deleted.clone();
-    raise(&mut revived, 1);
-    assert_eq!(merged(deleted, revived).as_deref(), Some("1"));
-}
-
-#[test]
-fn an_update_loses_against_a_write_that_arrives_while_it_is_computed() {
-    let mut tables = tables();
-    let time = tables.time("s", "n");
-    let arrived = encode(&[write("n", 100, "100")]);
-    assert_eq!(tables.merge("s", &arrived, 0), Ok(0));
-    tables.update("s", write("n", time, "1")).unwrap();
-    assert_eq!(tables.get("s", "n").as_deref(), Some("100"));
 }

@@ -8,6 +8,7 @@ mod slow;
 mod stale;
 mod sweep;
 mod switching;
+mod updates;
 mod workloads;
 
 use std::net::Ipv4Addr;
